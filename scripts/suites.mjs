@@ -2,7 +2,7 @@
 /**
  * The suites of `npm test`, in the order in which they run. One line adds one: `vitest(filters)`, `nodeTest(folder)` or `program(command)`.
  * Each has its own deadline; a suite that crashes, hangs or finds no tests counts as failed. A deadline is there to end what hangs: it is
- * at least twice what the suite takes on two quiet cores, since the machines are shared.
+ * at least twice what the suite takes on two cores of the slowest machine that has run it, which has a third of the usual speed.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,15 +18,15 @@ const minutes = 60_000
 export const suites = [
   { name: 'build', run: program([process.execPath, 'scripts/build.mjs']) },
   { name: 'tidy', run: vitest(['tests/tidy']) },
-  { name: 'unit', run: vitest(['--exclude=tests/**'], { deadlineMs: 10 * minutes }) },
+  { name: 'unit', run: vitest(['--exclude=tests/**'], { deadlineMs: 25 * minutes }) },
   {
     name: 'integration',
     run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**', '--exclude=tests/process/**'], { mayBeEmpty: true }),
   },
   { name: 'lab', run: program([process.execPath, 'scripts/lab.mjs', '--quiet', '--no-build'], { deadlineMs: 6 * minutes }) },
-  { name: 'sim', run: program([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300'], { deadlineMs: 10 * minutes }) },
-  { name: 'mutants', run: program([process.execPath, 'scripts/mutants.mjs', '--no-build', '--quick'], { deadlineMs: 8 * minutes }) },
-  { name: 'process', run: nodeTest('tests/process', { deadlineMs: 12 * minutes }) },
+  { name: 'sim', run: program([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300'], { deadlineMs: 20 * minutes }) },
+  { name: 'mutants', run: program([process.execPath, 'scripts/mutants.mjs', '--no-build', '--quick'], { deadlineMs: 15 * minutes }) },
+  { name: 'process', run: nodeTest('tests/process', { deadlineMs: 25 * minutes }) },
 ]
 
 /**
