@@ -41,6 +41,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/balsa/src/http-get.ts', 'cli/commands/member-report.test.ts and cli/main.test.ts, against real servers'],
   ['packages/balsa/src/cli/store.ts', 'cli/main.test.ts, through every command'],
   ['packages/kv/src/backend/read-through.ts', 'conformance/backend.ts, in memory and on disk'],
+  ['packages/kv/src/conformance/demands.ts', 'backend.ts beside it, in memory and on disk'],
   ['packages/kv/src/backend/ordered-map-node.ts', 'ordered-map.test.ts beside it'],
   ['packages/kv/src/durable-state.ts', 'machine-tables.test.ts beside it, and @balsa/server: member.test.ts, through whole members'],
   ['packages/kv/src/coordination/queue.ts', 'coordinator.test.ts beside it'],

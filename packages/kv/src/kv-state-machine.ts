@@ -3,7 +3,8 @@ import { Guard } from './auth/guard.js'
 import type { Backend, BackendDisk, WriteBatch } from './backend/backend.js'
 import { keyToString } from './backend/byte-string.js'
 import { MemoryBackend } from './backend/memory-backend.js'
-import { type Command, decodeOrStop, refusalOf, type TxnCommand, type WriteCommand, type WriteStamp } from './command.js'
+import { type Command, refusalOf, type TxnCommand, type WriteCommand, type WriteStamp } from './command.js'
+import { CommandBatch, type DecodedEntry } from './command-batch.js'
 import { durableState } from './durable-state.js'
 import { type HashMark, HashMarks } from './hash-marks.js'
 import type {
@@ -25,18 +26,18 @@ import type {
   TxnQuery,
   TxnReading,
 } from './kv-queries.js'
-import { MAX_HISTORY_REVISIONS, MAX_SORT_BYTES } from './limits.js'
+import { LEASE_KEYS_ENDED_PER_COMMAND, MAX_HISTORY_REVISIONS, MAX_SORT_BYTES } from './limits.js'
 import { loadMachine, type MachineState, saveMachine, saveSessions } from './machine-tables.js'
 import type { RaisedAlarm } from './mvcc/alarms.js'
 import { pageOfLeaseKeys, pageOfLeases } from './mvcc/lease-pages.js'
-import { livingLease } from './mvcc/leases.js'
+import { keysOfLease, livingLease } from './mvcc/leases.js'
 import { MvccStore, type StoreWrites } from './mvcc/mvcc-store.js'
-import { isRanged, STEP_KEYS } from './mvcc/execute-txn.js'
+import { isRanged, keysInRanges, STEP_KEYS } from './mvcc/execute-txn.js'
 import { PageCounts } from './mvcc/page-counts.js'
 import { type RangeRequest, RangeScan, revisionToScan } from './mvcc/range.js'
 import { readTxn } from './mvcc/read-txn.js'
 import type { VersionReader } from './mvcc/reader.js'
-import { txnRefusal } from './mvcc/txn.js'
+import { operationsIn, txnRefusal } from './mvcc/txn.js'
 import { Pacing } from './pacing.js'
 import { type CommandResult, hashResult, keptResult, type RefusalCode } from './result.js'
 import { SessionTable } from './sessions.js'
@@ -198,87 +199,82 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   /**
    * A promise when a command is about very many keys, and there is a clock: it is done in several turns of the event loop, and until its
-   * end everybody sees the state as it was before. Throws STATE_MACHINE_FAILED (fatal) for a command of a newer format.
+   * end everybody sees the state as it was before. Stops behind the command after which `isTimeUp` says so. Throws STATE_MACHINE_FAILED
+   * (fatal) for a command of a newer format.
    */
-  apply(batch: readonly AppliedCommand[]): readonly CommandResult[] | Promise<readonly CommandResult[]> {
+  apply(entries: readonly AppliedCommand[], isTimeUp?: () => boolean): readonly CommandResult[] | Promise<readonly CommandResult[]> {
     this.#demandRest()
-    const commands = batch.map(decodeOrStop)
-    const results: CommandResult[] = []
-    const at = this.#applyUntilLong(batch, commands, 0, results)
-    return at === batch.length ? results : this.#applyInTurns(batch, commands, at, results)
+    const batch = new CommandBatch(entries, isTimeUp)
+    this.#applyUntilLong(batch)
+    return batch.next === null ? batch.results : this.#applyInTurns(batch)
   }
 
   /** As `apply`, all of it in this turn. */
-  applyAtOnce(batch: readonly AppliedCommand[]): readonly CommandResult[] {
+  applyAtOnce(entries: readonly AppliedCommand[]): readonly CommandResult[] {
     this.#demandRest()
-    const commands = batch.map(decodeOrStop)
-    const results: CommandResult[] = []
-    for (let at = 0; at < batch.length; ) at = this.#applyShort(batch, commands, at, results)
-    return results
+    const batch = new CommandBatch(entries)
+    while (batch.next !== null) this.#applyShort(batch)
+    return batch.results
   }
 
   /** From a long command on. */
-  async #applyInTurns(
-    batch: readonly AppliedCommand[],
-    commands: readonly (Command | null)[],
-    from: number,
-    results: CommandResult[],
-  ): Promise<readonly CommandResult[]> {
+  async #applyInTurns(batch: CommandBatch): Promise<readonly CommandResult[]> {
     const pause = this.#pacerOfCommands()
-    for (let at = from; at < batch.length; at = this.#applyUntilLong(batch, commands, at + 1, results)) {
-      const long = this.#applyLong(batch[at] as AppliedCommand, commands[at] ?? null, pause)
+    while (batch.next !== null) {
+      const long = this.#applyLong(batch.next, pause)
       this.#long = long
-      results.push(await long)
+      batch.answer(await long)
+      this.#applyUntilLong(batch)
     }
-    return results
+    return batch.results
   }
 
-  /** Commands up to the next one that is long. Answers where that is. */
-  #applyUntilLong(batch: readonly AppliedCommand[], commands: readonly (Command | null)[], from: number, results: CommandResult[]): number {
-    let at = from
-    while (at < batch.length && !this.#isLong(batch[at] as AppliedCommand, commands[at] ?? null))
-      at = this.#applyShort(batch, commands, at, results)
-    return at
+  #applyUntilLong(batch: CommandBatch): void {
+    while (batch.next !== null && !this.#isLong(batch.next)) this.#applyShort(batch)
   }
 
-  /** Commands up to the next one that may be long, as one batch of the tables. Answers where that is. */
-  #applyShort(batch: readonly AppliedCommand[], commands: readonly (Command | null)[], from: number, results: CommandResult[]): number {
-    let to = from + 1
-    while (to < batch.length && !this.#mayBeLong(batch[to] as AppliedCommand, commands[to] ?? null)) to += 1
-    const { index } = batch[to - 1] as AppliedCommand
-    this.#store.batch(
-      index,
-      (writes) => {
-        for (let at = from; at < to; at++) results.push(this.#applyOne(writes, batch[at] as AppliedCommand, commands[at] ?? null))
-      },
-      (tables) => this.#save(tables),
-    )
+  /** The next command, and those behind it up to one that may be long, as one batch of the tables. */
+  #applyShort(batch: CommandBatch): void {
+    const run = (writes: StoreWrites): void => {
+      for (let isFirst = true; batch.next !== null && (isFirst || !this.#mayBeLong(batch.next)); isFirst = false)
+        batch.answer(this.#applyOne(writes, batch.next))
+    }
+    const reached = (): number => this.#appliedIndex
+    this.#store.batch(batch.lastIndex, run, (tables) => this.#save(tables), reached)
     this.guard.saved()
     this.watches.applied()
     this.#timeSeenAtMs = this.#clock?.now() ?? 0
-    return to
   }
 
-  /** What is there is decided by the state at the time of the command: so nothing else is in one batch with it. */
-  #mayBeLong({ timeMs }: AppliedCommand, command: Command | null): boolean {
-    return this.#clock !== null && ((command?.type === 'txn' && isRanged(command.txn)) || this.#sessions.sweepsAt(timeMs))
+  /** What is there is decided by the state at the time of the command: so nothing comes before it in one batch of the tables. */
+  #mayBeLong({ entry, command }: DecodedEntry): boolean {
+    return this.#clock !== null && ((command?.type === 'txn' && isRanged(command.txn)) || this.#sessions.sweepsAt(entry.timeMs))
   }
 
   /** By itself, or because very many sessions end with it. */
-  #isLong(entry: AppliedCommand, command: Command | null): boolean {
-    if (!this.#mayBeLong(entry, command)) return false
-    return this.#isLongTxn(command) || this.#sessions.endsMoreThan(this.#mostKeys, entry.timeMs)
+  #isLong(next: DecodedEntry): boolean {
+    if (!this.#mayBeLong(next)) return false
+    return this.#isLongTxn(next.command) || this.#sessions.endsMoreThan(this.#mostKeys, next.entry.timeMs)
   }
 
   #isLongTxn(command: Command | null): command is TxnCommand {
-    return command?.type === 'txn' && refusalOf(command) === null && this.#store.concernsMoreThan(command.txn, this.#mostKeys)
+    return (
+      command?.type === 'txn' && refusalOf(command) === null && keysInRanges(this.#backend, command.txn, this.#mostKeys) > this.#mostKeys
+    )
+  }
+
+  /** About how many keys it would look at or change if it were applied now. To count ends somewhere above `most`. */
+  keysConcerned(command: Command, most: number): number {
+    if (command.type === 'txn') return operationsIn(command.txn) + keysInRanges(this.#backend, command.txn, most)
+    if (command.type !== 'leaseRevoke') return 1
+    return keysOfLease(this.#backend, command.lease, '', Math.min(most + 1, LEASE_KEYS_ENDED_PER_COMMAND)).length
   }
 
   get #mostKeys(): number {
     return this.#longCommands.keys ?? LONG_COMMAND_KEYS
   }
 
-  async #applyLong(entry: AppliedCommand, command: Command | null, pause: () => Promise<void> | null): Promise<CommandResult> {
+  async #applyLong({ entry, command }: DecodedEntry, pause: () => Promise<void> | null): Promise<CommandResult> {
     this.#held = { timeMs: this.#sessions.timeMs, sessions: this.#sessions.size, sessionResults: this.#sessions.results }
     const { batch, writes, changed, commit } = this.#store.begin(entry.index)
     const steps = this.#applySteps(batch, writes, entry, command)
@@ -467,7 +463,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return this.#bytesSinceSnapshot >= this.#snapshotAfterBytes
   }
 
-  #applyOne(writes: StoreWrites, entry: AppliedCommand, command: Command | null): CommandResult {
+  #applyOne(writes: StoreWrites, { entry, command }: DecodedEntry): CommandResult {
     this.#prepare(writes, entry)
     const result = command === null ? refused('INVALID') : this.#execute(writes, command, entry.index)
     this.#finish(entry, result, writes.revision)

@@ -154,6 +154,13 @@ function drain(watcher: Watcher): string[] {
 const watch = (machine: KvStateMachine, range = EVERYTHING): Watcher =>
   machine.watches.open({ ...range, startRevision: 0, previous: true, noPut: false, noDelete: false }, () => undefined)
 
+/** As a replica does it: what the machine leaves, it is given again. */
+async function applyAll(machine: KvStateMachine, batch: readonly AppliedCommand[], isTimeUp: () => boolean): Promise<CommandResult[]> {
+  const results: CommandResult[] = []
+  while (results.length < batch.length) results.push(...(await machine.apply(batch.slice(results.length), isTimeUp)))
+  return results
+}
+
 describe('commands about ranges, in turns drawn at random', () => {
   async function check(seed: number, withCompaction: boolean): Promise<number> {
     const random = new Random(seed)
@@ -181,9 +188,7 @@ describe('commands about ranges, in turns drawn at random', () => {
         views.set(index, viewOf(reference))
       }
       let results: readonly CommandResult[] | null = null
-      const applying = machine.apply(batch)
-      if (applying instanceof Promise) void applying.then((answer) => (results = answer))
-      else results = applying
+      void applyAll(machine, batch, () => random.below(3) === 0).then((answer) => (results = answer))
       await clock.run(
         () => results !== null,
         () => {

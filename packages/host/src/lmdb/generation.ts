@@ -201,6 +201,12 @@ export class Generation implements Overlay {
     this.units.push(this.#unit)
   }
 
+  /** Comes behind the changes of a batch, which may not have gone as far as `begin` was told. */
+  end(appliedIndex: number): void {
+    const unit = this.#unit as Unit
+    unit.appliedIndex = appliedIndex
+  }
+
   set(table: Table, key: ByteString, value: Uint8Array | null): void {
     if (value !== null && this.gaps[table].size > 0) this.gaps[table].open(key)
     const unit = this.#unit as Unit

@@ -177,7 +177,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     return this.#usable()
   }
 
-  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result): Result {
+  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result {
     const reader = this.#usable()
     this.#demandNext(appliedIndex)
     this.#writing = true
@@ -185,7 +185,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
       const { gathering } = this.#backlog
       gathering.begin(appliedIndex, this.#limit)
       const result = run(new LmdbBatch(() => reader, gathering))
-      this.#appliedIndex = appliedIndex
+      this.#appliedIndex = reached?.() ?? appliedIndex
+      gathering.end(this.#appliedIndex)
       this.#consider()
       return result
     } catch (error) {

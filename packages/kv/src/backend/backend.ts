@@ -167,8 +167,11 @@ export interface Backend extends TableReader, BackendDisk {
   readonly appliedIndex: number
   /** Applied index that would be found after a loss of power now. Never above appliedIndex. */
   readonly durableIndex: number
-  /** Runs one batch; answers what `run` answers. `appliedIndex` never goes down; it may stay, for upkeep that no log entry asked for. */
-  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result): Result
+  /**
+   * Runs one batch; answers what `run` answers. `appliedIndex` never goes down; it may stay, for upkeep that no log entry asked for. A
+   * batch that may end early has `reached`, which is asked after `run`: its index is that one, at most `appliedIndex`.
+   */
+  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result
   /** Begins a batch over several turns. Until it is committed there is no other one, and no replacement is. */
   begin(appliedIndex: number): OpenBatch
   /**

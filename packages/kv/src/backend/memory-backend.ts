@@ -117,13 +117,13 @@ export class MemoryBackend extends ReadThrough implements Backend {
     return this.#usable()
   }
 
-  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result): Result {
+  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result {
     const content = this.#usable()
     this.#demandNext(appliedIndex)
     this.#writing = true
     try {
       const result = run(content)
-      this.#appliedIndex = appliedIndex
+      this.#appliedIndex = reached?.() ?? appliedIndex
       return result
     } catch (error) {
       this.#broken = error

@@ -1,15 +1,15 @@
-import { BalsaError, type ErrorCode, type SharedState } from '@balsa/raft'
+import type { SharedState } from '@balsa/raft'
 import {
   type Backend,
   type BackendTransfer,
   MAX_TABLE_KEY_BYTES,
   MAX_TABLE_VALUE_BYTES,
-  type Table,
   TABLES,
   type TableReader,
 } from '../backend/backend.js'
 import { countOf } from '../backend/all-of.js'
 import { type ByteString, bytesEqual } from '../backend/byte-string.js'
+import { demand, demandCode, demandEntries, entriesOf, show, textOf, value } from './demands.js'
 
 /** One requirement, as an executable check. Independent of any test framework: a case fails by rejecting. */
 export interface BackendConformanceCase {
@@ -36,51 +36,6 @@ export interface BackendCapabilities {
 }
 
 type Check = (fixture: BackendFixture) => Promise<void>
-
-function demand(condition: boolean, text: string): asserts condition {
-  if (!condition) throw new Error(text)
-}
-
-const show = (key: ByteString): string => (key.length > 40 ? `${JSON.stringify(key.slice(0, 20))}... (${key.length})` : JSON.stringify(key))
-const value = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
-const textOf = (bytes: Uint8Array | undefined): string | undefined => (bytes === undefined ? undefined : String.fromCharCode(...bytes))
-
-function demandCode(work: () => unknown, code: ErrorCode, what: string): void {
-  try {
-    work()
-  } catch (error) {
-    demand(error instanceof BalsaError, `${what}: throws ${String(error)} instead of a BalsaError`)
-    demand(error.code === code, `${what}: code ${error.code} instead of ${code}`)
-    return
-  }
-  throw new Error(`${what}: does not fail`)
-}
-
-/** All of a table, page by page. */
-function entriesOf(reader: TableReader, table: Table, reverse = false, limit = 7): [string, string][] {
-  const found: [string, string][] = []
-  let from = ''
-  let to: string | null = null
-  for (;;) {
-    const page = reader.page(table, { from, to, reverse }, limit)
-    for (const entry of page) found.push([entry.key, textOf(entry.value) ?? ''])
-    if (page.length < limit) return found
-    const last = page.at(-1)
-    demand(last !== undefined, 'a full page is not empty')
-    if (reverse) to = last.key
-    else from = `${last.key}\0`
-  }
-}
-
-function demandEntries(reader: TableReader, table: Table, expected: readonly (readonly [string, string])[], what: string): void {
-  const found = entriesOf(reader, table)
-  demand(found.length === expected.length, `${what}: ${found.length} entries instead of ${expected.length}`)
-  found.forEach(([key, text], at) => {
-    const [expectedKey, expectedText] = expected[at] ?? ['', '']
-    demand(key === expectedKey, `${what}: key ${show(key)} at ${at} instead of ${show(expectedKey)}`)
-    demand(text === expectedText, `${what}: another value under ${show(key)}`)
-  })
-}
 
 /** Numbers that look random and are always the same. */
 function* numbers(seed: number): Generator<number, never, undefined> {
@@ -209,6 +164,14 @@ const reading: Readonly<Record<string, Check>> = {
 }
 
 const writing: Readonly<Record<string, Check>> = {
+  'a batch that ends early has the index that it has reached': async ({ backend, reopen }) => {
+    const reached = (): number => 4
+    backend.limitDurability(4)
+    backend.write(9, (batch) => batch.put('current', 'k', value('four')), reached)
+    demand(backend.appliedIndex === 4, 'at once')
+    await backend.flush()
+    demand(reopen === undefined || (await reopen()).appliedIndex === 4, 'after a restart')
+  },
   'a batch sees what it has written so far': async ({ backend }) => {
     backend.write(1, (batch) => ['a', 'b', 'c'].forEach((key) => batch.put('current', key, value(key))))
     backend.write(2, (batch) => {

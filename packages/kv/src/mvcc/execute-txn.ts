@@ -321,12 +321,10 @@ function* deleteRange(
 }
 
 /**
- * Whether it looks at, or changes, more than so many keys, by its ranges in either branch. An estimate that is too high for what is not
- * taken, and never much too low.
+ * How many keys it looks at, or changes, by its ranges in either branch; `most` + 1 = more than `most`, which bounds the work. An estimate
+ * that is too high for what is not taken, and never much too low.
  */
-export function concernsMoreThan(tables: TableReader, txn: Txn, most: number): boolean {
-  return leftOf(tables, txn, most) < 0
-}
+export const keysInRanges = (tables: TableReader, txn: Txn, most: number): number => most - leftOf(tables, txn, most)
 
 /** What is left of so many keys. */
 function leftOf(tables: TableReader, { compares, success, failure }: Txn, most: number): number {

@@ -19,7 +19,7 @@ import type { CommandResult, KeyMetadata, RefusalCode } from '../result.js'
 import { type AlarmKind, alarmsWith, saysFull } from './alarms.js'
 import { sweep } from './compaction.js'
 import { type Counters, readCounters, writeCounters } from './counters.js'
-import { adds, concernsMoreThan, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
+import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
 import { type Steps, toEnd } from '../steps.js'
 import { HistoryEnd } from './history.js'
 import { endLease, keysOfLease, LeaseClock, leaseOf, livingLease, overdueLeases, setLease } from './leases.js'
@@ -103,20 +103,16 @@ export class MvccStore {
     return revisionRefusal(this.#counters, revision)
   }
 
-  /** Runs commands as one batch of the backend, at `index` when it is done. `finish` writes what else belongs to it. */
-  batch<Result>(index: number, run: (writes: StoreWrites) => Result, finish: (batch: WriteBatch) => void): Result {
-    return this.backend.write(index, (batch) => {
+  /** Runs commands as one batch of the backend; see `Backend.write` for `index` and `reached`. `finish` writes what else belongs to it. */
+  batch<Result>(index: number, run: (writes: StoreWrites) => Result, finish: (batch: WriteBatch) => void, reached?: () => number): Result {
+    const write = (batch: WriteBatch): Result => {
       const result = run(new StoreWrites(batch, this.#counters, this.#history, this.#leases, this.#maxHistoryRevisions, this.#journal))
       this.#history.flush(batch)
       writeCounters(batch, this.#counters)
       finish(batch)
       return result
-    })
-  }
-
-  /** Whether it is about more than so many keys. */
-  concernsMoreThan(txn: Txn, keys: number): boolean {
-    return concernsMoreThan(this.backend, txn, keys)
+    }
+    return this.backend.write(index, write, reached)
   }
 
   /**

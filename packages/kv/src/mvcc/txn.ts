@@ -114,7 +114,8 @@ function sumRefusal(txn: Txn): Refusal | null {
   }
 }
 
-const operationsIn = ({ compares, success, failure }: Txn): number =>
+/** Compares and operations, on all branches and with those nested in it. */
+export const operationsIn = ({ compares, success, failure }: Txn): number =>
   [...success, ...failure].reduce(
     (sum, operation) => sum + (operation.type === 'txn' ? operationsIn(operation.txn) : 0),
     compares.length + success.length + failure.length,

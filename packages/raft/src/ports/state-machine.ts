@@ -20,8 +20,12 @@ export interface StateMachine<Result = unknown, Query = unknown, Answer = unknow
    * next batch (back-pressure): a machine may take several turns of the event loop for one long command. Meanwhile elections, heart-beats
    * and the log go on, linearizable reads and snapshots wait, and only stale reads may call `query`: then it answers from the state before.
    * A throw stops the node: it can not know what the other members did.
+   *
+   * A machine whose commands can be costly asks `isTimeUp` after each. Once that has said true it may stop, and return the results so far:
+   * the other commands come again in the next batch, after the event loop has had a turn. Members stop at different places, so nothing but
+   * the end of the batch may depend on it.
    */
-  apply(batch: readonly AppliedCommand[]): readonly Result[] | Promise<readonly Result[]>
+  apply(batch: readonly AppliedCommand[], isTimeUp?: () => boolean): readonly Result[] | Promise<readonly Result[]>
   /** Reads applied state. Synchronous, so that nothing can be applied in between. */
   query(query: Query): Answer
   /**

@@ -69,23 +69,68 @@ describe('apply loop', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('applies fewer at a time while that takes long, and loses nothing', async () => {
-    const start = clock.now.bind(clock)
-    let spentMs = 0
-    clock.now = () => start() + spentMs
-    const apply = machine.apply.bind(machine)
-    machine.apply = (batch) => {
-      spentMs += batch.length
-      return apply(batch)
-    }
-    const limits = { maxApplyEntries: 40, maxApplyBytes: 1000, maxApplyMs: 20 }
-    loop = new ApplyLoop<number>({ core, storage, machine, clock, proposals, limits, hooks, start: START })
-    const words = Array.from({ length: 100 }, (_, at) => `w${at}`)
-    inMemory(...words)
-    commit(100)
-    await settle()
-    expect(machine.batches).toEqual([40, 20, 20, 20])
-    expect(machine.words).toEqual(words)
+  describe('with a machine that stops when its time is up', () => {
+    /** A command takes a ms for each of its bytes. */
+    beforeEach(() => {
+      let spentMs = 0
+      clock.now = () => spentMs
+      const apply = machine.apply.bind(machine)
+      machine.apply = (batch, isTimeUp?: () => boolean) => {
+        const last = batch.findIndex(({ command }) => {
+          spentMs += command.length
+          return isTimeUp?.() === true
+        })
+        return apply(last === -1 ? batch : batch.slice(0, last + 1))
+      }
+      const limits = { maxApplyEntries: 40, maxApplyBytes: 1000, maxApplyMs: 3 }
+      loop = new ApplyLoop<number>({ core, storage, machine, clock, proposals, limits, hooks, start: START })
+    })
+    const words = ['a', 'b', 'c', 'costly', 'dear', 'd', 'e']
+
+    it('gives it the rest in later turns, and is at rest in between', async () => {
+      inMemory(...words)
+      commit(7)
+      expect([loop.appliedIndex, loop.atRest]).toEqual([3, true])
+      await settle()
+      expect(applied).toEqual([3, 4, 5, 7])
+      expect(machine.words).toEqual(words)
+    })
+
+    it('counts what is no command up to the first command that was left', async () => {
+      inMemory('', 'costly', '', 'dear', '')
+      core.memory = core.memory.map((entry) => (entry.payload.length === 0 ? { ...entry, type: EntryType.noop } : entry))
+      commit(5)
+      await settle()
+      expect(applied).toEqual([3, 5])
+      expect(machine.words).toEqual(['costly', 'dear'])
+    })
+
+    it('reads entries from the disk once', async () => {
+      disk.entries = words.map((word, position) => entryOf(position + 1, word))
+      commit(7)
+      await settle()
+      expect(machine.words).toEqual(words)
+      expect(storage.readCalls).toBe(1)
+    })
+
+    it('drops a rest that a snapshot has overtaken', async () => {
+      inMemory(...words)
+      commit(7)
+      disk.entries = core.memory.splice(0)
+      install(5, 'restored')
+      loop.restore(metaOf(5), Promise.resolve())
+      await settle()
+      expect(machine.words).toEqual(['restored', 'd', 'e'])
+    })
+
+    it('stops when it leaves commands without having been told so, in this batch', async () => {
+      inMemory(...words)
+      commit(7)
+      machine.apply = () => [1]
+      await settle()
+      expect(failures).toMatchObject([{ code: 'STATE_MACHINE_FAILED' }])
+      expect(loop.appliedIndex).toBe(3)
+    })
   })
 
   it('applies only what is committed', async () => {

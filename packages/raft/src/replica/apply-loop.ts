@@ -4,7 +4,6 @@ import type { Clock } from '../ports/clock.js'
 import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../types.js'
 import { asIndex, EntryType, ZERO_INDEX, ZERO_TERM } from '../types.js'
-import { ApplyPace } from './apply-pace.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { ProposalTable } from './proposals.js'
 
@@ -13,10 +12,7 @@ export interface ApplyLimits {
   readonly maxApplyEntries: number
   /** Payload bytes in one call of `apply`; a larger single command comes alone. */
   readonly maxApplyBytes: number
-  /**
-   * How long one call of `apply` should keep the event loop, in ms: it gets fewer entries while it takes longer. Infinity: however long it
-   * takes.
-   */
+  /** After so many ms in one call of `apply` its `isTimeUp` says true. Infinity: never. */
   readonly maxApplyMs: number
 }
 
@@ -48,6 +44,8 @@ export interface ApplyHooks {
 /** Per entry, beside its payload, when the growth of the log is estimated. */
 const ENTRY_OVERHEAD_BYTES = 32
 
+const NO_ENTRIES: readonly Entry[] = []
+
 interface PendingRestore {
   readonly meta: SnapshotMeta
   /** Resolves when storage has installed the file. */
@@ -66,7 +64,6 @@ export class ApplyLoop<Result> {
   readonly #clock: Clock
   readonly #proposals: ProposalTable<Result>
   readonly #limits: ApplyLimits
-  readonly #pace: ApplyPace
   readonly #hooks: ApplyHooks
 
   #place: Place
@@ -85,6 +82,11 @@ export class ApplyLoop<Result> {
   /** Commands were left out, as a witness does. */
   #skipped = false
   #atCut: ((cut: Cut) => void)[] = []
+  /** What the state machine has left of the last batch. Kept so that entries from the disk are not read again for each of them. */
+  #rest: readonly Entry[] = NO_ENTRIES
+  #timeUpAtMs = 0
+  /** The state machine was told so during this batch: only then may it leave commands. */
+  #wasTimeUp = false
 
   constructor(options: {
     readonly core: ConsensusCore
@@ -103,7 +105,6 @@ export class ApplyLoop<Result> {
     this.#clock = options.clock
     this.#proposals = options.proposals
     this.#limits = options.limits
-    this.#pace = new ApplyPace(options.limits.maxApplyEntries, options.limits.maxApplyMs)
     this.#hooks = options.hooks
     this.#place = options.start
     this.#startIndex = options.start.index
@@ -181,10 +182,14 @@ export class ApplyLoop<Result> {
       return
     }
     const from = asIndex(this.#place.index + 1)
-    const to = asIndex(Math.min(this.#commitIndex, this.#place.index + this.#pace.entries))
+    const to = asIndex(Math.min(this.#commitIndex, this.#place.index + this.#limits.maxApplyEntries))
     const entries = this.#core.entries(from, to, this.#limits.maxApplyBytes)
-    if (entries === null) this.#readBatch(from, to)
-    else this.#apply(entries)
+    const rest = this.#rest
+    this.#rest = NO_ENTRIES
+    if (entries !== null) this.#apply(entries)
+    // A snapshot may have come in between.
+    else if (rest[0]?.index === from) this.#apply(rest)
+    else this.#readBatch(from, to)
   }
 
   #readBatch(from: LogIndex, to: LogIndex): void {
@@ -213,9 +218,7 @@ export class ApplyLoop<Result> {
       this.#applied(entries, [])
       return
     }
-    const startMs = this.#clock.now()
     const results = this.#callMachine(commands)
-    this.#pace.took(entries.length, this.#clock.now() - startMs)
     if (isPromise(results)) {
       const guarded = results.catch((error: unknown) => {
         throw machineFailure('apply', error)
@@ -226,15 +229,20 @@ export class ApplyLoop<Result> {
     }
   }
 
-  #answered(entries: readonly Entry[], { length }: readonly AppliedCommand[], results: readonly Result[]): void {
+  #answered(entries: readonly Entry[], commands: readonly AppliedCommand[], results: readonly Result[]): void {
+    const { length } = commands
     const given: unknown = results
-    if (!Array.isArray(given) || length !== given.length) {
+    if (!Array.isArray(given) || given.length > length || given.length < (this.#wasTimeUp ? 1 : length)) {
       const answer = Array.isArray(given) ? `${given.length} results` : String(given)
       throw new BalsaError('STATE_MACHINE_FAILED', `the state machine answered ${length} commands with ${answer}`, {
         hint: '`apply` returns a list with one result for each command.',
       })
     }
-    this.#applied(entries, results)
+    const firstLeft = commands[results.length]
+    if (firstLeft === undefined) return this.#applied(entries, results)
+    const done = firstLeft.index - this.#place.index - 1
+    this.#rest = entries.slice(done)
+    this.#applied(entries.slice(0, done), results)
   }
 
   /** What a witness leaves out is missing for ever, also when the change that made it one is undone. */
@@ -262,12 +270,16 @@ export class ApplyLoop<Result> {
   }
 
   #callMachine(commands: readonly AppliedCommand[]): readonly Result[] | Promise<readonly Result[]> {
+    this.#timeUpAtMs = this.#clock.now() + this.#limits.maxApplyMs
+    this.#wasTimeUp = false
     try {
-      return this.#machine.apply(commands)
+      return this.#machine.apply(commands, this.#isTimeUp)
     } catch (error) {
       throw machineFailure('apply', error)
     }
   }
+
+  readonly #isTimeUp = (): boolean => (this.#wasTimeUp ||= this.#clock.now() >= this.#timeUpAtMs)
 
   #applied(entries: readonly Entry[], results: readonly Result[]): void {
     let bytes = 0

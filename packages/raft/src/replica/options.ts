@@ -65,7 +65,7 @@ const DEFAULT_LIMITS: ReplicaLimits = {
   maxPendingProposals: 100_000,
   maxApplyEntries: 1024,
   maxApplyBytes: 4 * MIB,
-  maxApplyMs: Infinity,
+  maxApplyMs: 2,
   maxPendingReads: 100_000,
   snapshotBytesPerSecond: 64 * MIB,
 }

@@ -8,7 +8,6 @@ import { meteredStateMachine, MeteredTransport } from '../metrics/metered-ports.
 const COMMAND_OVERHEAD_BYTES = 1024
 /** Applied in one go, at some 20 us each, unless that takes too long: then others have their turn. */
 const MAX_APPLY_ENTRIES = 256
-const MAX_APPLY_MS = 2
 
 /**
  * A timer can do no less. Whoever waits is mostly joined before: only what nobody joins takes so much longer, and that is not tried often.
@@ -66,7 +65,6 @@ export function openReplica(
     limits: {
       maxCommandBytes: MAX_REQUEST_BYTES + COMMAND_OVERHEAD_BYTES,
       maxApplyEntries: MAX_APPLY_ENTRIES,
-      maxApplyMs: MAX_APPLY_MS,
       snapshotBytesPerSecond: SNAPSHOT_BYTES_PER_SECOND,
     },
     gatherMs: GATHER_MS,

@@ -169,16 +169,16 @@ export function meteredStateMachine<Result, Query, Answer>(
     metrics.appliedCommands.increment({}, commands)
   }
   return {
-    apply: (batch: readonly AppliedCommand[]) => {
+    apply: (batch: readonly AppliedCommand[], isTimeUp) => {
       const startMs = clock.now()
-      const results = inner.apply(batch)
+      const results = inner.apply(batch, isTimeUp)
       if ('then' in results) {
         return results.then((answers) => {
-          observe(batch.length, startMs)
+          observe(answers.length, startMs)
           return answers
         })
       }
-      observe(batch.length, startMs)
+      observe(results.length, startMs)
       return results
     },
     query: (query) => {

@@ -108,9 +108,9 @@ export class SimTables implements Backend {
     return this.#inner.countSome(table, range, most)
   }
 
-  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result): Result {
+  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result {
     if (this.#failure !== null) throw this.#failure
-    const result = this.#inner.write(appliedIndex, run)
+    const result = this.#inner.write(appliedIndex, run, reached)
     this.#waiting++
     this.#begin()
     return result

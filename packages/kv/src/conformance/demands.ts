@@ -1,0 +1,51 @@
+/** What the checks of a backend are written with. Each demand fails by throwing. */
+import { BalsaError, type ErrorCode } from '@balsa/raft'
+import type { Table, TableReader } from '../backend/backend.js'
+import type { ByteString } from '../backend/byte-string.js'
+
+export function demand(condition: boolean, text: string): asserts condition {
+  if (!condition) throw new Error(text)
+}
+
+export const show = (key: ByteString): string =>
+  key.length > 40 ? `${JSON.stringify(key.slice(0, 20))}... (${key.length})` : JSON.stringify(key)
+export const value = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
+export const textOf = (bytes: Uint8Array | undefined): string | undefined =>
+  bytes === undefined ? undefined : String.fromCharCode(...bytes)
+
+export function demandCode(work: () => unknown, code: ErrorCode, what: string): void {
+  try {
+    work()
+  } catch (error) {
+    demand(error instanceof BalsaError, `${what}: throws ${String(error)} instead of a BalsaError`)
+    demand(error.code === code, `${what}: code ${error.code} instead of ${code}`)
+    return
+  }
+  throw new Error(`${what}: does not fail`)
+}
+
+/** All of a table, page by page. */
+export function entriesOf(reader: TableReader, table: Table, reverse = false, limit = 7): [string, string][] {
+  const found: [string, string][] = []
+  let from = ''
+  let to: string | null = null
+  for (;;) {
+    const page = reader.page(table, { from, to, reverse }, limit)
+    for (const entry of page) found.push([entry.key, textOf(entry.value) ?? ''])
+    if (page.length < limit) return found
+    const last = page.at(-1)
+    demand(last !== undefined, 'a full page is not empty')
+    if (reverse) to = last.key
+    else from = `${last.key}\0`
+  }
+}
+
+export function demandEntries(reader: TableReader, table: Table, expected: readonly (readonly [string, string])[], what: string): void {
+  const found = entriesOf(reader, table)
+  demand(found.length === expected.length, `${what}: ${found.length} entries instead of ${expected.length}`)
+  found.forEach(([key, text], at) => {
+    const [expectedKey, expectedText] = expected[at] ?? ['', '']
+    demand(key === expectedKey, `${what}: key ${show(key)} at ${at} instead of ${show(expectedKey)}`)
+    demand(text === expectedText, `${what}: another value under ${show(key)}`)
+  })
+}
