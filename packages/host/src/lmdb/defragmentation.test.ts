@@ -5,7 +5,8 @@ import type { FileSystem } from '@balsa/raft'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { EndingFileSystem } from '../ending-file-system.test-support.js'
-import type { LmdbBackend, LmdbBackendOptions } from './lmdb-backend.js'
+import type { LmdbBackend } from './lmdb-backend.js'
+import type { LmdbBackendOptions } from './lmdb-options.js'
 import { newDirectory, open } from './lmdb-backend.test-support.js'
 
 /** Very different keys and values, of which some are longer than a page or than LMDB's keys. */

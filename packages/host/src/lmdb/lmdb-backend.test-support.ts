@@ -1,9 +1,10 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach } from 'vitest'
+import { afterEach, expect } from 'vitest'
 import { NodeFileSystem } from '../node-file-system.js'
-import { LmdbBackend, type LmdbBackendOptions } from './lmdb-backend.js'
+import { LmdbBackend } from './lmdb-backend.js'
+import type { LmdbBackendOptions } from './lmdb-options.js'
 
 const directories: string[] = []
 const backends: LmdbBackend[] = []
@@ -25,4 +26,13 @@ export async function open(directory: string, options: Partial<LmdbBackendOption
   const backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory, ...options })
   backends.push(backend)
   return backend
+}
+
+/** Flips the lowest bit of the last byte of `text`, wherever a data file that nobody has open holds it. */
+export async function damage(directory: string, text: string): Promise<void> {
+  const path = join(directory, (await readFile(join(directory, 'CURRENT'), 'latin1')).trim())
+  const content = await readFile(path, 'latin1')
+  expect(content.includes(text)).toBe(true)
+  const flipped = text.slice(0, -1) + String.fromCharCode(text.charCodeAt(text.length - 1) ^ 1)
+  await writeFile(path, content.split(text).join(flipped), 'latin1')
 }

@@ -3,9 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { TABLES } from '@balsa/kv'
 import { backendConformance } from '@balsa/kv/conformance'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { NodeFileSystem } from '../node-file-system.js'
-import { LmdbBackend, type LmdbBackendOptions } from './lmdb-backend.js'
+import { LmdbBackend } from './lmdb-backend.js'
+import type { LmdbBackendOptions } from './lmdb-options.js'
 
 const fileSystem = new NodeFileSystem()
 
@@ -50,6 +51,23 @@ describe('LmdbBackend conforms to Backend also when everything goes to the disk 
 })
 
 describe('LmdbBackend', () => {
+  it('makes nothing durable of a batch that has thrown, also when the time comes for those before it', async () => {
+    const { backend, reopen, dispose } = await fixture()
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    backend.write(1, (batch) => batch.put('current', 'whole', Uint8Array.of(1)))
+    const fail = (): void =>
+      backend.write(2, (batch) => {
+        batch.put('current', 'half', Uint8Array.of(2))
+        throw new Error('a bug')
+      })
+    expect(fail).toThrow('a bug')
+    vi.runOnlyPendingTimers()
+    vi.useRealTimers()
+    const again = await reopen()
+    expect([again.appliedIndex, again.get('current', 'half')]).toEqual([0, undefined])
+    await dispose()
+  })
+
   it('gives back the pages of a large value that a small one replaces, also when both go to the disk together', async () => {
     const { backend, dispose } = await fixture()
     for (const table of ['current', 'history'] as const) {

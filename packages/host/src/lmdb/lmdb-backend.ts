@@ -19,7 +19,7 @@ import {
   ReadThrough,
   type WriteBatch,
 } from '@balsa/kv'
-import { BalsaError, type FileSystem, type IncomingState, invariant, type SharedState } from '@balsa/raft'
+import { BalsaError, type FileSystem, type IncomingState, invariant, messageOf, type SharedState } from '@balsa/raft'
 import { Backlog } from './backlog.js'
 import { CurrentFile } from './current-file.js'
 import { copyWithoutGaps } from './defragmentation.js'
@@ -29,34 +29,10 @@ import { LayeredReader } from './layered-reader.js'
 import { LmdbBatch, LmdbOpenBatch } from './lmdb-batch.js'
 import { loadEngine } from './engine.js'
 import { LmdbFile } from './lmdb-file.js'
+import { LARGE_UNIT_CHANGES, type LmdbBackendOptions, MAX_DELAY_MS, SMALL_FILE_BYTES, THREAD_CHANGES } from './lmdb-options.js'
 import { LmdbReplacement } from './lmdb-replacement.js'
 import { IncomingFile, shareFile } from './lmdb-transfer.js'
 import { breathe, Slice } from './slice.js'
-
-export interface LmdbBackendOptions {
-  readonly fileSystem: FileSystem
-  /** Made when it is missing. Nobody else may use it at the same time. */
-  readonly directory: string
-  /** A batch goes to the disk after this long at the latest, in ms. The log has it meanwhile. */
-  readonly maxDelayMs?: number
-  /** Bytes of address space that a file begins with; it grows by itself. For tests. */
-  readonly mapBytes?: number
-  /** A unit of more changes is handed to LMDB in many steps. For tests. */
-  readonly largeUnitChanges?: number
-  /** A generation of so many changes is written by a thread of its own. For tests. */
-  readonly threadChanges?: number
-  /** A data file up to this size goes to another member as it is. For tests. */
-  readonly smallFileBytes?: number
-}
-
-/** Changes that go together change fewer pages. What is gathered at full speed is as much, and applied again as quickly after a crash. */
-const MAX_DELAY_MS = 5000
-/** More of them are not handed over in one turn: some ms. */
-const LARGE_UNIT_CHANGES = 16_384
-/** A larger data file goes to another member without its free pages if they are more than the others. */
-const SMALL_FILE_BYTES: number = 256 * 1024 * 1024
-/** A generation of so many changes is worth a thread of its own. */
-const THREAD_CHANGES = 4096
 
 /** A data file and how many look at it. */
 interface OpenFile {
@@ -95,8 +71,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   #appliedIndex: number
   #durableIndex: number
   #writing = false
-  #broken: unknown = null
-  /** The disk has failed. */
+  /** The disk has failed, or a batch. Nothing more sets out for the disk then. */
   #failure: BalsaError | null = null
   #replacement: LmdbReplacement | null = null
   #timer: NodeJS.Timeout | null = null
@@ -125,7 +100,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#largeUnitChanges = options.largeUnitChanges ?? LARGE_UNIT_CHANGES
     this.#threadChanges = options.threadChanges ?? THREAD_CHANGES
     this.#smallFileBytes = options.smallFileBytes ?? SMALL_FILE_BYTES
-    this.#live = { file, name, holders: 1, replaced: false }
+    this.#live = this.#takeUp(file, name)
     this.#appliedIndex = file.appliedIndex
     this.#durableIndex = file.appliedIndex
     this.#reader = this.#layers()
@@ -190,7 +165,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
       this.#consider()
       return result
     } catch (error) {
-      this.#broken = error
+      this.#failure ??= new BalsaError('STATE_MACHINE_FAILED', `a batch has failed half-way: ${messageOf(error)}`, { cause: error })
+      this.#settle()
       throw error
     } finally {
       this.#writing = false
@@ -261,7 +237,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     // In the same turn: whoever brings another content from here on comes later.
     if (!isWanted()) return this.#release({ file, name, holders: 1, replaced: true })
     await this.#makeCurrent(file, () => this.#current.point(name))
-    this.#live = { file, name, holders: 1, replaced: false }
+    this.#live = this.#takeUp(file, name)
     this.#relayer()
     live.replaced = true
     this.#release(live)
@@ -407,7 +383,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   async #close(flush: boolean): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
-    const usable = this.#broken === null && this.#failure === null
+    const usable = this.#failure === null
     this.#failure ??= new BalsaError('STOPPED', 'the backend is closed')
     for (const wake of this.#limited.splice(0)) wake()
     await this.#replacement?.abort()
@@ -560,7 +536,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     invariant(!this.#writing && this.#open === null, 'no replacement in the middle of a batch')
     const old = this.#live
     const committed = this.#committed
-    this.#live = { file, name, holders: 1, replaced: false }
+    this.#live = this.#takeUp(file, name)
     this.#backlog.clear()
     for (const wake of this.#limited.splice(0)) wake()
     this.#reader = this.#layers()
@@ -570,6 +546,15 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#removing = Promise.all([this.#removing, committed.then(() => this.#release(old))])
     this.#considerQuiet()
     this.#settle()
+  }
+
+  /** Damage ends the backend, whoever finds it: what else is damaged nobody knows. */
+  #takeUp(file: LmdbFile, name: string): OpenFile {
+    const open = { file, name, holders: 1, replaced: false }
+    file.lookForDamage((error) => {
+      if (!open.replaced) this.#failed(error)
+    })
+    return open
   }
 
   /** The last one who looks at a replaced file closes and removes it. If that fails, the next start does. */
@@ -590,7 +575,6 @@ export class LmdbBackend extends ReadThrough implements Backend {
 
   #usable(): LayeredReader {
     if (this.#closing !== null) throw new BalsaError('STOPPED', 'the backend is closed')
-    if (this.#broken !== null) throw new BalsaError('STATE_MACHINE_FAILED', 'a batch has failed half-way', { cause: this.#broken })
     if (this.#failure !== null) throw this.#failure
     return this.#reader
   }

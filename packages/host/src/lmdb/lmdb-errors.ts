@@ -40,3 +40,6 @@ export function lmdbFailure(operation: string, path: string, cause: unknown): Ba
       : 'Check the disk, what is left of it, and the limit of the length of files (ulimit -f); then start the member again.'
   return new BalsaError('IO_ERROR', text, { cause, hint })
 }
+
+/** For what LMDB has not noticed itself. */
+export const damageIn = (path: string, what: string): BalsaError => new BalsaError('CORRUPT', `${path} is damaged: ${what}`)

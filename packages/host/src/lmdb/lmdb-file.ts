@@ -9,14 +9,16 @@
  */
 import { type ByteString, perTable, type Table, TABLES } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
+import { checkedValue, withChecksum } from './checksum.js'
 import { cutShort } from './cut-short.js'
 import { type EngineRoot, type EngineTable, openEngine } from './engine.js'
 import { readKey, writeKey } from './key-encoder.js'
-import { lmdbFailure } from './lmdb-errors.js'
-import { LmdbView, plain, valueEncoder } from './lmdb-view.js'
+import { damageIn, lmdbFailure } from './lmdb-errors.js'
+import { LmdbView, valueEncoder } from './lmdb-view.js'
 import { type KeySpace, markerOf, placesOf, WHOLE_KEY_BYTES } from './long-keys.js'
 import { Outcomes } from './outcomes.js'
-import { NO_MARKER, REMOVED } from './slab.js'
+import { Scrub } from './scrub.js'
+import { NO_MARKER } from './slab.js'
 import { SinglePages } from './single-pages.js'
 import { Slice } from './slice.js'
 import { type Changes, decodeChanges, encodeChanges, endOfPiece, joined, partsOf, pieceOf } from './staged-changes.js'
@@ -78,6 +80,8 @@ export class LmdbFile {
   readonly #outcomes: Outcomes
   readonly #pages: SinglePages
   #writer: WriterThread | null = null
+  #scrub: Scrub | null = null
+  #onDamage: ((error: unknown) => void) | null = null
   /** Number of the newest unit that was handed over. */
   #unit = 0
   /** Log index of the newest unit that was handed over. */
@@ -89,8 +93,7 @@ export class LmdbFile {
   #untouched: Set<Table> = new Set()
   #closed: Promise<void> | null = null
 
-  private constructor(options: WriterFile['options']) {
-    const root = openEngine({ ...options, keyEncoder })
+  private constructor(root: EngineRoot, options: WriterFile['options']) {
     const inTables = { ...IN_TABLES, keyEncoder, encoder: valueEncoder }
     this.path = options.path
     this.#options = options
@@ -103,7 +106,7 @@ export class LmdbFile {
     this.#staged = root.openDB({ ...inTables, name: STAGED })
     this.view = new LmdbView(this, null)
     this.#untouched = new Set(TABLES.filter((table) => this.view.entries(table, '', null, false, 1, false).length === 0))
-    const state = this.#state.getBinary(STATE_KEY)
+    const state = this.#readOwn(this.#state, STATE_KEY)
     this.#isNew = state === undefined
     const numbers = state === undefined ? { appliedIndex: 0, unit: 0, isStaged: false } : decodeState(state)
     this.appliedIndex = numbers.appliedIndex
@@ -114,8 +117,9 @@ export class LmdbFile {
 
   /** Makes the file when it is missing. Throws IO_ERROR, DISK_FULL, CORRUPT (fatal). */
   static open({ path, noSync = false, mapBytes = MAP_BYTES }: LmdbFileOptions): LmdbFile {
+    let root: EngineRoot | undefined
     try {
-      return new LmdbFile({
+      const options = {
         path,
         noSubdir: true,
         maxDbs: MAX_DATABASES,
@@ -130,8 +134,12 @@ export class LmdbFile {
         maxFreeSpaceToRetain: MOST_FREE_TO_RETAIN,
         eventTurnBatching: false,
         ...IN_TABLES,
-      })
+      }
+      root = openEngine({ ...options, keyEncoder })
+      return new LmdbFile(root, options)
     } catch (error) {
+      // Why it cannot be opened says more than why it cannot be closed.
+      root?.close().catch(() => undefined)
       throw lmdbFailure('open', path, error)
     }
   }
@@ -153,8 +161,21 @@ export class LmdbFile {
     try {
       return new LmdbView(this, this.#root.useReadTransaction())
     } catch (error) {
-      throw lmdbFailure('read', this.path, error)
+      throw this.readFailure(error)
     }
+  }
+
+  /** Tells of damage that any read meets, and looks for it where nobody reads, until the file is closed. */
+  lookForDamage(onDamage: (error: unknown) => void): void {
+    this.#onDamage = onDamage
+    this.#scrub = new Scrub(this.view, onDamage)
+  }
+
+  /** What a read throws. */
+  readFailure(cause: unknown): BalsaError {
+    const error = lmdbFailure('read', this.path, cause)
+    if (error.code === 'CORRUPT') this.#onDamage?.(error)
+    return error
   }
 
   /** For what is written next. Nothing may be written before it resolves. */
@@ -210,7 +231,7 @@ export class LmdbFile {
       const to = endOfPiece(changes, from)
       const parts = partsOf(pieces.length, encodeChanges(changes, from, to))
       const putAside = (): void => {
-        for (const { key, value } of parts) this.#staged.put(key, value)
+        for (const { key, value } of parts) this.#staged.put(key, withChecksum(key, value))
       }
       if (!(await work.next(() => this.#step(before, false, putAside)))) return false
       pieces.push({ from, to, keys: parts.map(({ key }) => key) })
@@ -253,9 +274,17 @@ export class LmdbFile {
     this.renew()
   }
 
+  /** A record that is of no table. */
+  #readOwn(database: EngineTable, key: string): Uint8Array | undefined {
+    const stored = database.getBinary(key)
+    const value = stored === undefined ? undefined : checkedValue(key, stored)
+    if (value === null) throw damageIn(this.path, 'a record of its own does not match its checksum, or is of a build that wrote none')
+    return value
+  }
+
   #readStaged(keys: readonly string[]): Changes {
     try {
-      return decodeChanges(joined(keys.map((key) => plain(this.#staged.getBinary(key)) ?? NOTHING)))
+      return decodeChanges(joined(keys.map((key) => this.#readOwn(this.#staged, key) ?? NOTHING)))
     } catch (cause) {
       throw new BalsaError('CORRUPT', `what was put aside in ${this.path} cannot be read`, { cause })
     }
@@ -290,11 +319,13 @@ export class LmdbFile {
       const key = keys[at] as ByteString
       const place = places[at] as number
       this.#untouched.delete(table)
+      const value = slab.view(place)
+      const stored = value === undefined ? null : withChecksum(key, value)
       if (place === NO_MARKER) this.#removeMarker(table, key)
-      else if (key.length > WHOLE_KEY_BYTES) this.#putLong(table, key, place === REMOVED ? null : slab.handOut(place))
-      else if (place === REMOVED) this.#tables[table].remove(key)
-      else if (ascending) this.#append(this.#tables[table], key, slab.handOut(place))
-      else this.#tables[table].put(key, slab.handOut(place))
+      else if (key.length > WHOLE_KEY_BYTES) this.#putLong(table, key, stored)
+      else if (stored === null) this.#tables[table].remove(key)
+      else if (ascending) this.#append(this.#tables[table], key, stored)
+      else this.#tables[table].put(key, stored)
     }
   }
 
@@ -325,7 +356,7 @@ export class LmdbFile {
 
   /** Log index of the newest unit that is committed. To be asked while nothing is being written. */
   get committedIndex(): number {
-    const state = this.#state.getBinary(STATE_KEY)
+    const state = this.#readOwn(this.#state, STATE_KEY)
     return state === undefined ? 0 : decodeState(state).appliedIndex
   }
 
@@ -367,6 +398,7 @@ export class LmdbFile {
   }
 
   async #close(empty?: () => Promise<void>): Promise<void> {
+    this.#scrub?.stop()
     await this.#pages.close()
     await this.#writer?.close()
     const isAnswering = this.#isAnswering()
@@ -425,7 +457,7 @@ function encodeState(appliedIndex: number, unit: number, isStaged = false): Uint
   bytes.writeBigUInt64LE(BigInt(appliedIndex), 0)
   bytes.writeBigUInt64LE(BigInt(unit), NUMBER_BYTES)
   if (isStaged) bytes.writeBigUInt64LE(1n, 2 * NUMBER_BYTES)
-  return bytes
+  return withChecksum(STATE_KEY, bytes)
 }
 
 function decodeState(bytes: Uint8Array): { readonly appliedIndex: number; readonly unit: number; readonly isStaged: boolean } {

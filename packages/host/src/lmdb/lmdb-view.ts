@@ -1,7 +1,9 @@
 import { behindPrefix, type ByteString, countedKeys, type CountedKeys, type Table, type TableEntry } from '@balsa/kv'
+import type { BalsaError } from '@balsa/raft'
+import { checkedValue } from './checksum.js'
 import type { EngineTable, RangeOptions, ReadBuffer, ReadOptions, Transaction } from './engine.js'
 import { copyOf } from './copy-of.js'
-import { lmdbFailure } from './lmdb-errors.js'
+import { damageIn } from './lmdb-errors.js'
 import { type KeySpace, MARKER_END, placesOf, rootSpace, spaceBehind, TAG_BYTES, WHOLE_KEY_BYTES } from './long-keys.js'
 
 type Visit = (key: ByteString, value: Uint8Array) => boolean
@@ -13,6 +15,7 @@ interface ViewedFile {
   tableOf(table: Table): EngineTable
   databaseOf(space: KeySpace): EngineTable
   readonly longKeys: EngineTable
+  readFailure(cause: unknown): BalsaError
 }
 
 /** How one reads: through the present state, or through one moment. */
@@ -30,11 +33,11 @@ export class LmdbView {
   get(table: Table, key: ByteString): Uint8Array | undefined {
     if (this.#file.isUntouched(table)) return undefined
     try {
-      if (key.length <= WHOLE_KEY_BYTES) return this.#read(this.#file.tableOf(table), key)
+      if (key.length <= WHOLE_KEY_BYTES) return this.#read(table, key, this.#file.tableOf(table), key)
       const { space, key: place } = placesOf(table, key).end
-      return plain(this.#file.databaseOf(space).getBinary(place, this.#options))
+      return this.#read(table, key, this.#file.databaseOf(space), place)
     } catch (error) {
-      throw lmdbFailure('read', this.#file.path, error)
+      throw this.#file.readFailure(error)
     }
   }
 
@@ -43,14 +46,21 @@ export class LmdbView {
     try {
       return this.#file.tableOf(table).getBinaryFast(key, this.#options) !== undefined
     } catch (error) {
-      throw lmdbFailure('read', this.#file.path, error)
+      throw this.#file.readFailure(error)
     }
   }
 
-  #read(table: EngineTable, key: ByteString): Uint8Array | undefined {
-    const bytes = table.getBinaryFast(key, this.#options)
-    if (bytes === undefined) return undefined
-    return bytes.isGlobal === true ? copyOf(bytes.subarray(0, bytes.length)) : plain(table.getBinary(key, this.#options))
+  /** `place`: the key as that database knows it. */
+  #read(table: Table, key: ByteString, database: EngineTable, place: ByteString): Uint8Array | undefined {
+    const stored = database.getBinaryFast(place, this.#options)
+    return stored === undefined ? undefined : copyOf(this.#checked(table, key, stored))
+  }
+
+  #checked(table: Table, key: ByteString, stored: Uint8Array): Uint8Array {
+    const value = checkedValue(key, stored)
+    // Without the key: this goes into logs, and to clients that may not read it.
+    if (value === null) throw damageIn(this.#file.path, `an entry of the table "${table}" does not match its checksum`)
+    return value
   }
 
   /** As TableReader.page; without `withValues` all values are empty. */
@@ -64,9 +74,28 @@ export class LmdbView {
     try {
       this.#walk(rootSpace(table), '', from, to, reverse, withValues, visit)
     } catch (error) {
-      throw lmdbFailure('read', this.#file.path, error)
+      throw this.#file.readFailure(error)
     }
     return found
+  }
+
+  /**
+   * Reads entries from a key on, one at least, until `isEnough`. Answers where to go on; null = the table has ended. Throws CORRUPT
+   * (fatal), also for an entry that is whole, but out of order or not found by its key: then a page is damaged that leads to it.
+   */
+  check(table: Table, from: ByteString, isEnough: () => boolean): ByteString | null {
+    if (this.#file.isUntouched(table)) return null
+    let next = from
+    const visit: Visit = (key) => {
+      if (key < next || !this.has(table, key)) throw damageIn(this.#file.path, `an entry of the table "${table}" is out of its place`)
+      next = `${key}\0`
+      return !isEnough()
+    }
+    try {
+      return this.#walk(rootSpace(table), '', from, null, false, true, visit) ? null : next
+    } catch (error) {
+      throw this.#file.readFailure(error)
+    }
   }
 
   /** As TableReader.countSome. */
@@ -80,7 +109,7 @@ export class LmdbView {
           )
         : this.#skipSome(table, from, to, most)
     } catch (error) {
-      throw lmdbFailure('read', this.#file.path, error)
+      throw this.#file.readFailure(error)
     }
   }
 
@@ -118,7 +147,9 @@ export class LmdbView {
     }
     const step = (engineKey: string, value: Uint8Array): boolean => {
       const piece = tag === '' ? engineKey : engineKey.slice(TAG_BYTES)
-      return piece.length > room ? behind(piece.slice(0, room)) : visit(prefix === '' ? piece : prefix + piece, value)
+      if (piece.length > room) return behind(piece.slice(0, room))
+      const key = prefix === '' ? piece : prefix + piece
+      return visit(key, withValues ? this.#checked(table, key, value) : value)
     }
     if (withValues) {
       for (const { key, value } of database.getRange(options)) if (!step(key, value)) return false
@@ -149,12 +180,5 @@ function boundsIn({ tag, room }: KeySpace, from: ByteString, to: ByteString | nu
 /** For whole ranges: the library itself would make memory of its own for each value. */
 export const valueEncoder = {
   encode: (value: Uint8Array): Uint8Array => value,
-  decode: (bytes: ReadBuffer, length: number): Uint8Array => (bytes.isGlobal === true ? copyOf(bytes.subarray(0, length)) : plain(bytes)),
-}
-
-/** The library answers with buffers, of which `slice` does not copy. */
-export function plain(bytes: Uint8Array): Uint8Array
-export function plain(bytes: Uint8Array | undefined): Uint8Array | undefined
-export function plain(bytes: Uint8Array | undefined): Uint8Array | undefined {
-  return bytes === undefined ? undefined : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
+  decode: (bytes: ReadBuffer, length: number): Uint8Array => (bytes.isGlobal === true ? copyOf(bytes.subarray(0, length)) : bytes),
 }

@@ -1,5 +1,6 @@
 import { TABLES } from '@balsa/kv'
 import { describe, expect, it } from 'vitest'
+import { withChecksum } from './checksum.js'
 import { Unit } from './generation.js'
 import { inOrder, packChanges, unpackChanges } from './packed-changes.js'
 import { NO_MARKER } from './slab.js'
@@ -21,12 +22,14 @@ describe('packChanges', () => {
       0,
     ]
     expect([...(packChanges(unit) as Uint8Array)]).toEqual([
-      ...head('current', 0, 4, 2),
-      ...[107, 101, 121, 255, 7, 8],
+      ...head('current', 0, 4, 6),
+      ...[107, 101, 121, 255],
+      ...withChecksum('key\u00ff', Uint8Array.of(7, 8)),
       ...head('history', 1, 300, 0),
       ...Array.from({ length: 300 }, () => 120),
-      ...head('meta', 0, 1, 0),
+      ...head('meta', 0, 1, 4),
       109,
+      ...withChecksum('m', new Uint8Array(0)),
     ])
   })
 

@@ -2,8 +2,11 @@
  * Changes as bytes that another thread takes over without a copy:
  *
  *     change   u8 table | u8 kind: 0 value, 1 removed | u16le length of the key | u32le length of the value | key | value
+ *
+ * Values are as they are stored, with their checksums.
  */
 import { type Table, TABLES } from '@balsa/kv'
+import { CHECKSUM_BYTES, writeChecked } from './checksum.js'
 import { writeKey } from './key-encoder.js'
 import { WHOLE_KEY_BYTES } from './long-keys.js'
 import { NO_MARKER, REMOVED } from './slab.js'
@@ -19,7 +22,7 @@ export function packChanges({ slab, tables, keys, places }: Changes): Uint8Array
   for (const [at, key] of keys.entries()) {
     const place = places[at] as number
     if (key.length > WHOLE_KEY_BYTES || place === NO_MARKER) return null
-    size += HEAD_BYTES + key.length + slab.lengthAt(place)
+    size += HEAD_BYTES + key.length + (place === REMOVED ? 0 : slab.lengthAt(place) + CHECKSUM_BYTES)
   }
   const bytes = Buffer.from(new ArrayBuffer(size))
   let to = 0
@@ -30,13 +33,13 @@ export function packChanges({ slab, tables, keys, places }: Changes): Uint8Array
     const keyBytes = key.length
     bytes[to + 2] = keyBytes & 0xff
     bytes[to + 3] = keyBytes >>> 8
-    const valueBytes = value?.length ?? 0
+    const valueBytes = value === undefined ? 0 : value.length + CHECKSUM_BYTES
     bytes[to + 4] = valueBytes & 0xff
     bytes[to + 5] = (valueBytes >>> 8) & 0xff
     bytes[to + 6] = (valueBytes >>> 16) & 0xff
     bytes[to + 7] = valueBytes >>> 24
     to = writeKey(key, bytes, to + HEAD_BYTES)
-    if (value !== undefined) bytes.set(value, to)
+    if (value !== undefined) writeChecked(key, value, bytes, to)
     to += valueBytes
   }
   return bytes

@@ -10,8 +10,7 @@ describe('Slab', () => {
     const added = lengths.map((length) => ({ length, place: slab.add(valueOf(length)) }))
     for (const { length, place } of added) {
       expect(Buffer.compare(slab.read(place) as Uint8Array, valueOf(length))).toBe(0)
-      const given: Uint8Array & { start?: number; end?: number } = slab.handOut(place)
-      expect(Buffer.compare(given.subarray(given.start, given.end), valueOf(length))).toBe(0)
+      expect(Buffer.compare(slab.view(place) as Uint8Array, valueOf(length))).toBe(0)
     }
     expect(slab.read(REMOVED)).toBe(undefined)
   })
@@ -45,7 +44,7 @@ describe('Slab', () => {
 
   it('has the memory of one that was given back, and what was read from that stays as it was', () => {
     const fill = (slab: Slab, byte: number): number[] => Array.from({ length: 20_000 }, () => slab.add(new Uint8Array(200).fill(byte)))
-    const buffersOf = (slab: Slab, places: readonly number[]): Set<unknown> => new Set(places.map((place) => slab.handOut(place).buffer))
+    const buffersOf = (slab: Slab, places: readonly number[]): Set<unknown> => new Set(places.map((place) => slab.view(place)?.buffer))
     const first = new Slab()
     const places = fill(first, 1)
     const buffers = buffersOf(first, places)

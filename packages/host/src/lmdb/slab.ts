@@ -15,16 +15,7 @@ export const REMOVED = -1
 /** In place of a value: no key is left behind the marker of this key, so the marker goes. */
 export const NO_MARKER = -2
 
-/**
- * LMDB's JavaScript side reads a value from `start` to `end` of a buffer that has these, without making a new view of it, and keeps its
- * address.
- */
-interface Chunk extends Uint8Array {
-  start?: number
-  end?: number
-}
-
-const NO_CHUNK: Chunk = new Uint8Array(0)
+const NO_CHUNK: Uint8Array = new Uint8Array(0)
 
 /** A moment of a slab. */
 export interface SlabMark {
@@ -42,8 +33,8 @@ const HEAD_BYTES = LENGTH_BYTES + NOTE_BYTES
  * the whole.
  */
 export class Slab {
-  readonly #chunks: Chunk[] = []
-  #newest: Chunk = NO_CHUNK
+  readonly #chunks: Uint8Array[] = []
+  #newest: Uint8Array = NO_CHUNK
   #used = 0
   readonly #large: Uint8Array[] = []
   readonly #largeNotes: number[] = []
@@ -79,7 +70,7 @@ export class Slab {
   noteAt(place: number): number {
     if (place <= FIRST_LARGE) return this.#largeNotes[FIRST_LARGE - place] as number
     const at = place % CHUNK_PLACES
-    const chunk = this.#chunks[(place - at) / CHUNK_PLACES] as Chunk
+    const chunk = this.#chunks[(place - at) / CHUNK_PLACES] as Uint8Array
     const low = (chunk[at + 2] as number) | ((chunk[at + 3] as number) << 8) | ((chunk[at + 4] as number) << 16)
     return (low | ((chunk[at + 5] as number) << 24)) >>> 0
   }
@@ -132,7 +123,7 @@ export class Slab {
     if (place <= FIRST_LARGE) return this.#large[FIRST_LARGE - place]
     if (place < 0) return undefined
     const at = place % CHUNK_PLACES
-    const chunk = this.#chunks[(place - at) / CHUNK_PLACES] as Chunk
+    const chunk = this.#chunks[(place - at) / CHUNK_PLACES] as Uint8Array
     const begin = at + HEAD_BYTES
     return chunk.subarray(begin, begin + ((chunk[at] as number) | ((chunk[at + 1] as number) << 8)))
   }
@@ -142,18 +133,8 @@ export class Slab {
     if (place <= FIRST_LARGE) return (this.#large[FIRST_LARGE - place] as Uint8Array).length
     if (place < 0) return 0
     const at = place % CHUNK_PLACES
-    const chunk = this.#chunks[(place - at) / CHUNK_PLACES] as Chunk
+    const chunk = this.#chunks[(place - at) / CHUNK_PLACES] as Uint8Array
     return (chunk[at] as number) | ((chunk[at + 1] as number) << 8)
-  }
-
-  /** What LMDB is to be given, at once: the next call changes it. The place is one of a value. */
-  handOut(place: number): Uint8Array {
-    if (place <= FIRST_LARGE) return this.#large[FIRST_LARGE - place] as Uint8Array
-    const at = place % CHUNK_PLACES
-    const chunk = this.#chunks[(place - at) / CHUNK_PLACES] as Chunk
-    chunk.start = at + HEAD_BYTES
-    chunk.end = chunk.start + ((chunk[at] as number) | ((chunk[at + 1] as number) << 8))
-    return chunk
   }
 
   #hold(value: Uint8Array): void {

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { TABLES, type Table } from '@balsa/kv'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { withChecksum } from './checksum.js'
 import { Unit } from './generation.js'
 import { newDirectory } from './lmdb-backend.test-support.js'
 import { loadEngine } from './engine.js'
@@ -130,7 +131,7 @@ describe('the thread that writes', () => {
     const inTables = { encoding: 'binary', cache: false }
     const thread = new WriterThread({ options, inTables, stateName: 'state', stateKey: 'applied' }, engine)
     const pieces = piecesOf([{ table: 'current', key: 'k', value: Uint8Array.of(7) }], 1)
-    await thread.write({ pieces, state: new Uint8Array(16), number: 1 })
+    await thread.write({ pieces, state: withChecksum('applied', new Uint8Array(16)), number: 1 })
     await thread.close()
     const file = LmdbFile.open({ path })
     expect(contentOf(file)).toEqual(['current k 1 7'])
