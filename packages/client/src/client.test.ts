@@ -185,6 +185,21 @@ describe('finding the leader', () => {
     expect(cluster.clock.now() - before).toBeLessThan(1100)
   })
 
+  it('repeats nothing that stands in the line of a member that answers others, unless it must be lost', async () => {
+    const cluster = new ScriptedCluster(['a:1'])
+    const client = cluster.client()
+    await cluster.settle(client.put('first', 'v'))
+    let writes = 0
+    cluster.script(() => (++writes === 1 ? 'ignore' : { executeAfterMs: writes <= 40 ? 100 * writes : 0 }))
+    const [lost, ...others] = Array.from({ length: 40 }, (_, at) => client.put(`k${at}`, 'v'))
+    await cluster.settle(Promise.all(others))
+    expect(writes).toBe(40)
+    cluster.script(() => ({ answerAfterMs: 100 }))
+    for (let at = 0; at < 30; at++) await cluster.settle(client.get('first'))
+    expect(cluster.value('k0')).toBe('v')
+    await lost
+  })
+
   it('takes silence for silence on a clock that moves while it is read', async () => {
     const cluster = new ScriptedCluster()
     let readings = 0

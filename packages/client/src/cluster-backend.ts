@@ -53,6 +53,8 @@ const MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 const NEVER_AGAIN_MS = 24 * 3_600_000
 /** A connection without any progress for so many attempt time-outs, while answers are awaited, is given up: its other end may be gone. */
 const DEAD_AFTER_TIMEOUTS = 3
+/** A member answers every request within five seconds, if only that its time is over: at the default this is a little longer. */
+const LOST_AFTER_TIMEOUTS = 12
 /** A thin line takes so much of a command: it is not repeated earlier, nor given up. 4 Mbit/s. */
 const LEAST_BYTES_PER_MS = 512
 /** A client in use asks so often who the members are. */
@@ -198,8 +200,9 @@ export class ClusterBackend implements StoreBackend {
     const isAnswering = unheardMs < attemptTimeoutMs
     const leavesForMs = (isAnswering ? leaving.all : leaving.own) / LEAST_BYTES_PER_MS
     if (!connection.closed && ((isAnswering && connection.isReceiving) || nowMs - beganMs < leavesForMs)) return null
-    // Others are answered there: only this request got lost, so the same member may be asked again.
-    if (connection.lastProgressMs > beganMs && !connection.closed) return 0
+    // Others are answered there, so this one stands in a line. Repetitions would make that longer, and so more of them, without an end.
+    if (isAnswering && connection.lastProgressMs > beganMs && !connection.closed)
+      return connection.endpoint === this.#finder.target && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs ? null : 0
     const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / LEAST_BYTES_PER_MS
     if (unheardMs >= deadAfterMs) connection.close('nothing was answered for too long')
     return this.#finder.failed(connection.endpoint, undefined, nowMs)
