@@ -91,6 +91,7 @@ export class ClientPort implements SessionHost {
   readonly metrics: MemberMetrics
   readonly handler: RequestHandler
   readonly turns: Turns
+  readonly intakeTurns: Turns
   inFlight = 0
   partialBytes = 0
   draining = false
@@ -115,6 +116,7 @@ export class ClientPort implements SessionHost {
     this.metrics = options.metrics
     this.handler = options.handler
     this.turns = new Turns(options.clock)
+    this.intakeTurns = new Turns(options.clock)
     this.#ledAtMs = options.clock.now()
     this.#server = options.tls ? this.#tlsServer(options.tls) : this.#plainServer()
     // Before anything that TLS does: a connection too many costs no handshake.

@@ -17,6 +17,7 @@ import {
   writeResponse,
 } from '@balsa/kv'
 import { BalsaError, ByteWriter, CLIENT_MAGIC, type Clock, commonVersion, type Crc32, FrameDecoder } from '@balsa/raft'
+import { Intake } from '../intake.js'
 import type { ClientLimits } from './client-limits.js'
 import type { CutReason, MemberMetrics, Outcome, RequestKind } from '../metrics/member-metrics.js'
 import { addressOf } from './remote.js'
@@ -62,6 +63,8 @@ export interface SessionHost {
   readonly metrics: MemberMetrics
   readonly handler: RequestHandler
   readonly turns: Turns
+  /** Of connections that send much. */
+  readonly intakeTurns: Turns
   /** Requests without an answer, on all connections. */
   inFlight: number
   /** Bytes of partial frames, on all connections. */
@@ -106,6 +109,7 @@ const outcomeOf = (answer: MemberAnswer): Outcome => {
 export class ClientSession implements QueryCaller {
   readonly socket: Socket
   readonly #host: SessionHost
+  readonly #intake: Intake
   readonly #decoder: FrameDecoder
   readonly #writer = new ByteWriter(1024)
   readonly #openedMs: number
@@ -133,6 +137,7 @@ export class ClientSession implements QueryCaller {
   constructor(socket: Socket, host: SessionHost, openedMs: number, certificateName: string) {
     this.socket = socket
     this.#host = host
+    this.#intake = new Intake(socket, host.intakeTurns)
     this.#openedMs = openedMs
     this.#lastRequestMs = openedMs
     this.#decoder = new FrameDecoder({ crc32: host.crc32, maxBodyBytes: MAX_HELLO_BYTES, magic: CLIENT_MAGIC })
@@ -179,7 +184,9 @@ export class ClientSession implements QueryCaller {
     } catch (error) {
       this.#protocolError(error, 0)
     }
-    if (!this.#closed) this.#countPartial(data.length)
+    if (this.#closed) return
+    this.#intake.took(data.length)
+    this.#countPartial(data.length)
   }
 
   #countPartial(arrived: number): void {
@@ -347,14 +354,14 @@ export class ClientSession implements QueryCaller {
     const bytes = this.#writer.length > KEPT_BUFFER_BYTES ? this.#writer.detach() : this.#writer.take()
     this.#host.metrics.clientBytesSent.increment({}, bytes.length)
     this.socket.write(bytes)
-    if (this.socket.writableLength > this.#host.limits.pauseAboveBytes) this.socket.pause()
+    if (this.socket.writableLength > this.#host.limits.pauseAboveBytes) this.#intake.hold()
     else this.#streams.resume()
   }
 
   #resume(): void {
     this.#stuckSinceMs = null
     if (this.#closed) return
-    if (this.socket.isPaused()) this.socket.resume()
+    this.#intake.release()
     this.#streams.resume()
   }
 

@@ -33,7 +33,7 @@ let said: object[]
 let requests: MemberRequests
 let clock: ManualClock
 
-const replica: MemberRequestsOptions['replica'] = {
+const writes: MemberRequestsOptions['writes'] = {
   propose: async (_command, options) => {
     deadlines.push(options?.untilMs)
     if (fails !== null) throw fails
@@ -70,7 +70,7 @@ beforeEach(() => {
   const logger = { ...SILENT_LOGGER, info: (fields: object, message: string) => void said.push({ ...fields, message }) }
   said = []
   const options = {
-    replica,
+    writes,
     store,
     guard: local.machine.guard,
     doorkeeper: new Doorkeeper({ guard: local.machine.guard, clusterId: 1 }),

@@ -8,7 +8,6 @@ import {
   type Guard,
   keyRefusal,
   type KvAnswer,
-  type KvQuery,
   MAX_MEMBER_FRAME_BYTES,
   MAX_PAGE_BYTES,
   type MemberStatus,
@@ -22,7 +21,7 @@ import {
   wireError,
   type WriteRequest,
 } from '@balsa/kv'
-import { type AgedAnswer, BalsaError, type Clock, type Replica } from '@balsa/raft'
+import { type AgedAnswer, BalsaError, type Clock } from '@balsa/raft'
 import type { Admission, MemberAnswer, MemberRequest, MemberWatches, RequestHandler } from './client-session.js'
 import { type AdminRequests, describeAdmin } from './admin-requests.js'
 import { adminRefusal } from '../auth/admin-rights.js'
@@ -32,9 +31,10 @@ import { errorFields, type Logger } from '../logger.js'
 import { countProposal, type MemberMetrics } from '../metrics/member-metrics.js'
 import { excessOf, excessOfTxn, type RequestLimits } from './request-limits.js'
 import type { MemberStore } from '../store/member-store.js'
+import type { WriteAdmission } from '../store/write-admission.js'
 
 export interface MemberRequestsOptions {
-  readonly replica: Pick<Replica<CommandResult, KvQuery, KvAnswer>, 'propose'>
+  readonly writes: Pick<WriteAdmission, 'propose'>
   readonly store: MemberStore
   readonly guard: Guard
   readonly doorkeeper: Pick<Doorkeeper, 'login' | 'tokenOfCertificate' | 'stillHolds'>
@@ -223,7 +223,7 @@ export class MemberRequests implements RequestHandler {
 
   #write(request: WriteRequest, answer: Answer, caller?: QueryCaller): void {
     const { id, parsed } = request
-    const { replica, clock, metrics, requestTimeoutMs, requestLimits } = this.#options
+    const { writes, clock, metrics, requestTimeoutMs, requestLimits } = this.#options
     const refusal = asError(refusalOf(parsed)) ?? excessOf(parsed, requestLimits)
     if (parsed.type === 'space') return answer(this.#failed(id, new BalsaError('INVALID', 'only members say how much space there is')))
     if (refusal !== null) return answer(this.#failed(id, refusal))
@@ -232,7 +232,7 @@ export class MemberRequests implements RequestHandler {
     const startMs = clock.now()
     const untilMs = startMs + requestTimeoutMs
     const done = (result: CommandResult): void => answer({ type: 'result', id, result })
-    replica.propose(command, { untilMs }).then(
+    writes.propose(command, { untilMs }, parsed).then(
       ({ result }) => {
         countProposal(metrics, 'ok', clock.now() - startMs)
         done(result)

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { Turns } from '@balsa/kv'
 import type { Clock, Timer } from '@balsa/raft'
 import { Http2Connection, type Http2Handler } from '../http2/connection.js'
 import { Http2Code } from '../http2/errors.js'
@@ -44,6 +45,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
 const TOO_MANY_CALLS = trailersOnly(GrpcCode.RESOURCE_EXHAUSTED, 'too many calls')
 
 class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
+  readonly intakeTurns: Turns
   readonly #options: GrpcServerOptions
   readonly #limits: GrpcLimits
   readonly #clock: Clock
@@ -58,6 +60,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     this.#options = options
     this.#limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits }
     this.#clock = options.clock
+    this.intakeTurns = new Turns(this.#clock)
     this.#host = new CallHost(options.clock, this.#limits, options.onError ?? (() => undefined))
   }
 

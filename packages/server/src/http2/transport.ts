@@ -1,5 +1,7 @@
 import type { Socket } from 'node:net'
+import type { Turns } from '@balsa/kv'
 import type { Clock, Timer } from '@balsa/raft'
+import { Intake } from '../intake.js'
 import type { Http2Connection } from './connection.js'
 
 export interface TransportLimits {
@@ -12,6 +14,8 @@ export interface TransportLimits {
 }
 
 export interface TransportEvents {
+  /** Of connections that send much. */
+  readonly intakeTurns: Turns
   /** There is something to send at the end of this turn. */
   needsFlush(transport: Http2Transport): void
   /** The socket is closed. Called once. */
@@ -25,6 +29,7 @@ export interface TransportEvents {
 export class Http2Transport {
   readonly connection: Http2Connection
   readonly #socket: Socket
+  readonly #intake: Intake
   readonly #clock: Clock
   readonly #limits: TransportLimits
   readonly #events: TransportEvents
@@ -38,6 +43,7 @@ export class Http2Transport {
 
   constructor(socket: Socket, connection: Http2Connection, clock: Clock, limits: TransportLimits, events: TransportEvents) {
     this.#socket = socket
+    this.#intake = new Intake(socket, events.intakeTurns)
     this.connection = connection
     this.#clock = clock
     this.#limits = limits
@@ -52,6 +58,7 @@ export class Http2Transport {
 
   receive(chunk: Buffer): void {
     this.connection.receive(chunk, this.#clock.now())
+    this.#intake.took(chunk.length)
     this.#afterInput()
   }
 
@@ -90,8 +97,7 @@ export class Http2Transport {
   #afterInput(): void {
     const { connection } = this
     this.touch()
-    if (this.#blocked && !this.#socket.isPaused() && connection.queuedBytes + this.#socket.writableLength > this.#limits.pauseAboveBytes)
-      this.#socket.pause()
+    if (this.#blocked && connection.queuedBytes + this.#socket.writableLength > this.#limits.pauseAboveBytes) this.#intake.hold()
   }
 
   #continue(): void {
@@ -108,7 +114,7 @@ export class Http2Transport {
     this.#blocked = false
     this.#stuckSinceMs = null
     this.connection.setBlocked(false)
-    if (this.#socket.isPaused()) this.#socket.resume()
+    this.#intake.release()
     this.touch()
   }
 
@@ -132,7 +138,7 @@ export class Http2Transport {
     this.#ended = true
     this.#socket.end()
     // Read on and thrown away: unread input would make the kernel drop the last words.
-    this.#socket.resume()
+    this.#intake.release()
     this.#linger = this.#clock.setTimer(this.#limits.lingerMs, () => this.#socket.destroy())
   }
 

@@ -52,6 +52,7 @@ import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js
 import { aloneAfterMs, checkName } from './own-directory.js'
 import { MemberLink } from '../store/member-link.js'
 import { type MemberStore, ReplicaStore } from '../store/member-store.js'
+import { WriteAdmission } from '../store/write-admission.js'
 
 const DRAIN_TIMEOUT_MS = 2000
 /** Election time-outs that somebody waits for a member that is behind, before he is refused by what it knows. */
@@ -68,6 +69,7 @@ interface Parts {
   readonly storage: DurableStorage
   readonly machine: KvStateMachine
   readonly replica: KvReplica
+  readonly writes: WriteAdmission
   readonly transport: TcpTransport
   readonly peersUp: ReadonlySet<MemberId>
 }
@@ -134,6 +136,7 @@ export class Member implements AsyncDisposable {
       clusterId: options.clusterId,
       memberId: options.memberId,
       replica,
+      writes: parts.writes,
       clock,
       leader: this.#leaderLink,
       watches: parts.machine.watches,
@@ -358,9 +361,9 @@ export class Member implements AsyncDisposable {
   }
 
   #createPort(admin: AdminRequests): ClientPort {
-    const { options, clock, metrics, logger, replica, machine } = this.#parts
+    const { options, clock, metrics, logger, replica, writes, machine } = this.#parts
     const handler = new MemberRequests({
-      replica,
+      writes,
       store: this.#replicaStore,
       guard: machine.guard,
       doorkeeper: this.#doorkeeper,
@@ -539,5 +542,6 @@ async function openParts(options: MemberSettings, directory: DataDirectory, back
   opened = replica
   const peersUp = watchReplica(replica, metrics, logger)
   watchRemoval(replica, fate, clock, options.electionTimeoutMs)
-  return { options, clock, random, logger, fate, metrics, directory, storage, machine, replica, transport, peersUp }
+  const writes = new WriteAdmission({ replica, machine, clock })
+  return { options, clock, random, logger, fate, metrics, directory, storage, machine, replica, writes, transport, peersUp }
 }

@@ -62,12 +62,12 @@ describe('ReplicaStore over a scripted replica', () => {
   }
   const store = (): ReplicaStore => {
     const replica: ReplicaStoreOptions['replica'] = {
-      propose: async () => ({ index: asIndex(1), term: asTerm(1), result: await next('replica') }),
       readWithAge: async (query, options) => ({ answer: await answer(query.type), ageMs: options?.maxStaleMs ?? 0 }),
       waitFor: async (condition) => void asked.push(condition),
     }
     const leader = { write: (address: string) => next(address) }
     return new ReplicaStore({
+      writes: { propose: async () => ({ index: asIndex(1), term: asTerm(1), result: await next('replica') }) },
       clusterId: 7,
       memberId: 1,
       replica,

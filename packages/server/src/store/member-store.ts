@@ -18,6 +18,7 @@ import {
 } from '@balsa/kv'
 import { type AgedAnswer, BalsaError, type Clock, type ErrorFamily, type Proposed, type Replica } from '@balsa/raft'
 import type { MemberLink } from './member-link.js'
+import type { WriteAdmission } from './write-admission.js'
 
 export interface StoreCallOptions {
   /** Absolute, on the scale of the member's clock. */
@@ -63,7 +64,8 @@ export interface MemberStore {
 export interface ReplicaStoreOptions {
   readonly clusterId: number
   readonly memberId: number
-  readonly replica: Pick<Replica<CommandResult, KvQuery, KvAnswer>, 'propose' | 'readWithAge' | 'waitFor'>
+  readonly replica: Pick<Replica<CommandResult, KvQuery, KvAnswer>, 'readWithAge' | 'waitFor'>
+  readonly writes: Pick<WriteAdmission, 'propose'>
   readonly clock: Clock
   readonly leader: Pick<MemberLink, 'write'>
   readonly watches: WatchHub
@@ -74,6 +76,11 @@ export interface ReplicaStoreOptions {
   readonly status: () => MemberStatus
   /** Told of every write that this member has proposed itself, and how it ended. */
   readonly onProposed?: (outcome: 'ok' | ErrorFamily, tookMs: number) => void
+}
+
+interface Write {
+  readonly command: Uint8Array
+  readonly parsed: ClientCommand
 }
 
 /** A range of at most so many entries, none of which has to be counted or sorted first, is read at once; others in slices. */
@@ -141,7 +148,7 @@ export class ReplicaStore implements MemberStore {
 
   execute(command: ClientCommand, options: StoreCallOptions): Promise<CommandResult> {
     try {
-      return this.#attempt(encodeCommand(command), options)
+      return this.#attempt({ command: encodeCommand(command), parsed: command }, options)
     } catch (error) {
       return rejected(error)
     }
@@ -151,33 +158,33 @@ export class ReplicaStore implements MemberStore {
    * One promise more than the replica's own when all goes well: thousands wait at the same time, and what waits is copied by the garbage
    * collector.
    */
-  #attempt(command: Uint8Array, options: StoreCallOptions): Promise<CommandResult> {
-    const { replica, leader, leaderElsewhere, clock, onProposed } = this.#options
+  #attempt(write: Write, options: StoreCallOptions): Promise<CommandResult> {
+    const { writes, leader, leaderElsewhere, clock, onProposed } = this.#options
     const elsewhere = leaderElsewhere()
-    if (elsewhere !== '') return leader.write(elsewhere, command, options).catch((error) => this.#insist(error, command, options))
+    if (elsewhere !== '') return leader.write(elsewhere, write.command, options).catch((error) => this.#insist(error, write, options))
     const startMs = clock.now()
     const committed = ({ result }: Proposed<CommandResult>): CommandResult => {
       onProposed?.('ok', clock.now() - startMs)
       return result
     }
-    return replica.propose(command, options).then(committed, (error: unknown) => {
+    return writes.propose(write.command, options, write.parsed).then(committed, (error: unknown) => {
       onProposed?.(error instanceof BalsaError ? error.family : 'unknown', clock.now() - startMs)
-      return this.#refusedHere(error, command, options)
+      return this.#refusedHere(error, write, options)
     })
   }
 
-  async #refusedHere(error: unknown, command: Uint8Array, options: StoreCallOptions): Promise<CommandResult> {
+  async #refusedHere(error: unknown, write: Write, options: StoreCallOptions): Promise<CommandResult> {
     const { leader, status } = this.#options
-    if (!(error instanceof BalsaError) || error.code !== 'NOT_LEADER') return this.#insist(error, command, options)
+    if (!(error instanceof BalsaError) || error.code !== 'NOT_LEADER') return this.#insist(error, write, options)
     const { leaderAddress, leaderId, memberId } = status()
-    if (leaderAddress === '' || leaderId === memberId) return this.#insist(error, command, options)
-    return leader.write(leaderAddress, command, options).catch((failure) => this.#insist(failure, command, options))
+    if (leaderAddress === '' || leaderId === memberId) return this.#insist(error, write, options)
+    return leader.write(leaderAddress, write.command, options).catch((failure) => this.#insist(failure, write, options))
   }
 
-  async #insist(error: unknown, command: Uint8Array, options: StoreCallOptions): Promise<CommandResult> {
+  async #insist(error: unknown, write: Write, options: StoreCallOptions): Promise<CommandResult> {
     if (!(error instanceof BalsaError) || !PASSING.has(error.code)) throw error
     await this.#untilWorthwhile(error, options)
-    return this.#attempt(command, options)
+    return this.#attempt(write, options)
   }
 
   /** Rejects with the reason for the wait when the time is over. */

@@ -1,0 +1,47 @@
+import type { Socket } from 'node:net'
+import { TURN_BYTES, type Turns } from '@balsa/kv'
+
+/**
+ * When a client's socket is read. Node reads up to 2 MiB of each in one turn of the event loop, and applying has 2 ms of a turn: a member
+ * whose clients send fast would take requests and finish hardly any. So whoever has sent a turn's worth waits for another turn, and TCP
+ * slows its sender.
+ */
+export class Intake {
+  readonly #socket: Pick<Socket, 'pause' | 'resume'>
+  readonly #turns: Turns
+  /** Since its last turn. */
+  #bytes = 0
+  #isHeld = false
+
+  /** `turns`: of all sockets together. */
+  constructor(socket: Pick<Socket, 'pause' | 'resume'>, turns: Turns) {
+    this.#socket = socket
+    this.#turns = turns
+  }
+
+  took(bytes: number): void {
+    if (this.#waitsForTurn) return
+    this.#bytes += bytes
+    if (this.#bytes < TURN_BYTES) return
+    this.#socket.pause()
+    void this.#turns.next().then(() => {
+      this.#bytes = 0
+      if (!this.#isHeld) this.#socket.resume()
+    })
+  }
+
+  /** Nothing is read until `release`: the client does not read its answers. */
+  hold(): void {
+    this.#isHeld = true
+    this.#socket.pause()
+  }
+
+  release(): void {
+    this.#isHeld = false
+    if (!this.#waitsForTurn) this.#socket.resume()
+  }
+
+  get #waitsForTurn(): boolean {
+    return this.#bytes >= TURN_BYTES
+  }
+}
