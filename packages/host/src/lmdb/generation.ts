@@ -164,8 +164,8 @@ class OverlayMap implements OrderedMapReader<number> {
 }
 
 /** A unit takes the changes of further batches until it has so many: handing it over holds up the event loop for a millisecond or two. */
-const FULL_UNIT_CHANGES = 2048
-const FULL_UNIT_BYTES = 1024 * 1024
+const FULL_UNIT_CHANGES = 1024
+const FULL_UNIT_BYTES = 512 * 1024
 
 /**
  * Batches that go to the disk together: one after the other as they were made, and beside that what the tables look like through them.
