@@ -113,3 +113,14 @@ it('does not let its line grow without end', async () => {
   for (let at = 0; at <= 10_000; at++) void write(String(at), deleting(5000))
   expect(await write('too many', deleting(5000))).toBe('OVERLOADED')
 })
+
+it('holds no more than 64 MiB of commands, and has room again when they have left', async () => {
+  void write('a', deleting(5000))
+  const large = admission.propose(new Uint8Array(64 * 1024 * 1024), { untilMs: clock.now() + 1000 }, deleting(5000)).catch(String)
+  expect(await write('too much', deleting(5000))).toBe('OVERLOADED')
+  await clock.advanceAsync(800)
+  await large
+  void write('b', deleting(5000))
+  await end('a')
+  expect([...log.keys()]).toEqual(['a', 'b'])
+})

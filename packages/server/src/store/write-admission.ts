@@ -10,6 +10,7 @@ const MOST_COUNTED_KEYS = 4096
 /** Of its time a write waits so much at most. Let in at the last moment, all would be applied, and none answered. */
 const WAITING_SHARE = 0.75
 const MOST_WAITING = 10_000
+const MOST_WAITING_BYTES = 64 * 1024 * 1024
 
 export interface WriteAdmissionOptions {
   readonly replica: Pick<Replica<CommandResult>, 'propose'>
@@ -36,6 +37,7 @@ export class WriteAdmission {
   readonly #options: WriteAdmissionOptions
   /** The oldest first. */
   readonly #waiting = new Set<CostlyWrite>()
+  #waitingBytes = 0
   #keysUnderWay = 0
 
   constructor(options: WriteAdmissionOptions) {
@@ -59,23 +61,29 @@ export class WriteAdmission {
   async #wait(command: Uint8Array, untilMs: number, parsed: Command): Promise<Proposed<CommandResult>> {
     const { clock } = this.#options
     const leftMs = untilMs - clock.now()
-    if (leftMs <= 0 || this.#waiting.size >= MOST_WAITING) throw overloaded()
+    if (leftMs <= 0 || this.#waiting.size >= MOST_WAITING || this.#waitingBytes >= MOST_WAITING_BYTES) throw overloaded()
     return new Promise((resolve, reject) => {
       const timer = clock.setTimer(WAITING_SHARE * leftMs, () => {
-        this.#waiting.delete(write)
+        this.#endWait(write)
         reject(overloaded())
       })
       const write = { command, parsed, untilMs, timer, resolve, reject }
       this.#waiting.add(write)
+      this.#waitingBytes += command.length
       this.#admit()
     })
+  }
+
+  #endWait(write: CostlyWrite): void {
+    this.#waiting.delete(write)
+    this.#waitingBytes -= write.command.length
+    write.timer.cancel()
   }
 
   #admit(): void {
     for (const write of this.#waiting) {
       if (this.#keysUnderWay >= MOST_KEYS_UNDER_WAY) return
-      this.#waiting.delete(write)
-      write.timer.cancel()
+      this.#endWait(write)
       void this.#counted(write)
         .then(write.resolve, write.reject)
         .then(() => this.#admit())
