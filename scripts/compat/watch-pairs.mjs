@@ -118,6 +118,8 @@ export class WatchPair {
     const [theirs, ours] = this.#streams
     for (const [watch, wanted] of theirs?.seen ?? []) {
       const found = ours?.seen.get(watch) ?? []
+      // Watches of ours take turns, so one may still be on its way. What never comes is told below, with what it is.
+      await ours?.until(() => found.length >= wanted.length, `watch ${watch}`).catch(() => undefined)
       if (isDeepStrictEqual(found, wanted)) continue
       const at = wanted.findIndex((one, index) => !isDeepStrictEqual(one, found[index]))
       const show = (/** @type {unknown[]} */ seen) => JSON.stringify(seen.slice(at < 0 ? wanted.length : at).slice(0, 3), textOfIds)
