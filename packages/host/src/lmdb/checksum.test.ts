@@ -6,8 +6,12 @@ import { damage, newDirectory, open } from './lmdb-backend.test-support.js'
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'latin1'))
 const CORRUPT = expect.objectContaining({ code: 'CORRUPT', message: expect.stringMatching(/state-\d+\.mdb is damaged/) })
 
-it('is made of the published check values of CRC-32 and FNV-1a', () => {
-  expect(Buffer.from(withChecksum('foobar', bytes('123456789'))).readInt32LE(9)).toBe(0xcbf4_3926 ^ 0xbf9c_f968)
+it.each([
+  ['test', 0xba6b_d213],
+  ['Hello, world!', 0xc036_3e43],
+  ['The quick brown fox jumps over the lazy dog', 0x2e4f_f723],
+])('is made of the published check values of MurmurHash3 and FNV-1a: %s', (text, murmur) => {
+  expect(Buffer.from(withChecksum('foobar', bytes(text))).readInt32LE(text.length)).toBe(murmur ^ 0xbf9c_f968)
 })
 
 it.each(['', 'some value'])('notices every flipped bit of key, value and checksum, and every cut: "%s"', (text) => {

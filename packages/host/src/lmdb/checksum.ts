@@ -2,34 +2,57 @@
  * LMDB has no checksums: a bit that has flipped on the disk would be served, backed up, and compared by transactions. So every value in a
  * data file has one of ours behind it, which covers its key, too:
  *
- *     value | u32le CRC-32 of the value, xor FNV-1a of the key
+ *     value | u32le MurmurHash3 (x86, 32 bits, seed 0) of the value, xor FNV-1a of the key
  *
- * Keys are texts here, and to make bytes of each for the CRC would cost more than all the rest. Both change with any single byte.
+ * Both change with any single byte. zlib's CRC-32 takes three times as long for a value of usual size, and keys are texts here.
  */
 import type { ByteString } from '@balsa/kv'
-import { crc32 } from '../crc32.js'
 import { roomFor } from './copy-of.js'
 
 export const CHECKSUM_BYTES = 4
 
-const FNV_BASIS = 0x811c_9dc5 | 0
-const FNV_PRIME = 0x0100_0193
+function fnv1a(key: ByteString): number {
+  let hash = 0x811c_9dc5 | 0
+  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x0100_0193)
+  return hash
+}
 
-function checksumOf(key: ByteString, value: Uint8Array): number {
-  let hash = FNV_BASIS
-  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), FNV_PRIME)
-  return hash ^ crc32(value)
+const rotated = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))
+const scrambled = (word: number): number => Math.imul(rotated(Math.imul(word, 0xcc9e_2d51), 15), 0x1b87_3593)
+
+function murmur3(bytes: DataView, from: number, to: number): number {
+  let hash = 0
+  let at = from
+  for (; at + 4 <= to; at += 4) hash = (Math.imul(rotated(hash ^ scrambled(bytes.getInt32(at, true)), 13), 5) + (0xe654_6b64 | 0)) | 0
+  let rest = 0
+  for (let last = to - 1; last >= at; last--) rest = (rest << 8) | bytes.getUint8(last)
+  hash ^= scrambled(rest) ^ (to - from)
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b)
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35)
+  return hash ^ (hash >>> 16)
+}
+
+/** The bytes that were seen last: LMDB reads into the same ones again and again, and to make a view costs as much as a checksum. */
+let seen: Uint8Array = new Uint8Array(0)
+let memory: ArrayBufferLike = seen.buffer
+let words = new DataView(memory)
+
+/** Answers where they begin in `memory` and `words`. */
+function see(bytes: Uint8Array): number {
+  if (bytes !== seen && bytes.buffer !== memory) {
+    memory = bytes.buffer
+    words = new DataView(memory)
+  }
+  seen = bytes
+  return bytes.byteOffset
 }
 
 /** Writes a value as it is stored. */
 export function writeChecked(key: ByteString, value: Uint8Array, target: Uint8Array, start: number): void {
-  const checksum = checksumOf(key, value)
-  const at = start + value.length
   target.set(value, start)
-  target[at] = checksum
-  target[at + 1] = checksum >>> 8
-  target[at + 2] = checksum >>> 16
-  target[at + 3] = checksum >>> 24
+  const from = see(target) + start
+  const to = from + value.length
+  words.setInt32(to, fnv1a(key) ^ murmur3(words, from, to), true)
 }
 
 /** A value as it is stored. */
@@ -41,10 +64,8 @@ export function withChecksum(key: ByteString, value: Uint8Array): Uint8Array {
 
 /** A view of the value in what was stored; null = key or value are not what was written. */
 export function checkedValue(key: ByteString, stored: Uint8Array): Uint8Array | null {
-  const at = stored.length - CHECKSUM_BYTES
-  if (at < 0) return null
-  const value = new Uint8Array(stored.buffer, stored.byteOffset, at)
-  const low = (stored[at] as number) | ((stored[at + 1] as number) << 8)
-  const checksum = low | ((stored[at + 2] as number) << 16) | ((stored[at + 3] as number) << 24)
-  return checksum === checksumOf(key, value) ? value : null
+  const from = see(stored)
+  const to = from + stored.length - CHECKSUM_BYTES
+  if (to < from || words.getInt32(to, true) !== (fnv1a(key) ^ murmur3(words, from, to))) return null
+  return new Uint8Array(memory, from, to - from)
 }

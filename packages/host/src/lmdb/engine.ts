@@ -40,6 +40,7 @@ export interface EngineTable {
   ifVersion(key: string, version: number, run: () => void): Promise<boolean>
   batch(run: () => void): Promise<boolean>
   getStats(): {
+    readonly entryCount: number
     readonly pageSize: number
     readonly treeBranchPageCount: number
     readonly treeLeafPageCount: number

@@ -1,5 +1,6 @@
 import { type ByteString, OrderedMap, type OrderedMapEntry, type OrderedMapReader, perTable, type Table } from '@balsa/kv'
 import { type Gap, Gaps } from './gaps.js'
+import { PlaceMap } from './place-map.js'
 import { REMOVED, Slab, type SlabMark } from './slab.js'
 
 /** Places of values, by table and key. */
@@ -99,7 +100,7 @@ const MOST_UNORDERED = 1024
 
 /** Places by key. They are put into their order when somebody asks for it: most of the time only single keys are looked up. */
 class OverlayMap implements OrderedMapReader<number> {
-  readonly #places = new Map<ByteString, number>()
+  readonly #places = new PlaceMap()
   readonly #ordered = new OrderedMap<number>()
   readonly #unordered: Unordered
   #mostUnordered: number

@@ -1,6 +1,8 @@
 import { type ByteString, perTable, type Table } from '@balsa/kv'
+import type { BufferCourse } from './change-buffer/limits.js'
 import type { Unit } from './generation.js'
 import type { LmdbFile } from './lmdb-file.js'
+import type { Thresholds } from './lmdb-options.js'
 import { packChanges } from './packed-changes.js'
 
 /**
@@ -23,6 +25,8 @@ const LARGE_BYTES = 1024
 export class HandOver {
   readonly #file: LmdbFile
   readonly #usesThread: boolean
+  readonly #thresholds: Thresholds
+  #course: BufferCourse
   #isPacked = false
   #underWay: Promise<void>[] = []
   #pieces: Uint8Array[] = []
@@ -32,17 +36,30 @@ export class HandOver {
   /** Keys with large values that are on their way to LMDB's writer. */
   #large: Readonly<Record<Table, Set<ByteString>>> | null = null
 
-  constructor(file: LmdbFile, usesThread: boolean) {
+  /** `changes`: of all units that are to come. */
+  constructor(file: LmdbFile, changes: number, thresholds: Thresholds) {
     this.#file = file
-    this.#usesThread = usesThread
+    this.#usesThread = changes >= thresholds.threadChanges || file.view.bufferedChanges > 0
+    this.#thresholds = thresholds
+    this.#course = changes >= thresholds.buffer.heavyChanges ? 'grow' : 'shrink'
   }
 
-  /** What has failed is told by `settle`. */
-  async add(unit: Unit): Promise<void> {
+  /** What has failed is told by `settle` at the latest. False = `goOn` said no in the middle of a large one: nothing may follow. */
+  async add(unit: Unit, goOn: () => boolean): Promise<boolean> {
+    if (unit.keys.length > this.#thresholds.largeUnitChanges) {
+      await this.#emptyBuffer()
+      return this.#file.appendLarge(unit, unit.appliedIndex, goOn)
+    }
+    await this.#addAtOnce(unit)
+    return true
+  }
+
+  async #addAtOnce(unit: Unit): Promise<void> {
     const piece = this.#usesThread ? packChanges(unit) : null
     if (this.#isPacked !== (piece !== null)) await this.settle()
     this.#isPacked = piece !== null
     if (piece === null) {
+      if (this.#file.view.bufferedChanges > 0) await this.#emptyBuffer()
       if (this.#changesLarge(unit)) await this.settle()
       this.#noteLarge(unit)
       this.#watch(this.#file.append(unit, unit.appliedIndex))
@@ -63,6 +80,14 @@ export class HandOver {
     this.#large = null
   }
 
+  /** As `settle`, before something goes to LMDB's writer, which knows nothing of the change buffer. */
+  async #emptyBuffer(): Promise<void> {
+    await this.settle()
+    await this.#file.emptyBuffer()
+    // More of the kind is likely to follow.
+    this.#course = 'empty'
+  }
+
   #changesLarge({ tables, keys }: Unit): boolean {
     const large = this.#large
     return large !== null && keys.some((key, at) => large[tables[at] as Table].has(key))
@@ -78,7 +103,7 @@ export class HandOver {
 
   #submit(): void {
     if (this.#pieces.length === 0) return
-    this.#watch(this.#file.appendPacked(this.#pieces, this.#tables, this.#appliedIndex))
+    this.#watch(this.#file.appendPacked(this.#pieces, this.#tables, this.#appliedIndex, this.#course, this.#thresholds.buffer))
     this.#pieces = []
     this.#tables = new Set()
     this.#changes = 0

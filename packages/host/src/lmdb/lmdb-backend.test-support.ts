@@ -3,8 +3,23 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect } from 'vitest'
 import { NodeFileSystem } from '../node-file-system.js'
+import type { BufferLimits } from './change-buffer/limits.js'
 import { LmdbBackend } from './lmdb-backend.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
+
+/** Some hundred keys reach each of them. */
+export const SMALL_BUFFER: BufferLimits = {
+  heavyChanges: 4,
+  scatteredKeys: 1,
+  keysPerChange: 1,
+  mostChanges: 200,
+  runChanges: 6,
+  mostRuns: 6,
+  mostDeletions: 24,
+  meanBytes: 2000,
+  mergedChanges: 60,
+  blockBytes: 80,
+}
 
 const directories: string[] = []
 const backends: LmdbBackend[] = []

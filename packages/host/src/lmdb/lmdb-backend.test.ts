@@ -6,11 +6,12 @@ import { backendConformance } from '@balsa/kv/conformance'
 import { describe, expect, it, vi } from 'vitest'
 import { NodeFileSystem } from '../node-file-system.js'
 import { LmdbBackend } from './lmdb-backend.js'
+import { SMALL_BUFFER } from './lmdb-backend.test-support.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
 
 const fileSystem = new NodeFileSystem()
 
-async function fixture(options: Pick<LmdbBackendOptions, 'mapBytes' | 'maxDelayMs' | 'largeUnitChanges' | 'threadChanges'> = {}) {
+async function fixture(options: Partial<LmdbBackendOptions> = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-lmdb-'))
   const open = (): Promise<LmdbBackend> => LmdbBackend.open({ fileSystem, directory, ...options })
   let backend = await open()
@@ -45,8 +46,8 @@ describe('LmdbBackend conforms to Backend also when most of what it writes goes 
   for (const { name, run } of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
 })
 
-describe('LmdbBackend conforms to Backend also when everything goes to the disk through the thread', () => {
-  const create = () => fixture({ maxDelayMs: 0, mapBytes: 128 * 1024, threadChanges: 1 })
+describe('LmdbBackend conforms to Backend also when everything goes to the disk through the thread, and what it can to the change buffer', () => {
+  const create = () => fixture({ maxDelayMs: 0, mapBytes: 128 * 1024, threadChanges: 1, buffer: SMALL_BUFFER })
   for (const { name, run } of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
 })
 

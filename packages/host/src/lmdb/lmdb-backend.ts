@@ -29,7 +29,7 @@ import { LayeredReader } from './layered-reader.js'
 import { LmdbBatch, LmdbOpenBatch } from './lmdb-batch.js'
 import { loadEngine } from './engine.js'
 import { LmdbFile } from './lmdb-file.js'
-import { LARGE_UNIT_CHANGES, type LmdbBackendOptions, MAX_DELAY_MS, SMALL_FILE_BYTES, THREAD_CHANGES } from './lmdb-options.js'
+import { type LmdbBackendOptions, MAX_DELAY_MS, THRESHOLDS, type Thresholds } from './lmdb-options.js'
 import { LmdbReplacement } from './lmdb-replacement.js'
 import { IncomingFile, shareFile } from './lmdb-transfer.js'
 import { breathe, Slice } from './slice.js'
@@ -59,9 +59,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   readonly #current: CurrentFile
   readonly #maxDelayMs: number
   readonly #mapBytes: number | undefined
-  readonly #largeUnitChanges: number
-  readonly #threadChanges: number
-  readonly #smallFileBytes: number
+  readonly #thresholds: Thresholds
   #live: OpenFile
   readonly #backlog = new Backlog()
   /** Of a batch that nobody else sees yet. */
@@ -97,13 +95,12 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#fileSystem = options.fileSystem
     this.#maxDelayMs = options.maxDelayMs ?? MAX_DELAY_MS
     this.#mapBytes = options.mapBytes
-    this.#largeUnitChanges = options.largeUnitChanges ?? LARGE_UNIT_CHANGES
-    this.#threadChanges = options.threadChanges ?? THREAD_CHANGES
-    this.#smallFileBytes = options.smallFileBytes ?? SMALL_FILE_BYTES
+    this.#thresholds = { ...THRESHOLDS, ...options }
     this.#live = this.#takeUp(file, name)
     this.#appliedIndex = file.appliedIndex
     this.#durableIndex = file.appliedIndex
     this.#reader = this.#layers()
+    this.#goOn()
   }
 
   /** Opens what is in the directory, or an empty store. Throws IO_ERROR, DISK_FULL, CORRUPT (fatal). */
@@ -146,6 +143,11 @@ export class LmdbBackend extends ReadThrough implements Backend {
   get totalBytes(): number {
     this.#usable()
     return this.#backlog.bytes + this.#live.file.sizeBytes
+  }
+
+  /** Changes that are durable, and not in the pages of their keys yet: see change-buffer/format.ts. */
+  get bufferedChanges(): number {
+    return this.#live.file.view.bufferedChanges
   }
 
   protected reader(): LayeredReader {
@@ -299,7 +301,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   async #shareNow(): Promise<SharedState> {
     const { sizeBytes, usedBytes } = this.#live.file
     // What cannot be copied here goes as it is.
-    if (sizeBytes > this.#smallFileBytes && sizeBytes > 2 * usedBytes) await this.#defragmentNow().catch(() => undefined)
+    if (sizeBytes > this.#thresholds.smallFileBytes && sizeBytes > 2 * usedBytes) await this.#defragmentNow().catch(() => undefined)
     this.#usable()
     const live = this.#live
     live.holders += 1
@@ -415,8 +417,9 @@ export class LmdbBackend extends ReadThrough implements Backend {
 
   /** What is next for the disk, when nothing is on its way. */
   #goOn(): void {
-    if (this.#waiting.length > 0) this.#commitSoon(0)
-    else if (this.#backlog.isWaiting) this.#consider()
+    const { isWaiting } = this.#backlog
+    if (isWaiting && this.#waiting.length > 0) this.#commitSoon(0)
+    else if (isWaiting || this.bufferedChanges > 0) this.#consider()
   }
 
   /** Whether it is time for the disk. */
@@ -434,6 +437,9 @@ export class LmdbBackend extends ReadThrough implements Backend {
     } else {
       this.#timer ??= setTimeout(() => {
         this.#timer = null
+        // Where nobody writes, batches without changes empty the change buffer.
+        const isIdle = !this.#backlog.isWaiting && this.#appliedIndex <= this.#limit
+        if (isIdle && this.bufferedChanges > 0) this.#backlog.gathering.begin(this.#appliedIndex, this.#limit)
         this.#begin()
       }, delayMs).unref()
     }
@@ -483,20 +489,14 @@ export class LmdbBackend extends ReadThrough implements Backend {
   async #hand(generation: Generation, file: LmdbFile, isWanted: () => boolean): Promise<number> {
     let durableIndex = file.appliedIndex
     const slice = new Slice()
-    const handOver = new HandOver(file, generation.changes >= this.#threadChanges)
+    const handOver = new HandOver(file, generation.changes, this.#thresholds)
     for (const unit of generation.units) {
       if (unit.appliedIndex > this.#limit) await handOver.settle()
       while (unit.appliedIndex > this.#limit && isWanted()) await new Promise<void>((resolve) => this.#limited.push(resolve))
       if (unit.appliedIndex > this.#limit) break
-      if (unit.keys.length > this.#largeUnitChanges) {
-        await handOver.settle()
-        // A replacement that has come instead needs none of it.
-        if (!(await file.appendLarge(unit, unit.appliedIndex, () => file === this.#live.file))) break
-        durableIndex = unit.appliedIndex
-        continue
-      }
+      // A replacement that has come instead needs none of it.
+      if (!(await handOver.add(unit, () => file === this.#live.file))) break
       durableIndex = unit.appliedIndex
-      await handOver.add(unit)
       if (slice.isOver) await slice.next()
     }
     await handOver.settle()
@@ -546,6 +546,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#removing = Promise.all([this.#removing, committed.then(() => this.#release(old))])
     this.#considerQuiet()
     this.#settle()
+    this.#goOn()
   }
 
   /** Damage ends the backend, whoever finds it: what else is damaged nobody knows. */

@@ -1,5 +1,6 @@
 /**
- * One LMDB file: a database per table of the store, one for long keys, and one record that says up to which index of the log the rest goes.
+ * One LMDB file: a database per table of the store, one for long keys, one for the change buffer, and one record that says up to which
+ * index of the log the rest goes.
  *
  * Writes are handed over as *units*, each with the number of the one before it. LMDB's writer is a thread of its own: it takes what has
  * been handed over, puts as many units as there are into one transaction, and syncs. If a transaction fails, a later one may well succeed
@@ -8,7 +9,10 @@
  * very many changes comes in several steps, each as a unit; see staged-changes.ts.
  */
 import { type ByteString, perTable, type Table, TABLES } from '@balsa/kv'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, invariant } from '@balsa/raft'
+import { BufferedView } from './change-buffer/buffered-view.js'
+import { BUFFERED_TABLE } from './change-buffer/format.js'
+import { BUFFER_LIMITS, type BufferCourse, type BufferLimits } from './change-buffer/limits.js'
 import { checkedValue, withChecksum } from './checksum.js'
 import { cutShort } from './cut-short.js'
 import { type EngineRoot, type EngineTable, openEngine } from './engine.js'
@@ -27,6 +31,7 @@ import { type WriterFile, WriterThread } from './writer-thread.js'
 const keyEncoder = { writeKey, readKey }
 const IN_TABLES = { encoding: 'binary', cache: false } as const
 const LONG_KEYS = 'longKeys'
+const CHANGE_BUFFER = 'changeBuffer'
 const STATE = 'state'
 const STATE_KEY = 'applied'
 const STAGED = 'staged'
@@ -70,16 +75,19 @@ export class LmdbFile {
   /** Log index of the newest unit that was in the file when it was opened. */
   readonly appliedIndex: number
   /** Reads what is committed. */
-  readonly view: LmdbView
+  readonly view: BufferedView
   readonly #root: EngineRoot
   readonly #tables: Readonly<Record<Table, EngineTable>>
   readonly longKeys: EngineTable
+  readonly changeBuffer: EngineTable
   readonly #state: EngineTable
   readonly #staged: EngineTable
   readonly #options: WriterFile['options']
   readonly #outcomes: Outcomes
   readonly #pages: SinglePages
   #writer: WriterThread | null = null
+  /** That the thread has not ended. */
+  #jobs = 0
   #scrub: Scrub | null = null
   #onDamage: ((error: unknown) => void) | null = null
   /** Number of the newest unit that was handed over. */
@@ -104,10 +112,13 @@ export class LmdbFile {
     this.longKeys = root.openDB({ ...inTables, name: LONG_KEYS })
     this.#state = root.openDB({ ...inTables, name: STATE, useVersions: true })
     this.#staged = root.openDB({ ...inTables, name: STAGED })
-    this.view = new LmdbView(this, null)
+    this.changeBuffer = root.openDB({ ...inTables, name: CHANGE_BUFFER })
+    this.view = new BufferedView(new LmdbView(this, null))
     this.#untouched = new Set(TABLES.filter((table) => this.view.entries(table, '', null, false, 1, false).length === 0))
     const state = this.#readOwn(this.#state, STATE_KEY)
     this.#isNew = state === undefined
+    if (this.view.bufferedChanges === 0 && this.changeBuffer.getStats().entryCount > 1)
+      throw damageIn(this.path, 'the change buffer has records that its directory does not know')
     const numbers = state === undefined ? { appliedIndex: 0, unit: 0, isStaged: false } : decodeState(state)
     this.appliedIndex = numbers.appliedIndex
     this.#newestIndex = numbers.appliedIndex
@@ -157,7 +168,11 @@ export class LmdbFile {
   }
 
   /** One moment, until it is closed. */
-  hold(): LmdbView {
+  hold(): BufferedView {
+    return new BufferedView(this.#moment(), this.view)
+  }
+
+  #moment(): LmdbView {
     try {
       return new LmdbView(this, this.#root.useReadTransaction())
     } catch (error) {
@@ -195,7 +210,7 @@ export class LmdbFile {
 
   /**
    * Hands over changes that become visible and durable together, with their index. Resolves when they are durable. Only one may fail:
-   * nothing that comes later takes effect.
+   * nothing that comes later takes effect. The change buffer must be empty.
    */
   append(changes: Changes, appliedIndex: number): Promise<void> {
     return this.#step(appliedIndex, false, () => this.#put(changes))
@@ -203,19 +218,44 @@ export class LmdbFile {
 
   /**
    * As `append`, for many thousands of changes that were packed (packed-changes.ts), by a thread of its own. Nothing else is handed over
-   * before it is durable.
+   * before it is durable. Only this writes to the change buffer, and may be called while that holds something.
    */
-  async appendPacked(pieces: readonly Uint8Array[], tables: ReadonlySet<Table>, appliedIndex: number): Promise<void> {
-    this.#writer ??= new WriterThread({ options: this.#options, inTables: IN_TABLES, stateName: STATE, stateKey: STATE_KEY })
+  async appendPacked(
+    pieces: readonly Uint8Array[],
+    tables: ReadonlySet<Table>,
+    appliedIndex: number,
+    course: BufferCourse = 'empty',
+    limits: BufferLimits = BUFFER_LIMITS,
+  ): Promise<void> {
+    const names = { stateName: STATE, stateKey: STATE_KEY, bufferName: CHANGE_BUFFER }
+    this.#writer ??= new WriterThread({ options: this.#options, inTables: IN_TABLES, ...names })
     for (const table of tables) this.#untouched.delete(table)
     this.#unit += 1
     this.#newestIndex = appliedIndex
     this.#isNew = false
+    const job = { pieces, state: encodeState(appliedIndex, this.#unit), number: this.#unit, course, limits }
     try {
-      await this.#writer.write({ pieces, state: encodeState(appliedIndex, this.#unit), number: this.#unit })
+      this.#follow(1)
+      await this.#writer.write(job, () => this.#follow(0))
+      this.#follow(-1)
     } catch (error) {
       throw lmdbFailure('write', this.path, error)
     }
+  }
+
+  /** Resolves when all of the change buffer is in its table. To be called while nothing is being written. */
+  async emptyBuffer(): Promise<void> {
+    if (this.view.bufferedChanges > 0) await this.appendPacked([], new Set(), this.#newestIndex, 'empty')
+  }
+
+  /**
+   * The library moves on to what is committed whenever it likes, and the view would look for blocks that have been merged since. So while
+   * the thread has jobs the view holds a moment: a new one after each transaction, or no page would come free.
+   */
+  #follow(moreJobs: number): void {
+    this.#jobs += moreJobs
+    this.renew()
+    this.view.moveTo(this.#jobs > 0 ? this.#moment() : new LmdbView(this, null))
   }
 
   /**
@@ -314,10 +354,12 @@ export class LmdbFile {
   }
 
   #put({ slab, tables, keys, places }: Changes, ascending = false, from = 0, to = keys.length): void {
+    const isBuffering = this.view.bufferedChanges > 0
     for (let at = from; at < to; at++) {
       const table = tables[at] as Table
       const key = keys[at] as ByteString
       const place = places[at] as number
+      invariant(!isBuffering || table !== BUFFERED_TABLE, 'nothing is written past the change buffer')
       this.#untouched.delete(table)
       const value = slab.view(place)
       const stored = value === undefined ? null : withChecksum(key, value)
@@ -378,7 +420,7 @@ export class LmdbFile {
   /** Bytes of the pages that hold something. */
   get usedBytes(): number {
     let bytes = 0
-    for (const database of [...Object.values(this.#tables), this.longKeys, this.#state, this.#staged]) {
+    for (const database of [...Object.values(this.#tables), this.longKeys, this.changeBuffer, this.#state, this.#staged]) {
       const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = database.getStats()
       bytes += pageSize * (treeBranchPageCount + treeLeafPageCount + overflowPages)
     }
@@ -401,6 +443,7 @@ export class LmdbFile {
     this.#scrub?.stop()
     await this.#pages.close()
     await this.#writer?.close()
+    this.view.close()
     const isAnswering = this.#isAnswering()
     await empty?.()
     const closed = this.#root.close()

@@ -1,6 +1,25 @@
 import type { FileSystem } from '@balsa/raft'
+import { BUFFER_LIMITS, type BufferLimits } from './change-buffer/limits.js'
 
-export interface LmdbBackendOptions {
+/** From how much on something is done in another way. Tests lower them. */
+export interface Thresholds {
+  /** A unit of more changes is handed to LMDB in many steps: in one turn that would take some ms. */
+  readonly largeUnitChanges: number
+  /** A generation of so many changes is written by a thread of its own. */
+  readonly threadChanges: number
+  /** A larger data file goes to another member without its free pages if they are more than the others. */
+  readonly smallFileBytes: number
+  readonly buffer: BufferLimits
+}
+
+export const THRESHOLDS: Thresholds = {
+  largeUnitChanges: 16_384,
+  threadChanges: 4096,
+  smallFileBytes: 256 * 1024 * 1024,
+  buffer: BUFFER_LIMITS,
+}
+
+export interface LmdbBackendOptions extends Partial<Thresholds> {
   readonly fileSystem: FileSystem
   /** Made when it is missing. Nobody else may use it at the same time. */
   readonly directory: string
@@ -8,19 +27,7 @@ export interface LmdbBackendOptions {
   readonly maxDelayMs?: number
   /** Bytes of address space that a file begins with; it grows by itself. For tests. */
   readonly mapBytes?: number
-  /** A unit of more changes is handed to LMDB in many steps. For tests. */
-  readonly largeUnitChanges?: number
-  /** A generation of so many changes is written by a thread of its own. For tests. */
-  readonly threadChanges?: number
-  /** A data file up to this size goes to another member as it is. For tests. */
-  readonly smallFileBytes?: number
 }
 
 /** Changes that go together change fewer pages. What is gathered at full speed is as much, and applied again as quickly after a crash. */
 export const MAX_DELAY_MS = 5000
-/** More of them are not handed over in one turn: some ms. */
-export const LARGE_UNIT_CHANGES = 16_384
-/** A larger data file goes to another member without its free pages if they are more than the others. */
-export const SMALL_FILE_BYTES: number = 256 * 1024 * 1024
-/** A generation of so many changes is worth a thread of its own. */
-export const THREAD_CHANGES = 4096

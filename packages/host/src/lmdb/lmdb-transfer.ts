@@ -6,11 +6,11 @@
  * built for: 64 bits, little-endian, and the size of a page stands in the file.
  */
 import { BalsaError, type FileHandle, type FileSystem, type IncomingState, invariant, type SharedState } from '@balsa/raft'
+import type { BufferedView } from './change-buffer/buffered-view.js'
 import type { CurrentFile } from './current-file.js'
 import { DirectWriter } from './direct-writer.js'
 import { lend, release } from './lent-memory.js'
 import { LmdbFile } from './lmdb-file.js'
-import type { LmdbView } from './lmdb-view.js'
 
 const HEAD_PAGES = 2
 /**
@@ -46,7 +46,7 @@ class SharedFile implements SharedState {
   readonly sizeBytes: number
   readonly #head: Uint8Array
   readonly #handle: FileHandle
-  readonly #view: LmdbView
+  readonly #view: BufferedView
   readonly #onClose: () => void
   #reading = 0
   #closed = false
@@ -56,7 +56,7 @@ class SharedFile implements SharedState {
     readonly sizeBytes: number
     readonly head: Uint8Array
     readonly handle: FileHandle
-    readonly view: LmdbView
+    readonly view: BufferedView
     readonly onClose: () => void
   }) {
     this.index = parts.index

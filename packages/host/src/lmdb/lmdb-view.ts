@@ -15,10 +15,11 @@ interface ViewedFile {
   tableOf(table: Table): EngineTable
   databaseOf(space: KeySpace): EngineTable
   readonly longKeys: EngineTable
+  readonly changeBuffer: EngineTable
   readFailure(cause: unknown): BalsaError
 }
 
-/** How one reads: through the present state, or through one moment. */
+/** How one reads the tables, without what the change buffer has for them: through the present state, or through one moment. */
 export class LmdbView {
   readonly #file: ViewedFile
   readonly #transaction: Transaction | null
@@ -48,6 +49,16 @@ export class LmdbView {
     } catch (error) {
       throw this.#file.readFailure(error)
     }
+  }
+
+  /** A record of the change buffer, only good until the next read. */
+  bufferRecord(name: string): Uint8Array | undefined {
+    return this.#file.changeBuffer.getBinaryFast(name, this.#options)
+  }
+
+  /** What a read throws. */
+  failure(cause: unknown): BalsaError {
+    return this.#file.readFailure(cause)
   }
 
   /** `place`: the key as that database knows it. */

@@ -5,9 +5,10 @@
  *
  * Values are as they are stored, with their checksums.
  */
-import { type Table, TABLES } from '@balsa/kv'
+import { type ByteString, type Table, type TableRange, TABLES } from '@balsa/kv'
 import { CHECKSUM_BYTES, writeChecked } from './checksum.js'
-import { writeKey } from './key-encoder.js'
+import { copyOf } from './copy-of.js'
+import { readKey, writeKey } from './key-encoder.js'
 import { WHOLE_KEY_BYTES } from './long-keys.js'
 import { NO_MARKER, REMOVED } from './slab.js'
 import type { Changes } from './staged-changes.js'
@@ -43,6 +44,50 @@ export function packChanges({ slab, tables, keys, places }: Changes): Uint8Array
     to += valueBytes
   }
   return bytes
+}
+
+export interface PackedChange {
+  readonly key: ByteString
+  /** Without its checksum; null = the key is gone. */
+  readonly value: Uint8Array | null
+}
+
+const NOTHING = new Uint8Array(0)
+const keyEnd = (piece: Buffer, at: number): number => at + HEAD_BYTES + piece.readUInt16LE(at + 2)
+const changeEnd = (piece: Buffer, at: number): number => keyEnd(piece, at) + piece.readUInt32LE(at + 4)
+const valueAt = (piece: Buffer, at: number): Uint8Array | null =>
+  piece[at + 1] === 1 ? null : piece.subarray(keyEnd(piece, at), changeEnd(piece, at) - CHECKSUM_BYTES)
+
+/** Below zero when the key of the change that begins there is the lower one. */
+function compareKey(piece: Buffer, at: number, key: ByteString): number {
+  const length = piece.readUInt16LE(at + 2)
+  for (let next = 0; next < length && next < key.length; next++) {
+    const difference = (piece[at + HEAD_BYTES + next] as number) - key.charCodeAt(next)
+    if (difference !== 0) return difference
+  }
+  return length - key.length
+}
+
+function seek(sorted: Buffer, key: ByteString): number {
+  let at = 0
+  while (at < sorted.length && compareKey(sorted, at, key) < 0) at = changeEnd(sorted, at)
+  return at
+}
+
+/** Among changes of one table in the order of their keys: a view of the value. Null = the key is gone; undefined = it is not changed. */
+export function findPacked(sorted: Buffer, key: ByteString): Uint8Array | null | undefined {
+  const at = seek(sorted, key)
+  return at < sorted.length && compareKey(sorted, at, key) === 0 ? valueAt(sorted, at) : undefined
+}
+
+/** Those of a range among such changes, the lowest first, to keep. Without `withValues` all values are empty. */
+export function readPacked(sorted: Buffer, { from, to }: TableRange, withValues: boolean): PackedChange[] {
+  const changes: PackedChange[] = []
+  for (let at = seek(sorted, from); at < sorted.length && (to === null || compareKey(sorted, at, to) < 0); at = changeEnd(sorted, at)) {
+    const value = valueAt(sorted, at)
+    changes.push({ key: readKey(sorted, at + HEAD_BYTES, keyEnd(sorted, at)), value: value && (withValues ? copyOf(value) : NOTHING) })
+  }
+  return changes
 }
 
 /**

@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import { TABLES, type Table } from '@balsa/kv'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { BUFFER_LIMITS } from './change-buffer/limits.js'
 import { withChecksum } from './checksum.js'
 import { Unit } from './generation.js'
-import { newDirectory } from './lmdb-backend.test-support.js'
+import { newDirectory, SMALL_BUFFER } from './lmdb-backend.test-support.js'
 import { loadEngine } from './engine.js'
 import { LmdbFile } from './lmdb-file.js'
 import { packChanges } from './packed-changes.js'
@@ -109,6 +110,24 @@ describe('the thread that writes', () => {
     await Promise.all([file.close(), other.close()])
   })
 
+  it('leaves the content as it was when a job ends between its merges and its changes', async () => {
+    const path = await newPath()
+    const file = LmdbFile.open({ path })
+    const puts = (step: number): Change[] =>
+      Array.from({ length: 600 / step }, (_, at) => ({ table: 'current', key: `key${at * step}`, value: Uint8Array.of(step) }))
+    await file.appendPacked(piecesOf(puts(1), 50), new Set(TABLES), 1)
+    await file.appendPacked(piecesOf(puts(5), 50), new Set(TABLES), 2, 'grow', SMALL_BUFFER)
+    const [content, buffered] = [contentOf(file), file.view.bufferedChanges]
+    const bad = piecesOf([...puts(3), { table: 'meta', key: '', value: Uint8Array.of(1) }], 50)
+    await expect(file.appendPacked(bad, new Set(TABLES), 3, 'shrink', SMALL_BUFFER)).rejects.toMatchObject({ code: 'IO_ERROR' })
+    await file.close()
+    const again = LmdbFile.open({ path })
+    expect(again.view.bufferedChanges).toBeGreaterThan(0)
+    expect(again.view.bufferedChanges).toBeLessThan(buffered)
+    expect([again.appliedIndex, contentOf(again)]).toEqual([2, content])
+    await again.close()
+  })
+
   it('writes again what LMDB gave up without a reason', async () => {
     const path = await newPath()
     const engine = `${path}.cjs`
@@ -117,8 +136,10 @@ describe('the thread that writes', () => {
       `exports.open = (options) => {
         const root = require(${JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))}).open(options)
         const run = root.transactionSync
+        let calls = 0
         root.transactionSync = (work) => {
-          root.transactionSync = run
+          // The first one only reads.
+          if (++calls !== 2) return run.call(root, work)
           run.call(root, () => {
             work()
             throw Object.assign(new Error('MDB_BAD_TXN'), { code: -30782 })
@@ -129,9 +150,12 @@ describe('the thread that writes', () => {
     )
     const options = { path, noSubdir: true, maxDbs: 16 }
     const inTables = { encoding: 'binary', cache: false }
-    const thread = new WriterThread({ options, inTables, stateName: 'state', stateKey: 'applied' }, engine)
+    const thread = new WriterThread({ options, inTables, stateName: 'state', stateKey: 'applied', bufferName: 'changeBuffer' }, engine)
     const pieces = piecesOf([{ table: 'current', key: 'k', value: Uint8Array.of(7) }], 1)
-    await thread.write({ pieces, state: withChecksum('applied', new Uint8Array(16)), number: 1 })
+    await thread.write(
+      { pieces, state: withChecksum('applied', new Uint8Array(16)), number: 1, course: 'empty', limits: BUFFER_LIMITS },
+      () => undefined,
+    )
     await thread.close()
     const file = LmdbFile.open({ path })
     expect(contentOf(file)).toEqual(['current k 1 7'])

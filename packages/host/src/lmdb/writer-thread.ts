@@ -10,10 +10,15 @@
 import { createRequire } from 'node:module'
 import { type MessagePort, Worker } from 'node:worker_threads'
 import { TABLES } from '@balsa/kv'
+import { BUFFERED_TABLE, bufferFormat, firstWhere } from './change-buffer/format.js'
+import { bufferPlan } from './change-buffer/plan.js'
+import { bufferWriter } from './change-buffer/writer.js'
 import { EarlySync } from './early-sync.js'
+import { hashKey } from './hash-index.js'
 import { readKey, writeKey } from './key-encoder.js'
 import { untilKept } from './outcomes.js'
-import { inOrder, type PackedTable, type Place, pointTo, unpackChanges } from './packed-changes.js'
+import { inOrder, type Place, pointTo, unpackChanges } from './packed-changes.js'
+import { type Job, jobWriter, type ThreadRoot, tableWriter } from './thread-job.js'
 import { endTurn, inTurn, newTurn } from './thread-turn.js'
 
 /** What LMDB is opened with, and the names of its databases. */
@@ -22,41 +27,24 @@ export interface WriterFile {
   readonly inTables: object
   readonly stateName: string
   readonly stateKey: string
-}
-
-/** One transaction. */
-interface Job {
-  readonly pieces: readonly Uint8Array[]
-  readonly state: Uint8Array
-  /** Of the state. The one in the file is lower by one. */
-  readonly number: number
+  readonly bufferName: string
 }
 
 interface Answer {
   readonly error: { readonly message: string; readonly code: unknown } | null
 }
 
-interface ThreadTable {
-  getEntry(key: string): { readonly version: number } | undefined
-  put(key: string | Place, value: Uint8Array, version?: number): unknown
-  remove(key: Place): unknown
-}
-
-interface ThreadRoot {
-  openDB(options: object): ThreadTable
-  transactionSync(run: () => void): void
-  close(): Promise<void>
-}
-
 interface ThreadModules {
   (name: 'node:worker_threads'): { readonly parentPort: MessagePort; readonly workerData: ThreadData }
   (name: 'node:os'): { setPriority(pid: number, priority: number): void }
+  (name: 'node:zlib'): { readonly crc32: Parameters<typeof bufferFormat>[0] }
   (name: string): { open(options: object): ThreadRoot }
 }
 
 interface ThreadData extends WriterFile {
   readonly engine: string
   readonly tables: readonly string[]
+  readonly buffered: number
   readonly turn: Int32Array
 }
 
@@ -69,13 +57,29 @@ const endTurns = (): void => turns.forEach(endTurn)
  * CommonJS of modules (tsx, bundlers) wraps each function that is given a name into a call of a function of its own, to keep that name, and
  * the thread has no such function.
  */
-const TOOLS = { inOrder, pointTo, unpackChanges, writeKey, readKey, inTurn, untilKept }
+const TOOLS = {
+  inOrder,
+  pointTo,
+  unpackChanges,
+  writeKey,
+  readKey,
+  inTurn,
+  untilKept,
+  jobWriter,
+  tableWriter,
+  bufferFormat,
+  bufferPlan,
+  bufferWriter,
+  firstWhere,
+  hashKey,
+}
 
 /**
  * What runs in the thread, which knows of this module only what it is handed: it is started from the text of these functions, so that there
  * is no file that must be found beside the others, in whatever way they were put together.
  */
-function runThread(load: ThreadModules, { inOrder, pointTo, unpackChanges, writeKey, readKey, inTurn, untilKept }: typeof TOOLS): void {
+function runThread(load: ThreadModules, tools: typeof TOOLS): void {
+  const { writeKey, readKey, inTurn } = tools
   const { parentPort, workerData } = load('node:worker_threads')
   try {
     // Of this thread alone, on Linux: the event loop goes first where both want a core.
@@ -83,8 +87,6 @@ function runThread(load: ThreadModules, { inOrder, pointTo, unpackChanges, write
   } catch {
     // Where that is not allowed, all threads are equal.
   }
-  /** Changes in one nested transaction. */
-  const NESTED_CHANGES = 1024
   const keyEncoder = {
     readKey,
     writeKey(key: string | Place, target: Buffer, start: number): number {
@@ -98,32 +100,20 @@ function runThread(load: ThreadModules, { inOrder, pointTo, unpackChanges, write
   const inTables = { ...workerData.inTables, keyEncoder }
   const tables = workerData.tables.map((name) => root.openDB({ ...inTables, name }))
   const states = root.openDB({ ...inTables, name: workerData.stateName, useVersions: true })
-
-  /** One for all: the library has read it when it returns. */
-  const key: Place = { piece: new Uint8Array(0), start: 0, end: 0 }
+  const records = root.openDB({ ...inTables, name: workerData.bufferName })
+  const format = tools.bufferFormat(load('node:zlib').crc32, tools.hashKey)
+  const writer = tools.jobWriter({ ...workerData, root, tables, states, records, format }, tools)
   const steps = {
-    writeAll(table: ThreadTable, changes: PackedTable): void {
-      const order = inOrder(changes)
-      for (let from = 0; from < order.length; from += NESTED_CHANGES) {
-        root.transactionSync(() => {
-          for (const change of order.subarray(from, from + NESTED_CHANGES)) {
-            const piece = changes.pieces[change] as Uint8Array
-            if (pointTo(key, piece, changes.starts[change] as number, changes.keyBytes[change] as number)) table.put(key, piece)
-            else table.remove(key)
-          }
-        })
-      }
-    },
-    write({ pieces, state, number }: Job): void {
-      const changes = unpackChanges(pieces, tables.length)
+    run(transaction: () => void): void {
       root.transactionSync(() => {
-        const before = states.getEntry(workerData.stateKey)?.version ?? 0
-        if (before !== number - 1) throw new Error(`what was to be written before has failed (${before} is followed by ${number})`)
-        for (const [at, table] of tables.entries()) steps.writeAll(table, changes[at] as PackedTable)
-        states.put(workerData.stateKey, state, number)
+        transaction()
         // Pages go to the file only now, all of them.
         parentPort.postMessage('commits')
       })
+    },
+    commit(transaction: () => void): void {
+      inTurn(workerData.turn, () => tools.untilKept(() => steps.run(transaction)))
+      parentPort.postMessage('committed')
     },
   }
 
@@ -133,7 +123,10 @@ function runThread(load: ThreadModules, { inOrder, pointTo, unpackChanges, write
       return
     }
     try {
-      inTurn(workerData.turn, () => untilKept(() => steps.write(job)))
+      let transactions: readonly (() => void)[] = []
+      // It only reads. A read transaction could be of an earlier moment, and would keep pages from coming free.
+      inTurn(workerData.turn, () => root.transactionSync(() => void (transactions = writer.transactionsOf(job))))
+      for (const transaction of transactions) steps.commit(transaction)
       parentPort.postMessage({ error: null })
     } catch (error) {
       const code = error instanceof Error && 'code' in error ? error.code : null
@@ -146,6 +139,7 @@ function runThread(load: ThreadModules, { inOrder, pointTo, unpackChanges, write
 const here = (): string => (typeof __filename === 'string' ? __filename : import.meta.url)
 
 interface Waiting {
+  readonly onCommit: () => void
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
@@ -162,19 +156,20 @@ export class WriterThread {
   constructor(file: WriterFile, engine: string = createRequire(here()).resolve('lmdb')) {
     this.#early = new EarlySync(file.options.path)
     const turn = newTurn()
-    const workerData: ThreadData = { ...file, engine, tables: TABLES, turn }
+    const workerData: ThreadData = { ...file, engine, tables: TABLES, buffered: TABLES.indexOf(BUFFERED_TABLE), turn }
     const tools = Object.entries(TOOLS).map(([name, tool]) => `${name}: ${String(tool)}`)
     this.#worker = new Worker(`(${String(runThread)})(require, { ${tools.join(', ')} })`, { eval: true, workerData })
     // Nobody but who waits for it keeps the process alive.
     this.#worker.unref()
     if (turns.size === 0) process.on('exit', endTurns)
     turns.add(turn)
-    this.#worker.on('message', (told: 'commits' | Answer) => {
+    this.#worker.on('message', (told: 'commits' | 'committed' | Answer) => {
       if (told === 'commits') {
         this.#early.start()
         return
       }
       this.#early.stop()
+      if (told === 'committed') return this.#committed()
       const { error } = told
       const waiting = this.#next()
       if (error === null) waiting?.resolve()
@@ -191,8 +186,11 @@ export class WriterThread {
     })
   }
 
-  /** Takes the pieces over. Resolves when all of it is durable, and visible to who begins to read then. */
-  write(job: Job): Promise<void> {
+  /**
+   * Takes the pieces over. Resolves when all of it is durable, and visible to who begins to read then. `onCommit` is called after each of
+   * its transactions; what that throws is the outcome.
+   */
+  write(job: Job, onCommit: () => void): Promise<void> {
     if (this.#ended !== null) return Promise.reject(this.#ended)
     this.#worker.ref()
     return new Promise((resolve, reject) => {
@@ -200,7 +198,7 @@ export class WriterThread {
         job,
         job.pieces.map(({ buffer }) => buffer as ArrayBuffer),
       )
-      this.#waiting.push({ resolve, reject })
+      this.#waiting.push({ onCommit, resolve, reject })
     })
   }
 
@@ -209,6 +207,15 @@ export class WriterThread {
     this.#worker.ref()
     if (this.#ended === null) this.#worker.postMessage(null)
     return this.#exit.then(() => this.#early.rest())
+  }
+
+  #committed(): void {
+    const [waiting] = this.#waiting
+    try {
+      waiting?.onCommit()
+    } catch (error) {
+      waiting?.reject(error)
+    }
   }
 
   #next(): Waiting | undefined {

@@ -1,0 +1,112 @@
+import type { ByteString, CountedKeys, Table, TableEntry } from '@balsa/kv'
+import { copyOf } from '../copy-of.js'
+import type { LmdbView } from '../lmdb-view.js'
+import { BUFFERED_TABLE } from './format.js'
+import { BufferReader, merged } from './reader.js'
+
+/** To count a change of the buffer takes as long as to count so many keys of the table, or longer. */
+const KEYS_PER_CHANGE = 8
+/** Read at least, when keys of the table have turned out to be gone. */
+const FURTHER_KEYS = 16
+
+/** What a data file holds: its tables, as they look through the change buffer. Methods are those of {@link LmdbView}. */
+export class BufferedView {
+  #tables: LmdbView
+  #buffer: BufferReader
+
+  /** The buffer must not change in what `tables` sees. `other`: of the same file; what that has read is not read again. */
+  constructor(tables: LmdbView, other?: BufferedView) {
+    this.#tables = tables
+    this.#buffer = bufferOf(tables, other === undefined ? undefined : other.#buffer)
+  }
+
+  /** Looks at a later moment from here on. */
+  moveTo(tables: LmdbView): void {
+    this.#buffer = bufferOf(tables, this.#buffer)
+    this.#tables.close()
+    this.#tables = tables
+  }
+
+  /** Changes that are not in the pages of their keys yet. */
+  get bufferedChanges(): number {
+    return this.#buffer.changes
+  }
+
+  get(table: Table, key: ByteString): Uint8Array | undefined {
+    const value = this.#buffered(table, key)
+    if (value === undefined) return this.#tables.get(table, key)
+    return value === null ? undefined : copyOf(value)
+  }
+
+  has(table: Table, key: ByteString): boolean {
+    const value = this.#buffered(table, key)
+    return value === undefined ? this.#tables.has(table, key) : value !== null
+  }
+
+  entries(table: Table, from: ByteString, to: ByteString | null, reverse: boolean, limit: number, withValues: boolean): TableEntry[] {
+    if (this.#isPlain(table)) return this.#tables.entries(table, from, to, reverse, limit, withValues)
+    const found: TableEntry[] = []
+    for (let [low, high, most] = [from, to, limit]; ; most = Math.max(FURTHER_KEYS, limit - found.length)) {
+      // The table first: where its page ends, nothing more of the buffer has to be read.
+      const page = this.#tables.entries(table, low, high, reverse, most, withValues)
+      const last = page.length < most ? undefined : page.at(-1)?.key
+      const covered = last === undefined ? { from: low, to: high } : reverse ? { from: last, to: high } : { from: low, to: `${last}\0` }
+      try {
+        for (const { key, value } of merged([this.#buffer.within({ ...covered, reverse }, withValues), page.values()], reverse)) {
+          if (value !== null && found.push({ key, value }) === limit) return found
+        }
+      } catch (error) {
+        throw this.#tables.failure(error)
+      }
+      if (last === undefined) return found
+      if (reverse) high = last
+      else low = `${last}\0`
+    }
+  }
+
+  countSome(table: Table, from: ByteString, to: ByteString | null, most: number): CountedKeys {
+    const counted = this.#tables.countSome(table, from, to, most)
+    if (this.#isPlain(table)) return counted
+    let more = 0
+    let changesLeft = Math.ceil(most / KEYS_PER_CHANGE)
+    try {
+      for (const { key, value } of this.#buffer.within({ from, to: counted.rest ?? to }, false)) {
+        if (changesLeft-- === 0) return { keys: this.#tables.countSome(table, from, key, most).keys + more, rest: key }
+        more += Number(value !== null) - Number(this.#tables.has(table, key))
+      }
+    } catch (error) {
+      throw this.#tables.failure(error)
+    }
+    return { keys: counted.keys + more, rest: counted.rest }
+  }
+
+  /** Of the table alone: every block of the buffer is checked when it is merged, within minutes. */
+  check(table: Table, from: ByteString, isEnough: () => boolean): ByteString | null {
+    return this.#tables.check(table, from, isEnough)
+  }
+
+  close(): void {
+    this.#tables.close()
+  }
+
+  #isPlain(table: Table): boolean {
+    return table !== BUFFERED_TABLE || this.#buffer.isEmpty
+  }
+
+  #buffered(table: Table, key: ByteString): Uint8Array | null | undefined {
+    try {
+      return this.#isPlain(table) ? undefined : this.#buffer.get(key)
+    } catch (error) {
+      throw this.#tables.failure(error)
+    }
+  }
+}
+
+function bufferOf(tables: LmdbView, other: BufferReader | undefined): BufferReader {
+  try {
+    return new BufferReader((name) => tables.bufferRecord(name), other)
+  } catch (error) {
+    tables.close()
+    throw tables.failure(error)
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * The change buffer: changes of the table `current` that are durable in the data file, and not yet in the pages of their keys.
+ *
+ * A put to one of millions of keys changes a page of its own, so 4 KiB go to the disk for some hundred bytes. Under heavy load such changes
+ * are therefore written side by side first. The keys are divided into *partitions*; each transaction adds a sorted *run* to each of them;
+ * and the oldest ones are *merged* into the table, when they have several changes for a page. (A buffer tree of one level: Arge, The Buffer
+ * Tree, 2003.) All of it is in one database of the same file, so transactions, moments, copies and transfers cover it as they do the rest.
+ *
+ * What a key is says the newest run that has it, else the table. So **no key within a partition is written to the table**, but by the merge
+ * that removes the partition.
+ *
+ *     directory        a {@link Directory}, as JSON
+ *     <id>/block/<n>   changes in the order of their keys, as packed-changes.ts has them; numbered through all runs of the partition
+ *     <id>/run/<n>     for each block of the run: u16le length, first key | u16le number of changes | an i32le hash of each key
+ *
+ * Behind each record stands the u32le CRC-32 of its name and bytes.
+ */
+import type { ByteString, Table } from '@balsa/kv'
+
+export const BUFFERED_TABLE: Table = 'current'
+
+export interface Partition {
+  /** Never used again in this file. Higher = younger. */
+  readonly id: number
+  /** Of the hashes. */
+  readonly seed: number
+  /** Its lowest and its highest key. */
+  readonly first: ByteString
+  readonly last: ByteString
+  runs: number
+  blocks: number
+  changes: number
+  deletions: number
+  /** Of its changes. */
+  bytes: number
+}
+
+export interface Directory {
+  nextId: number
+  /** In the order of their keys. None overlaps another, and there may be keys between them. */
+  partitions: Partition[]
+}
+
+/** A record as it is stored, only good until the next read of the file; undefined = there is none. */
+export type ReadRecord = (name: string) => Uint8Array | undefined
+
+export interface BufferFormat {
+  readonly directoryName: string
+  blockName(partition: Partition, block: number): string
+  runName(partition: Partition, run: number): string
+  hash(partition: Partition, key: ByteString): number
+  /** What is stored for the bytes of these parts. */
+  sealed(name: string, parts: readonly Uint8Array[]): Uint8Array
+  /** Only good until the next read of the file. Throws as LMDB does for damage when it is missing, or not what was written. */
+  read(source: ReadRecord, name: string): Buffer
+  directory(source: ReadRecord): Directory
+}
+
+/** The writer thread runs this from its text: it knows nothing but its arguments. */
+export function bufferFormat(
+  crc32: (data: string | Uint8Array, previous?: number) => number,
+  hashKey: (seed: number, key: ByteString) => number,
+): BufferFormat {
+  const checksumBytes = 4
+  /** MDB_CORRUPTED. */
+  const corrupted = -30796
+  return {
+    directoryName: 'directory',
+    blockName({ id }, block) {
+      return `${id}/block/${block}`
+    },
+    runName({ id }, run) {
+      return `${id}/run/${run}`
+    },
+    hash({ seed }, key) {
+      return hashKey(seed, key)
+    },
+    sealed(name, parts) {
+      const length = parts.reduce((sum, part) => sum + part.length, 0)
+      const stored = Buffer.concat(parts, length + checksumBytes)
+      stored.writeUInt32LE(crc32(stored.subarray(0, length), crc32(name)), length)
+      return stored
+    },
+    read(source, name) {
+      const stored = source(name)
+      if (stored !== undefined && stored.length >= checksumBytes) {
+        const whole = Buffer.from(stored.buffer, stored.byteOffset, stored.length)
+        const bytes = whole.subarray(0, -checksumBytes)
+        if (whole.readUInt32LE(bytes.length) === crc32(bytes, crc32(name))) return bytes
+      }
+      throw Object.assign(new Error(`"${name}" of the change buffer is missing, or does not match its checksum`), { code: corrupted })
+    },
+    directory(source) {
+      if (source(this.directoryName) === undefined) return { nextId: 0, partitions: [] }
+      return JSON.parse(this.read(source, this.directoryName).toString()) as Directory
+    },
+  }
+}
+
+/** The first of so many places at which `isReached` holds; it holds at all behind that. The writer thread runs this from its text, too. */
+export function firstWhere(length: number, isReached: (at: number) => boolean): number {
+  let low = 0
+  for (let high = length; low < high; ) {
+    const middle = (low + high) >>> 1
+    if (isReached(middle)) high = middle
+    else low = middle + 1
+  }
+  return low
+}

@@ -1,0 +1,15 @@
+import { expect, it, vi } from 'vitest'
+import { collidingKeys } from './hash-index.test-support.js'
+import { PlaceMap } from './place-map.js'
+
+vi.mock('node:crypto', () => ({ randomInt: () => 7 }))
+
+it('keeps keys apart that have the same hash', () => {
+  const [one, other] = collidingKeys(7)
+  const map = new PlaceMap()
+  map.set(one, 1)
+  expect(map.get(other)).toBeUndefined()
+  map.set(other, 0)
+  map.set(one, -1)
+  expect([map.get(one), map.get(other), map.size]).toEqual([-1, 0, 2])
+})

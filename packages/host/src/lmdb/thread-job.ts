@@ -1,0 +1,136 @@
+/** What the writer thread does to a file for one job. It runs these functions from their text: they know nothing but their arguments. */
+import type { BufferFormat, firstWhere, Partition } from './change-buffer/format.js'
+import type { BufferCourse, BufferLimits } from './change-buffer/limits.js'
+import type { bufferPlan, PlannedTable, SortedChanges } from './change-buffer/plan.js'
+import type { BufferRecords, BufferWriter, bufferWriter } from './change-buffer/writer.js'
+import type { inOrder, PackedTable, Place, pointTo, unpackChanges } from './packed-changes.js'
+
+/** Changes that become durable together. */
+export interface Job {
+  readonly pieces: readonly Uint8Array[]
+  readonly state: Uint8Array
+  /** Of the state. The one in the file is lower by one. */
+  readonly number: number
+  readonly course: BufferCourse
+  readonly limits: BufferLimits
+}
+
+interface ThreadTable extends BufferRecords {
+  getEntry(key: string): { readonly version: number } | undefined
+  getKeys(range: { readonly start: string; readonly end: string; readonly offset: number; readonly limit: number }): Iterable<string>
+  getStats(): { readonly entryCount: number }
+  put(key: string | Place, value: Uint8Array, version?: number): unknown
+  remove(key: string | Place): unknown
+}
+
+export interface ThreadRoot {
+  openDB(options: object): ThreadTable
+  transactionSync(run: () => void): void
+  close(): Promise<void>
+}
+
+interface ThreadFile {
+  readonly root: ThreadRoot
+  readonly tables: readonly ThreadTable[]
+  /** Which of them has the change buffer. */
+  readonly buffered: number
+  readonly records: BufferRecords
+  readonly format: BufferFormat
+  readonly states: ThreadTable
+  readonly stateKey: string
+}
+
+interface JobTools {
+  readonly inOrder: typeof inOrder
+  readonly pointTo: typeof pointTo
+  readonly unpackChanges: typeof unpackChanges
+  readonly tableWriter: typeof tableWriter
+  readonly bufferPlan: typeof bufferPlan
+  readonly bufferWriter: typeof bufferWriter
+  readonly firstWhere: typeof firstWhere
+}
+
+interface TableWriter extends PlannedTable {
+  /** `order`: which of them. */
+  write(changes: PackedTable, order: Uint32Array): void
+}
+
+export function tableWriter(root: ThreadRoot, table: ThreadTable, point: typeof pointTo): TableWriter {
+  /** Changes in one nested transaction: see writer-thread.ts. */
+  const nestedChanges = 1024
+  /** One for all: the library has read it when it returns. */
+  const key: Place = { piece: new Uint8Array(0), start: 0, end: 0 }
+  return {
+    keys() {
+      return table.getStats().entryCount
+    },
+    hasMoreKeys(start, end, than) {
+      return [...table.getKeys({ start, end, offset: than, limit: 1 })].length > 0
+    },
+    write(changes, order) {
+      for (let from = 0; from < order.length; from += nestedChanges) {
+        root.transactionSync(() => {
+          for (const change of order.subarray(from, from + nestedChanges)) {
+            const piece = changes.pieces[change] as Uint8Array
+            if (point(key, piece, changes.starts[change] as number, changes.keyBytes[change] as number)) table.put(key, piece)
+            else table.remove(key)
+          }
+        })
+      }
+    },
+  }
+}
+
+export interface JobWriter {
+  /**
+   * The work of each transaction, in their order. The last one has all changes of the job. Those before it merge partitions of the change
+   * buffer, which changes nothing that anybody reads: the process may end behind any of them.
+   */
+  transactionsOf(job: Job): (() => void)[]
+}
+
+export function jobWriter({ root, buffered, records, format, states, stateKey, ...file }: ThreadFile, tools: JobTools): JobWriter {
+  const tables = file.tables.map((table) => tools.tableWriter(root, table, tools.pointTo))
+  const table = tables[buffered] as TableWriter
+  const writer = {
+    sorted({ pieces, starts, keyBytes }: PackedTable, order: Uint32Array): SortedChanges {
+      const key: Place = { piece: new Uint8Array(0), start: 0, end: 0 }
+      const sorted = { keys: [] as string[], packed: [] as Uint8Array[] }
+      for (const change of order) {
+        const piece = pieces[change] as Buffer & Place
+        tools.pointTo(key, piece, starts[change] as number, keyBytes[change] as number)
+        sorted.keys.push(piece.toString('latin1', key.start, key.end))
+        sorted.packed.push(piece.subarray(starts[change], piece.end))
+      }
+      return sorted
+    },
+    merge(buffer: BufferWriter, partitions: readonly Partition[]): void {
+      for (const piece of buffer.take(partitions)) {
+        const changes = tools.unpackChanges([piece], tables.length)[buffered] as PackedTable
+        table.write(changes, tools.inOrder(changes))
+      }
+    },
+    transactionsOf({ pieces, state, number, course, limits }: Job): (() => void)[] {
+      const before = states.getEntry(stateKey)?.version ?? 0
+      if (before !== number - 1) throw new Error(`what was to be written before has failed (${before} is followed by ${number})`)
+      const plan = tools.bufferPlan(limits, table, tools.firstWhere)
+      const buffer = tools.bufferWriter(records, format, plan, limits.blockBytes)
+      const buffers = pieces.map((piece) => Buffer.from(piece.buffer, piece.byteOffset, piece.length))
+      const all = tools.unpackChanges(buffers, tables.length)
+      const own = all[buffered] as PackedTable
+      const order = tools.inOrder(own)
+      const sorted = writer.sorted(own, order)
+      return [
+        ...plan.merges(buffer.directory().partitions, sorted, course).map((partitions) => () => writer.merge(buffer, partitions)),
+        () => {
+          const direct = buffer.add(sorted, course).flatMap(({ from, to }) => Array.from(order.subarray(from, to)))
+          for (const [at, changes] of all.entries()) {
+            tables[at]?.write(changes, at === buffered ? Uint32Array.from(direct) : tools.inOrder(changes))
+          }
+          states.put(stateKey, state, number)
+        },
+      ]
+    },
+  }
+  return writer
+}
