@@ -37,7 +37,11 @@ export function u32At(key: ByteString, at: number): number {
   return ((key.charCodeAt(at) << 24) | (key.charCodeAt(at + 1) << 16) | (key.charCodeAt(at + 2) << 8) | key.charCodeAt(at + 3)) >>> 0
 }
 
-export const u64At = (key: ByteString, at: number): number => u32At(key, at) * TWO_32 + u32At(key, at + 4)
+export function u64At(key: ByteString, at: number): number {
+  const high = u32At(key, at)
+  // The product would be a floating-point number to V8, which takes memory of its own in every object that holds it.
+  return high === 0 ? u32At(key, at + 4) : high * TWO_32 + u32At(key, at + 4)
+}
 
 const escaped = (key: ByteString): ByteString => (key.includes('\0') ? key.replaceAll('\0', '\0\u00ff') : key)
 

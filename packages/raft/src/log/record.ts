@@ -125,7 +125,10 @@ export function setU64(view: DataView, at: number, value: number): void {
 
 /** A number above 2^53 - 1 comes back as NaN, which no comparison accepts. */
 export function getU64(view: DataView, at: number): number {
-  const value = view.getUint32(at + 4, true) * TWO_32 + view.getUint32(at, true)
+  const high = view.getUint32(at + 4, true)
+  // The product would be a floating-point number to V8, and so would every index and term that is counted on from it after a restart.
+  if (high === 0) return view.getUint32(at, true)
+  const value = high * TWO_32 + view.getUint32(at, true)
   return Number.isSafeInteger(value) ? value : Number.NaN
 }
 
