@@ -113,8 +113,9 @@ export class LmdbFile {
     this.#state = root.openDB({ ...inTables, name: STATE, useVersions: true })
     this.#staged = root.openDB({ ...inTables, name: STAGED })
     this.changeBuffer = root.openDB({ ...inTables, name: CHANGE_BUFFER })
-    this.view = new BufferedView(new LmdbView(this, null))
-    this.#untouched = new Set(TABLES.filter((table) => this.view.entries(table, '', null, false, 1, false).length === 0))
+    const tables = new LmdbView(this, null)
+    this.view = new BufferedView(tables)
+    this.#untouched = new Set(TABLES.filter((table) => tables.entries(table, '', null, false, 1, false).length === 0))
     const state = this.#readOwn(this.#state, STATE_KEY)
     this.#isNew = state === undefined
     if (this.view.bufferedChanges === 0 && this.changeBuffer.getStats().entryCount > 1)
