@@ -9,7 +9,10 @@ const FULL_BYTES = 32 * 1024 * 1024
 /** Batches wait when the disk is so much behind. */
 const MOST_CHANGES: number = 2 * FULL_CHANGES
 const MOST_BYTES: number = 2 * FULL_BYTES
-/** Nothing can go to the disk while the data file is copied: so many times as much may wait then, a quarter of a GiB. */
+/**
+ * Nothing can go to the disk while the data file is copied, or much of its change buffer is merged: so many times as much may wait then, a
+ * quarter of a GiB.
+ */
 const PATIENCE_WHILE_HELD = 4
 /**
  * With every generation that is durable afterwards it is less by this, half of what that has held: so batches go on, more slowly, until all

@@ -1,9 +1,11 @@
 import { type ByteString, perTable, type Table } from '@balsa/kv'
 import type { BufferCourse } from './change-buffer/limits.js'
-import type { Unit } from './generation.js'
-import type { LmdbFile } from './lmdb-file.js'
+import type { DurabilityLimit } from './durability-limit.js'
+import type { Generation, Unit } from './generation.js'
+import type { Buffering, LmdbFile } from './lmdb-file.js'
 import type { Thresholds } from './lmdb-options.js'
 import { packChanges } from './packed-changes.js'
+import { breathe, Slice } from './slice.js'
 
 /**
  * In one transaction of the thread. LMDB holds up to 131,072 changed pages of one in memory: with random keys every change has a page of
@@ -14,6 +16,18 @@ const MOST_TRANSACTION_CHANGES = 65_536
 /** A key and its value. LMDB may give a larger value pages of its own, if its pages are the smallest that there are (4 KiB). */
 const LARGE_BYTES = 1024
 
+export interface HandOverOptions {
+  readonly file: LmdbFile
+  readonly thresholds: Thresholds
+  readonly limit: DurabilityLimit
+  /** Whether to go on waiting for the limit. */
+  readonly isWanted: () => boolean
+  /** False = a replacement has come instead, which needs none of it. */
+  readonly isLive: () => boolean
+  /** Told again and again while more of the change buffer is merged than usual, which may take many seconds. */
+  readonly onLongMerge: () => void
+}
+
 /**
  * Units on their way to a file, in their order: to LMDB's writer one by one, or to the thread many together. Never to both at the same
  * time.
@@ -23,9 +37,11 @@ const LARGE_BYTES = 1024
  * a transaction, or ends the process. What the thread writes has the last value of a key alone.
  */
 export class HandOver {
+  readonly #units: readonly Unit[]
+  readonly #options: HandOverOptions
   readonly #file: LmdbFile
   readonly #usesThread: boolean
-  readonly #thresholds: Thresholds
+  readonly #bufferedBefore: number
   #course: BufferCourse
   #isPacked = false
   #underWay: Promise<void>[] = []
@@ -36,31 +52,51 @@ export class HandOver {
   /** Keys with large values that are on their way to LMDB's writer. */
   #large: Readonly<Record<Table, Set<ByteString>>> | null = null
 
-  /** `changes`: of all units that are to come. */
-  constructor(file: LmdbFile, changes: number, thresholds: Thresholds) {
+  constructor({ units, changes }: Generation, options: HandOverOptions) {
+    const { file, thresholds } = options
+    this.#units = units
+    this.#options = options
     this.#file = file
-    this.#usesThread = changes >= thresholds.threadChanges || file.view.bufferedChanges > 0
-    this.#thresholds = thresholds
+    this.#bufferedBefore = file.view.bufferedChanges
+    this.#usesThread = changes >= thresholds.threadChanges || this.#bufferedBefore > 0
     this.#course = changes >= thresholds.buffer.heavyChanges ? 'grow' : 'shrink'
   }
 
-  /** What has failed is told by `settle` at the latest. False = `goOn` said no in the middle of a large one: nothing may follow. */
-  async add(unit: Unit, goOn: () => boolean): Promise<boolean> {
-    if (unit.keys.length > this.#thresholds.largeUnitChanges) {
-      await this.#emptyBuffer()
-      return this.#file.appendLarge(unit, unit.appliedIndex, goOn)
+  /**
+   * Unit by unit, so that nobody waits for long. Resolves to the index of the last one, when all are durable. When it is not wanted any
+   * more, and the rest may not become durable, that is left to the log: then the index is a lower one, and nothing may follow.
+   */
+  async run(): Promise<number> {
+    const { limit, thresholds, isWanted, isLive } = this.#options
+    let durableIndex = this.#file.appliedIndex
+    const slice = new Slice()
+    for (const unit of this.#units) {
+      if (unit.appliedIndex > limit.index) {
+        await this.#settle()
+        await limit.reach(unit.appliedIndex, isWanted)
+      }
+      if (unit.appliedIndex > limit.index) break
+      if (unit.keys.length > thresholds.largeUnitChanges) {
+        await this.#emptyBuffer()
+        if (!(await this.#file.appendLarge(unit, unit.appliedIndex, isLive))) break
+      } else await this.#add(unit)
+      durableIndex = unit.appliedIndex
+      if (slice.isOver) await slice.next()
     }
-    await this.#addAtOnce(unit)
-    return true
+    await this.#settle()
+    // Every promise of the library is in: what it does behind its own back in this turn is done, too.
+    await breathe()
+    return durableIndex
   }
 
-  async #addAtOnce(unit: Unit): Promise<void> {
+  /** What has failed is told by `#settle`. */
+  async #add(unit: Unit): Promise<void> {
     const piece = this.#usesThread ? packChanges(unit) : null
-    if (this.#isPacked !== (piece !== null)) await this.settle()
+    if (this.#isPacked !== (piece !== null)) await this.#settle()
     this.#isPacked = piece !== null
     if (piece === null) {
       if (this.#file.view.bufferedChanges > 0) await this.#emptyBuffer()
-      if (this.#changesLarge(unit)) await this.settle()
+      if (this.#changesLarge(unit)) await this.#settle()
       this.#noteLarge(unit)
       this.#watch(this.#file.append(unit, unit.appliedIndex))
       return
@@ -73,19 +109,27 @@ export class HandOver {
   }
 
   /** Resolves when all that was added is durable. */
-  async settle(): Promise<void> {
+  async #settle(): Promise<void> {
     this.#submit()
     await Promise.all(this.#underWay)
     this.#underWay = []
     this.#large = null
   }
 
-  /** As `settle`, before something goes to LMDB's writer, which knows nothing of the change buffer. */
+  /** As `#settle`, before something goes to LMDB's writer, which knows nothing of the change buffer. */
   async #emptyBuffer(): Promise<void> {
-    await this.settle()
-    await this.#file.emptyBuffer()
-    // More of the kind is likely to follow.
+    await this.#settle()
+    // Also for the units behind this one: more of its kind are likely to follow.
     this.#course = 'empty'
+    await this.#file.emptyBuffer(this.#buffering)
+  }
+
+  get #buffering(): Buffering {
+    const limits = this.#options.thresholds.buffer
+    const onCommit = (): void => {
+      if (this.#bufferedBefore - this.#file.view.bufferedChanges > 2 * limits.mergedChanges) this.#options.onLongMerge()
+    }
+    return { course: this.#course, limits, onCommit }
   }
 
   #changesLarge({ tables, keys }: Unit): boolean {
@@ -103,7 +147,7 @@ export class HandOver {
 
   #submit(): void {
     if (this.#pieces.length === 0) return
-    this.#watch(this.#file.appendPacked(this.#pieces, this.#tables, this.#appliedIndex, this.#course, this.#thresholds.buffer))
+    this.#watch(this.#file.appendPacked(this.#pieces, this.#tables, this.#appliedIndex, this.#buffering))
     this.#pieces = []
     this.#tables = new Set()
     this.#changes = 0

@@ -23,6 +23,7 @@ import { BalsaError, type FileSystem, type IncomingState, invariant, messageOf, 
 import { Backlog } from './backlog.js'
 import { CurrentFile } from './current-file.js'
 import { copyWithoutGaps } from './defragmentation.js'
+import { DurabilityLimit } from './durability-limit.js'
 import { Generation } from './generation.js'
 import { HandOver } from './hand-over.js'
 import { LayeredReader } from './layered-reader.js'
@@ -32,7 +33,6 @@ import { LmdbFile } from './lmdb-file.js'
 import { type LmdbBackendOptions, MAX_DELAY_MS, THRESHOLDS, type Thresholds } from './lmdb-options.js'
 import { LmdbReplacement } from './lmdb-replacement.js'
 import { IncomingFile, shareFile } from './lmdb-transfer.js'
-import { breathe, Slice } from './slice.js'
 
 /** A data file and how many look at it. */
 interface OpenFile {
@@ -73,8 +73,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   #failure: BalsaError | null = null
   #replacement: LmdbReplacement | null = null
   #timer: NodeJS.Timeout | null = null
-  #limit = Number.POSITIVE_INFINITY
-  readonly #limited: (() => void)[] = []
+  readonly #limit = new DurabilityLimit()
   #waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = []
   #closing: Promise<void> | null = null
   #committed: Promise<void> = Promise.resolve()
@@ -160,7 +159,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#writing = true
     try {
       const { gathering } = this.#backlog
-      gathering.begin(appliedIndex, this.#limit)
+      gathering.begin(appliedIndex, this.#limit.index)
       const result = run(new LmdbBatch(() => reader, gathering))
       this.#appliedIndex = reached?.() ?? appliedIndex
       gathering.end(this.#appliedIndex)
@@ -247,8 +246,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
 
   limitDurability(index: number): void {
     this.#usable()
-    this.#limit = index
-    for (const wake of this.#limited.splice(0)) wake()
+    this.#limit.set(index)
   }
 
   snapshot(): BackendSnapshot {
@@ -387,7 +385,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#timer = null
     const usable = this.#failure === null
     this.#failure ??= new BalsaError('STOPPED', 'the backend is closed')
-    for (const wake of this.#limited.splice(0)) wake()
+    this.#limit.wake()
     await this.#replacement?.abort()
     // What is left of it goes with the next start.
     await this.#incoming?.abort().catch(() => undefined)
@@ -438,8 +436,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
       this.#timer ??= setTimeout(() => {
         this.#timer = null
         // Where nobody writes, batches without changes empty the change buffer.
-        const isIdle = !this.#backlog.isWaiting && this.#appliedIndex <= this.#limit
-        if (isIdle && this.bufferedChanges > 0) this.#backlog.gathering.begin(this.#appliedIndex, this.#limit)
+        const isIdle = !this.#backlog.isWaiting && this.#appliedIndex <= this.#limit.index
+        if (isIdle && this.bufferedChanges > 0) this.#backlog.gathering.begin(this.#appliedIndex, this.#limit.index)
         this.#begin()
       }, delayMs).unref()
     }
@@ -482,27 +480,18 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#settle()
   }
 
-  /**
-   * Unit by unit, so that nobody waits for long. Resolves to the index of the last one, when all are durable. When it is not wanted any
-   * more, and the rest may not become durable, that is left to the log: then the index is a lower one, and nothing may follow.
-   */
   async #hand(generation: Generation, file: LmdbFile, isWanted: () => boolean): Promise<number> {
-    let durableIndex = file.appliedIndex
-    const slice = new Slice()
-    const handOver = new HandOver(file, generation.changes, this.#thresholds)
-    for (const unit of generation.units) {
-      if (unit.appliedIndex > this.#limit) await handOver.settle()
-      while (unit.appliedIndex > this.#limit && isWanted()) await new Promise<void>((resolve) => this.#limited.push(resolve))
-      if (unit.appliedIndex > this.#limit) break
-      // A replacement that has come instead needs none of it.
-      if (!(await handOver.add(unit, () => file === this.#live.file))) break
-      durableIndex = unit.appliedIndex
-      if (slice.isOver) await slice.next()
+    const isLive = (): boolean => file === this.#live.file
+    const onLongMerge = (): void => {
+      if (!isWanted()) return
+      this.#backlog.hold()
+      this.#settle()
     }
-    await handOver.settle()
-    // Every promise of the library is in: what it does behind its own back in this turn is done, too.
-    await breathe()
-    return durableIndex
+    try {
+      return await new HandOver(generation, { file, thresholds: this.#thresholds, limit: this.#limit, isWanted, isLive, onLongMerge }).run()
+    } finally {
+      this.#backlog.release()
+    }
   }
 
   #wait(): Promise<void> {
@@ -538,7 +527,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     const committed = this.#committed
     this.#live = this.#takeUp(file, name)
     this.#backlog.clear()
-    for (const wake of this.#limited.splice(0)) wake()
+    this.#limit.wake()
     this.#reader = this.#layers()
     this.#appliedIndex = file.appliedIndex
     this.#durableIndex = file.appliedIndex

@@ -67,6 +67,14 @@ export interface LmdbFileOptions {
   readonly mapBytes?: number | undefined
 }
 
+/** What becomes of the change buffer with some changes. */
+export interface Buffering {
+  readonly course: BufferCourse
+  readonly limits: BufferLimits
+  /** After each transaction that it takes. */
+  readonly onCommit?: () => void
+}
+
 /** Address space, not memory. Large enough that it hardly ever has to grow; on Windows the file would be that large. */
 const MAP_BYTES: number = process.platform === 'win32' ? 256 * 1024 * 1024 : 64 * 1024 ** 3
 
@@ -225,8 +233,7 @@ export class LmdbFile {
     pieces: readonly Uint8Array[],
     tables: ReadonlySet<Table>,
     appliedIndex: number,
-    course: BufferCourse = 'empty',
-    limits: BufferLimits = BUFFER_LIMITS,
+    { course, limits, onCommit }: Buffering = { course: 'empty', limits: BUFFER_LIMITS },
   ): Promise<void> {
     const names = { stateName: STATE, stateKey: STATE_KEY, bufferName: CHANGE_BUFFER }
     this.#writer ??= new WriterThread({ options: this.#options, inTables: IN_TABLES, ...names })
@@ -237,7 +244,10 @@ export class LmdbFile {
     const job = { pieces, state: encodeState(appliedIndex, this.#unit), number: this.#unit, course, limits }
     try {
       this.#follow(1)
-      await this.#writer.write(job, () => this.#follow(0))
+      await this.#writer.write(job, () => {
+        this.#follow(0)
+        onCommit?.()
+      })
       this.#follow(-1)
     } catch (error) {
       throw lmdbFailure('write', this.path, error)
@@ -245,8 +255,8 @@ export class LmdbFile {
   }
 
   /** Resolves when all of the change buffer is in its table. To be called while nothing is being written. */
-  async emptyBuffer(): Promise<void> {
-    if (this.view.bufferedChanges > 0) await this.appendPacked([], new Set(), this.#newestIndex, 'empty')
+  async emptyBuffer(buffering: Omit<Buffering, 'course'>): Promise<void> {
+    if (this.view.bufferedChanges > 0) await this.appendPacked([], new Set(), this.#newestIndex, { ...buffering, course: 'empty' })
   }
 
   /**

@@ -116,10 +116,12 @@ describe('the thread that writes', () => {
     const puts = (step: number): Change[] =>
       Array.from({ length: 600 / step }, (_, at) => ({ table: 'current', key: `key${at * step}`, value: Uint8Array.of(step) }))
     await file.appendPacked(piecesOf(puts(1), 50), new Set(TABLES), 1)
-    await file.appendPacked(piecesOf(puts(5), 50), new Set(TABLES), 2, 'grow', SMALL_BUFFER)
+    await file.appendPacked(piecesOf(puts(5), 50), new Set(TABLES), 2, { course: 'grow', limits: SMALL_BUFFER })
     const [content, buffered] = [contentOf(file), file.view.bufferedChanges]
     const bad = piecesOf([...puts(3), { table: 'meta', key: '', value: Uint8Array.of(1) }], 50)
-    await expect(file.appendPacked(bad, new Set(TABLES), 3, 'shrink', SMALL_BUFFER)).rejects.toMatchObject({ code: 'IO_ERROR' })
+    await expect(file.appendPacked(bad, new Set(TABLES), 3, { course: 'shrink', limits: SMALL_BUFFER })).rejects.toMatchObject({
+      code: 'IO_ERROR',
+    })
     await file.close()
     const again = LmdbFile.open({ path })
     expect(again.view.bufferedChanges).toBeGreaterThan(0)

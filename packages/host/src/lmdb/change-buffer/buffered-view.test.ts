@@ -126,6 +126,21 @@ describe('tables with a change buffer', () => {
     compare(other, content)
   })
 
+  it('let batches go on while all of it is merged', async () => {
+    const { directory, backend: first, content } = await filled()
+    await first.close()
+    const backend = await open(directory, { ...OPTIONS, buffer: { ...SMALL_BUFFER, mergedChanges: 6 } })
+    write(backend, content, [['long'.repeat(1000), 'needs an empty buffer']])
+    const flushed = backend.flush()
+    write(backend, content, [['a', 'waits behind it']])
+    backend.begin(backend.appliedIndex + 1).commit()
+    expect(backend.ready()).not.toBe(null)
+    await backend.ready()
+    expect([backend.ready(), backend.durableIndex]).toEqual([null, 2])
+    await flushed
+    compare(backend, content)
+  })
+
   it('empty it after a restart, stay at their index, and give its pages back', async () => {
     const { directory, backend, content } = await filled()
     const { usedBytes } = backend
