@@ -34,14 +34,27 @@ import { encodeCommand } from '@balsa/kv'
 import { asMemberId } from '@balsa/raft'
 import { Member } from '@balsa/server'
 import { tuneHeap } from '../packages/balsa/dist/daemon/heap.js'
+import { bringIn } from '../packages/host/dist/lmdb/single-pages.js'
 import { until } from '../scripts/local-cluster.mjs'
 import { memberOptions } from '../scripts/member-options.mjs'
 import { HOST, pickPorts } from '../scripts/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 
 const { values: flags } = parseArgs({
-  options: { keys: { type: 'string' }, seconds: { type: 'string' }, rate: { type: 'string' }, directory: { type: 'string' } },
+  options: {
+    keys: { type: 'string' },
+    seconds: { type: 'string' },
+    rate: { type: 'string' },
+    directory: { type: 'string' },
+    only: { type: 'string' },
+  },
 })
+const PARTS = ['reads', 'popular', 'random', 'follower', 'restart']
+const parts = new Set(flags.only?.split(',') ?? PARTS)
+if ([...parts].some((part) => !PARTS.includes(part))) {
+  process.stderr.write(`--only takes some of these, with commas between them: ${PARTS.join(', ')}\n`)
+  process.exit(2)
+}
 // As balsad does.
 tuneHeap()
 
@@ -252,14 +265,15 @@ async function load(member) {
   )
 }
 
-/** The goal is about the store, not about a disk that has to find every page first. @param {string} directory */
-function readIntoPageCache(directory) {
-  const piece = Buffer.alloc(MIB)
+/**
+ * The goal is about the store, not about a disk that has to find every page first, and this system may have dropped pages that nobody
+ * asked for while the others were loaded. They come back as they do when a member starts: read in any other way they would stay in the page
+ * cache as large pieces, which makes reads and writes slower for good (single-pages.ts).
+ * @param {string} directory
+ */
+async function readIntoPageCache(directory) {
   for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {
-    if (!entry.isFile()) continue
-    const file = openSync(join(entry.parentPath, entry.name), 'r')
-    while (readSync(file, piece, 0, piece.length, null) > 0);
-    closeSync(file)
+    if (entry.name.endsWith('.mdb')) await bringIn(join(entry.parentPath, entry.name), () => true)
   }
 }
 
@@ -279,9 +293,8 @@ async function readRandomly(member) {
   return reads / ((performance.now() - began) / 1000)
 }
 
-/** @param {Member} member @param {string} directory */
-async function read(member, directory) {
-  readIntoPageCache(directory)
+/** @param {Member} member */
+async function read(member) {
   const first = await readRandomly(member)
   console.log(
     `  reads    ${count(await readRandomly(member))} random keys/s, after ${count(first)} in the five seconds before, in which the system maps the pages (the data files are in the page cache)`,
@@ -419,19 +432,20 @@ async function main() {
   process.env.BENCH_STORE_CLUSTER = String(options.clusterId)
   console.log(`store: one member with ${count(KEYS)} keys, LMDB ${isLmdbCompiledHere ? 'compiled here' : 'as its package ships it'}`)
   try {
-    let member = await Member.start(options)
+    const member = await Member.start(options)
     await member.whenReady()
     if (!isLoaded) await load(member)
     loaded()
-    await read(member, directory)
-    await write(member, 'keys of which few are popular (Zipf 0.99, as YCSB has them)', skewedKeys())
-    const rate = await write(member, 'random keys', () => random(KEYS))
+    await readIntoPageCache(directory)
+    if (parts.has('reads')) await read(member)
+    if (parts.has('popular')) await write(member, 'keys of which few are popular (Zipf 0.99, as YCSB has them)', skewedKeys())
+    // The follower is measured against this rate.
+    const rate = parts.has('random') || parts.has('follower') ? await write(member, 'random keys', () => random(KEYS)) : 0
     console.log(`  on disk  ${count(sizeOf(directory) / MIB)} MiB with the log`)
     // Before the restart: after it a member maps its pages for some seconds.
-    await follow(member, directory, ports, rate)
+    if (parts.has('follower')) await follow(member, directory, ports, rate)
     await member.close()
-    member = await restart(options)
-    await member.close()
+    if (parts.has('restart')) await (await restart(options)).close()
   } finally {
     if (flags.directory === undefined) rmSync(directory, { recursive: true, force: true })
   }

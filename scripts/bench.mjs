@@ -6,7 +6,21 @@
 import { readdirSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join } from 'node:path'
+import { joinModules } from './join-modules.mjs'
 import { build, root, run } from './processes.mjs'
+
+/** These have the member in their own process. They run as one file, as `balsad` does: engines make other code of that. */
+const JOINED = new Set(['store'])
+
+/** @param {string} name */
+async function programOf(name) {
+  const source = join(root, 'bench', `${name}.mjs`)
+  if (!JOINED.has(name)) return source
+  // As deep as the scripts in it, which find the repository from where they are.
+  const joined = join(root, '.bench', `${name}.mjs`)
+  await joinModules(source, joined)
+  return joined
+}
 
 const names = readdirSync(join(root, 'bench'))
   .filter((name) => name.endsWith('.mjs'))
@@ -31,7 +45,7 @@ console.log(`Node ${process.version}, ${cpus().length} cores (${cpus()[0]?.model
 let failed = 0
 for (const name of wanted.length > 0 ? wanted : names) {
   console.log('')
-  const { exitCode } = await run([process.execPath, join(root, 'bench', `${name}.mjs`), ...options], { show: true })
+  const { exitCode } = await run([process.execPath, await programOf(name), ...options], { show: true })
   if (exitCode !== 0) failed++
 }
 process.exitCode = failed === 0 ? 0 : 1
