@@ -1,4 +1,5 @@
 import type { ByteString, TableRange } from '@balsa/kv'
+import { firstWhere } from './first-where.js'
 
 /** Keys from `from` on, below `to`. */
 export interface Gap {
@@ -70,14 +71,7 @@ export class Gaps {
 
   /** Place of the first gap of which it is true, as it is of all behind it. */
   #find(isTrue: (gap: Gap) => boolean): number {
-    let low = 0
-    let high = this.#gaps.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (isTrue(this.#gaps[middle] as Gap)) high = middle
-      else low = middle + 1
-    }
-    return low
+    return firstWhere(this.#gaps.length, (at) => isTrue(this.#gaps[at] as Gap))
   }
 }
 

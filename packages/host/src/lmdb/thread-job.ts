@@ -1,8 +1,9 @@
 /** What the writer thread does to a file for one job. It runs these functions from their text: they know nothing but their arguments. */
-import type { BufferFormat, firstWhere, Partition } from './change-buffer/format.js'
+import type { BufferFormat, Partition } from './change-buffer/format.js'
 import type { BufferCourse, BufferLimits } from './change-buffer/limits.js'
 import type { bufferPlan, PlannedTable, SortedChanges } from './change-buffer/plan.js'
 import type { BufferRecords, BufferWriter, bufferWriter } from './change-buffer/writer.js'
+import type { firstWhere } from './first-where.js'
 import type { inOrder, PackedTable, Place, pointTo, unpackChanges } from './packed-changes.js'
 
 /** Changes that become durable together. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { firstWhere, type Partition } from './format.js'
+import { firstWhere } from '../first-where.js'
+import type { Partition } from './format.js'
 import { BUFFER_LIMITS, type BufferCourse } from './limits.js'
 import { bufferPlan, type SortedChanges } from './plan.js'
 

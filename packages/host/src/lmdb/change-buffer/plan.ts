@@ -1,6 +1,7 @@
 /** Which changes go to the change buffer, and which partitions are merged before that. Nothing here writes. */
 import type { ByteString } from '@balsa/kv'
-import type { firstWhere as search, Partition } from './format.js'
+import type { firstWhere as search } from '../first-where.js'
+import type { Partition } from './format.js'
 import type { BufferCourse, BufferLimits } from './limits.js'
 
 /** The changes of one transaction, in the order of their keys, one for each. */

@@ -1,8 +1,9 @@
 import { crc32 } from 'node:zlib'
 import type { ByteString, TableRange } from '@balsa/kv'
+import { firstWhere } from '../first-where.js'
 import { hashKey } from '../hash-index.js'
 import { findPacked, type PackedChange, readPacked } from '../packed-changes.js'
-import { bufferFormat, firstWhere, type Partition, type ReadRecord } from './format.js'
+import { bufferFormat, type Partition, type ReadRecord } from './format.js'
 import { type IndexedRun, PartitionIndex } from './partition-index.js'
 
 const format = bufferFormat(crc32, hashKey)
