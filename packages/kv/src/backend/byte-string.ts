@@ -5,32 +5,16 @@
  */
 export type ByteString = string
 
+const LONGEST_SPREAD = 64
+/** One for each length up to that. The engine spreads an array as arguments in half the time that it takes for bytes. */
+const codes: number[][] = Array.from({ length: LONGEST_SPREAD + 1 }, (_, length) => Array.from({ length }, () => 0))
+
 /** In one call, because a text that is put together by and by is stored in parts and costs twice as much to compare. */
-const textOf = (key: Uint8Array): ByteString => String.fromCharCode.apply(null, key as unknown as number[])
-
-/** Texts that were made lately: many keys come again and again, and to compare costs less than to make another text and to hash that. */
-const LATELY = 256
-const LONGEST_KEPT = 64
-/** Keys differ in their ends more often than in their beginnings. */
-const HASHED_BYTES = 6
-const lately: ByteString[] = new Array<ByteString>(LATELY).fill('')
-
 export function keyToString(key: Uint8Array): ByteString {
-  const { length } = key
-  if (length === 0 || length > LONGEST_KEPT) return textOf(key)
-  let hash = length
-  for (let at = Math.max(0, length - HASHED_BYTES); at < length; at++) hash = (Math.imul(hash, 31) + (key[at] as number)) | 0
-  const place = hash & (LATELY - 1)
-  const known = lately[place] as ByteString
-  if (known.length === length && isText(key, known)) return known
-  const text = textOf(key)
-  lately[place] = text
-  return text
-}
-
-function isText(key: Uint8Array, text: ByteString): boolean {
-  for (let at = key.length - 1; at >= 0; at--) if (key[at] !== text.charCodeAt(at)) return false
-  return true
+  if (key.length > LONGEST_SPREAD) return String.fromCharCode.apply(null, key as unknown as number[])
+  const same = codes[key.length] as number[]
+  for (let at = 0; at < same.length; at++) same[at] = key[at] as number
+  return String.fromCharCode.apply(null, same)
 }
 
 export function keyFromString(text: ByteString): Uint8Array {
