@@ -12,6 +12,16 @@ const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(
 /** 8 digits, from tables: the engine's own conversion takes ten times as long. */
 const hexOf = (word: number): string => `${HEX[word >>> 24]}${HEX[(word >>> 16) & 0xff]}${HEX[(word >>> 8) & 0xff]}${HEX[word & 0xff]}`
 
+/** Commands lie side by side in the log's buffers, and to make a view costs as much as to hash a hundred bytes. */
+let lastMemory: ArrayBufferLike = new ArrayBuffer(0)
+let lastWords: DataView = new DataView(lastMemory)
+
+function wordsOf(memory: ArrayBufferLike): DataView {
+  if (memory !== lastMemory) lastWords = new DataView(memory)
+  lastMemory = memory
+  return lastWords
+}
+
 export class StateHash {
   #a: number
   #b: number
@@ -59,10 +69,11 @@ export class StateHash {
     let a = this.#a
     let b = this.#b
     const whole = value.length - (value.length % 4)
+    const words = wordsOf(value.buffer)
+    const offset = value.byteOffset
     let at = 0
     for (; at < whole; at += 4) {
-      const low = (value[at] as number) | ((value[at + 1] as number) << 8)
-      const word = low | ((value[at + 2] as number) << 16) | ((value[at + 3] as number) << 24)
+      const word = words.getInt32(offset + at, true)
       const nextA = Math.imul(a ^ word, PRIME_A)
       const nextB = Math.imul(b ^ (word + 0x27d4_eb2f), PRIME_C)
       a = ((nextA ^ (nextA >>> 15)) + nextB) | 0
