@@ -4,7 +4,11 @@ import type { Generation } from './generation.js'
 import type { LayeredReader } from './layered-reader.js'
 import { lend } from './lent-memory.js'
 import { prefixesOf, WHOLE_KEY_BYTES } from './long-keys.js'
-import { NO_MARKER } from './slab.js'
+import { LARGE_VALUE_BYTES, NO_MARKER } from './slab.js'
+
+/** Of the same memory, by length. A slab copies what is no longer. */
+const scratches = new Array<Uint8Array | undefined>(LARGE_VALUE_BYTES + 1).fill(undefined)
+const scratchMemory = new ArrayBuffer(LARGE_VALUE_BYTES)
 
 /** Changes that go to a generation, seen through everything that is there so far. */
 export class LmdbBatch extends ReadThrough implements WriteBatch {
@@ -25,6 +29,10 @@ export class LmdbBatch extends ReadThrough implements WriteBatch {
   delete(table: Table, key: ByteString): void {
     this.#generation.set(table, key, null)
     if (key.length > WHOLE_KEY_BYTES) this.#dropMarkers(table, key)
+  }
+
+  scratch(bytes: number): Uint8Array | undefined {
+    return bytes > LARGE_VALUE_BYTES ? undefined : (scratches[bytes] ??= new Uint8Array(scratchMemory, 0, bytes))
   }
 
   memory(bytes: number, old: Uint8Array): Uint8Array {

@@ -4,7 +4,7 @@ import { forgetSpare, hold, isLent, lend, release } from './lent-memory.js'
 const FIRST_CHUNK_BYTES = 64 * 1024
 const CHUNK_BYTES = 1024 * 1024
 /** A larger value is kept as it is. */
-const LARGE_VALUE_BYTES = 1024
+export const LARGE_VALUE_BYTES = 1024
 
 /** Places are numbers: of a chunk and where in it, or below zero. */
 const CHUNK_PLACES: number = CHUNK_BYTES

@@ -103,6 +103,11 @@ export interface WriteBatch extends TableReader {
    */
   emptied?(table: Table, range: { readonly from: ByteString; readonly to: ByteString }): void
   /**
+   * Memory of this length for a value that is put before the next call, and that nobody looks at afterwards: the backend copies it.
+   * Whatever is in it before says nothing. Undefined, or absent: the caller makes its own.
+   */
+  scratch?(bytes: number): Uint8Array | undefined
+  /**
    * Memory for a value that is put again and again while it grows: only bytes behind what was put are written then. Whatever is in it
    * before says nothing. `old`: the memory of the value before, which has its last bytes. Absent: the caller makes its own.
    */

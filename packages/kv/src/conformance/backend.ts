@@ -134,6 +134,18 @@ const reading: Readonly<Record<string, Check>> = {
     demand(backend.get('current', 'empty')?.length === 0, 'an empty value is a value')
     demand(bytesEqual(backend.get('current', 'longest') ?? new Uint8Array(0), longest), 'the longest value comes back')
   },
+  'has copied what was put from its scratch memory, if it gives any': async ({ backend }) => {
+    const lengths = [0, 1, 300, 300, 1024, 1024, 1025, 1025, 70_000, 70_000]
+    const expected = lengths.map((length, at) => new Uint8Array(length).fill(at))
+    backend.write(1, (batch) => {
+      for (const [at, bytes] of expected.entries()) batch.put('current', `k${at}`, batch.scratch?.(bytes.length)?.fill(at) ?? bytes.slice())
+    })
+    for (const [at, bytes] of expected.entries())
+      demand(
+        bytesEqual(backend.get('current', `k${at}`) ?? Uint8Array.of(255), bytes),
+        `a value of ${bytes.length} bytes stays what it was`,
+      )
+  },
   'a range is half-open, may be empty, and counts no further than asked': async ({ backend }) => {
     backend.write(1, (batch) => ['a', 'b', 'c', 'd'].forEach((key) => batch.put('current', key, value(key))))
     const keys = (from: string, to: string | null, reverse = false): string => backend.keys('current', { from, to, reverse }, 10).join('')

@@ -9,6 +9,7 @@
  * revision.
  */
 import { BalsaError, ByteReader, varintLength } from '@balsa/raft'
+import type { WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 
 export interface KeyRecord {
@@ -111,9 +112,13 @@ function roomFor(bytes: number): Uint8Array {
   return room
 }
 
-/** Copies the value, which may be a view of a log batch or a network buffer; `more` is put behind it. */
-export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Array = EMPTY): Uint8Array {
-  const bytes = roomFor(headBytes(head) + value.length + more.length)
+/**
+ * Copies the value, which may be a view of a log batch or a network buffer; `more` is put behind it. `onlyFor`: the record is put there at
+ * once, and nobody keeps it.
+ */
+export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Array = EMPTY, onlyFor: WriteBatch | null = null): Uint8Array {
+  const length = headBytes(head) + value.length + more.length
+  const bytes = onlyFor?.scratch?.(length) ?? roomFor(length)
   const at = putHead(bytes, head, 0)
   bytes.set(value, at)
   if (more.length > 0) bytes.set(more, at + value.length)

@@ -64,7 +64,7 @@ export class VersionWriter {
     const stored = this.#batch.get('current', key)
     const previous = stored === undefined ? undefined : decodeHead(stored)
     const head = this.#head(previous, lease, 0)
-    const bytes = encodeRecord(head, value)
+    const bytes = this.#encode(head, value, EMPTY)
     this.#write(key, bytes, value.length, lease, previous)
     this.#journal?.record(head.modRevision, key, bytes, stored)
     this.#supersede(key, head, previous, stored)
@@ -78,7 +78,7 @@ export class VersionWriter {
     const previous = decodeRecord(stored)
     const chain = previous.chain === 0 ? previous.modRevision : previous.chain
     const head = this.#head(previous, previous.lease, chain)
-    const bytes = encodeRecord(head, previous.value, more)
+    const bytes = this.#encode(head, previous.value, more)
     const valueBytes = previous.valueBytes + more.length
     this.#write(key, bytes, valueBytes, previous.lease, previous)
     this.#journal?.record(head.modRevision, key, bytes, stored)
@@ -114,6 +114,11 @@ export class VersionWriter {
     if (previous === undefined) return { createRevision: modRevision, modRevision, version: 1, lease, chain, place }
     invariant(previous.modRevision < modRevision, 'no key changes twice in a revision')
     return { createRevision: previous.createRevision, modRevision, version: previous.version + 1, lease, chain, place }
+  }
+
+  #encode(head: RecordHead, value: Uint8Array, more: Uint8Array): Uint8Array {
+    // The journal keeps what it is given.
+    return encodeRecord(head, value, more, this.#journal === null ? this.#batch : null)
   }
 
   #write(key: ByteString, bytes: Uint8Array, valueBytes: number, lease: bigint, previous: StoredHead | undefined): void {
