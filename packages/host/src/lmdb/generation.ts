@@ -68,47 +68,23 @@ export class Unit {
   }
 }
 
-/** Keys, as often as they were set. */
-interface Unordered extends Iterable<ByteString> {
-  readonly size: number
-  add(key: ByteString): void
-  clear(): void
-}
-
-class KeyList implements Unordered {
-  #keys: ByteString[] = []
-
-  get size(): number {
-    return this.#keys.length
-  }
-
-  add(key: ByteString): void {
-    this.#keys.push(key)
-  }
-
-  clear(): void {
-    if (this.#keys.length > 0) this.#keys = []
-  }
-
-  [Symbol.iterator](): Iterator<ByteString> {
-    return this.#keys[Symbol.iterator]()
-  }
-}
-
 /** Once somebody has asked for the order, no more than so many keys wait for the next time: about a millisecond of work. */
 const MOST_UNORDERED = 1024
 
 /** Places by key. They are put into their order when somebody asks for it: most of the time only single keys are looked up. */
 class OverlayMap implements OrderedMapReader<number> {
-  readonly #places = new PlaceMap()
+  readonly #places: PlaceMap
   readonly #ordered = new OrderedMap<number>()
-  readonly #unordered: Unordered
+  /** Of `#places`, the first so many keys are in `#ordered`. */
+  #orderedKeys = 0
+  /** Numbers of those among them that have another place since. */
+  readonly #moved = new Set<number>()
   #mostUnordered: number
   #wasAsked = false
 
-  /** `isRepetitive`: few keys are set again and again. `isOrdered`: somebody is likely to ask for the order. */
-  constructor(isRepetitive: boolean, isOrdered: boolean) {
-    this.#unordered = isRepetitive ? new Set() : new KeyList()
+  /** `isOrdered`: somebody is likely to ask for the order. `keys`: so many are likely to come. */
+  constructor(isOrdered: boolean, keys: number) {
+    this.#places = new PlaceMap(keys)
     this.#mostUnordered = isOrdered ? MOST_UNORDERED : Number.POSITIVE_INFINITY
   }
 
@@ -125,13 +101,10 @@ class OverlayMap implements OrderedMapReader<number> {
     return this.#places.get(key)
   }
 
-  /** `isKnown`: it has a place already. */
-  set(key: ByteString, place: number, isKnown: boolean): void {
-    this.#places.set(key, place)
-    // Nothing has been put into its order yet, so a key that is known waits for it.
-    if (isKnown && this.#ordered.size === 0) return
-    this.#unordered.add(key)
-    if (this.#unordered.size > this.#mostUnordered) this.#order()
+  set(key: ByteString, place: number): void {
+    const number = this.#places.set(key, place)
+    if (number < this.#orderedKeys) this.#moved.add(number)
+    if (this.#moved.size + this.size - this.#orderedKeys > this.#mostUnordered) this.#order()
   }
 
   page(from: ByteString, to: ByteString | null, reverse: boolean, limit: number): OrderedMapEntry<number>[] {
@@ -159,8 +132,11 @@ class OverlayMap implements OrderedMapReader<number> {
   }
 
   #order(): void {
-    for (const key of this.#unordered) this.#ordered.set(key, this.#places.get(key) as number)
-    this.#unordered.clear()
+    const places = this.#places
+    for (const number of this.#moved) this.#ordered.set(places.keyAt(number), places.placeAt(number))
+    if (this.#moved.size > 0) this.#moved.clear()
+    for (let number = this.#orderedKeys; number < places.size; number++) this.#ordered.set(places.keyAt(number), places.placeAt(number))
+    this.#orderedKeys = places.size
   }
 }
 
@@ -183,7 +159,7 @@ export class Generation implements Overlay {
 
   /** `before`: what was asked of the last one is likely to be asked of this one. */
   constructor(before: Generation | null = null, { isOrdered = false }: { readonly isOrdered?: boolean } = {}) {
-    this.places = perTable((table) => new OverlayMap(table !== 'current', isOrdered || before?.places[table].wasAsked === true))
+    this.places = perTable((table) => new OverlayMap(isOrdered || before?.places[table].wasAsked === true, before?.places[table].size ?? 0))
   }
 
   get isEmpty(): boolean {
@@ -216,7 +192,7 @@ export class Generation implements Overlay {
     const changes = unit.keys.length
     const before = places.get(key)
     const isAgain = before !== undefined && unit.has(before)
-    places.set(key, isAgain ? unit.again(before, value) : unit.add(table, key, value), before !== undefined)
+    places.set(key, isAgain ? unit.again(before, value) : unit.add(table, key, value))
     this.changes += unit.keys.length - changes
     this.bytes += unit.bytes - bytes
   }

@@ -22,8 +22,13 @@ const MOST_LOAD = 0.625
  */
 export class HashIndex {
   /** Pairs of a hash and a number plus one. */
-  #slots = new Int32Array(2 * FIRST_SLOTS)
+  #slots: Int32Array
   #size = 0
+
+  /** It has room for so many before it has to grow. */
+  constructor(numbers = 0) {
+    this.#slots = new Int32Array(2 * 2 ** Math.ceil(Math.log2(Math.max(FIRST_SLOTS, numbers / MOST_LOAD))))
+  }
 
   add(hash: number, number: number): void {
     if (2 * ++this.#size > MOST_LOAD * this.#slots.length) this.#grow()

@@ -15,13 +15,18 @@ function hashOf(key: ByteString): number {
 }
 
 /**
- * Numbers by key; none is ever removed. Most keys that are asked for are not there. V8's `Map` finds that out by reading other keys, which
+ * Places by key; none is ever removed. Most keys that are asked for are not there. V8's `Map` finds that out by reading other keys, which
  * lie all over the heap.
  */
 export class PlaceMap {
-  readonly #index = new HashIndex()
+  readonly #index: HashIndex
   readonly #keys: ByteString[] = []
   readonly #places: number[] = []
+
+  /** `keys`: so many are likely to come. */
+  constructor(keys = 0) {
+    this.#index = new HashIndex(keys)
+  }
 
   get size(): number {
     return this.#keys.length
@@ -32,15 +37,24 @@ export class PlaceMap {
     return at < 0 ? undefined : this.#places[at]
   }
 
-  set(key: ByteString, place: number): void {
+  /** Answers the number of the key: they are counted from 0 as they come. */
+  set(key: ByteString, place: number): number {
     const at = this.#find(key)
     if (at >= 0) {
       this.#places[at] = place
-      return
+      return at
     }
     this.#index.add(hashOf(key), this.size)
-    this.#keys.push(key)
     this.#places.push(place)
+    return this.#keys.push(key) - 1
+  }
+
+  keyAt(number: number): ByteString {
+    return this.#keys[number] as ByteString
+  }
+
+  placeAt(number: number): number {
+    return this.#places[number] as number
   }
 
   #find(key: ByteString): number {
