@@ -11,22 +11,26 @@ import { roomFor } from './copy-of.js'
 
 export const CHECKSUM_BYTES = 4
 
-function fnv1a(key: ByteString): number {
+/** The key's part of a checksum. */
+export function fnv1a(key: ByteString): number {
   let hash = 0x811c_9dc5 | 0
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x0100_0193)
   return hash
 }
 
-const rotated = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))
-const scrambled = (word: number): number => Math.imul(rotated(Math.imul(word, 0xcc9e_2d51), 15), 0x1b87_3593)
-
-function murmur3(bytes: DataView, from: number, to: number): number {
+/** The value's part. The writer thread runs this from its text: it knows nothing but its arguments. */
+export function murmur3(bytes: DataView, from: number, to: number): number {
   let hash = 0
   let at = from
-  for (; at + 4 <= to; at += 4) hash = (Math.imul(rotated(hash ^ scrambled(bytes.getInt32(at, true)), 13), 5) + (0xe654_6b64 | 0)) | 0
+  for (; at + 4 <= to; at += 4) {
+    const word = Math.imul(bytes.getInt32(at, true), 0xcc9e_2d51 | 0)
+    hash ^= Math.imul((word << 15) | (word >>> 17), 0x1b87_3593)
+    hash = (Math.imul((hash << 13) | (hash >>> 19), 5) + (0xe654_6b64 | 0)) | 0
+  }
   let rest = 0
   for (let last = to - 1; last >= at; last--) rest = (rest << 8) | bytes.getUint8(last)
-  hash ^= scrambled(rest) ^ (to - from)
+  rest = Math.imul(rest, 0xcc9e_2d51)
+  hash ^= Math.imul((rest << 15) | (rest >>> 17), 0x1b87_3593) ^ (to - from)
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35)
   return hash ^ (hash >>> 16)
@@ -47,18 +51,13 @@ function see(bytes: Uint8Array): number {
   return bytes.byteOffset
 }
 
-/** Writes a value as it is stored. */
-export function writeChecked(key: ByteString, value: Uint8Array, target: Uint8Array, start: number): void {
-  target.set(value, start)
-  const from = see(target) + start
-  const to = from + value.length
-  words.setInt32(to, fnv1a(key) ^ murmur3(words, from, to), true)
-}
-
 /** A value as it is stored. */
 export function withChecksum(key: ByteString, value: Uint8Array): Uint8Array {
   const stored = roomFor(value.length + CHECKSUM_BYTES)
-  writeChecked(key, value, stored, 0)
+  stored.set(value)
+  const from = see(stored)
+  const to = from + value.length
+  words.setInt32(to, fnv1a(key) ^ murmur3(words, from, to), true)
   return stored
 }
 

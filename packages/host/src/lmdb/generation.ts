@@ -155,10 +155,13 @@ export class Generation implements Overlay {
   readonly units: Unit[] = []
   changes = 0
   bytes = 0
+  /** Of the one before it. */
+  readonly changesBefore: number
   #unit: Unit | null = null
 
   /** `before`: what was asked of the last one is likely to be asked of this one. */
   constructor(before: Generation | null = null, { isOrdered = false }: { readonly isOrdered?: boolean } = {}) {
+    this.changesBefore = before?.changes ?? 0
     this.places = perTable((table) => new OverlayMap(isOrdered || before?.places[table].wasAsked === true, before?.places[table].size ?? 0))
   }
 

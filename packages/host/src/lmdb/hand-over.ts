@@ -52,14 +52,15 @@ export class HandOver {
   /** Keys with large values that are on their way to LMDB's writer. */
   #large: Readonly<Record<Table, Set<ByteString>>> | null = null
 
-  constructor({ units, changes }: Generation, options: HandOverOptions) {
+  constructor({ units, changes, changesBefore }: Generation, options: HandOverOptions) {
     const { file, thresholds } = options
     this.#units = units
     this.#options = options
     this.#file = file
     this.#bufferedBefore = file.view.bufferedChanges
     this.#usesThread = changes >= thresholds.threadChanges || this.#bufferedBefore > 0
-    this.#course = changes >= thresholds.buffer.heavyChanges ? 'grow' : 'shrink'
+    // One alone may be small under any load: it ends early when the log is to be compacted.
+    this.#course = Math.max(changes, changesBefore) >= thresholds.buffer.heavyChanges ? 'grow' : 'shrink'
   }
 
   /**

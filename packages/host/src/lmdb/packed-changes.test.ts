@@ -1,8 +1,8 @@
 import { TABLES } from '@balsa/kv'
 import { describe, expect, it } from 'vitest'
-import { withChecksum } from './checksum.js'
+import { murmur3, withChecksum } from './checksum.js'
 import { Unit } from './generation.js'
-import { inOrder, packChanges, unpackChanges } from './packed-changes.js'
+import { completeChecksums, inOrder, packChanges, unpackChanges } from './packed-changes.js'
 import { NO_MARKER } from './slab.js'
 
 describe('packChanges', () => {
@@ -21,7 +21,9 @@ describe('packChanges', () => {
       0,
       0,
     ]
-    expect([...(packChanges(unit) as Uint8Array)]).toEqual([
+    const piece = packChanges(unit) as Uint8Array
+    completeChecksums(piece, murmur3)
+    expect([...piece]).toEqual([
       ...head('current', 0, 4, 6),
       ...[107, 101, 121, 255],
       ...withChecksum('key\u00ff', Uint8Array.of(7, 8)),

@@ -3,10 +3,10 @@
  *
  *     change   u8 table | u8 kind: 0 value, 1 removed | u16le length of the key | u32le length of the value | key | value
  *
- * Values are as they are stored, with their checksums.
+ * Values are as they are stored, with their checksums. To read every byte for those is left to the thread: {@link completeChecksums}.
  */
 import { type ByteString, type Table, type TableRange, TABLES } from '@balsa/kv'
-import { CHECKSUM_BYTES, writeChecked } from './checksum.js'
+import { CHECKSUM_BYTES, fnv1a, type murmur3 } from './checksum.js'
 import { copyOf } from './copy-of.js'
 import { readKey, writeKey } from './key-encoder.js'
 import { WHOLE_KEY_BYTES } from './long-keys.js'
@@ -17,33 +17,43 @@ const HEAD_BYTES = 8
 
 const TABLE_NUMBERS: ReadonlyMap<Table, number> = new Map(TABLES.map((table, number) => [table, number]))
 
-/** Null when there are changes of long keys among them: those count on their order. */
-export function packChanges({ slab, tables, keys, places }: Changes): Uint8Array<ArrayBuffer> | null {
+/** Checksums have their key's part alone. Null when there are changes of long keys among them: those count on their order. */
+export function packChanges({ slab, tables, keys, places }: Changes): Uint8Array | null {
   let size = 0
-  for (const [at, key] of keys.entries()) {
+  for (let at = 0; at < keys.length; at++) {
+    const { length } = keys[at] as ByteString
     const place = places[at] as number
-    if (key.length > WHOLE_KEY_BYTES || place === NO_MARKER) return null
-    size += HEAD_BYTES + key.length + (place === REMOVED ? 0 : slab.lengthAt(place) + CHECKSUM_BYTES)
+    if (length > WHOLE_KEY_BYTES || place === NO_MARKER) return null
+    size += HEAD_BYTES + length + (place === REMOVED ? 0 : slab.lengthAt(place) + CHECKSUM_BYTES)
   }
-  const bytes = Buffer.from(new ArrayBuffer(size))
-  let to = 0
-  for (const [at, key] of keys.entries()) {
+  const bytes = Buffer.allocUnsafeSlow(size)
+  const numbers = new DataView(bytes.buffer, bytes.byteOffset, size)
+  for (let at = 0, to = 0; at < keys.length; at++) {
+    const key = keys[at] as ByteString
     const value = slab.view(places[at] as number)
     bytes[to] = TABLE_NUMBERS.get(tables[at] as Table) as number
-    bytes[to + 1] = places[at] === REMOVED ? 1 : 0
-    const keyBytes = key.length
-    bytes[to + 2] = keyBytes & 0xff
-    bytes[to + 3] = keyBytes >>> 8
-    const valueBytes = value === undefined ? 0 : value.length + CHECKSUM_BYTES
-    bytes[to + 4] = valueBytes & 0xff
-    bytes[to + 5] = (valueBytes >>> 8) & 0xff
-    bytes[to + 6] = (valueBytes >>> 16) & 0xff
-    bytes[to + 7] = valueBytes >>> 24
+    bytes[to + 1] = value === undefined ? 1 : 0
+    numbers.setUint16(to + 2, key.length, true)
+    numbers.setUint32(to + 4, value === undefined ? 0 : value.length + CHECKSUM_BYTES, true)
     to = writeKey(key, bytes, to + HEAD_BYTES)
-    if (value !== undefined) writeChecked(key, value, bytes, to)
-    to += valueBytes
+    if (value === undefined) continue
+    bytes.set(value, to)
+    numbers.setInt32(to + value.length, fnv1a(key), true)
+    to += value.length + CHECKSUM_BYTES
   }
   return bytes
+}
+
+/** Once for what `packChanges` has made. The writer thread runs this from its text: it knows nothing but its arguments. */
+export function completeChecksums(piece: Uint8Array, hashValue: typeof murmur3): void {
+  const [headBytes, checksumBytes] = [8, 4]
+  const view = new DataView(piece.buffer, piece.byteOffset, piece.length)
+  for (let at = 0; at < piece.length; ) {
+    const value = at + headBytes + view.getUint16(at + 2, true)
+    at = value + view.getUint32(at + 4, true)
+    const checksum = at - checksumBytes
+    if (at > value) view.setInt32(checksum, view.getInt32(checksum, true) ^ hashValue(view, value, checksum), true)
+  }
 }
 
 export interface PackedChange {
@@ -100,12 +110,14 @@ export interface PackedTable {
   readonly starts: number[]
   /** Bytes of its key. */
   readonly keyBytes: number[]
+  /** Bytes of its value with the checksum; 0 = the key is gone. */
+  readonly valueBytes: number[]
 }
 
 /** By table, as they were made. The writer thread runs this from its text: it knows nothing but its arguments. */
 export function unpackChanges(pieces: readonly Uint8Array[], tables: number): PackedTable[] {
   const headBytes = 8
-  const unpacked: PackedTable[] = Array.from({ length: tables }, () => ({ pieces: [], starts: [], keyBytes: [] }))
+  const unpacked: PackedTable[] = Array.from({ length: tables }, () => ({ pieces: [], starts: [], keyBytes: [], valueBytes: [] }))
   for (const piece of pieces) {
     const view = new DataView(piece.buffer, piece.byteOffset, piece.length)
     for (let at = 0; at < piece.length; ) {
@@ -113,8 +125,10 @@ export function unpackChanges(pieces: readonly Uint8Array[], tables: number): Pa
       table?.pieces.push(piece)
       table?.starts.push(at)
       const keyBytes = view.getUint16(at + 2, true)
+      const valueBytes = view.getUint32(at + 4, true)
       table?.keyBytes.push(keyBytes)
-      at += headBytes + keyBytes + view.getUint32(at + 4, true)
+      table?.valueBytes.push(valueBytes)
+      at += headBytes + keyBytes + valueBytes
     }
   }
   return unpacked
@@ -128,18 +142,18 @@ export interface Place {
 }
 
 /**
- * Finds the key of the change that begins there, and its value: the library reads from `start` to `end` of a buffer that has these, without
- * making a view of it. False = there is none, the key is gone. The writer thread runs this from its text, too.
+ * Finds the key of a change, and its value: the library reads from `start` to `end` of a buffer that has these, without making a view of
+ * it. Answers that buffer; null = the key is gone. The writer thread runs this from its text, too.
  */
-export function pointTo(key: Place, piece: Uint8Array & Partial<Place>, at: number, keyBytes: number): boolean {
+export function pointTo(key: Place, { pieces, starts, keyBytes, valueBytes }: PackedTable, change: number): Uint8Array | null {
   const headBytes = 8
+  const piece = pieces[change] as Uint8Array & Partial<Place>
   key.piece = piece
-  key.start = at + headBytes
-  key.end = key.start + keyBytes
-  const low = (piece[at + 4] as number) | ((piece[at + 5] as number) << 8)
+  key.start = (starts[change] as number) + headBytes
+  key.end = key.start + (keyBytes[change] as number)
   piece.start = key.end
-  piece.end = key.end + (low | ((piece[at + 6] as number) << 16) | ((piece[at + 7] as number) << 24))
-  return piece[at + 1] !== 1
+  piece.end = key.end + (valueBytes[change] as number)
+  return piece.end > piece.start ? piece : null
 }
 
 /**

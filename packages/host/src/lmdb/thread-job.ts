@@ -1,10 +1,12 @@
 /** What the writer thread does to a file for one job. It runs these functions from their text: they know nothing but their arguments. */
 import type { BufferFormat, Partition } from './change-buffer/format.js'
 import type { BufferCourse, BufferLimits } from './change-buffer/limits.js'
-import type { bufferPlan, PlannedTable, SortedChanges } from './change-buffer/plan.js'
-import type { BufferRecords, BufferWriter, bufferWriter } from './change-buffer/writer.js'
+import type { bufferPlan, PlannedTable } from './change-buffer/plan.js'
+import type { sortedChanges } from './change-buffer/sorted-changes.js'
+import type { BufferRecords, bufferWriter } from './change-buffer/writer.js'
+import type { murmur3 } from './checksum.js'
 import type { firstWhere } from './first-where.js'
-import type { inOrder, PackedTable, Place, pointTo, unpackChanges } from './packed-changes.js'
+import type { completeChecksums, inOrder, PackedTable, Place, pointTo, unpackChanges } from './packed-changes.js'
 
 /** Changes that become durable together. */
 export interface Job {
@@ -42,6 +44,9 @@ interface ThreadFile {
 }
 
 interface JobTools {
+  readonly completeChecksums: typeof completeChecksums
+  readonly murmur3: typeof murmur3
+  readonly sortedChanges: typeof sortedChanges
   readonly inOrder: typeof inOrder
   readonly pointTo: typeof pointTo
   readonly unpackChanges: typeof unpackChanges
@@ -72,9 +77,9 @@ export function tableWriter(root: ThreadRoot, table: ThreadTable, point: typeof 
       for (let from = 0; from < order.length; from += nestedChanges) {
         root.transactionSync(() => {
           for (const change of order.subarray(from, from + nestedChanges)) {
-            const piece = changes.pieces[change] as Uint8Array
-            if (point(key, piece, changes.starts[change] as number, changes.keyBytes[change] as number)) table.put(key, piece)
-            else table.remove(key)
+            const value = point(key, changes, change)
+            if (value === null) table.remove(key)
+            else table.put(key, value)
           }
         })
       }
@@ -93,19 +98,10 @@ export interface JobWriter {
 export function jobWriter({ root, buffered, records, format, states, stateKey, ...file }: ThreadFile, tools: JobTools): JobWriter {
   const tables = file.tables.map((table) => tools.tableWriter(root, table, tools.pointTo))
   const table = tables[buffered] as TableWriter
+  // One for all jobs: the engine throws compiled code away with the last function that has it.
+  const buffer = tools.bufferWriter(records, format)
   const writer = {
-    sorted({ pieces, starts, keyBytes }: PackedTable, order: Uint32Array): SortedChanges {
-      const key: Place = { piece: new Uint8Array(0), start: 0, end: 0 }
-      const sorted = { keys: [] as string[], packed: [] as Uint8Array[] }
-      for (const change of order) {
-        const piece = pieces[change] as Buffer & Place
-        tools.pointTo(key, piece, starts[change] as number, keyBytes[change] as number)
-        sorted.keys.push(piece.toString('latin1', key.start, key.end))
-        sorted.packed.push(piece.subarray(starts[change], piece.end))
-      }
-      return sorted
-    },
-    merge(buffer: BufferWriter, partitions: readonly Partition[]): void {
+    merge(partitions: readonly Partition[]): void {
       for (const piece of buffer.take(partitions)) {
         const changes = tools.unpackChanges([piece], tables.length)[buffered] as PackedTable
         table.write(changes, tools.inOrder(changes))
@@ -115,16 +111,17 @@ export function jobWriter({ root, buffered, records, format, states, stateKey, .
       const before = states.getEntry(stateKey)?.version ?? 0
       if (before !== number - 1) throw new Error(`what was to be written before has failed (${before} is followed by ${number})`)
       const plan = tools.bufferPlan(limits, table, tools.firstWhere)
-      const buffer = tools.bufferWriter(records, format, plan, limits.blockBytes)
+      for (const piece of pieces) tools.completeChecksums(piece, tools.murmur3)
       const buffers = pieces.map((piece) => Buffer.from(piece.buffer, piece.byteOffset, piece.length))
       const all = tools.unpackChanges(buffers, tables.length)
       const own = all[buffered] as PackedTable
       const order = tools.inOrder(own)
-      const sorted = writer.sorted(own, order)
+      const sorted = tools.sortedChanges(own, order)
       return [
-        ...plan.merges(buffer.directory().partitions, sorted, course).map((partitions) => () => writer.merge(buffer, partitions)),
+        ...plan.merges(buffer.directory().partitions, sorted, course).map((partitions) => () => writer.merge(partitions)),
         () => {
-          const direct = buffer.add(sorted, course).flatMap(({ from, to }) => Array.from(order.subarray(from, to)))
+          const others = buffer.add(sorted, (partitions) => plan.routes(partitions, sorted, course), limits.blockBytes)
+          const direct = others.flatMap(({ from, to }) => Array.from(order.subarray(from, to)))
           for (const [at, changes] of all.entries()) {
             tables[at]?.write(changes, at === buffered ? Uint32Array.from(direct) : tools.inOrder(changes))
           }

@@ -12,13 +12,15 @@ import { type MessagePort, Worker } from 'node:worker_threads'
 import { TABLES } from '@balsa/kv'
 import { BUFFERED_TABLE, bufferFormat } from './change-buffer/format.js'
 import { bufferPlan } from './change-buffer/plan.js'
+import { sortedChanges } from './change-buffer/sorted-changes.js'
 import { bufferWriter } from './change-buffer/writer.js'
+import { murmur3 } from './checksum.js'
 import { EarlySync } from './early-sync.js'
 import { firstWhere } from './first-where.js'
 import { hashKey } from './hash-index.js'
 import { readKey, writeKey } from './key-encoder.js'
 import { untilKept } from './outcomes.js'
-import { inOrder, type Place, pointTo, unpackChanges } from './packed-changes.js'
+import { completeChecksums, inOrder, type Place, pointTo, unpackChanges } from './packed-changes.js'
 import { type Job, jobWriter, type ThreadRoot, tableWriter } from './thread-job.js'
 import { endTurn, inTurn, newTurn } from './thread-turn.js'
 
@@ -59,6 +61,9 @@ const endTurns = (): void => turns.forEach(endTurn)
  * the thread has no such function.
  */
 const TOOLS = {
+  completeChecksums,
+  murmur3,
+  sortedChanges,
   inOrder,
   pointTo,
   unpackChanges,

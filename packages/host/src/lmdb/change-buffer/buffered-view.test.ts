@@ -141,6 +141,28 @@ describe('tables with a change buffer', () => {
     compare(backend, content)
   })
 
+  it('keep it over one small generation amid heavy load, and begin to empty it with the second', async () => {
+    const { directory, backend: first, content } = await filled()
+    await first.close()
+    // Nothing is merged for being full.
+    const backend = await open(directory, {
+      ...OPTIONS,
+      buffer: { ...SMALL_BUFFER, mostChanges: 1000, mostRuns: 100, mergedChanges: 1000 },
+    })
+    const buffered: number[] = []
+    for (const changes of [KEYS / 3, 1, 1]) {
+      write(
+        backend,
+        content,
+        numbers(changes).map((at): Change => [keyOf(3 * at), 'new']),
+      )
+      await backend.flush()
+      buffered.push(backend.bufferedChanges)
+    }
+    expect(buffered).toEqual([200, expect.toSatisfy((changes: number) => changes > 150), 0])
+    compare(backend, content)
+  })
+
   it('empty it after a restart, stay at their index, and give its pages back', async () => {
     const { directory, backend, content } = await filled()
     const { usedBytes } = backend
@@ -162,16 +184,21 @@ describe('damage in the change buffer', () => {
     await damage(directory, text)
     return open(directory, { ...OPTIONS, maxDelayMs })
   }
-  const reads: Record<string, (backend: LmdbBackend) => unknown> = {
+  const reads: Record<'get' | 'page' | 'count', (backend: LmdbBackend) => unknown> = {
     get: (backend) => backend.get('current', keyOf(0)),
     page: (backend) => backend.page('current', EVERYTHING, 10),
     count: (backend) => backend.countSome('current', EVERYTHING, 10),
   }
 
-  describe.each(['balance 0: 100', '0/block/', '0/run/'])('of "%s"', (text) => {
-    it.each(Object.entries(reads))('ends the backend at a %s: the table has an older value', async (_, read) => {
+  describe.each([
+    ['balance 0: 100', ['get', 'page', 'count']],
+    ['0/block/', ['get', 'page', 'count']],
+    ['0/hashes/', ['get']],
+    ['0/order/', ['page', 'count']],
+  ] as const)('of "%s"', (text, needing) => {
+    it.each(needing)('ends the backend at a %s: the table has an older value', async (read) => {
       const backend = await damaged(text)
-      expect(() => read(backend)).toThrow(CORRUPT)
+      expect(() => reads[read](backend)).toThrow(CORRUPT)
       expect(await backend.failed).toEqual(CORRUPT)
     })
   })

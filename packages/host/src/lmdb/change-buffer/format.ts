@@ -9,9 +9,13 @@
  * What a key is says the newest run that has it, else the table. So **no key within a partition is written to the table**, but by the merge
  * that removes the partition.
  *
- *     directory        a {@link Directory}, as JSON
- *     <id>/block/<n>   changes in the order of their keys, as packed-changes.ts has them; numbered through all runs of the partition
- *     <id>/run/<n>     for each block of the run: u16le length, first key | u16le number of changes | an i32le hash of each key
+ *     directory         a {@link Directory}, as JSON
+ *     <id>/block/<n>    changes in the order of their keys, as packed-changes.ts has them; numbered through all runs of the partition
+ *     <id>/hashes/<n>   for each block of the run: u16le number of changes | an i32le hash of each key
+ *     <id>/order/<n>    for each block of the run: u16le length of the first key | u16le bytes that all keys begin with | u16le number of
+ *                       changes | first key | a u32le rank of each key: its next four bytes, filled up with zeros
+ *
+ * Hashes tell which blocks may have a key, ranks which may have something of a range.
  *
  * Behind each record stands the u32le CRC-32 of its name and bytes.
  */
@@ -47,9 +51,15 @@ export type ReadRecord = (name: string) => Uint8Array | undefined
 export interface BufferFormat {
   readonly directoryName: string
   blockName(partition: Partition, block: number): string
-  runName(partition: Partition, run: number): string
+  hashesName(partition: Partition, run: number): string
+  orderName(partition: Partition, run: number): string
   hash(partition: Partition, key: ByteString): number
-  /** What is stored for the bytes of these parts. */
+  /** Of keys that have their first `common` bytes in common, a higher one has no lower rank. */
+  rank(key: ByteString, common: number): number
+  /** What the two records of a run say of a block with these keys. */
+  hashesOf(partition: Partition, keys: readonly ByteString[]): Uint8Array
+  orderOf(keys: readonly ByteString[]): Uint8Array
+  /** What is stored for the bytes of these parts. Only good until the next call. */
   sealed(name: string, parts: readonly Uint8Array[]): Uint8Array
   /** Only good until the next read of the file. Throws as LMDB does for damage when it is missing, or not what was written. */
   read(source: ReadRecord, name: string): Buffer
@@ -64,22 +74,51 @@ export function bufferFormat(
   const checksumBytes = 4
   /** MDB_CORRUPTED. */
   const corrupted = -30796
+  let room = Buffer.alloc(0)
   return {
     directoryName: 'directory',
     blockName({ id }, block) {
       return `${id}/block/${block}`
     },
-    runName({ id }, run) {
-      return `${id}/run/${run}`
+    hashesName({ id }, run) {
+      return `${id}/hashes/${run}`
+    },
+    orderName({ id }, run) {
+      return `${id}/order/${run}`
+    },
+    rank(key, common) {
+      let rank = 0
+      for (let at = common; at < common + 4; at++) rank = rank * 256 + (at < key.length ? key.charCodeAt(at) : 0)
+      return rank
     },
     hash({ seed }, key) {
       return hashKey(seed, key)
     },
+    hashesOf(partition, keys) {
+      const hashes = Buffer.allocUnsafe(2 + 4 * keys.length)
+      let at = hashes.writeUInt16LE(keys.length)
+      for (const key of keys) at = hashes.writeInt32LE(this.hash(partition, key), at)
+      return hashes
+    },
+    orderOf(keys) {
+      const [first, last] = [keys[0] as ByteString, keys.at(-1) as ByteString]
+      let common = 0
+      while (common < first.length && first[common] === last[common]) common++
+      const order = Buffer.allocUnsafe(6 + first.length + 4 * keys.length)
+      let at = order.writeUInt16LE(keys.length, order.writeUInt16LE(common, order.writeUInt16LE(first.length)))
+      at += order.write(first, at, 'latin1')
+      for (const key of keys) at = order.writeUInt32LE(this.rank(key, common), at)
+      return order
+    },
     sealed(name, parts) {
       const length = parts.reduce((sum, part) => sum + part.length, 0)
-      const stored = Buffer.concat(parts, length + checksumBytes)
-      stored.writeUInt32LE(crc32(stored.subarray(0, length), crc32(name)), length)
-      return stored
+      if (room.length < length + checksumBytes) room = Buffer.alloc(2 * (length + checksumBytes))
+      let at = 0
+      for (const part of parts) {
+        room.set(part, at)
+        at += part.length
+      }
+      return room.subarray(0, room.writeUInt32LE(crc32(room.subarray(0, length), crc32(name)), length))
     },
     read(source, name) {
       const stored = source(name)

@@ -2,7 +2,9 @@ import { describe, expect, it } from 'vitest'
 import { firstWhere } from '../first-where.js'
 import type { Partition } from './format.js'
 import { BUFFER_LIMITS, type BufferCourse } from './limits.js'
-import { bufferPlan, type SortedChanges } from './plan.js'
+import { bufferPlan } from './plan.js'
+import type { SortedChanges } from './sorted-changes.js'
+import { changesTo } from './sorted-changes.test-support.js'
 
 const LIMITS = { ...BUFFER_LIMITS, mostChanges: 100, runChanges: 4, mostRuns: 5, mostDeletions: 2, mergedChanges: 50 }
 const keyOf = (at: number): string => String(at).padStart(6, '0')
@@ -11,11 +13,9 @@ const keyOf = (at: number): string => String(at).padStart(6, '0')
 const planFor = (keys = 1_000_000) =>
   bufferPlan(LIMITS, { keys: () => keys, hasMoreKeys: (from, to, than) => Number(to) - Number(from) > than }, firstWhere)
 
-const changesOf = (keys: readonly number[], packed = new Uint8Array(20)): SortedChanges => ({
-  keys: keys.map(keyOf),
-  packed: keys.map(() => packed),
-})
-const DELETION = Uint8Array.of(0, 1)
+const changesOf = (keys: readonly number[], value: Uint8Array | null = new Uint8Array(20)): SortedChanges =>
+  changesTo(keys.map(keyOf), value)
+const DELETION = null
 
 function partition(id: number, first: number, held: Partial<Partition> = {}): Partition {
   return { id, seed: 0, first: keyOf(first), last: keyOf(first + 99), runs: 1, blocks: 1, changes: 20, deletions: 0, bytes: 0, ...held }
@@ -55,9 +55,14 @@ describe('merges', () => {
       .map((merged) => merged.map(({ id }) => id))
 
   it('make room for what comes, the oldest first; a small table has less', () => {
-    expect(merges(five, changesOf([]), 'grow')).toEqual([])
-    expect(merges(five, changesOf([1]), 'grow')).toEqual([[0]])
-    expect(merges(five, changesOf([1]), 'grow', 8 * 80)).toEqual([[0, 1]])
+    const everywhere = changesOf([1, 101, 201, 301, 401])
+    expect(merges(five.slice(0, 4), everywhere, 'grow')).toEqual([])
+    expect(merges(five, everywhere, 'grow')).toEqual([[0]])
+    expect(merges(five, everywhere, 'grow', 8 * 80)).toEqual([[0, 1]])
+  })
+
+  it('take the oldest of those to which nothing comes, though there is room and the load is heavy', () => {
+    expect(merges(five.slice(0, 4), changesOf([201, 301]), 'grow')).toEqual([[3]])
   })
 
   it('take a part under light load, and all when told to, in transactions that LMDB can hold', () => {

@@ -3,19 +3,7 @@ import type { ByteString } from '@balsa/kv'
 import type { firstWhere as search } from '../first-where.js'
 import type { Partition } from './format.js'
 import type { BufferCourse, BufferLimits } from './limits.js'
-
-/** The changes of one transaction, in the order of their keys, one for each. */
-export interface SortedChanges {
-  readonly keys: readonly ByteString[]
-  /** Each as packed-changes.ts has it. */
-  readonly packed: readonly Uint8Array[]
-}
-
-/** Some of them that follow each other; `to` is the first that is not among them. */
-export interface Stretch {
-  readonly from: number
-  readonly to: number
-}
+import type { SortedChanges, Stretch } from './sorted-changes.js'
 
 export interface Route extends Stretch {
   readonly target: Partition | 'new partition' | 'table'
@@ -28,7 +16,6 @@ export interface PlannedTable {
 }
 
 export interface BufferPlan {
-  weigh(changes: SortedChanges, stretch: Stretch): { readonly bytes: number; readonly deletions: number }
   /** What has to be merged before these changes are written, by transaction. */
   merges(partitions: readonly Partition[], changes: SortedChanges, course: BufferCourse): Partition[][]
   /** Where they go after that: each is in one route. */
@@ -38,30 +25,31 @@ export interface BufferPlan {
 /** The writer thread runs this from its text: it knows nothing but its arguments. */
 export function bufferPlan(limits: BufferLimits, table: PlannedTable, firstWhere: typeof search): BufferPlan {
   const plan = {
-    weigh({ packed }: SortedChanges, { from, to }: Stretch) {
-      const some = packed.slice(from, to)
-      return { bytes: some.reduce((sum, { length }) => sum + length, 0), deletions: some.filter((change) => change[1] === 1).length }
-    },
-    within({ keys }: SortedChanges, { first, last }: Partition): Stretch {
-      const from = firstWhere(keys.length, (at) => (keys[at] as ByteString) >= first)
-      return { from, to: firstWhere(keys.length, (at) => (keys[at] as ByteString) > last) }
+    within(changes: SortedChanges, { first, last }: Partition): Stretch {
+      const from = firstWhere(changes.count, (at) => changes.keyAt(at) >= first)
+      return { from, to: firstWhere(changes.count, (at) => changes.keyAt(at) > last) }
     },
     fits(changes: SortedChanges, stretch: Stretch, held = { runs: 0, changes: 0, deletions: 0 }): boolean {
       const count = stretch.to - stretch.from
-      const { bytes, deletions } = plan.weigh(changes, stretch)
       const hasRoom = held.runs < limits.mostRuns && held.changes + count <= limits.mergedChanges
-      return hasRoom && held.deletions + deletions <= limits.mostDeletions && bytes <= count * limits.meanBytes
+      const hasFewDeletions = held.deletions + changes.deletionsIn(stretch) <= limits.mostDeletions
+      return hasRoom && hasFewDeletions && changes.bytesIn(stretch) <= count * limits.meanBytes
     },
     merges(partitions: readonly Partition[], changes: SortedChanges, course: BufferCourse): Partition[][] {
-      const full = new Set(partitions.filter((partition) => !plan.fits(changes, plan.within(changes, partition), partition)))
-      const others = partitions.filter((partition) => !full.has(partition)).sort((a, b) => a.id - b.id)
+      const oldestFirst = partitions.toSorted((a, b) => a.id - b.id).map((partition) => ({ partition, ...plan.within(changes, partition) }))
+      // Where heavy load has moved to other keys a partition would never be full. It slows down reads, and only its merge checks all of it.
+      const idle = oldestFirst.find(({ from, to }) => from === to)
+      const due = new Set(
+        oldestFirst.filter((one) => one === idle || !plan.fits(changes, one, one.partition)).map(({ partition }) => partition),
+      )
+      const others = oldestFirst.map(({ partition }) => partition).filter((partition) => !due.has(partition))
       let held = partitions.reduce((sum, partition) => sum + partition.changes, 0)
-      const room = Math.min(limits.mostChanges, table.keys() / limits.keysPerChange) - changes.keys.length
+      const room = Math.min(limits.mostChanges, table.keys() / limits.keysPerChange) - changes.count
       const goal = { grow: room, shrink: held - limits.mergedChanges, empty: 0 }[course]
       const transactions: Partition[][] = []
       let merged = Number.POSITIVE_INFINITY
-      for (const partition of [...full, ...others]) {
-        if (held <= goal && !full.has(partition)) break
+      for (const partition of [...due, ...others]) {
+        if (held <= goal && !due.has(partition)) break
         held -= partition.changes
         merged += partition.changes
         if (merged > limits.mergedChanges) {
@@ -80,7 +68,7 @@ export function bufferPlan(limits: BufferLimits, table: PlannedTable, firstWhere
       return Array.from({ length: parts }, (_, part) => {
         const from = whole.from + Math.floor((count * part) / parts)
         const to = whole.from + Math.floor((count * (part + 1)) / parts)
-        const [first, last] = [changes.keys[from] as ByteString, changes.keys[to - 1] as ByteString]
+        const [first, last] = [changes.keyAt(from), changes.keyAt(to - 1)]
         const isWorthIt = plan.fits(changes, { from, to }) && table.hasMoreKeys(first, last, (to - from) * limits.scatteredKeys)
         return { from, to, target: isWorthIt ? 'new partition' : 'table' }
       })
@@ -91,7 +79,7 @@ export function bufferPlan(limits: BufferLimits, table: PlannedTable, firstWhere
         const within = plan.within(changes, partition)
         routes.push(...plan.divide(changes, { from: routes.at(-1)?.to ?? 0, to: within.from }, course), { ...within, target: partition })
       }
-      routes.push(...plan.divide(changes, { from: routes.at(-1)?.to ?? 0, to: changes.keys.length }, course))
+      routes.push(...plan.divide(changes, { from: routes.at(-1)?.to ?? 0, to: changes.count }, course))
       return routes.filter(({ from, to }) => from < to)
     },
   }

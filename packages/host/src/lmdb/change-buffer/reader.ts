@@ -4,7 +4,8 @@ import { firstWhere } from '../first-where.js'
 import { hashKey } from '../hash-index.js'
 import { findPacked, type PackedChange, readPacked } from '../packed-changes.js'
 import { bufferFormat, type Partition, type ReadRecord } from './format.js'
-import { type IndexedRun, PartitionIndex } from './partition-index.js'
+import { PartitionIndex } from './partition-index.js'
+import type { Stretch } from './sorted-changes.js'
 
 const format = bufferFormat(crc32, hashKey)
 
@@ -14,15 +15,17 @@ export type ChangeStream = Iterator<PackedChange, undefined>
 export class BufferReader {
   readonly #source: ReadRecord
   readonly #partitions: readonly Partition[]
-  /** By the id of their partition. They are filled when somebody asks, so nothing but the directory is read at a start. */
-  readonly #indexes: ReadonlyMap<number, PartitionIndex>
+  /** Of each partition. They are filled when somebody asks, so nothing but the directory is read at a start. */
+  readonly #indexes: readonly PartitionIndex[]
+  readonly #lastKeys: readonly ByteString[]
 
   /** The buffer must not change in `source`. `other`: of another moment of the same file. */
   constructor(source: ReadRecord, other?: BufferReader) {
     this.#source = source
     this.#partitions = format.directory(source).partitions
-    const known = other === undefined ? null : other.#indexes
-    this.#indexes = new Map(this.#partitions.map(({ id }) => [id, known?.get(id) ?? new PartitionIndex()]))
+    const known = new Map(other === undefined ? [] : other.#partitions.map(({ id }, at) => [id, other.#indexes[at]]))
+    this.#indexes = this.#partitions.map(({ id }) => known.get(id) ?? new PartitionIndex(format))
+    this.#lastKeys = this.#partitions.map(({ last }) => last)
   }
 
   get isEmpty(): boolean {
@@ -35,51 +38,49 @@ export class BufferReader {
 
   /** Only good until the next read of the file. Null = the key is gone; undefined = it is what the table says. */
   get(key: ByteString): Uint8Array | null | undefined {
-    const partition = this.#partitions[this.#firstFrom(key)]
+    const at = this.#firstFrom(key)
+    const partition = this.#partitions[at]
     if (partition === undefined || key < partition.first) return undefined
-    const { blocks } = this.#indexOf(partition)
+    const index = this.#indexes[at] as PartitionIndex
     const hash = format.hash(partition, key)
-    for (let block = blocks.highest(hash, partition.blocks); block >= 0; block = blocks.highest(hash, block)) {
+    for (let block = partition.blocks; ; ) {
+      block = index.blockWith(this.#source, partition, hash, block)
+      if (block < 0) return undefined
       const value = findPacked(this.#block(partition, block), key)
       if (value !== undefined) return value
     }
-    return undefined
   }
 
   /** The newest change of each key of the range, in its order. Without `withValues` all values are empty. */
   *within(range: TableRange, withValues: boolean): Generator<PackedChange, undefined> {
     const { from, to, reverse = false } = range
-    const partitions = this.#partitions.slice(this.#firstFrom(from)).filter(({ first }) => to === null || first < to)
-    for (const partition of reverse ? partitions.reverse() : partitions) {
-      const newestFirst = this.#indexOf(partition).runs.slice(0, partition.runs).reverse()
-      const streams = newestFirst.map((run) => this.#withinRun(partition, run, range, withValues))
+    const low = this.#firstFrom(from)
+    const high = firstWhere(this.#partitions.length, (at) => to !== null && (this.#partitions[at] as Partition).first >= to)
+    for (let step = 0; step < high - low; step++) {
+      const at = reverse ? high - 1 - step : low + step
+      const partition = this.#partitions[at] as Partition
+      const runs = (this.#indexes[at] as PartitionIndex).blocksWithin(this.#source, partition, range)
+      const streams = runs.map((blocks) => this.#withinBlocks(partition, blocks, range, withValues))
       yield* merged(streams, reverse)
     }
   }
 
-  *#withinRun(partition: Partition, { firstBlock, firstKeys }: IndexedRun, range: TableRange, withValues: boolean): ChangeStream {
-    const { from, to, reverse = false } = range
-    const low = Math.max(0, firstWhere(firstKeys.length, (at) => (firstKeys[at] as ByteString) > from) - 1)
-    const high = firstWhere(firstKeys.length, (at) => to !== null && (firstKeys[at] as ByteString) >= to)
-    for (let step = 0; step < high - low; step++) {
-      const changes = readPacked(this.#block(partition, firstBlock + (reverse ? high - 1 - step : low + step)), range, withValues)
+  *#withinBlocks(partition: Partition, { from, to }: Stretch, range: TableRange, withValues: boolean): ChangeStream {
+    const { reverse = false } = range
+    for (let step = 0; step < to - from; step++) {
+      const changes = readPacked(this.#block(partition, reverse ? to - 1 - step : from + step), range, withValues)
       yield* reverse ? changes.reverse() : changes
     }
   }
 
   /** The place of the first partition that does not end before the key. */
   #firstFrom(key: ByteString): number {
-    return firstWhere(this.#partitions.length, (at) => (this.#partitions[at] as Partition).last >= key)
+    const lastKeys = this.#lastKeys
+    return firstWhere(lastKeys.length, (at) => (lastKeys[at] as ByteString) >= key)
   }
 
   #block(partition: Partition, block: number): Buffer {
     return format.read(this.#source, format.blockName(partition, block))
-  }
-
-  #indexOf(partition: Partition): PartitionIndex {
-    const index = this.#indexes.get(partition.id) as PartitionIndex
-    while (index.runs.length < partition.runs) index.add(format.read(this.#source, format.runName(partition, index.runs.length)))
-    return index
   }
 }
 

@@ -1,11 +1,12 @@
 import type { ByteString } from '@balsa/kv'
 import type { BufferFormat, Directory, Partition } from './format.js'
-import type { BufferCourse } from './limits.js'
-import type { BufferPlan, SortedChanges, Stretch } from './plan.js'
+import type { Route } from './plan.js'
+import type { SortedChanges, Stretch } from './sorted-changes.js'
 
 /** The database of the buffer. */
 export interface BufferRecords {
   getBinaryFast(name: string): Uint8Array | undefined
+  /** Copies the bytes. */
   put(name: string, stored: Uint8Array): unknown
   remove(name: string): unknown
 }
@@ -18,12 +19,15 @@ export interface BufferWriter {
   directory(): Directory
   /** Removes partitions. Answers the changes of each, packed, the oldest first: they must go to the table in the same transaction. */
   take(partitions: readonly Partition[]): Uint8Array[]
-  /** Writes the changes that belong into the buffer. Answers the others, which must go to the table in the same transaction. */
-  add(changes: SortedChanges, course: BufferCourse): Stretch[]
+  /**
+   * Writes the changes whose routes lead into the buffer, in blocks of at most so many bytes, or one change. Answers the others, which must
+   * go to the table in the same transaction.
+   */
+  add(changes: SortedChanges, routesFor: (partitions: readonly Partition[]) => Route[], blockBytes: number): Stretch[]
 }
 
 /** The writer thread runs this from its text: it knows nothing but its arguments. */
-export function bufferWriter(records: BufferRecords, format: BufferFormat, plan: BufferPlan, blockBytes: number): BufferWriter {
+export function bufferWriter(records: BufferRecords, format: BufferFormat): BufferWriter {
   const source = records.getBinaryFast.bind(records)
   const writer = {
     directory: format.directory.bind(format, source),
@@ -43,48 +47,46 @@ export function bufferWriter(records: BufferRecords, format: BufferFormat, plan:
           at += format.read(source, format.blockName(partition, block)).copy(changes, at)
           records.remove(format.blockName(partition, block))
         }
-        for (let run = 0; run < partition.runs; run++) records.remove(format.runName(partition, run))
+        for (let run = 0; run < partition.runs; run++) {
+          records.remove(format.hashesName(partition, run))
+          records.remove(format.orderName(partition, run))
+        }
         return changes
       })
     },
-    /** Answers what the record of its run says of it. */
-    addBlock(partition: Partition, { keys, packed }: SortedChanges, { from, to }: Stretch): Uint8Array {
-      writer.put(format.blockName(partition, partition.blocks++), packed.slice(from, to))
-      const first = keys[from] as ByteString
-      const summary = Buffer.allocUnsafe(2 + first.length + 2 + 4 * (to - from))
-      let at = summary.writeUInt16LE(first.length)
-      at = summary.writeUInt16LE(to - from, at + summary.write(first, at, 'latin1'))
-      for (const key of keys.slice(from, to)) at = summary.writeInt32LE(format.hash(partition, key), at)
-      return summary
-    },
-    addRun(partition: Partition, changes: SortedChanges, run: Stretch): void {
-      const summaries: Uint8Array[] = []
-      for (let from = run.from, to = from, bytes = 0; to < run.to; ) {
-        bytes += (changes.packed[to++] as Uint8Array).length
-        if (to < run.to && bytes + (changes.packed[to] as Uint8Array).length <= blockBytes) continue
-        summaries.push(writer.addBlock(partition, changes, { from, to }))
-        from = to
-        bytes = 0
+    addRun(partition: Partition, changes: SortedChanges, run: Stretch, blockBytes: number): void {
+      const hashes: Uint8Array[] = []
+      const order: Uint8Array[] = []
+      for (let from = run.from, to = from; to < run.to; from = to) {
+        const keys: ByteString[] = []
+        const packed: Uint8Array[] = []
+        do {
+          packed.push(changes.packedAt(to))
+          keys.push(changes.keyAt(to++))
+        } while (to < run.to && changes.bytesIn({ from, to: to + 1 }) <= blockBytes)
+        writer.put(format.blockName(partition, partition.blocks++), packed)
+        hashes.push(format.hashesOf(partition, keys))
+        order.push(format.orderOf(keys))
       }
-      writer.put(format.runName(partition, partition.runs++), summaries)
-      const { bytes, deletions } = plan.weigh(changes, run)
+      writer.put(format.hashesName(partition, partition.runs), hashes)
+      writer.put(format.orderName(partition, partition.runs++), order)
       partition.changes += run.to - run.from
-      partition.deletions += deletions
-      partition.bytes += bytes
+      partition.deletions += changes.deletionsIn(run)
+      partition.bytes += changes.bytesIn(run)
     },
-    addPartition(directory: Directory, { keys }: SortedChanges, { from, to }: Stretch): Partition {
-      const [first, last, seed] = [keys[from] as ByteString, keys[to - 1] as ByteString, Math.floor(Math.random() * 2 ** 30)]
+    addPartition(directory: Directory, changes: SortedChanges, { from, to }: Stretch): Partition {
+      const [first, last, seed] = [changes.keyAt(from), changes.keyAt(to - 1), Math.floor(Math.random() * 2 ** 30)]
       const partition = { id: directory.nextId++, seed, first, last, runs: 0, blocks: 0, changes: 0, deletions: 0, bytes: 0 }
       directory.partitions.push(partition)
       return partition
     },
-    add(changes: SortedChanges, course: BufferCourse): Stretch[] {
+    add(changes: SortedChanges, routesFor: (partitions: readonly Partition[]) => Route[], blockBytes: number): Stretch[] {
       const directory = writer.directory()
-      const routes = plan.routes(directory.partitions, changes, course)
+      const routes = routesFor(directory.partitions)
       const others = routes.filter(({ target }) => target === 'table')
       for (const { target, ...run } of routes) {
-        if (target === 'new partition') writer.addRun(writer.addPartition(directory, changes, run), changes, run)
-        else if (target !== 'table') writer.addRun(target, changes, run)
+        if (target === 'table') continue
+        writer.addRun(target === 'new partition' ? writer.addPartition(directory, changes, run) : target, changes, run, blockBytes)
       }
       if (others.length < routes.length) writer.save(directory)
       return others
