@@ -158,6 +158,8 @@ export interface BackendDisk {
   readonly usedBytes: number
   /** The same with what is free in between. Absent: nothing is. */
   readonly totalBytes?: number
+  /** Changes that are durable, and wait to be moved to the places of their keys. Absent: none ever do. */
+  readonly bufferedChanges?: number
   /**
    * Gives back what is free in between, while batches and reads go on. Throws UNAVAILABLE (refused) when there is no room to work in: then
    * nothing has changed.

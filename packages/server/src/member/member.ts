@@ -411,6 +411,7 @@ export class Member implements AsyncDisposable {
       peersUp: () => peersUp.size,
       diskFreeBytes: () => freeDiskBytes(this.dataDir),
       snapshotBytes: () => storage.snapshots.latest?.sizeBytes ?? 0,
+      bufferedChanges: () => machine.disk.bufferedChanges ?? 0,
       diverged: () => this.divergence?.members.length ?? 0,
     })
   }

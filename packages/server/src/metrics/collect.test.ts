@@ -53,12 +53,14 @@ describe('collectMetrics', () => {
       peersUp: () => 16,
       snapshotBytes: () => 17,
       diskFreeBytes: () => 18,
+      bufferedChanges: () => 19,
       diverged: () => 0,
     })
     const value = (name: string, labels: Record<string, string> = {}) => sampleOf(metrics.registry.render(), `balsa_${name}`, labels)
     const expected = {
       term: 3,
       disk_free_bytes: 18,
+      buffered_changes: 19,
       commit_index: 12,
       applied_index: 11,
       log_first_index: 2,

@@ -13,6 +13,7 @@ export interface CollectSources {
   inFlight(): number
   peersUp(): number
   snapshotBytes(): number
+  bufferedChanges(): number
   /** Null = unknown. */
   diskFreeBytes(): number | null
   /** Members whose state differs from this one's. */
@@ -32,6 +33,7 @@ export function collectMetrics(metrics: MemberMetrics, sources: CollectSources):
     metrics.ready.set({}, sources.ready() ? 1 : 0)
     metrics.peersUp.set({}, sources.peersUp())
     metrics.snapshotBytes.set({}, sources.snapshotBytes())
+    metrics.bufferedChanges.set({}, sources.bufferedChanges())
     metrics.diskFree.set({}, sources.diskFreeBytes() ?? Number.NaN)
     metrics.diverged.set({}, sources.diverged())
     metrics.inFlight.set({}, sources.inFlight())
