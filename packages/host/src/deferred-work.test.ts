@@ -59,9 +59,9 @@ describe('deferred work', () => {
 
   it('leaves to the next turn what is too much for this one, before what came later', () => {
     const loop = new Loop()
-    loop.push('a', 3, () => loop.push('d', 1))
-    loop.push('b', 3)
-    loop.push('c', 3)
+    loop.push('a', 1.5, () => loop.push('d', 1))
+    loop.push('b', 1.5)
+    loop.push('c', 1.5)
     loop.run()
     expect(loop.ran).toEqual([
       ['a', 1],
@@ -103,7 +103,7 @@ describe('deferred work', () => {
           loop.push(name, ms, () => {
             const beganMs = began.get(loop.turns) ?? loop.nowMs - ms
             began.set(loop.turns, beganMs)
-            expect(loop.nowMs - ms === beganMs || loop.nowMs - ms - beganMs < 4).toBe(true)
+            expect(loop.nowMs - ms === beganMs || loop.nowMs - ms - beganMs < 2).toBe(true)
             for (const child of children) push(child, [])
           })
         }

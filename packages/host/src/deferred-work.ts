@@ -1,5 +1,8 @@
-/** So much deferred work in one turn, in ms; what is left has the next one. A single piece may take longer. */
-const TURN_MS = 4
+/**
+ * So much deferred work in one turn, in ms; what is left has the next one. A single piece may take longer. No more than one batch of
+ * commands takes: a collection of young objects may come on top, which is another 3 to 6 ms under load.
+ */
+const TURN_MS = 2
 
 /**
  * Work that is put off to a later turn of the event loop, in order, and never more than a few milliseconds of it in one turn: however many
