@@ -2,14 +2,14 @@
 /**
  * The store on disk, in one member: loading, reading, writing with compaction on, restarting, and giving everything to a new member (a
  * process of its own) while writes go on. `npm run bench:store -- --keys 10000000 --seconds 60`, or BENCH_STORE_KEYS and
- * BENCH_STORE_SECONDS. Values are 256 bytes. `--directory DIR` keeps what was loaded, and goes on with it the next time. `--rate 60000`
- * offers so many puts a second, evenly, instead of as many as are taken: the delays of a member that is not at its end. Delays are of the
- * event loop of the member, which makes the commands too. The threads of the member and its follower share the machine: on Linux it is also
- * told how long the loop would have been held up if its thread had never waited for a core. A follower has a machine of its own; here it
- * gets what the member leaves of the cores (SCHED_IDLE where there is `chrt`, nice 10 elsewhere), so its own delays are mostly waiting.
- * While it receives, 72 % of the puts per second that were reached before are offered: a member that is at its end has no time for anything
- * more. LMDB's package brings a library that was compiled without optimisation; docs/performance.md tells how to make a quicker one, which
- * is used from then on.
+ * BENCH_STORE_SECONDS. Values are 256 bytes. `--directory DIR` keeps what was loaded, and goes on with it the next time. `--only
+ * reads,random` leaves out the other parts (popular, follower, restart). `--rate 60000` offers so many puts a second, evenly, instead of as
+ * many as are taken: the delays of a member that is not at its end. Delays are of the event loop of the member, which makes the commands
+ * too. The threads of the member and its follower share the machine: on Linux it is also told how long the loop would have been held up if
+ * its thread had never waited for a core. A follower has a machine of its own; here it gets what the member leaves of the cores (SCHED_IDLE
+ * where there is `chrt`, nice 10 elsewhere), so its own delays are mostly waiting. While it receives, 72 % of the puts per second that were
+ * reached before are offered: a member that is at its end has no time for anything more. LMDB's package brings a library that was compiled
+ * without optimisation; docs/performance.md tells how to make a quicker one, which is used from then on.
  */
 import { fork, spawnSync } from 'node:child_process'
 import {
@@ -30,7 +30,7 @@ import { dirname, join } from 'node:path'
 import { createHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { encodeCommand } from '@balsa/kv'
+import { encodeCommand, PLAIN_RANGE } from '@balsa/kv'
 import { asMemberId } from '@balsa/raft'
 import { Member } from '@balsa/server'
 import { tuneHeap } from '../packages/balsa/dist/daemon/heap.js'
@@ -84,17 +84,13 @@ const MIB = 1024 * 1024
 const isLmdbCompiledHere = existsSync(join(dirname(createRequire(import.meta.url).resolve('lmdb')), '../build/Release/lmdb.node'))
 
 const count = (/** @type {number} */ number) => Math.round(number).toLocaleString('en')
-const KEY_PREFIX = Buffer.from('key/')
-const KEY_DIGITS = 12
-/** Without strings: what the benchmark itself costs is counted with what it measures. */
+const key = new TextEncoder().encode('key/000000000000')
+const keyWords = new DataView(key.buffer)
+const FOUR_DIGITS = Int32Array.from({ length: 10_000 }, (_, number) => Buffer.from(String(number).padStart(4, '0')).readInt32BE())
+/** Only good until the next call, and made without strings: what the benchmark itself costs is counted with what it measures. */
 const keyOf = (/** @type {number} */ at) => {
-  const key = new Uint8Array(KEY_PREFIX.length + KEY_DIGITS)
-  key.set(KEY_PREFIX)
-  for (let place = key.length - 1, rest = at; place >= KEY_PREFIX.length; place--) {
-    const tenth = Math.floor(rest / 10)
-    key[place] = 48 + rest - 10 * tenth
-    rest = tenth
-  }
+  for (let place = key.length - 4, rest = at; place > 0; place -= 4, rest = (rest / 10_000) | 0)
+    keyWords.setInt32(place, /** @type {number} */ (FOUR_DIGITS[rest % 10_000]))
   return key
 }
 /** Made once, too: a buffer for each put would be the garbage collector's largest piece of work. */
@@ -163,8 +159,8 @@ async function keepProposingAtRate(member, command, goesOn, rate) {
   return applied
 }
 
-const putOf = (/** @type {number} */ key, /** @type {number} */ seed) =>
-  encodeCommand({ type: 'put', stamp: null, key: keyOf(key), value: valueOf(seed) })
+const putOf = (/** @type {number} */ at, /** @type {number} */ seed) =>
+  encodeCommand({ type: 'put', stamp: null, key: keyOf(at), value: valueOf(seed) })
 
 /**
  * How long this thread was ready to run and had to wait for a core, in ms since it began; null where the system does not tell.
@@ -247,7 +243,7 @@ async function load(member) {
         next = Math.min(KEYS, next + PUTS_PER_LOADING_COMMAND)
         const success = Array.from({ length: Math.max(0, next - from) }, (_, at) => ({
           type: /** @type {const} */ ('put'),
-          key: keyOf(from + at),
+          key: keyOf(from + at).slice(),
           value: valueOf(from + at),
           lease: 0n,
           previous: false,
@@ -277,16 +273,12 @@ async function readIntoPageCache(directory) {
   }
 }
 
-/** Per second, for five seconds. @param {Member} member */
-async function readRandomly(member) {
-  const until = performance.now() + 5000
+/** Random ones per second. @param {number} seconds @param {(at: number) => void} readAt */
+async function readRandomly(seconds, readAt) {
   let reads = 0
   const began = performance.now()
-  while (performance.now() < until) {
-    for (let at = 0; at < 1000; at++) {
-      const answer = member.replica.query({ type: 'get', key: keyOf(random(KEYS)) })
-      if (answer.type !== 'get' || answer.record === null) throw new Error('a key is missing')
-    }
+  while (performance.now() < began + 1000 * seconds) {
+    for (let at = 0; at < 1000; at++) readAt(random(KEYS))
     reads += 1000
     await new Promise((resolve) => setImmediate(resolve))
   }
@@ -294,18 +286,55 @@ async function readRandomly(member) {
 }
 
 /** @param {Member} member */
-async function read(member) {
-  const first = await readRandomly(member)
+const keyAt = (member) => (/** @type {number} */ at) => {
+  const answer = member.replica.query({ type: 'get', key: keyOf(at) })
+  if (answer.type !== 'get' || answer.record === null) throw new Error('a key is missing')
+}
+
+const RANGE_KEYS = 10
+const SHORT_RANGE = { ...PLAIN_RANGE, rangeEnd: Uint8Array.of(0), limit: RANGE_KEYS, counted: false }
+
+/** @param {Member} member */
+const rangeAt = (member) => (/** @type {number} */ at) => {
+  const answer = member.replica.query({ type: 'range', request: { ...SHORT_RANGE, key: keyOf(at) }, maxBytes: MIB })
+  if (answer.type !== 'range' || answer.result?.entries.length !== Math.min(RANGE_KEYS, KEYS - at)) throw new Error('keys are missing')
+}
+
+/** Pages that were not in the page cache when they were needed. */
+const pagesFromDisk = () => process.resourceUsage().majorPageFault
+const MOST_WARMING_ROUNDS = 6
+const FEW_PAGES = 500
+
+/**
+ * Until the pages are in the page cache, and mapped. A system that drops what was idle for a minute may do so right after they came back.
+ * @param {Member} member @param {string} directory
+ */
+async function warm(member, directory) {
+  for (let round = 0; round < MOST_WARMING_ROUNDS; round++) {
+    await readIntoPageCache(directory)
+    const before = pagesFromDisk()
+    await readRandomly(5, keyAt(member))
+    if (pagesFromDisk() - before < FEW_PAGES) return
+  }
+  console.log('  The data file does not stay in the page cache: the following figures are those of the disk.')
+}
+
+/** @param {Member} member @param {number} seconds */
+async function read(member, seconds) {
+  const buffered = Number(/^balsa_buffered_changes (.*)$/m.exec(member.metrics.registry.render())?.[1])
+  const keys = await readRandomly(seconds, keyAt(member))
+  const ranges = await readRandomly(2, rangeAt(member))
   console.log(
-    `  reads    ${count(await readRandomly(member))} random keys/s, after ${count(first)} in the five seconds before, in which the system maps the pages (the data files are in the page cache)`,
+    `  reads    ${count(keys)} random keys/s, ${count(ranges)} ranges of ${RANGE_KEYS} keys/s, with ${count(buffered)} changes in the change buffer`,
   )
 }
 
 /** @param {Member} member @param {string} which @param {() => number} draw */
 async function write(member, which, draw) {
-  const until = performance.now() + SECONDS * 1000
+  let isOver = false
+  setTimeout(() => (isOver = true), SECONDS * 1000)
   const command = (/** @type {number} */ sent) => putOf(draw(), sent)
-  const goesOn = () => performance.now() < until
+  const goesOn = () => !isOver
   const { result, seconds, cpuUs, delays } = await watched(() =>
     RATE > 0 ? keepProposingAtRate(member, command, goesOn, RATE) : keepProposing(member, command, goesOn),
   )
@@ -436,11 +465,13 @@ async function main() {
     await member.whenReady()
     if (!isLoaded) await load(member)
     loaded()
-    await readIntoPageCache(directory)
-    if (parts.has('reads')) await read(member)
+    await warm(member, directory)
+    if (parts.has('reads')) await read(member, 10)
     if (parts.has('popular')) await write(member, 'keys of which few are popular (Zipf 0.99, as YCSB has them)', skewedKeys())
     // The follower is measured against this rate.
     const rate = parts.has('random') || parts.has('follower') ? await write(member, 'random keys', () => random(KEYS)) : 0
+    // Briefly: the change buffer is full now, and is soon emptied.
+    if (parts.has('reads') && rate > 0) await read(member, 2)
     console.log(`  on disk  ${count(sizeOf(directory) / MIB)} MiB with the log`)
     // Before the restart: after it a member maps its pages for some seconds.
     if (parts.has('follower')) await follow(member, directory, ports, rate)
