@@ -6,8 +6,11 @@ import { BalsaError, messageOf } from '../errors.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { isSpareName, spareName } from './segment.js'
 
-/** What is written between two syncs: little, so that a sync of the log next to it does not wait long. */
-const SYNCED_BYTES = 1024 * 1024
+/**
+ * What is written between two syncs, in one turn of the event loop: little, so that neither that nor a sync of the log next to it waits
+ * long. Each page is new memory, which takes a virtual machine up to 10 us.
+ */
+const SYNCED_BYTES = 256 * 1024
 /**
  * Written at a time. Linux keeps what one write makes as one piece of its page cache, and whoever writes a sector into it later, or syncs
  * that, has all blocks of the piece gone through: with pieces of 1 MiB a small write and its sync take a sixth more CPU time. One for all:
