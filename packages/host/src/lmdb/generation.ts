@@ -143,6 +143,8 @@ class OverlayMap implements OrderedMapReader<number> {
 /** A unit takes the changes of further batches until it has so many: handing it over holds up the event loop for a millisecond or two. */
 const FULL_UNIT_CHANGES = 1024
 const FULL_UNIT_BYTES = 512 * 1024
+/** Under any load a few in a row may be small: they end early when the log is to be compacted. */
+const REMEMBERED_GENERATIONS = 3
 
 /**
  * Batches that go to the disk together: one after the other as they were made, and beside that what the tables look like through them.
@@ -155,13 +157,13 @@ export class Generation implements Overlay {
   readonly units: Unit[] = []
   changes = 0
   bytes = 0
-  /** Of the one before it. */
-  readonly changesBefore: number
+  /** Of the last ones before it, the newest first. */
+  readonly changesBefore: readonly number[]
   #unit: Unit | null = null
 
   /** `before`: what was asked of the last one is likely to be asked of this one. */
   constructor(before: Generation | null = null, { isOrdered = false }: { readonly isOrdered?: boolean } = {}) {
-    this.changesBefore = before?.changes ?? 0
+    this.changesBefore = before === null ? [] : [before.changes, ...before.changesBefore].slice(0, REMEMBERED_GENERATIONS)
     this.places = perTable((table) => new OverlayMap(isOrdered || before?.places[table].wasAsked === true, before?.places[table].size ?? 0))
   }
 

@@ -59,8 +59,7 @@ export class HandOver {
     this.#file = file
     this.#bufferedBefore = file.view.bufferedChanges
     this.#usesThread = changes >= thresholds.threadChanges || this.#bufferedBefore > 0
-    // One alone may be small under any load: it ends early when the log is to be compacted.
-    this.#course = Math.max(changes, changesBefore) >= thresholds.buffer.heavyChanges ? 'grow' : 'shrink'
+    this.#course = Math.max(changes, ...changesBefore) >= thresholds.buffer.heavyChanges ? 'grow' : 'shrink'
   }
 
   /**

@@ -141,7 +141,7 @@ describe('tables with a change buffer', () => {
     compare(backend, content)
   })
 
-  it('keep it over one small generation amid heavy load, and begin to empty it with the second', async () => {
+  it('keep it over a few small generations amid heavy load, and begin to empty it with the next', async () => {
     const { directory, backend: first, content } = await filled()
     await first.close()
     // Nothing is merged for being full.
@@ -150,7 +150,7 @@ describe('tables with a change buffer', () => {
       buffer: { ...SMALL_BUFFER, mostChanges: 1000, mostRuns: 100, mergedChanges: 1000 },
     })
     const buffered: number[] = []
-    for (const changes of [KEYS / 3, 1, 1]) {
+    for (const changes of [KEYS / 3, 1, 1, 1, 1]) {
       write(
         backend,
         content,
@@ -159,7 +159,8 @@ describe('tables with a change buffer', () => {
       await backend.flush()
       buffered.push(backend.bufferedChanges)
     }
-    expect(buffered).toEqual([200, expect.toSatisfy((changes: number) => changes > 150), 0])
+    const most: unknown = expect.toSatisfy((changes: number) => changes > 150)
+    expect(buffered).toEqual([200, most, most, most, 0])
     compare(backend, content)
   })
 
