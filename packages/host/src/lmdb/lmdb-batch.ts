@@ -6,7 +6,7 @@ import { lend } from './lent-memory.js'
 import { prefixesOf, WHOLE_KEY_BYTES } from './long-keys.js'
 import { LARGE_VALUE_BYTES, NO_MARKER } from './slab.js'
 
-/** Of the same memory, by length. A slab copies what is no longer. */
+/** Views of the same memory, by length: only for values that a slab copies. */
 const scratches = new Array<Uint8Array | undefined>(LARGE_VALUE_BYTES + 1).fill(undefined)
 const scratchMemory = new ArrayBuffer(LARGE_VALUE_BYTES)
 
