@@ -25,7 +25,9 @@ export function murmur3(bytes: DataView, from: number, to: number): number {
   for (; at + 4 <= to; at += 4) {
     const word = Math.imul(bytes.getInt32(at, true), 0xcc9e_2d51 | 0)
     hash ^= Math.imul((word << 15) | (word >>> 17), 0x1b87_3593)
-    hash = (Math.imul((hash << 13) | (hash >>> 19), 5) + (0xe654_6b64 | 0)) | 0
+    hash = (hash << 13) | (hash >>> 19)
+    // Times five. The next word waits for this, and would wait longer for a multiplication.
+    hash = ((hash << 2) + hash + (0xe654_6b64 | 0)) | 0
   }
   let rest = 0
   for (let last = to - 1; last >= at; last--) rest = (rest << 8) | bytes.getUint8(last)
