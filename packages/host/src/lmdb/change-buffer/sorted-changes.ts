@@ -1,7 +1,7 @@
 import type { ByteString } from '@balsa/kv'
 import type { PackedTable } from '../packed-changes.js'
 
-/** Some changes that follow each other; `to` is the first that is not among them. */
+/** Some changes, or blocks, that follow each other; `to` is the first that is not among them. */
 export interface Stretch {
   readonly from: number
   readonly to: number
