@@ -17,7 +17,7 @@ else environment['NO_COLOR'] = '1'
 const running = new Set()
 
 /** @param {number} group @param {NodeJS.Signals} signal */
-function signalGroup(group, signal) {
+export function signalGroup(group, signal) {
   try {
     process.kill(-group, signal)
   } catch (error) {
@@ -60,11 +60,11 @@ function ended(group) {
 /**
  * Runs a program to its end. Children that it leaves in its process group are killed.
  * @param {readonly string[]} command
- * @param {{ show?: boolean, deadlineMs?: number, env?: Record<string, string> }} [options]
+ * @param {{ show?: boolean, deadlineMs?: number, env?: Record<string, string>, onStart?: (group: number) => void }} [options]
  * @returns {Promise<Finished>}
  */
 export function run(command, options = {}) {
-  const { show = false, deadlineMs = 600_000, env = {} } = options
+  const { show = false, deadlineMs = 600_000, env = {}, onStart } = options
   const started = performance.now()
   const [program = '', ...rest] = command
   const child = spawn(program, rest, {
@@ -74,7 +74,10 @@ export function run(command, options = {}) {
     env: { ...environment, ...env },
   })
   const { pid } = child
-  if (pid !== undefined) begun(pid)
+  if (pid !== undefined) {
+    begun(pid)
+    onStart?.(pid)
+  }
   /** @type {Buffer[]} */
   const pieces = []
   child.stdout?.on('data', (piece) => pieces.push(piece))
