@@ -1,5 +1,28 @@
 import { crc32 as zlibCrc32 } from 'node:zlib'
-import type { Crc32 } from '@balsa/raft'
+import { requireHere } from './require-here.js'
 
-/** zlib's native CRC-32 (Node 20.15 and later): 3 GB/s where JavaScript reaches 0.6. */
-export const crc32: Crc32 = (data, previous = 0) => zlibCrc32(data, previous)
+type Checksum = (data: Uint8Array | string, previous?: number) => number
+
+/** Below this the call costs most, and either is as quick. */
+const LARGE_BYTES = 2048
+
+/**
+ * The same sum by the processor's instructions for it, which Node's zlib does not use: three times as quick. Zlib's where there is no
+ * binary for this machine, or a bundle has left it behind.
+ */
+export function quickestCrc32(load: (name: string) => unknown = (name) => requireHere()(name)): Checksum {
+  try {
+    return (load('@node-rs/crc32') as { readonly crc32: Checksum }).crc32
+  } catch {
+    return zlibCrc32
+  }
+}
+
+let ofLarge: Checksum | null = null
+
+/** CRC-32 (IEEE 802.3), going on from `previous`. Of a text: of its UTF-8. */
+export function crc32(data: Uint8Array | string, previous = 0): number {
+  if (data.length < LARGE_BYTES) return zlibCrc32(data, previous)
+  ofLarge ??= quickestCrc32()
+  return ofLarge(data, previous)
+}

@@ -6,7 +6,6 @@ import {
   asIndex,
   asMemberId,
   asTerm,
-  crc32 as plainCrc32,
   DurableStorage,
   type DurableStorageOptions,
   type Entry,
@@ -90,11 +89,6 @@ describe('NodeFileSystem', () => {
     expect(await handle.read(0, 100)).toEqual(Uint8Array.from({ length: 40 }, (_, at) => at))
     await handle.close()
     expect(() => handle.datasync()).toThrow(expect.objectContaining({ code: 'IO_ERROR' }))
-  })
-
-  it('has the same checksum as the plain one', () => {
-    const data = Uint8Array.from({ length: 1000 }, (_, at) => at & 0xff)
-    expect(crc32(data.subarray(300), crc32(data.subarray(0, 300)))).toBe(plainCrc32(data))
   })
 })
 

@@ -7,9 +7,9 @@
  * pass. The library's own writer thread knows no nested transactions; whoever calls it from JavaScript can have them, and waits for the
  * disk: hence the thread. It also puts changes into the order of their keys, so that a page is found next to the last one.
  */
-import { createRequire } from 'node:module'
 import { type MessagePort, Worker } from 'node:worker_threads'
 import { TABLES } from '@balsa/kv'
+import { requireHere } from '../require-here.js'
 import { BUFFERED_TABLE, bufferFormat } from './change-buffer/format.js'
 import { bufferPlan } from './change-buffer/plan.js'
 import { sortedChanges } from './change-buffer/sorted-changes.js'
@@ -141,9 +141,6 @@ function runThread(load: ThreadModules, tools: typeof TOOLS): void {
   })
 }
 
-/** Where this is. `import.meta` is empty in a bundle that is CommonJS. */
-const here = (): string => (typeof __filename === 'string' ? __filename : import.meta.url)
-
 interface Waiting {
   readonly onCommit: () => void
   readonly resolve: () => void
@@ -159,7 +156,7 @@ export class WriterThread {
   readonly #early: EarlySync
 
   /** `engine`: what to load in the place of LMDB. For tests. */
-  constructor(file: WriterFile, engine: string = createRequire(here()).resolve('lmdb')) {
+  constructor(file: WriterFile, engine: string = requireHere().resolve('lmdb')) {
     this.#early = new EarlySync(file.options.path)
     const turn = newTurn()
     const workerData: ThreadData = { ...file, engine, tables: TABLES, buffered: TABLES.indexOf(BUFFERED_TABLE), turn }

@@ -1,5 +1,5 @@
-import { crc32 } from 'node:zlib'
 import type { ByteString, TableRange } from '@balsa/kv'
+import { crc32 } from '../../crc32.js'
 import { firstWhere } from '../first-where.js'
 import { hashKey } from '../hash-index.js'
 import { findPacked, type PackedChange, readPacked } from '../packed-changes.js'

@@ -1,0 +1,30 @@
+import { crc32 as zlibCrc32 } from 'node:zlib'
+import { crc32 as plainCrc32 } from '@balsa/raft'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { crc32, quickestCrc32 } from './crc32.js'
+
+describe('crc32', () => {
+  const bytes = Uint8Array.from({ length: 20_000 }, (_, at) => Math.imul(at, at + 77) >> 5)
+
+  it('is the plain one, of small and large parts of a buffer, wherever they begin and whatever came before', () => {
+    const upTo = (most: number): fc.Arbitrary<number> => fc.noBias(fc.nat(most))
+    fc.assert(
+      fc.property(upTo(10_000), upTo(10_000), fc.noBias(fc.integer({ min: 0, max: 0xffff_ffff })), (from, length, previous) => {
+        const part = bytes.subarray(from, from + length)
+        expect(crc32(part, previous)).toBe(plainCrc32(part, previous))
+      }),
+    )
+  })
+
+  it('has a quicker one than zlib where that is installed', () => {
+    expect(quickestCrc32()).not.toBe(zlibCrc32)
+  })
+
+  it('does without it where it cannot be loaded', () => {
+    const without = quickestCrc32(() => {
+      throw new Error('no binary for this machine')
+    })
+    expect(without(bytes, 7)).toBe(plainCrc32(bytes, 7))
+  })
+})
