@@ -14,6 +14,7 @@ export const SMALL_BUFFER: BufferLimits = {
   keysPerChange: 1,
   mostChanges: 200,
   runChanges: 6,
+  manyRuns: 4,
   mostRuns: 6,
   mostDeletions: 24,
   meanBytes: 2000,

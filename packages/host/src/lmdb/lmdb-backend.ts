@@ -21,6 +21,7 @@ import {
 } from '@balsa/kv'
 import { BalsaError, type FileSystem, type IncomingState, invariant, messageOf, type SharedState } from '@balsa/raft'
 import { Backlog } from './backlog.js'
+import { whileShared } from './change-buffer/limits.js'
 import { CurrentFile } from './current-file.js'
 import { copyWithoutGaps } from './defragmentation.js'
 import { DurabilityLimit } from './durability-limit.js'
@@ -487,8 +488,9 @@ export class LmdbBackend extends ReadThrough implements Backend {
       this.#backlog.hold()
       this.#settle()
     }
+    const thresholds = this.#shared.size === 0 ? this.#thresholds : { ...this.#thresholds, buffer: whileShared(this.#thresholds.buffer) }
     try {
-      return await new HandOver(generation, { file, thresholds: this.#thresholds, limit: this.#limit, isWanted, isLive, onLongMerge }).run()
+      return await new HandOver(generation, { file, thresholds, limit: this.#limit, isWanted, isLive, onLongMerge }).run()
     } finally {
       this.#backlog.release()
     }

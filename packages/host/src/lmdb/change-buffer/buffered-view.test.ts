@@ -126,6 +126,28 @@ describe('tables with a change buffer', () => {
     compare(other, content)
   })
 
+  it.each([
+    { what: 'changes', limits: { mostChanges: 200, manyRuns: 100, mostRuns: 100 } },
+    { what: 'runs', limits: { mostChanges: 1000, keysPerChange: 0.1, manyRuns: 2, mostRuns: 100 } },
+  ])('hold more $what while they are sent, and as many as before soon afterwards', async ({ limits }) => {
+    const { directory, backend: first, content } = await filled()
+    await first.close()
+    const backend = await open(directory, { ...OPTIONS, buffer: { ...SMALL_BUFFER, ...limits } })
+    const writeAgain = async (): Promise<number> => {
+      const some = numbers(KEYS / 3).map((at): Change => [keyOf(3 * at), `at ${backend.appliedIndex}`])
+      write(backend, content, some)
+      await backend.flush()
+      compare(backend, content)
+      return backend.bufferedChanges
+    }
+    const shared = await backend.transfer.share()
+    for (const expected of [200, 300, 400, 500, 600]) expect(await writeAgain()).toBe(expected)
+    shared.close()
+    expect(await writeAgain()).toSatisfy((changes: number) => changes > 500 && changes < 600)
+    for (let round = 0; round < 14; round++) await writeAgain()
+    expect(backend.bufferedChanges).toBeLessThanOrEqual(200)
+  })
+
   it('let batches go on while all of it is merged', async () => {
     const { directory, backend: first, content } = await filled()
     await first.close()
@@ -147,7 +169,7 @@ describe('tables with a change buffer', () => {
     // Nothing is merged for being full.
     const backend = await open(directory, {
       ...OPTIONS,
-      buffer: { ...SMALL_BUFFER, mostChanges: 1000, mostRuns: 100, mergedChanges: 1000 },
+      buffer: { ...SMALL_BUFFER, mostChanges: 1000, manyRuns: 100, mostRuns: 100, mergedChanges: 1000 },
     })
     const buffered: number[] = []
     for (const changes of [KEYS / 3, 1, 1, 1, 1]) {

@@ -13,7 +13,9 @@ export interface BufferLimits {
   readonly mostChanges: number
   /** A partition begins with about so many. The more, the fewer blocks are half empty. */
   readonly runChanges: number
-  /** In a partition: a range reads a block of each. */
+  /** A partition with so many is merged soon: a range looks at each. */
+  readonly manyRuns: number
+  /** One with so many is merged at once, however long that takes. */
   readonly mostRuns: number
   /** In a partition: a range may have to pass all of them before it finds a key. */
   readonly mostDeletions: number
@@ -31,12 +33,24 @@ export const BUFFER_LIMITS: BufferLimits = {
   keysPerChange: 8,
   mostChanges: 1_048_576,
   runChanges: 512,
-  mostRuns: 64,
+  manyRuns: 64,
+  mostRuns: 128,
   mostDeletions: 512,
   meanBytes: 1024,
   mergedChanges: 65_536,
   blockBytes: 4064,
 }
+
+/**
+ * For the time in which the file is being sent to another member. No page comes free then, so a merge makes the file longer by each page
+ * that it changes, eight times as much as the changes take in the buffer: it is put off until they are three times as many.
+ */
+export const whileShared = (limits: BufferLimits): BufferLimits => ({
+  ...limits,
+  keysPerChange: limits.keysPerChange / 3,
+  mostChanges: 3 * limits.mostChanges,
+  manyRuns: limits.mostRuns,
+})
 
 /** What a job of the writer thread is to do to the buffer: let it grow to its limit, merge a transaction's worth of it, or all of it. */
 export type BufferCourse = 'grow' | 'shrink' | 'empty'

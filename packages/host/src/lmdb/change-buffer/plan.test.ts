@@ -6,7 +6,7 @@ import { bufferPlan } from './plan.js'
 import type { SortedChanges } from './sorted-changes.js'
 import { changesTo } from './sorted-changes.test-support.js'
 
-const LIMITS = { ...BUFFER_LIMITS, mostChanges: 100, runChanges: 4, mostRuns: 5, mostDeletions: 2, mergedChanges: 50 }
+const LIMITS = { ...BUFFER_LIMITS, mostChanges: 100, runChanges: 4, manyRuns: 3, mostRuns: 5, mostDeletions: 2, mergedChanges: 50 }
 const keyOf = (at: number): string => String(at).padStart(6, '0')
 
 /** The table has every number as a key. */
@@ -68,6 +68,18 @@ describe('merges', () => {
   it('take a part under light load, and all when told to, in transactions that LMDB can hold', () => {
     expect(merges(five, changesOf([]), 'shrink')).toEqual([[0, 1], [2]])
     expect(merges(five, changesOf([]), 'empty')).toEqual([[0, 1], [2, 3], [4]])
+  })
+
+  it('take what is too much little by little', () => {
+    expect(merges(five, changesOf([1, 101, 201, 301, 401]), 'grow', 8 * 10)).toEqual([[0, 1]])
+  })
+
+  it('take those of many runs first, also where there is room, and those little by little too', () => {
+    const withMany = (ids: readonly number[]): Partition[] =>
+      five.slice(0, 4).map((one) => (ids.includes(one.id) ? { ...one, runs: LIMITS.manyRuns } : one))
+    const everywhere = changesOf([1, 101, 201, 301])
+    expect(merges(withMany([4]), everywhere, 'grow')).toEqual([[4]])
+    expect(merges(withMany([1, 3, 4]), everywhere, 'grow')).toEqual([[1, 3]])
   })
 
   it.each([{ runs: 5 }, { changes: 50 }, { deletions: 2 }])('take a young partition that is full: %o', (held) => {

@@ -43,13 +43,16 @@ export function bufferPlan(limits: BufferLimits, table: PlannedTable, firstWhere
         oldestFirst.filter((one) => one === idle || !plan.fits(changes, one, one.partition)).map(({ partition }) => partition),
       )
       const others = oldestFirst.map(({ partition }) => partition).filter((partition) => !due.has(partition))
+      const ripe = new Set(others.filter(({ runs }) => runs >= limits.manyRuns))
       let held = partitions.reduce((sum, partition) => sum + partition.changes, 0)
       const room = Math.min(limits.mostChanges, table.keys() / limits.keysPerChange) - changes.count
-      const goal = { grow: room, shrink: held - limits.mergedChanges, empty: 0 }[course]
+      // What is too much, as after the limits were higher, goes little by little: nothing else is written during a merge.
+      const lessened = held - changes.count - limits.mergedChanges / 2
+      const goal = { grow: Math.max(room, lessened), shrink: held - limits.mergedChanges, empty: 0 }[course]
       const transactions: Partition[][] = []
       let merged = Number.POSITIVE_INFINITY
-      for (const partition of [...due, ...others]) {
-        if (held <= goal && !due.has(partition)) break
+      for (const partition of new Set([...due, ...ripe, ...others])) {
+        if (held <= (ripe.has(partition) ? Math.min(goal, lessened) : goal) && !due.has(partition)) break
         held -= partition.changes
         merged += partition.changes
         if (merged > limits.mergedChanges) {
