@@ -45,6 +45,7 @@ export interface ServerConfig {
   readonly automaticTransfer: boolean
   /** -1: no snapshots. */
   readonly maxLogBytes: number
+  readonly snapshotBytesPerSecond: number
   readonly maxRequestBytes: number
   readonly maxTxnOperations: number
   readonly clientLimits: Pick<ClientLimits, 'maxConnections' | 'maxConnectionsPerAddress'>
@@ -102,6 +103,7 @@ export function parseConfig(args: readonly string[], environment: Readonly<Recor
     leaseReads: readLeases(raw, times),
     automaticTransfer: booleanFlag(raw, 'automatic-transfer'),
     maxLogBytes: integerFlag(raw, 'max-log-bytes'),
+    snapshotBytesPerSecond: integerFlag(raw, 'snapshot-bytes-per-second'),
     maxRequestBytes: integerFlag(raw, 'max-request-bytes'),
     maxTxnOperations: integerFlag(raw, 'max-txn-ops'),
     clientLimits: {

@@ -22,6 +22,8 @@ export type Flag = FlagBase &
   )
 
 const MIB = 1024 * 1024
+/** What a gigabit network carries. To send so much takes about a tenth of the leader's event loop. */
+export const DEFAULT_SNAPSHOT_BYTES_PER_SECOND: number = 120 * MIB
 
 export const FLAGS = {
   name: { kind: 'text', value: 'name', default: 'default', help: 'Name of this member.' },
@@ -113,6 +115,14 @@ export const FLAGS = {
     max: 1024 * 1024 * MIB,
     default: String(64 * MIB),
     help: 'Log size that triggers a snapshot and compaction; -1 = never.',
+  },
+  'snapshot-bytes-per-second': {
+    kind: 'integer',
+    value: 'bytes',
+    min: MIB,
+    max: 1024 * 1024 * MIB,
+    default: String(DEFAULT_SNAPSHOT_BYTES_PER_SECOND),
+    help: 'How fast the leader sends its whole state to members that are new or far behind, all together. More takes more of its time from clients.',
   },
   'quota-backend-bytes': {
     kind: 'integer',

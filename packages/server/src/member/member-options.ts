@@ -7,6 +7,7 @@ import {
   type Member as ConfiguredMember,
   type MemberId,
 } from '@balsa/raft'
+import { DEFAULT_SNAPSHOT_BYTES_PER_SECOND } from '../config/flags.js'
 import type { AutoCompactionSetting } from './auto-compaction.js'
 import type { ClientLimits } from '../client-port/client-limits.js'
 import type { ClientTls } from '../client-port/client-port.js'
@@ -47,6 +48,8 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly automaticTransfer?: boolean
   /** Log size that triggers a snapshot; -1 = never. */
   readonly maxLogBytes?: number
+  /** How fast the whole state is sent, to all members together that need it. Default 120 MiB. */
+  readonly snapshotBytesPerSecond?: number
   /** What the state may take on disk; above it writes that add are refused with NO_SPACE, on all members. Default: no limit. */
   readonly quotaBackendBytes?: number
   /** A client request that is not answered by then ends. Default 5000. */
@@ -76,6 +79,7 @@ const DEFAULTS = {
   electionTimeoutMs: DEFAULT_ELECTION_TIMEOUT_MS,
   leaseReads: null,
   automaticTransfer: true,
+  snapshotBytesPerSecond: DEFAULT_SNAPSHOT_BYTES_PER_SECOND,
   quotaBackendBytes: Number.POSITIVE_INFINITY,
   requestTimeoutMs: 5000,
   autoCompaction: null,

@@ -24,7 +24,6 @@ export const ABSENCE_MS = 10_000
 const SNAPSHOT_CHUNK_BYTES = 1024 * 1024
 /** So much of it is under way: enough that its way there and back does not decide how long gigabytes take. */
 const SNAPSHOT_WINDOW_BYTES = 16 * 1024 * 1024
-const SNAPSHOT_BYTES_PER_SECOND = 256 * 1024 * 1024
 
 export type KvReplica = Replica<CommandResult, KvQuery, KvAnswer>
 
@@ -65,7 +64,7 @@ export function openReplica(
     limits: {
       maxCommandBytes: MAX_REQUEST_BYTES + COMMAND_OVERHEAD_BYTES,
       maxApplyEntries: MAX_APPLY_ENTRIES,
-      snapshotBytesPerSecond: SNAPSHOT_BYTES_PER_SECOND,
+      snapshotBytesPerSecond: options.snapshotBytesPerSecond,
     },
     gatherMs: GATHER_MS,
     ...(options.automaticTransfer ? {} : { slowness: null }),
