@@ -7,9 +7,9 @@
  * many as are taken: the delays of a member that is not at its end. Delays are of the event loop of the member, which makes the commands
  * too. The threads of the member and its follower share the machine: on Linux it is also told how long the loop would have been held up if
  * its thread had never waited for a core. A follower has a machine of its own; here it gets what the member leaves of the cores (SCHED_IDLE
- * where there is `chrt`, nice 10 elsewhere), so its own delays are mostly waiting. While it receives, 72 % of the puts per second that were
- * reached before are offered: a member that is at its end has no time for anything more. LMDB's package brings a library that was compiled
- * without optimisation; docs/performance.md tells how to make a quicker one, which is used from then on.
+ * where there is `chrt`, nice 10 elsewhere), so its own delays are mostly waiting. While it receives, the leader has the same callers as
+ * before. LMDB's package brings a library that was compiled without optimisation; docs/performance.md tells how to make a quicker one,
+ * which is used from then on.
  */
 import { fork, spawnSync } from 'node:child_process'
 import {
@@ -31,7 +31,7 @@ import { createHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { encodeCommand, PLAIN_RANGE } from '@balsa/kv'
-import { asMemberId } from '@balsa/raft'
+import { asMemberId, messageOf } from '@balsa/raft'
 import { Member } from '@balsa/server'
 import { tuneHeap } from '../packages/balsa/dist/daemon/heap.js'
 import { bringIn } from '../packages/host/dist/lmdb/single-pages.js'
@@ -40,21 +40,26 @@ import { memberOptions } from '../scripts/member-options.mjs'
 import { HOST, pickPorts } from '../scripts/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 
-const { values: flags } = parseArgs({
-  options: {
-    keys: { type: 'string' },
-    seconds: { type: 'string' },
-    rate: { type: 'string' },
-    directory: { type: 'string' },
-    only: { type: 'string' },
-  },
-})
-const PARTS = ['reads', 'popular', 'random', 'follower', 'restart']
-const parts = new Set(flags.only?.split(',') ?? PARTS)
-if ([...parts].some((part) => !PARTS.includes(part))) {
-  process.stderr.write(`--only takes some of these, with commas between them: ${PARTS.join(', ')}\n`)
+/** @param {string} problem @returns {never} */
+function refuse(problem) {
+  process.stderr.write(`${problem}\n`)
   process.exit(2)
 }
+
+function readFlags() {
+  const text = /** @type {const} */ ({ type: 'string' })
+  const options = { keys: text, seconds: text, rate: text, directory: text, only: text }
+  try {
+    return parseArgs({ options }).values
+  } catch (error) {
+    return refuse(`${messageOf(error)}. There are: --${Object.keys(options).join(', --')}`)
+  }
+}
+
+const flags = readFlags()
+const PARTS = ['reads', 'popular', 'random', 'follower', 'restart']
+const parts = new Set(flags.only?.split(',') ?? PARTS)
+if ([...parts].some((part) => !PARTS.includes(part))) refuse(`--only takes some of these, with commas between them: ${PARTS.join(', ')}`)
 // As balsad does.
 tuneHeap()
 
@@ -63,13 +68,10 @@ const SECONDS = Number(flags.seconds ?? process.env.BENCH_STORE_SECONDS ?? 20)
 const VALUE_BYTES = 256
 /** Puts under way. More of them serve no more puts per second, and everything that waits is copied by the garbage collector. */
 const IN_FLIGHT = 512
-/** Puts that wait at most when so many are offered per second: what a slow moment has held up is made good after it. */
-const MOST_WAITING = 2048
 const LOADING_COMMANDS_IN_FLIGHT = 40
 /** Puts offered per second; 0: as many as are taken. */
 const RATE = Number(flags.rate ?? 0)
-/** Of the puts per second without a follower, while one receives everything. */
-const SHARE_MEANWHILE = 0.72
+if (!(Number.isInteger(KEYS) && KEYS > 0 && SECONDS > 0 && RATE >= 0)) refuse('--keys, --seconds and --rate take positive numbers')
 /** What starts the follower, and how that is called. */
 const FOLLOWER_PRIORITY =
   spawnSync('chrt', ['-i', '0', process.execPath, '--version']).status === 0
@@ -124,38 +126,32 @@ function skewedKeys() {
 }
 
 /**
- * How many were applied.
- * @param {Member} member @param {(sent: number) => Uint8Array} command @param {() => boolean} goesOn @param {number} inFlight
+ * How many were applied. `rate`: so many are offered a second, evenly, and what a slow moment has held up is made good after it; 0 = as
+ * many as are taken.
+ * @param {Member} member @param {(sent: number) => Uint8Array} command @param {() => boolean} goesOn
  */
-async function keepProposing(member, command, goesOn, inFlight = IN_FLIGHT) {
+async function keepProposing(member, command, goesOn, { rate = 0, inFlight = IN_FLIGHT } = {}) {
   let sent = 0
   let applied = 0
+  let due = rate === 0 ? Number.POSITIVE_INFINITY : 0
+  /** @type {(() => void)[]} */
+  const early = []
+  const began = performance.now()
+  const pace = () => {
+    due = (rate * (performance.now() - began)) / 1000
+    for (const wake of early.splice(0, goesOn() ? Math.ceil(due - sent) : inFlight)) wake()
+  }
+  const timer = rate === 0 ? undefined : setInterval(pace, 1)
   const one = async () => {
     while (goesOn()) {
-      await member.replica.propose(command(sent++))
-      applied++
+      if (sent >= due) await new Promise((resolve) => early.push(() => resolve(null)))
+      else {
+        await member.replica.propose(command(sent++))
+        applied++
+      }
     }
   }
-  await Promise.all(Array.from({ length: inFlight }, one))
-  return applied
-}
-
-/**
- * The same, with so many puts offered a second, evenly: what somebody waits for who does not ask for all that a member can do.
- * @param {Member} member @param {(sent: number) => Uint8Array} command @param {() => boolean} goesOn @param {number} rate
- */
-async function keepProposingAtRate(member, command, goesOn, rate) {
-  let sent = 0
-  let applied = 0
-  const began = performance.now()
-  while (goesOn()) {
-    const due = Math.min((rate * (performance.now() - began)) / 1000 - sent, MOST_WAITING - (sent - applied))
-    for (let at = 0; at < due; at++) {
-      void member.replica.propose(command(sent++)).then(() => applied++)
-    }
-    await new Promise((resolve) => setTimeout(resolve, 1))
-  }
-  while (applied < sent) await new Promise((resolve) => setTimeout(resolve, 1))
+  await Promise.all(Array.from({ length: inFlight }, one)).finally(() => clearInterval(timer))
   return applied
 }
 
@@ -225,10 +221,10 @@ const memory = () => {
   return `heap ${count(heapUsed / MIB)} MiB, buffers ${count(external / MIB)} MiB, resident ${count(rss / MIB)} MiB (with the page cache that is mapped)`
 }
 
-/** @param {string} directory @returns {number} */
+/** Without the hole behind the last page of a data file. @param {string} directory @returns {number} */
 const sizeOf = (directory) =>
   readdirSync(directory, { withFileTypes: true, recursive: true }).reduce(
-    (sum, entry) => sum + (entry.isFile() ? statSync(join(entry.parentPath, entry.name)).size : 0),
+    (sum, entry) => sum + (entry.isFile() ? statSync(join(entry.parentPath, entry.name)).blocks * 512 : 0),
     0,
   )
 
@@ -253,7 +249,7 @@ async function load(member) {
         return encodeCommand({ type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } })
       },
       () => next < KEYS,
-      LOADING_COMMANDS_IN_FLIGHT,
+      { inFlight: LOADING_COMMANDS_IN_FLIGHT },
     ),
   )
   console.log(
@@ -335,9 +331,7 @@ async function write(member, which, draw) {
   setTimeout(() => (isOver = true), SECONDS * 1000)
   const command = (/** @type {number} */ sent) => putOf(draw(), sent)
   const goesOn = () => !isOver
-  const { result, seconds, cpuUs, delays } = await watched(() =>
-    RATE > 0 ? keepProposingAtRate(member, command, goesOn, RATE) : keepProposing(member, command, goesOn),
-  )
+  const { result, seconds, cpuUs, delays } = await watched(() => keepProposing(member, command, goesOn, { rate: RATE }))
   const rate = result / seconds
   console.log(
     `  writes   ${count(rate)} applied puts/s for ${SECONDS} s to ${which}, ${(cpuUs / result).toFixed(1)} us of CPU each in all threads; ${delays}; ${memory()}`,
@@ -395,6 +389,8 @@ async function follow(member, directory, ports, alone) {
     child.once('exit', (code) => reject(new Error(`the follower ended with ${code}`)))
   })
   const address = { address: `${HOST}:${own.peer}`, clientAddress: `${HOST}:${own.client}`, name: 'follower' }
+  const tables = join(directory, 'leader', 'tables')
+  const bytesBefore = sizeOf(tables)
   const began = performance.now()
   await member.replica.changeMembership([{ type: 'add', member: { id, ...address }, promote: false, witness: false }])
   let there = false
@@ -403,21 +399,22 @@ async function follow(member, directory, ports, alone) {
     return { ...told, took: (performance.now() - began) / 1000 }
   })
   const { result, seconds, delays } = await watched(() =>
-    keepProposingAtRate(
+    keepProposing(
       member,
       (sent) => putOf(random(KEYS), sent),
       () => !there,
-      SHARE_MEANWHILE * alone,
+      { rate: RATE },
     ),
   )
   const { took, sizeBytes, cpuMs, delays: theirs } = await arrived
+  const grownBytes = sizeOf(tables) - bytesBefore
   // What was put meanwhile stands in the log behind the state: a leader that had thrown it away would have to begin anew.
   const behind = await caughtUp(member, id)
   const megabytes = sizeBytes / 1e6
   console.log(
     `  follower ${count(megabytes)} MB in ${took.toFixed(1)} s, ${count(megabytes / took)} MB/s from its admission to its restored state; meanwhile ` +
       `${count(result / seconds)} puts/s (${count((100 * result) / seconds / alone)} %); ${delays}; ` +
-      `it had the ${count(behind.entries)} entries since then ${behind.seconds.toFixed(1)} s after the last put; ` +
+      `the leader's data file grew by ${count(grownBytes / 1e6)} MB; the follower had the ${count(behind.entries)} entries since then ${behind.seconds.toFixed(1)} s after the last put; ` +
       `on its side (${FOLLOWER_PRIORITY?.name ?? 'the same priority'}) ${(cpuMs / megabytes).toFixed(2)} ms of CPU per MB, ${theirs}`,
   )
   await member.replica.changeMembership([{ type: 'remove', id }])
