@@ -29,9 +29,8 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { createHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { encodeCommand, PLAIN_RANGE } from '@balsa/kv'
-import { asMemberId, messageOf } from '@balsa/raft'
+import { asMemberId } from '@balsa/raft'
 import { Member } from '@balsa/server'
 import { tuneHeap } from '../packages/balsa/dist/daemon/heap.js'
 import { bringIn } from '../packages/host/dist/lmdb/single-pages.js'
@@ -39,24 +38,16 @@ import { until } from '../scripts/local-cluster.mjs'
 import { memberOptions } from '../scripts/member-options.mjs'
 import { HOST, pickPorts } from '../scripts/ports.mjs'
 import { root } from '../scripts/processes.mjs'
+import { readFlags, refuse } from '../scripts/usage.mjs'
 
-/** @param {string} problem @returns {never} */
-function refuse(problem) {
-  process.stderr.write(`${problem}\n`)
-  process.exit(2)
-}
-
-function readFlags() {
-  const text = /** @type {const} */ ({ type: 'string' })
-  const options = { keys: text, seconds: text, rate: text, directory: text, only: text }
-  try {
-    return parseArgs({ options }).values
-  } catch (error) {
-    return refuse(`${messageOf(error)}. There are: --${Object.keys(options).join(', --')}`)
-  }
-}
-
-const flags = readFlags()
+// By its name: where this runs as one file with the member, the first comment is another one.
+const flags = readFlags(new URL('../bench/store.mjs', import.meta.url).href, {
+  keys: { type: 'string' },
+  seconds: { type: 'string' },
+  rate: { type: 'string' },
+  directory: { type: 'string' },
+  only: { type: 'string' },
+})
 const PARTS = ['reads', 'popular', 'random', 'follower', 'restart']
 const parts = new Set(flags.only?.split(',') ?? PARTS)
 if ([...parts].some((part) => !PARTS.includes(part))) refuse(`--only takes some of these, with commas between them: ${PARTS.join(', ')}`)
