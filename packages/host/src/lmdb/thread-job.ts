@@ -1,7 +1,7 @@
 /** What the writer thread does to a file for one job. It runs these functions from their text: they know nothing but their arguments. */
 import type { BufferFormat, Partition } from './change-buffer/format.js'
 import type { BufferCourse, BufferLimits } from './change-buffer/limits.js'
-import type { bufferPlan, PlannedTable } from './change-buffer/plan.js'
+import type { bufferPlan, PlannedTable, pressing } from './change-buffer/plan.js'
 import type { sortedChanges } from './change-buffer/sorted-changes.js'
 import type { BufferRecords, bufferWriter } from './change-buffer/writer.js'
 import type { murmur3 } from './checksum.js'
@@ -54,6 +54,7 @@ interface JobTools {
   readonly bufferPlan: typeof bufferPlan
   readonly bufferWriter: typeof bufferWriter
   readonly firstWhere: typeof firstWhere
+  readonly pressing: typeof pressing
 }
 
 interface TableWriter extends PlannedTable {
@@ -110,7 +111,7 @@ export function jobWriter({ root, buffered, records, format, states, stateKey, .
     transactionsOf({ pieces, state, number, course, limits }: Job): (() => void)[] {
       const before = states.getEntry(stateKey)?.version ?? 0
       if (before !== number - 1) throw new Error(`what was to be written before has failed (${before} is followed by ${number})`)
-      const plan = tools.bufferPlan(limits, table, tools.firstWhere)
+      const plan = tools.bufferPlan(limits, table, tools)
       for (const piece of pieces) tools.completeChecksums(piece, tools.murmur3)
       const buffers = pieces.map((piece) => Buffer.from(piece.buffer, piece.byteOffset, piece.length))
       const all = tools.unpackChanges(buffers, tables.length)

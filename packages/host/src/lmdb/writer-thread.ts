@@ -11,7 +11,7 @@ import { type MessagePort, Worker } from 'node:worker_threads'
 import { TABLES } from '@balsa/kv'
 import { requireHere } from '../require-here.js'
 import { BUFFERED_TABLE, bufferFormat } from './change-buffer/format.js'
-import { bufferPlan } from './change-buffer/plan.js'
+import { bufferPlan, pressing } from './change-buffer/plan.js'
 import { sortedChanges } from './change-buffer/sorted-changes.js'
 import { bufferWriter } from './change-buffer/writer.js'
 import { murmur3 } from './checksum.js'
@@ -78,6 +78,7 @@ const TOOLS = {
   bufferWriter,
   firstWhere,
   hashKey,
+  pressing,
 }
 
 /**

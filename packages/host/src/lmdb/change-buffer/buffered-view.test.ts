@@ -132,7 +132,8 @@ describe('tables with a change buffer', () => {
   ])('hold more $what while they are sent, and as many as before soon afterwards', async ({ limits }) => {
     const { directory, backend: first, content } = await filled()
     await first.close()
-    const backend = await open(directory, { ...OPTIONS, buffer: { ...SMALL_BUFFER, ...limits } })
+    // No partition comes near to being full.
+    const backend = await open(directory, { ...OPTIONS, buffer: { ...SMALL_BUFFER, mergedChanges: 120, ...limits } })
     const writeAgain = async (): Promise<number> => {
       const some = numbers(KEYS / 3).map((at): Change => [keyOf(3 * at), `at ${backend.appliedIndex}`])
       write(backend, content, some)

@@ -1,17 +1,26 @@
 import { describe, expect, it } from 'vitest'
 import { firstWhere } from '../first-where.js'
 import type { Partition } from './format.js'
-import { BUFFER_LIMITS, type BufferCourse } from './limits.js'
-import { bufferPlan } from './plan.js'
+import { BUFFER_LIMITS, type BufferCourse, type BufferLimits, whileShared } from './limits.js'
+import { bufferPlan, pressing } from './plan.js'
 import type { SortedChanges } from './sorted-changes.js'
 import { changesTo } from './sorted-changes.test-support.js'
 
-const LIMITS = { ...BUFFER_LIMITS, mostChanges: 100, runChanges: 4, manyRuns: 3, mostRuns: 5, mostDeletions: 2, mergedChanges: 50 }
+const LIMITS = {
+  ...BUFFER_LIMITS,
+  mostChanges: 100,
+  runChanges: 4,
+  manyRuns: 3,
+  mostRuns: 5,
+
+  mostDeletions: 2,
+  mergedChanges: 50,
+}
 const keyOf = (at: number): string => String(at).padStart(6, '0')
 
 /** The table has every number as a key. */
-const planFor = (keys = 1_000_000) =>
-  bufferPlan(LIMITS, { keys: () => keys, hasMoreKeys: (from, to, than) => Number(to) - Number(from) > than }, firstWhere)
+const planFor = (keys = 1_000_000, limits: BufferLimits = LIMITS) =>
+  bufferPlan(limits, { keys: () => keys, hasMoreKeys: (from, to, than) => Number(to) - Number(from) > than }, { firstWhere, pressing })
 
 const changesOf = (keys: readonly number[], value: Uint8Array | null = new Uint8Array(20)): SortedChanges =>
   changesTo(keys.map(keyOf), value)
@@ -84,5 +93,64 @@ describe('merges', () => {
 
   it.each([{ runs: 5 }, { changes: 50 }, { deletions: 2 }])('take a young partition that is full: %o', (held) => {
     expect(merges([partition(0, 0), partition(1, 100, held)], changesOf([50, 150], DELETION), 'grow')).toEqual([[1]])
+  })
+})
+
+describe('under lasting load, with the limits of a member', () => {
+  const KEYS = 10_000_000
+  const nameOf = (at: number): string => String(Math.floor(at)).padStart(8, '0')
+
+  /** To keys all over the table, other ones in each job. */
+  const scattered = (count: number, job: number): SortedChanges => ({
+    ...changesOf([]),
+    count,
+    keyAt: (at) => nameOf(((at + ((job * 0.618) % 1)) * KEYS) / count),
+    bytesIn: ({ from, to }) => 300 * (to - from),
+    deletionsIn: () => 0,
+  })
+
+  /** What each job has merged. */
+  function mergedBy(limits: BufferLimits, jobs: readonly number[]): Partition[][] {
+    const plan = planFor(KEYS, limits)
+    let partitions: Partition[] = []
+    let nextId = 0
+    return jobs.map((count, job) => {
+      const changes = scattered(count, job)
+      const merged = plan.merges(partitions, changes, 'grow').flat()
+      partitions = partitions.filter((one) => !merged.includes(one))
+      for (const { target, from, to } of plan.routes(partitions, changes, 'grow')) {
+        if (target === 'new partition')
+          partitions.push(partition(nextId++, 0, { first: changes.keyAt(from), last: changes.keyAt(to - 1), changes: to - from }))
+        else if (target !== 'table') Object.assign(target, { runs: target.runs + 1, changes: target.changes + to - from })
+      }
+      partitions.sort((a, b) => Number(a.first) - Number(b.first))
+      return merged
+    })
+  }
+
+  describe.each([
+    { when: 'as usual', limits: BUFFER_LIMITS },
+    { when: 'while the file is sent', limits: whileShared(BUFFER_LIMITS) },
+  ])('no job holds up writes with the merges of many: $when', ({ limits }) => {
+    it.each([
+      { load: 'even', changesOfJob: () => 47_000 },
+      { load: 'light at first, which makes few partitions', changesOfJob: (job: number) => (job === 0 ? 10_000 : 65_000) },
+      { load: 'of small jobs, which fill partitions by their runs', changesOfJob: (job: number) => (job === 0 ? 65_000 : 10_000) },
+      { load: 'very light at first', changesOfJob: (job: number) => (job === 0 ? 5000 : 47_000) },
+      { load: 'heavy at first, which makes many', changesOfJob: (job: number) => (job === 0 ? 65_000 : 33_000) },
+      { load: 'changing', changesOfJob: (job: number) => 5000 + (((job + 3) * 17_000) % 60_000) },
+    ])('$load', ({ changesOfJob }) => {
+      const jobs = Array.from({ length: 300 }, (_, job) => changesOfJob(job))
+      const most = Math.max(...mergedBy(limits, jobs).map((merged) => merged.reduce((sum, one) => sum + one.changes, 0)))
+      expect(most).toBeGreaterThan(0)
+      expect(most).toBeLessThan(3 * limits.mergedChanges)
+    })
+  })
+
+  it('partitions that are spread out are merged late: each merge makes a file that is being sent longer', () => {
+    const limits = whileShared(BUFFER_LIMITS)
+    const jobs = Array.from({ length: 300 }, () => 47_000)
+    const later = mergedBy(limits, jobs).slice(150).flat()
+    expect(later.reduce((sum, { runs }) => sum + runs, 0) / later.length).toBeGreaterThan(0.8 * limits.mostRuns)
   })
 })

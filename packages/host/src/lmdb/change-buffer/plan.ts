@@ -22,12 +22,40 @@ export interface BufferPlan {
   routes(partitions: readonly Partition[], changes: SortedChanges, course: BufferCourse): Route[]
 }
 
-/** The writer thread runs this from its text: it knows nothing but its arguments. */
-export function bufferPlan(limits: BufferLimits, table: PlannedTable, firstWhere: typeof search): BufferPlan {
+/** A partition, and the changes of a job that fall into it. */
+interface Load extends Stretch {
+  readonly partition: Partition
+}
+
+/**
+ * Partitions that begin together become full together, and one job would have to merge them all. These are the ones that cannot wait any
+ * longer if a job merges `pace` changes, the most urgent first. Sooner would cost more: each merge writes all pages of its keys anew.
+ * The writer thread runs this from its text: it knows nothing but its arguments.
+ */
+export function pressing(loads: readonly Load[], pace: number, limits: BufferLimits): Partition[] {
+  const byUrgency = loads
+    .map(({ partition, from, to }) => {
+      const run = Math.max(1, to - from)
+      const jobsLeft = Math.min(limits.mostRuns - partition.runs, (limits.mergedChanges - partition.changes) / run)
+      return { partition, jobsLeft, changesThen: partition.changes + jobsLeft * run }
+    })
+    .sort((a, b) => a.jobsLeft - b.jobsLeft)
+  let toMerge = 0
+  const isLate = byUrgency.map(({ jobsLeft, changesThen }) => (toMerge += changesThen) > jobsLeft * pace)
+  return byUrgency.slice(0, isLate.lastIndexOf(true) + 1).map(({ partition }) => partition)
+}
+
+interface PlanTools {
+  readonly firstWhere: typeof search
+  readonly pressing: typeof pressing
+}
+
+/** The writer thread runs this from its text, too. */
+export function bufferPlan(limits: BufferLimits, table: PlannedTable, tools: PlanTools): BufferPlan {
   const plan = {
     within(changes: SortedChanges, { first, last }: Partition): Stretch {
-      const from = firstWhere(changes.count, (at) => changes.keyAt(at) >= first)
-      return { from, to: firstWhere(changes.count, (at) => changes.keyAt(at) > last) }
+      const from = tools.firstWhere(changes.count, (at) => changes.keyAt(at) >= first)
+      return { from, to: tools.firstWhere(changes.count, (at) => changes.keyAt(at) > last) }
     },
     fits(changes: SortedChanges, stretch: Stretch, held = { runs: 0, changes: 0, deletions: 0 }): boolean {
       const count = stretch.to - stretch.from
@@ -43,11 +71,12 @@ export function bufferPlan(limits: BufferLimits, table: PlannedTable, firstWhere
         oldestFirst.filter((one) => one === idle || !plan.fits(changes, one, one.partition)).map(({ partition }) => partition),
       )
       const others = oldestFirst.map(({ partition }) => partition).filter((partition) => !due.has(partition))
-      const ripe = new Set(others.filter(({ runs }) => runs >= limits.manyRuns))
+      const pace = changes.count + limits.mergedChanges / 2
+      const ripe = new Set([...tools.pressing(oldestFirst, pace, limits), ...others.filter(({ runs }) => runs >= limits.manyRuns)])
       let held = partitions.reduce((sum, partition) => sum + partition.changes, 0)
       const room = Math.min(limits.mostChanges, table.keys() / limits.keysPerChange) - changes.count
       // What is too much, as after the limits were higher, goes little by little: nothing else is written during a merge.
-      const lessened = held - changes.count - limits.mergedChanges / 2
+      const lessened = held - pace
       const goal = { grow: Math.max(room, lessened), shrink: held - limits.mergedChanges, empty: 0 }[course]
       const transactions: Partition[][] = []
       let merged = Number.POSITIVE_INFINITY

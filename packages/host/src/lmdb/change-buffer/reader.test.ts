@@ -6,7 +6,7 @@ import { hashKey } from '../hash-index.js'
 import { collidingKeys } from '../hash-index.test-support.js'
 import { bufferFormat } from './format.js'
 import { BUFFER_LIMITS } from './limits.js'
-import { bufferPlan } from './plan.js'
+import { bufferPlan, pressing } from './plan.js'
 import { BufferReader } from './reader.js'
 import { changesTo } from './sorted-changes.test-support.js'
 import { bufferWriter } from './writer.js'
@@ -14,7 +14,7 @@ import { bufferWriter } from './writer.js'
 /** One partition for all keys, in a map; by default each change is a block. */
 function newBuffer(blockBytes = 1) {
   const records = new Map<string, Uint8Array>()
-  const plan = bufferPlan({ ...BUFFER_LIMITS, runChanges: 2 }, { keys: () => 0, hasMoreKeys: () => true }, firstWhere)
+  const plan = bufferPlan({ ...BUFFER_LIMITS, runChanges: 2 }, { keys: () => 0, hasMoreKeys: () => true }, { firstWhere, pressing })
   const database = {
     getBinaryFast: records.get.bind(records),
     put: (name: string, stored: Uint8Array) => records.set(name, Uint8Array.from(stored)),
