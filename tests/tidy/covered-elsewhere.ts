@@ -87,7 +87,6 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/sim/src/disk/', 'the simulator, as above'],
   ['packages/sim/src/clients/', 'the simulator, as above'],
   ['packages/balsa/src/open-storage.ts', 'open-store.test.ts and node-replica.test.ts beside it'],
-  ['packages/server/src/member/member-replica.ts', 'member.test.ts beside it, as a whole member'],
   ['packages/server/src/config/foreign-flags.ts', 'config.test.ts beside it, through the command line'],
   ['packages/server/src/balsa-v1/', 'services.test.ts beside it, through a foreign client'],
   ['packages/server/src/etcd/', 'services.test.ts, queue.test.ts and those of KV and Watch beside it'],
