@@ -363,6 +363,8 @@ async function caughtUp(member, id) {
  * @param {number} alone Writes per second without it.
  */
 async function follow(member, directory, ports, alone) {
+  if (member.replica.status().firstIndex <= 1)
+    return console.log('  follower not measured: the log still has everything, so no state would be sent. Take more --keys or --seconds.')
   const own = await pickPorts()
   // Ids are never used again, also not by the next run on the same data.
   const id = asMemberId(2 + Math.floor(Math.random() * 2 ** 40))
