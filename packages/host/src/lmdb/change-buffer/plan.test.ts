@@ -6,16 +6,7 @@ import { bufferPlan, pressing } from './plan.js'
 import type { SortedChanges } from './sorted-changes.js'
 import { changesTo } from './sorted-changes.test-support.js'
 
-const LIMITS = {
-  ...BUFFER_LIMITS,
-  mostChanges: 100,
-  runChanges: 4,
-  manyRuns: 3,
-  mostRuns: 5,
-
-  mostDeletions: 2,
-  mergedChanges: 50,
-}
+const LIMITS = { ...BUFFER_LIMITS, mostChanges: 100, runChanges: 4, manyRuns: 3, mostRuns: 5, mostDeletions: 2, mergedChanges: 50 }
 const keyOf = (at: number): string => String(at).padStart(6, '0')
 
 /** The table has every number as a key. */
