@@ -63,7 +63,7 @@ test('copies, follows over the death of a leader while somebody writes, and ends
       if (at % 10 === 0) await source.delete(`before/${at}`)
     }
     run.child.kill('SIGINT')
-    assert.equal(await run.ended, 0, run.err)
+    assert.equal(await run.ended, 0, run.err + run.out)
     const report = JSON.parse(run.out)
     assert.equal(report.equal, true)
     assert.deepEqual([report.from.keys, report.from.hash], [report.to.keys, report.to.hash])

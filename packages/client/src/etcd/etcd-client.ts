@@ -122,6 +122,8 @@ export class EtcdClient implements AsyncDisposable {
     const waiter = { stop: (): void => giveUp(new BalsaError('STOPPED', 'the client was closed')) }
     const sent = this.channel.call(method.path, metadata === undefined ? {} : { metadata }, {
       onMessage: (message) => {
+        // It would follow those that were given up: a reader of a watch would miss revisions, and not know it.
+        if (ended !== null) return
         waiting.push(message)
         if (waiting.length >= MAX_WAITING_MESSAGES) call.pause()
         wake()

@@ -225,6 +225,25 @@ it('a request that cannot be written leaves nothing behind: no stream, no timer'
   expect([etcd.sessions.length, etcd.clock.pending]).toEqual([0, 0])
 })
 
+it('a stream that is aborted while its reader is busy leaves no gap: nothing follows what it has thrown away', async () => {
+  const etcd = new ScriptedEtcd()
+  const client = EtcdClient.open({ endpoints: ['a:1'], dialer: etcd, clock: etcd.clock, random: new SeededRandom(1) })
+  const controller = new AbortController()
+  let send = (_revision: number): void => undefined
+  etcd.react = (stream) => {
+    send = (revision) => stream.reply(encodePutResponse({ header: HEADER(revision) }))
+    send(1)
+    send(2)
+  }
+  const answers = client.stream(KVService.methods.Put, {}, { signal: controller.signal })[Symbol.asyncIterator]()
+  expect(await etcd.settle(answers.next())).toMatchObject({ value: { header: { revision: 1 } } })
+  await etcd.pass(10)
+  controller.abort()
+  send(3)
+  await etcd.pass(10)
+  expect(await etcd.settle(codeOf(answers.next()))).toBe('ABORTED')
+})
+
 describe('a read', () => {
   const FOUND = encodeRangeResponse({
     header: HEADER(2),
