@@ -159,6 +159,31 @@ describe('as a library', () => {
     second.close()
   })
 
+  it('copies again after an interruption, and deletes what has gone meanwhile: also keys that were still on their way', async () => {
+    for (let at = 0; at < 150; at++) await source.put(`k/${at}`, `${at}`)
+    const to = clientOf(1)
+    const call = to.call.bind(to)
+    let arrive = (): void => undefined
+    const arrival = new Promise<void>((resolve) => (arrive = resolve))
+    let writes = 0
+    const slowly: typeof to.call = async (method, ...rest) => {
+      if (method.name === 'Txn' && ++writes > 110) await arrival
+      return call(method, ...rest)
+    }
+    const controller = new AbortController()
+    const migration = await start({ to: Object.assign(to, { call: slowly }), onProgress: ({ done }) => done >= 100 && controller.abort() })
+    await expect(migration.copy(controller.signal)).rejects.toMatchObject({ code: 'ABORTED' })
+    await source.delete('k/0')
+    await source.delete('k/110')
+    const comparison = migration.copyAndCompare()
+    // Far more round trips than it takes to list the keys of both sides.
+    for (let at = 0; at < 50; at++) await target.get('k/110')
+    arrive()
+    expect((await comparison).differing.map(text)).toEqual([])
+    expect(await pairs(target)).toHaveLength(148)
+    migration.close()
+  })
+
   it('copies also a source that forgets its history meanwhile', async () => {
     for (let at = 0; at < 200; at++) await source.put(`k/${at}`, `${at}`)
     const from = clientOf(0)

@@ -145,7 +145,6 @@ export class Migration {
         if (!(error instanceof BalsaError) || error.code !== 'COMPACTED') throw error
         await this.#target.recover()
         if (this.revision === before) throw error
-        this.#mayHaveMore = true
       }
     }
   }
@@ -153,8 +152,12 @@ export class Migration {
   /** All of it as it is at one revision of the source. */
   async #copyAtOnce(signal?: AbortSignal): Promise<void> {
     const { from } = this.#options
+    // What an interrupted copy has left under way must arrive before the target's keys are listed: it may put one that has to go.
+    await this.#target.recover()
     const { revision } = await lookAt(from, this.#space)
     const { changed, surplus } = await this.#differences(revision, signal)
+    // From the first write on, wherever this ends.
+    this.#mayHaveMore = true
     const target = this.#target
     let done = 0
     const total = changed.length + surplus.length
@@ -169,7 +172,6 @@ export class Migration {
     await target.write(this.#steps(changed, revision), written)
     this.copied += changed.length
     await target.say(revision)
-    this.#mayHaveMore = true
     this.#report('copying', done, total)
   }
 
