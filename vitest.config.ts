@@ -19,6 +19,8 @@ export default defineConfig({
     pool: 'threads',
     // All of them: on two cores the default is one worker, and half of the machine idle.
     maxWorkers: '100%',
+    // Files share their worker's modules: to load and compile them anew for each took a quarter of the time. So no `vi.mock`.
+    isolate: false,
     testTimeout: 60_000,
   },
 })

@@ -5,7 +5,7 @@ import type { Manifest } from './imports.js'
 import { importDirection, manifestFaults } from './imports.js'
 import { commentWidth, fileLength, functionLength, leftOutTests, untested } from './shape.js'
 import type { Finding, Source } from './source.js'
-import { brokenLinks, machinePaths, privatePapers, unfinishedMarks } from './texts.js'
+import { brokenLinks, machinePaths, mockedModules, privatePapers, unfinishedMarks } from './texts.js'
 
 const file = (path: string, text: string): Source => ({ path, text })
 const inRaft = (text: string): Source => file('packages/raft/src/core/sample.ts', text)
@@ -223,6 +223,11 @@ describe('left-out tests', () => {
 })
 
 describe('texts', () => {
+  it('mocked modules', () => {
+    expect(mockedModules(inRaft(`vi.${'mock'}('node:crypto')`))).toHaveLength(1)
+    expect(mockedModules(inRaft(`vi.spyOn(clock, 'now').mockReturnValue(1)`))).toEqual([])
+  })
+
   it('unfinished marks', () => {
     expect(unfinishedMarks(inRaft(`\n// ${'TO' + 'DO'}: later`))[0]).toMatchObject({ line: 2 })
     expect(unfinishedMarks(file('README.md', 'FIX' + 'ME'))).toHaveLength(1)

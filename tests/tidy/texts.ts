@@ -26,6 +26,12 @@ export const machinePaths = (source: Source): Finding[] =>
 export const privatePapers = (source: Source): Finding[] =>
   matchingLines(source, PRIVATE_PAPER, (paper) => `${paper} is not in the repository: say what it says, or name the section of the paper`)
 
+const MOCKED_MODULE = /\bvi\.(?:mock|doMock)\(/
+
+/** Test files share their modules. One that is loaded already is not replaced, and the test goes on without its mock. */
+export const mockedModules = (source: Source): Finding[] =>
+  matchingLines(source, MOCKED_MODULE, () => 'a mocked module holds only by chance: hand in what is to be replaced, or use vi.spyOn')
+
 const LINK = /(?<!`)!?\[(?:[^\]\\]|\\.)*\]\(\s*<?([^)\s>]+)>?(?:\s+"[^"]*")?\s*\)|^\s{0,3}\[[^\]]+\]:\s*<?([^\s>]+)>?/g
 
 /** Relative links of Markdown files point to something that exists, and their anchors to a heading. */

@@ -1,11 +1,9 @@
-import { expect, it, vi } from 'vitest'
+import { expect, it } from 'vitest'
 import { collidingKeys } from './hash-index.test-support.js'
-import { PlaceMap } from './place-map.js'
-
-vi.mock('node:crypto', () => ({ randomInt: () => 7 }))
+import { PlaceMap, SEED } from './place-map.js'
 
 it('keeps keys apart that have the same hash', () => {
-  const [one, other] = collidingKeys(7)
+  const [one, other] = collidingKeys(SEED)
   const map = new PlaceMap()
   map.set(one, 1)
   expect(map.get(other)).toBeUndefined()

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto'
 import type { ByteString } from '@balsa/kv'
 import { HashIndex, hashKey } from './hash-index.js'
 
-const SEED = randomInt(2 ** 30)
+export const SEED = randomInt(2 ** 30)
 
 /** A put asks each generation for its key, and then sets it. */
 let lastKey: ByteString = ''
