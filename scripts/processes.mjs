@@ -1,6 +1,7 @@
 // @ts-check
 /** How the scripts start other programs: own process group, a deadline, output kept or shown, nothing left behind. */
 import { spawn } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
 
@@ -50,6 +51,20 @@ function ended(group) {
   if (running.size === 0) for (const [signal, end] of INTERRUPTIONS) process.off(signal, end)
 }
 
+const LOWEST_PRIORITY = '19'
+
+/**
+ * Linux may share the cores between sessions first, and each program here has its own: `nice` alone changes nothing then.
+ * @param {number} pid
+ */
+function lowerSession(pid) {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, LOWEST_PRIORITY)
+  } catch {
+    // A system without that.
+  }
+}
+
 /**
  * @typedef {object} Finished
  * @property {number} exitCode 0 only when the program ended well; 124 when it reached its deadline, 127 when it could not be started.
@@ -58,15 +73,16 @@ function ended(group) {
  */
 
 /**
- * Runs a program to its end. Children that it leaves in its process group are killed.
+ * Runs a program to its end. Children that it leaves in its process group are killed. `background`: at the lowest priority.
  * @param {readonly string[]} command
- * @param {{ show?: boolean, deadlineMs?: number, env?: Record<string, string>, onStart?: (group: number) => void }} [options]
+ * @param {{ show?: boolean, background?: boolean, deadlineMs?: number, env?: Record<string, string>,
+ *   onStart?: (group: number) => void }} [options]
  * @returns {Promise<Finished>}
  */
 export function run(command, options = {}) {
-  const { show = false, deadlineMs = 600_000, env = {}, onStart } = options
+  const { show = false, background = false, deadlineMs = 600_000, env = {}, onStart } = options
   const started = performance.now()
-  const [program = '', ...rest] = command
+  const [program = '', ...rest] = background ? ['nice', '-n', LOWEST_PRIORITY, ...command] : command
   const child = spawn(program, rest, {
     cwd: root,
     detached: true,
@@ -76,6 +92,7 @@ export function run(command, options = {}) {
   const { pid } = child
   if (pid !== undefined) {
     begun(pid)
+    if (background) lowerSession(pid)
     onStart?.(pid)
   }
   /** @type {Buffer[]} */

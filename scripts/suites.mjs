@@ -1,30 +1,31 @@
 // @ts-check
 /**
- * The suites of `npm test`, in the order in which they run. One line adds one: `vitest(filters)`, `nodeTest(folder)` or `program(command)`.
- * Each has its own deadline; a suite that crashes, hangs or finds no tests counts as failed. A deadline is there to end what hangs: it is
- * at least twice what the suite takes on two cores of the slowest machine that has run it, which has a third of the usual speed.
+ * The suites of `npm test`, in the order in which they begin. One line adds one: `vitest(filters)`, `nodeTest(folder)` or
+ * `program(command)`. Each has its own deadline; a suite that crashes, hangs or finds no tests counts as failed. A deadline is there to end
+ * what hangs: it is at least twice what the suite takes on two cores of the slowest machine that has run it, which has a third of the usual
+ * speed.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root, run, tool } from './processes.mjs'
 
-/** @typedef {{ passed: number, failed: number, output: string }} Counts output: what a person needs to see when something failed. */
-/** @typedef {{ name: string, run: () => Promise<Counts> }} Suite */
+/** @typedef {{ passed: number, failed: number, output: string, failures?: string }} Counts failures: that part of the output. */
+/** @typedef {{ name: string, run: () => Promise<Counts>, background?: boolean }} Suite background: nobody waits for it. */
 
 const minutes = 60_000
 
 /** @type {readonly Suite[]} */
 export const suites = [
   { name: 'build', run: program([process.execPath, 'scripts/build.mjs']) },
+  { name: 'lab', ...inBackground([process.execPath, 'scripts/lab.mjs', '--quiet', '--no-build']) },
+  { name: 'sim', ...inBackground([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300']) },
   { name: 'tidy', run: vitest(['tests/tidy']) },
   { name: 'unit', run: vitest(['--exclude=tests/**'], { deadlineMs: 25 * minutes }) },
   {
     name: 'integration',
     run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**', '--exclude=tests/process/**'], { mayBeEmpty: true }),
   },
-  { name: 'lab', run: program([process.execPath, 'scripts/lab.mjs', '--quiet', '--no-build'], { deadlineMs: 6 * minutes }) },
-  { name: 'sim', run: program([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300'], { deadlineMs: 20 * minutes }) },
   { name: 'mutants', run: program([process.execPath, 'scripts/mutants.mjs', '--no-build', '--quick'], { deadlineMs: 15 * minutes }) },
   { name: 'process', run: nodeTest('tests/process', { deadlineMs: 25 * minutes }) },
 ]
@@ -32,13 +33,22 @@ export const suites = [
 /**
  * A program that has passed when it ends with 0.
  * @param {readonly string[]} command
- * @param {{ deadlineMs?: number }} [options]
+ * @param {{ deadlineMs?: number, background?: boolean }} [options]
  */
 export function program(command, options = {}) {
   return async () => {
     const { exitCode, output } = await run(command, { deadlineMs: 3 * minutes, ...options })
     return exitCode === 0 ? { passed: 1, failed: 0, output } : { passed: 0, failed: 1, output }
   }
+}
+
+/**
+ * A program with virtual time, to which it does not matter how slowly it runs. It gets the CPU time that the other suites leave while they
+ * wait for timers and disks, so it may take as long as all of them.
+ * @param {readonly string[]} command
+ */
+function inBackground(command) {
+  return { background: true, run: program(command, { background: true, deadlineMs: 50 * minutes }) }
 }
 
 /**
@@ -121,6 +131,9 @@ function listTests(folder) {
   }
 }
 
+/** In TAP: its name, its result, and what is said about it. */
+const PASSED_TEST = /^(?: *# Subtest: .*\n)?( *)ok \d+ .*\n\1 {2}---\n(?:.*\n)*?\1 {2}\.{3}\n/gm
+
 /** Reads the closing lines of node:test. @param {string} output @param {number} exitCode @returns {Counts} */
 export function countTap(output, exitCode) {
   /** @param {string} label */
@@ -135,5 +148,7 @@ export function countTap(output, exitCode) {
     return { passed: 0, failed: 1, output: `${output}\nno closing lines: the suite crashed\n` }
   }
   const bad = failed + cancelled
-  return { passed, failed: exitCode !== 0 && bad === 0 ? 1 : bad, output }
+  if (bad === 0) return { passed, failed: exitCode === 0 ? 0 : 1, output }
+  // What a file has printed stands between its tests, as comments, and may tell why.
+  return { passed, failed: bad, output, failures: output.replace(PASSED_TEST, '') }
 }

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // @ts-check
 /**
- * `npm test [-- suite ...]`: the suites of suites.mjs one after the other. The output of a suite is shown when something in it failed, or
- * with `--verbose`. The last line is always `N passed, N failed`.
+ * `npm test [-- suite ...]`: the suites of suites.mjs one after the other, the simulated ones in the background. The output of a suite is
+ * shown when something in it failed, or with `--verbose`. The last line is always `N passed, N failed`.
  */
 import { seconds } from './processes.mjs'
 import { suites } from './suites.mjs'
@@ -27,19 +27,30 @@ async function runSuite(suite) {
 
 let passed = 0
 let failed = 0
-for (const suite of suites) {
-  if (wanted.length > 0 && !wanted.includes(suite.name)) continue
+
+/** @param {import('./suites.mjs').Suite} suite */
+async function runAndTell(suite) {
   const started = performance.now()
   const counts = await runSuite(suite)
-  if (verbose || counts.failed > 0) console.log(`\n${counts.output.trimEnd()}\n`)
+  if (verbose || counts.failed > 0) console.log(`\n${(verbose ? counts.output : (counts.failures ?? counts.output)).trimEnd()}\n`)
   const verdict = counts.failed > 0 ? 'FAIL' : counts.passed === 0 ? 'none' : 'ok  '
   const elapsed = seconds(performance.now() - started)
   console.log(
-    `${verdict}  ${suite.name.padEnd(12)} ${String(counts.passed).padStart(5)} passed ${String(counts.failed).padStart(4)} failed  ${elapsed.padStart(8)}`,
+    `${verdict}  ${suite.name.padEnd(12)} ${String(counts.passed).padStart(5)} passed ${String(counts.failed).padStart(4)} failed  ${elapsed.padStart(8)}` +
+      (suite.background === true ? '  in the background' : ''),
   )
   passed += counts.passed
   failed += counts.failed
 }
+
+const begun = []
+for (const suite of suites) {
+  if (wanted.length > 0 && !wanted.includes(suite.name)) continue
+  const told = runAndTell(suite)
+  begun.push(told)
+  if (suite.background !== true) await told
+}
+await Promise.all(begun)
 
 // Not process.exit: what is still on its way to a pipe must arrive.
 process.exitCode = failed > 0 || passed === 0 ? 1 : 0

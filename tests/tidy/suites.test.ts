@@ -29,6 +29,13 @@ describe('node:test output', () => {
   it('counts what was cancelled as failed', () => expect(countTap(tap(3, 1, 2), 1)).toMatchObject({ passed: 3, failed: 3 }))
   it('counts a crash', () => expect(countTap('', 134)).toMatchObject({ passed: 0, failed: 1 }))
   it('counts a bad end after good tests', () => expect(countTap(tap(3, 0, 0), 1)).toMatchObject({ passed: 3, failed: 1 }))
+  it('leaves out of the failures the tests that passed, and nothing else', () => {
+    const test = (result: string, name: string, more = ''): string =>
+      `# Subtest: ${name}\n${result} - ${name}\n  ---\n  duration_ms: 1\n${more}  ...\n`
+    const failure = `# printed\n${test('not ok 2', 'two', "  error: 'why'\n")}`
+    const { failures } = countTap(test('ok 1', 'one') + failure + test('ok 3', 'three') + tap(2, 1, 0), 1)
+    expect(failures).toBe(failure + tap(2, 1, 0))
+  })
 })
 
 describe('suites', () => {
@@ -37,6 +44,10 @@ describe('suites', () => {
   it('a program passes by its exit code', async () => {
     expect(await program(script(''))()).toMatchObject({ passed: 1, failed: 0 })
     expect(await program(script('console.log("why"); process.exit(3)'))()).toMatchObject({ failed: 1, output: 'why\n' })
+  })
+  it('a program in the background has the lowest priority, and fails as any other', async () => {
+    const result = await program(script('console.log(os.getPriority()); process.exit(3)'), { background: true })()
+    expect(result).toEqual({ passed: 0, failed: 1, output: '19\n' })
   })
   it('a program that cannot be started has failed', async () => {
     expect(await program(['./no-such-program'])()).toMatchObject({ passed: 0, failed: 1 })
