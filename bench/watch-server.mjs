@@ -2,7 +2,7 @@
 /**
  * Watches through a real member: 100 connections with 100 watches each in a process of its own, over Balsa's protocol and over etcd's gRPC;
  * 1,000 puts a second, each seen by one watcher and then by ten. From the moment a put was due (not from when it was sent) until its
- * watcher has the event; CPU per event of the member, beyond what the puts cost while nobody watches, and of the watchers. BENCH_SECONDS,
+ * watcher has the event; CPU time of the member per put, with watchers and without, and of the watchers per event. BENCH_SECONDS,
  * BENCH_MEMBERS (default 1).
  */
 import { fork } from 'node:child_process'
@@ -119,10 +119,11 @@ async function measure(protocol, perKey) {
     latencies.sort((/** @type {number} */ a, /** @type {number} */ b) => a - b)
     const at = (/** @type {number} */ share) =>
       (latencies[Math.min(latencies.length - 1, Math.floor(latencies.length * share))] ?? 0).toFixed(1)
-    const micros = (/** @type {number} */ ms) => ((ms * 1000) / expected).toFixed(1)
+    // Not their difference: two stretches differ by more than an event costs.
+    const perPut = (/** @type {number} */ ms) => ((ms * 1000) / (SECONDS * PUTS_PER_SECOND)).toFixed(0)
     console.log(
-      `${protocol.padEnd(6)} ${expected / SECONDS} events/s: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms; CPU per event: member ${micros(memberMs - baseMs)} us ` +
-        `(puts alone ${((baseMs * 1000) / (SECONDS * PUTS_PER_SECOND)).toFixed(0)} us each), watchers ${micros(watcherMs)} us`,
+      `${protocol.padEnd(6)} ${expected / SECONDS} events/s: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms; CPU of the member per put ${perPut(memberMs)} us ` +
+        `(${perPut(baseMs)} us without watchers), of the watchers per event ${((watcherMs * 1000) / expected).toFixed(1)} us`,
     )
   } finally {
     child.kill('SIGKILL')
