@@ -1,4 +1,5 @@
 /** What `npm test` counts: a suite that crashed, or tested nothing, has failed. */
+import { getPriority } from 'node:os'
 import { describe, expect, it } from 'vitest'
 import { countTap, countVitest, nodeTest, program } from '../../scripts/suites.mjs'
 
@@ -45,9 +46,9 @@ describe('suites', () => {
     expect(await program(script(''))()).toMatchObject({ passed: 1, failed: 0 })
     expect(await program(script('console.log("why"); process.exit(3)'))()).toMatchObject({ failed: 1, output: 'why\n' })
   })
-  it('a program in the background has the lowest priority, and fails as any other', async () => {
+  it('a program in the background has a low priority, and fails as any other', async () => {
     const result = await program(script('console.log(os.getPriority()); process.exit(3)'), { background: true })()
-    expect(result).toEqual({ passed: 0, failed: 1, output: '19\n' })
+    expect(result).toEqual({ passed: 0, failed: 1, output: `${Math.min(19, getPriority() + 19)}\n` })
   })
   it('a program that cannot be started has failed', async () => {
     expect(await program(['./no-such-program'])()).toMatchObject({ passed: 0, failed: 1 })
