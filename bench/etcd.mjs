@@ -16,6 +16,7 @@ import { connect } from '../packages/balsa/dist/index.js'
 import { execute } from '../scripts/compat/checks.mjs'
 import { LocalCluster, until } from '../scripts/local-cluster.mjs'
 import { callOften } from './load/http2-load.mjs'
+import { median } from './load/median.mjs'
 import { putAll } from './load/put-all.mjs'
 import { startEtcd } from './load/servers.mjs'
 
@@ -112,13 +113,6 @@ async function measure(endpoint, call, connections, streams, directory, seconds 
 function percentiles(times) {
   const at = (/** @type {number} */ share) => times[Math.min(times.length - 1, Math.floor(times.length * share))] ?? Number.NaN
   return { p50: at(0.5), p99: at(0.99) }
-}
-
-/** @param {readonly number[]} values */
-function median(values) {
-  const sorted = [...values].sort((a, b) => a - b)
-  const at = (/** @type {number} */ place) => sorted[Math.floor(place)] ?? Number.NaN
-  return (at((values.length - 1) / 2) + at(values.length / 2)) / 2
 }
 
 /** @param {readonly Figures[]} rounds @returns {Figures} */

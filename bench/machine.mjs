@@ -4,6 +4,8 @@
  * of a core busy. Neighbours on the same host take cache and halves of cores, which no count of stolen time shows. `bench:store` prints
  * this beside its figures, so that a slow hour can be told from a slow build.
  */
+import { median } from './load/median.mjs'
+
 const MIB = 1024 * 1024
 const STEPS = 500_000
 const ROUNDS = 5
@@ -16,7 +18,7 @@ function timed(work, steps) {
     if (!Number.isInteger(work(steps))) throw new Error('the work has no result')
     return ((performance.now() - began) * 1e6) / steps
   })
-  return times.sort((a, b) => a - b)[ROUNDS >> 1] ?? 0
+  return median(times)
 }
 
 /** Each place depends on the word that was read before it, so no two reads overlap. @param {number} mib A power of two. */

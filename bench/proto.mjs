@@ -8,6 +8,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { etcdserverpb } from '@balsa/proto'
+import { median } from './load/median.mjs'
 
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 2)
 
@@ -35,7 +36,7 @@ function rates(calls) {
   /** @type {number[][]} */
   const slices = calls.map(() => [])
   for (let slice = 0; slice < 6; slice++) for (const [at, call] of calls.entries()) slices[at]?.push(sliceRate(call))
-  return slices.map((all) => all.slice(1).sort((a, b) => a - b)[2] ?? 0)
+  return slices.map((all) => median(all.slice(1)))
 }
 
 /** @param {() => unknown} call */

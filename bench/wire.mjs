@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { crc32, NodeClock, NodeRandom, TcpTransport } from '@balsa/host'
 import { asIndex, asMemberId, asTerm, decodeMessage, encodeMessage, EntryType } from '@balsa/raft'
+import { median } from './load/median.mjs'
 
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 2)
 const one = asMemberId(1)
@@ -70,7 +71,7 @@ function rate(call) {
     } while (elapsedMs < (SECONDS * 1000) / 12)
     slices.push((calls * 1000) / elapsedMs)
   }
-  return slices.slice(1).sort((a, b) => a - b)[2] ?? 0
+  return median(slices.slice(1))
 }
 
 /** @param {number} value */

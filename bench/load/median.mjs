@@ -1,0 +1,8 @@
+// @ts-check
+
+/** Of an even number of values, the mean of the two in the middle. @param {readonly number[]} values */
+export function median(values) {
+  const sorted = [...values].sort((a, b) => a - b)
+  const at = (/** @type {number} */ place) => sorted[Math.floor(place)] ?? Number.NaN
+  return (at((values.length - 1) / 2) + at(values.length / 2)) / 2
+}
