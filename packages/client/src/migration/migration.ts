@@ -239,7 +239,6 @@ export class Migration {
     let isGone = false
     while (!signal.aborted) {
       try {
-        await this.#target.recover()
         if (isGone) await this.copy(signal)
         isGone = false
         await this.#target.write(this.#changes(signal))
