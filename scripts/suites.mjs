@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { root, run, tool } from './processes.mjs'
 
 /** @typedef {{ passed: number, failed: number, output: string, failures?: string }} Counts failures: that part of the output. */
-/** @typedef {{ name: string, run: () => Promise<Counts>, background?: boolean }} Suite background: nobody waits for it. */
+/** @typedef {{ name: string, run: () => Promise<Counts>, background?: boolean }} Suite background: the next begins at once. */
 
 const minutes = 60_000
 
