@@ -5,7 +5,7 @@ import type { Manifest } from './imports.js'
 import { importDirection, manifestFaults } from './imports.js'
 import { commentWidth, fileLength, functionLength, leftOutTests, untested } from './shape.js'
 import type { Finding, Source } from './source.js'
-import { brokenLinks, machinePaths, mockedModules, privatePapers, unfinishedMarks } from './texts.js'
+import { brokenLinks, machinePaths, mockedModules, privatePapers, sharedHooks, unfinishedMarks } from './texts.js'
 
 const file = (path: string, text: string): Source => ({ path, text })
 const inRaft = (text: string): Source => file('packages/raft/src/core/sample.ts', text)
@@ -226,6 +226,12 @@ describe('texts', () => {
   it('mocked modules', () => {
     expect(mockedModules(inRaft(`vi.${'mock'}('node:crypto')`))).toHaveLength(1)
     expect(mockedModules(inRaft(`vi.spyOn(clock, 'now').mockReturnValue(1)`))).toEqual([])
+  })
+
+  it('hooks of shared modules', () => {
+    const text = 'afterEach(() => undefined)'
+    expect(sharedHooks({ ...inRaft(text), path: 'packages/raft/src/a.test-support.ts' })).toHaveLength(1)
+    expect(sharedHooks({ ...inRaft(text), path: 'packages/raft/src/a.test.ts' })).toEqual([])
   })
 
   it('unfinished marks', () => {

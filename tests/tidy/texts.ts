@@ -32,6 +32,14 @@ const MOCKED_MODULE = /\bvi\.(?:mock|doMock)\(/
 export const mockedModules = (source: Source): Finding[] =>
   matchingLines(source, MOCKED_MODULE, () => 'a mocked module holds only by chance: hand in what is to be replaced, or use vi.spyOn')
 
+const HOOK_OF_MODULE = /^(?:before|after)(?:Each|All)\(/
+
+/** A shared module runs once for all test files of a worker: its hooks are those of the first file that imports it, and of no other. */
+export const sharedHooks = (source: Source): Finding[] =>
+  /\.test\.(?:ts|mjs)$/.test(source.path)
+    ? []
+    : matchingLines(source, HOOK_OF_MODULE, () => 'a hook of a shared module holds for one test file only: use onTestFinished')
+
 const LINK = /(?<!`)!?\[(?:[^\]\\]|\\.)*\]\(\s*<?([^)\s>]+)>?(?:\s+"[^"]*")?\s*\)|^\s{0,3}\[[^\]]+\]:\s*<?([^\s>]+)>?/g
 
 /** Relative links of Markdown files point to something that exists, and their anchors to a heading. */

@@ -9,7 +9,7 @@ import { FLOORS, importDirection, manifestFaults } from './imports.js'
 import { commentWidth, fileLength, functionLength, leftOutTests, untested } from './shape.js'
 import type { Finding, Source } from './source.js'
 import { isCode, packageOf, readRepository, report, repositoryRoot } from './source.js'
-import { brokenLinks, machinePaths, mockedModules, privatePapers, unfinishedMarks } from './texts.js'
+import { brokenLinks, machinePaths, mockedModules, privatePapers, sharedHooks, unfinishedMarks } from './texts.js'
 
 const repository = readRepository()
 const code = repository.filter((source) => isCode(source.path))
@@ -58,6 +58,7 @@ describe('tidy', () => {
   it('every file with logic has a test', () => expectNone(untested(repository, COVERED_ELSEWHERE)))
   it('no test is left out', () => expectTidy(code, leftOutTests))
   it('no module is mocked', () => expectTidy(code, mockedModules))
+  it('no shared module has hooks of tests', () => expectTidy(code, sharedHooks))
   it('no marks of unfinished work', () => expectTidy(repository, unfinishedMarks))
   it('no paths of one machine', () => expectTidy(repository, machinePaths))
 

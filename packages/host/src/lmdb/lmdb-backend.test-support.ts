@@ -1,7 +1,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, expect } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { NodeFileSystem } from '../node-file-system.js'
 import type { BufferLimits } from './change-buffer/limits.js'
 import { LmdbBackend } from './lmdb-backend.js'
@@ -22,25 +22,17 @@ export const SMALL_BUFFER: BufferLimits = {
   blockBytes: 80,
 }
 
-const directories: string[] = []
-const backends: LmdbBackend[] = []
-
-afterEach(async () => {
-  for (const backend of backends.splice(0)) await backend.close({ flush: false })
-  for (const directory of directories.splice(0)) await rm(directory, { recursive: true })
-})
-
 /** Gone after the test. */
 export async function newDirectory(): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-lmdb-'))
-  directories.push(directory)
+  onTestFinished(() => rm(directory, { recursive: true }))
   return directory
 }
 
 /** Closed after the test, as the end of the process would do it. */
 export async function open(directory: string, options: Partial<LmdbBackendOptions> = {}): Promise<LmdbBackend> {
   const backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory, ...options })
-  backends.push(backend)
+  onTestFinished(() => backend.close({ flush: false }))
   return backend
 }
 
