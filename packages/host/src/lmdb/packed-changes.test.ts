@@ -1,8 +1,10 @@
 import { TABLES } from '@balsa/kv'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { murmur3, withChecksum } from './checksum.js'
 import { Unit } from './generation.js'
-import { completeChecksums, inOrder, packChanges, unpackChanges } from './packed-changes.js'
+import { completeChecksums, inOrder, type PackedTable, packChanges, unpackChanges } from './packed-changes.js'
+import { radixOrder } from './radix-order.js'
 import { NO_MARKER } from './slab.js'
 
 describe('packChanges', () => {
@@ -43,11 +45,24 @@ describe('packChanges', () => {
     const pieces = [packChanges(unit) as Uint8Array, packChanges(unit) as Uint8Array]
     const unpacked = unpackChanges(pieces, TABLES.length)
     expect(unpacked.map(({ starts }) => starts.length)).toEqual(TABLES.map((table) => ({ history: 20, current: 2 })[table as string] ?? 0))
-    const ordered = unpacked.filter(({ starts }) => starts.length === 20).flatMap((history) => [...inOrder(history)])
+    const ordered = unpacked.filter(({ starts }) => starts.length === 20).flatMap((history) => [...inOrder(history, radixOrder)])
     expect(ordered.map((change) => keys[change % 10])).toEqual([...new Set(keys)].sort((a, b) => (a < b ? -1 : 1)))
     // All of the second piece; of one key the last of three.
     expect(Math.min(...ordered)).toBe(11)
     expect(ordered).toContain(19)
+  })
+
+  it('is put into order wherever keys begin to differ, and however many are alike for long', () => {
+    const part = fc.constantFrom('\0', 'a', 'b', '\u00ff', 'same-for-long')
+    const key = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => parts.join(''))
+    const property = fc.property(fc.constantFrom('', 'common/'), fc.array(key, { maxLength: 100, size: 'max' }), (prefix, keys) => {
+      const unit = new Unit(1)
+      for (const each of keys) unit.add('current', prefix + each, null)
+      const [table] = unpackChanges([packChanges(unit) as Uint8Array], 1) as [PackedTable]
+      const expected = [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1)).map((each) => keys.lastIndexOf(each))
+      expect([...inOrder(table, radixOrder)]).toEqual(expected)
+    })
+    fc.assert(property)
   })
 
   it('leaves alone what counts on its order', () => {

@@ -10,6 +10,7 @@ import { CHECKSUM_BYTES, fnv1a, type murmur3 } from './checksum.js'
 import { copyOf } from './copy-of.js'
 import { readKey, writeKey } from './key-encoder.js'
 import { WHOLE_KEY_BYTES } from './long-keys.js'
+import type { radixOrder } from './radix-order.js'
 import { NO_MARKER, REMOVED } from './slab.js'
 import type { Changes } from './staged-changes.js'
 
@@ -159,7 +160,7 @@ export function pointTo(key: Place, { pieces, starts, keyBytes, valueBytes }: Pa
 /**
  * Which ones to write, in the order of the keys: of several changes of one key the last. The writer thread runs this from its text, too.
  */
-export function inOrder({ pieces, starts, keyBytes }: PackedTable): Uint32Array {
+export function inOrder({ pieces, starts, keyBytes }: PackedTable, byRank: typeof radixOrder): Uint32Array {
   const headBytes = 8
   const rankedBytes = 6
   const count = starts.length
@@ -185,8 +186,9 @@ export function inOrder({ pieces, starts, keyBytes }: PackedTable): Uint32Array 
     for (let at = common; at < common + rankedBytes; at++) rank = rank * 257 + (at < length ? (piece[key + at] as number) + 1 : 0)
     ranks[next] = rank
   }
+  const order = byRank(ranks)
   const compare = {
-    rests(a: number, b: number): number {
+    rests(this: void, a: number, b: number): number {
       const [piece, other] = [pieces[a] as Uint8Array, pieces[b] as Uint8Array]
       const [key, otherKey] = [(starts[a] as number) + headBytes, (starts[b] as number) + headBytes]
       const [length, otherLength] = [keyBytes[a] as number, keyBytes[b] as number]
@@ -196,12 +198,14 @@ export function inOrder({ pieces, starts, keyBytes }: PackedTable): Uint32Array 
       }
       return length - otherLength
     },
-    keys(this: void, a: number, b: number): number {
-      return (ranks[a] as number) - (ranks[b] as number) || compare.rests(a, b)
-    },
   }
-  const order = new Uint32Array(count)
-  for (let next = 0; next < count; next++) order[next] = next
-  order.sort(compare.keys)
-  return order.filter((change, at) => at + 1 === count || compare.keys(change, order[at + 1] as number) !== 0)
+  let kept = 0
+  for (let from = 0, to = 1; from < count; from = to++) {
+    while (to < count && ranks[order[to] as number] === ranks[order[from] as number]) to++
+    // Both sorts are stable: changes of one key stay as they were made.
+    if (to - from > 1) order.subarray(from, to).sort(compare.rests)
+    for (let at = from; at < to; at++)
+      if (at + 1 === to || compare.rests(order[at] as number, order[at + 1] as number) !== 0) order[kept++] = order[at] as number
+  }
+  return order.subarray(0, kept)
 }

@@ -7,6 +7,7 @@ import type { BufferRecords, bufferWriter } from './change-buffer/writer.js'
 import type { murmur3 } from './checksum.js'
 import type { firstWhere } from './first-where.js'
 import type { completeChecksums, inOrder, PackedTable, Place, pointTo, unpackChanges } from './packed-changes.js'
+import type { radixOrder } from './radix-order.js'
 
 /** Changes that become durable together. */
 export interface Job {
@@ -48,6 +49,7 @@ interface JobTools {
   readonly murmur3: typeof murmur3
   readonly sortedChanges: typeof sortedChanges
   readonly inOrder: typeof inOrder
+  readonly radixOrder: typeof radixOrder
   readonly pointTo: typeof pointTo
   readonly unpackChanges: typeof unpackChanges
   readonly tableWriter: typeof tableWriter
@@ -105,7 +107,7 @@ export function jobWriter({ root, buffered, records, format, states, stateKey, .
     merge(partitions: readonly Partition[]): void {
       for (const piece of buffer.take(partitions)) {
         const changes = tools.unpackChanges([piece], tables.length)[buffered] as PackedTable
-        table.write(changes, tools.inOrder(changes))
+        table.write(changes, tools.inOrder(changes, tools.radixOrder))
       }
     },
     transactionsOf({ pieces, state, number, course, limits }: Job): (() => void)[] {
@@ -116,7 +118,7 @@ export function jobWriter({ root, buffered, records, format, states, stateKey, .
       const buffers = pieces.map((piece) => Buffer.from(piece.buffer, piece.byteOffset, piece.length))
       const all = tools.unpackChanges(buffers, tables.length)
       const own = all[buffered] as PackedTable
-      const order = tools.inOrder(own)
+      const order = tools.inOrder(own, tools.radixOrder)
       const sorted = tools.sortedChanges(own, order)
       return [
         ...plan.merges(buffer.directory().partitions, sorted, course).map((partitions) => () => writer.merge(partitions)),
@@ -124,7 +126,7 @@ export function jobWriter({ root, buffered, records, format, states, stateKey, .
           const others = buffer.add(sorted, (partitions) => plan.routes(partitions, sorted, course), limits.blockBytes)
           const direct = others.flatMap(({ from, to }) => Array.from(order.subarray(from, to)))
           for (const [at, changes] of all.entries()) {
-            tables[at]?.write(changes, at === buffered ? Uint32Array.from(direct) : tools.inOrder(changes))
+            tables[at]?.write(changes, at === buffered ? Uint32Array.from(direct) : tools.inOrder(changes, tools.radixOrder))
           }
           states.put(stateKey, state, number)
         },

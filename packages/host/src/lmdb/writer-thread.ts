@@ -21,6 +21,7 @@ import { hashKey } from './hash-index.js'
 import { readKey, writeKey } from './key-encoder.js'
 import { untilKept } from './outcomes.js'
 import { completeChecksums, inOrder, type Place, pointTo, unpackChanges } from './packed-changes.js'
+import { radixOrder } from './radix-order.js'
 import { type Job, jobWriter, type ThreadRoot, tableWriter } from './thread-job.js'
 import { endTurn, inTurn, newTurn } from './thread-turn.js'
 
@@ -65,6 +66,7 @@ const TOOLS = {
   murmur3,
   sortedChanges,
   inOrder,
+  radixOrder,
   pointTo,
   unpackChanges,
   writeKey,

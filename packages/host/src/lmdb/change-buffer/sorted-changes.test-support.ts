@@ -1,5 +1,6 @@
 import { Unit } from '../generation.js'
 import { inOrder, type PackedTable, packChanges, unpackChanges } from '../packed-changes.js'
+import { radixOrder } from '../radix-order.js'
 import { type SortedChanges, sortedChanges } from './sorted-changes.js'
 
 /** As the writer thread has them. Null = these keys are deleted. */
@@ -7,5 +8,5 @@ export function changesTo(keys: readonly string[], value: Uint8Array | null): So
   const unit = new Unit(0)
   for (const key of keys) unit.add('current', key, value)
   const [table] = unpackChanges([packChanges(unit) as Uint8Array], 1) as [PackedTable]
-  return sortedChanges(table, inOrder(table))
+  return sortedChanges(table, inOrder(table, radixOrder))
 }
