@@ -27,6 +27,20 @@ describe('what is not in the data file', () => {
     expect(backlog.all).toEqual([backlog.gathering])
   })
 
+  it('is behind when half as much again has gathered, and until that is durable', () => {
+    const backlog = new Backlog()
+    add(backlog, 1.5 * FULL - 1)
+    expect(backlog.isBehind).toBe(false)
+    add(backlog, 1)
+    expect(backlog.isBehind).toBe(true)
+    backlog.take()
+    expect(backlog.isBehind).toBe(true)
+    backlog.taken()
+    expect(backlog.isBehind).toBe(false)
+    backlog.gathering.bytes = 48 * 1024 * 1024
+    expect(backlog.isBehind).toBe(true)
+  })
+
   it('goes there in its order', () => {
     const backlog = new Backlog()
     add(backlog, 1)

@@ -9,6 +9,8 @@ const FULL_BYTES = 32 * 1024 * 1024
 /** Batches wait when the disk is so much behind. */
 const MOST_CHANGES: number = 2 * FULL_CHANGES
 const MOST_BYTES: number = 2 * FULL_BYTES
+/** Half-way from the one to the other. */
+const BEHIND = 1.5
 /**
  * Nothing can go to the disk while the data file is copied, or much of its change buffer is merged: so many times as much may wait then, a
  * quarter of a GiB.
@@ -56,6 +58,13 @@ export class Backlog {
 
   get #isFull(): boolean {
     return this.gathering.changes >= FULL_CHANGES || this.gathering.bytes >= FULL_BYTES
+  }
+
+  /** Whether the disk does not keep up: batches will have to wait if it goes on like this. */
+  get isBehind(): boolean {
+    return (
+      this.#sealed.length > 0 || this.all.some(({ changes, bytes }) => changes >= BEHIND * FULL_CHANGES || bytes >= BEHIND * FULL_BYTES)
+    )
   }
 
   /** Whether batches should wait. */

@@ -7,19 +7,24 @@ const PAUSE_MS = 10
  * Syncs a file again and again while somebody else writes very many pages to it, so that the disk is busy with the first ones before the
  * last one is written. Nothing counts on it: whoever writes syncs in the end, and hears then of every failure, because Linux tells each
  * open file of it. Elsewhere that is not certain, and nothing is done there.
+ *
+ * It has a price: the log shares the disk, and its syncs, which every write waits for, stand behind those pages for a longer time. So it is
+ * done only while it is pressing that the file gets them.
  */
 export class EarlySync {
   readonly #path: string
-  #isWanted = false
+  /** Null = stopped. */
+  #isPressing: (() => boolean) | null = null
   #underWay: Promise<void> | null = null
 
   constructor(path: string) {
     this.#path = path
   }
 
-  start(): void {
+  /** `isPressing` is asked before each sync. */
+  start(isPressing: () => boolean): void {
     if (process.platform !== 'linux') return
-    this.#isWanted = true
+    this.#isPressing = isPressing
     this.#underWay ??= this.#run()
       // Whoever writes hears of it.
       .catch(() => undefined)
@@ -29,7 +34,7 @@ export class EarlySync {
   }
 
   stop(): void {
-    this.#isWanted = false
+    this.#isPressing = null
   }
 
   /** Resolves when it has come to rest after `stop`. */
@@ -47,9 +52,9 @@ export class EarlySync {
   }
 
   async #sync(file: FileHandle): Promise<void> {
-    while (this.#isWanted) {
-      await file.datasync()
-      if (this.#isWanted) await setTimeout(PAUSE_MS)
+    while (this.#isPressing !== null) {
+      if (this.#isPressing()) await file.datasync()
+      if (this.#isPressing !== null) await setTimeout(PAUSE_MS)
     }
   }
 }

@@ -26,6 +26,8 @@ export interface HandOverOptions {
   readonly isLive: () => boolean
   /** Told again and again while more of the change buffer is merged than usual, which may take many seconds. */
   readonly onLongMerge: () => void
+  /** Whether somebody waits for its end, or soon will. */
+  readonly isPressing: () => boolean
 }
 
 /**
@@ -129,7 +131,7 @@ export class HandOver {
     const onCommit = (): void => {
       if (this.#bufferedBefore - this.#file.view.bufferedChanges > 2 * limits.mergedChanges) this.#options.onLongMerge()
     }
-    return { course: this.#course, limits, onCommit }
+    return { course: this.#course, limits, onCommit, isPressing: this.#options.isPressing }
   }
 
   #changesLarge({ tables, keys }: Unit): boolean {

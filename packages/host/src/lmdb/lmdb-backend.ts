@@ -488,9 +488,10 @@ export class LmdbBackend extends ReadThrough implements Backend {
       this.#backlog.hold()
       this.#settle()
     }
+    const isPressing = (): boolean => this.#waiting.length > 0 || this.#closing !== null || this.#backlog.isBehind
     const thresholds = this.#shared.size === 0 ? this.#thresholds : { ...this.#thresholds, buffer: whileShared(this.#thresholds.buffer) }
     try {
-      return await new HandOver(generation, { file, thresholds, limit: this.#limit, isWanted, isLive, onLongMerge }).run()
+      return await new HandOver(generation, { file, thresholds, limit: this.#limit, isWanted, isLive, onLongMerge, isPressing }).run()
     } finally {
       this.#backlog.release()
     }

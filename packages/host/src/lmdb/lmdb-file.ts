@@ -26,7 +26,7 @@ import { NO_MARKER } from './slab.js'
 import { SinglePages } from './single-pages.js'
 import { Slice } from './slice.js'
 import { type Changes, decodeChanges, encodeChanges, endOfPiece, joined, partsOf, pieceOf } from './staged-changes.js'
-import { type WriterFile, WriterThread } from './writer-thread.js'
+import { type JobOwner, type WriterFile, WriterThread } from './writer-thread.js'
 
 const keyEncoder = { writeKey, readKey }
 const IN_TABLES = { encoding: 'binary', cache: false } as const
@@ -68,11 +68,9 @@ export interface LmdbFileOptions {
 }
 
 /** What becomes of the change buffer with some changes. */
-export interface Buffering {
+export interface Buffering extends Partial<JobOwner> {
   readonly course: BufferCourse
   readonly limits: BufferLimits
-  /** After each transaction that it takes. */
-  readonly onCommit?: () => void
 }
 
 /** Address space, not memory. Large enough that it hardly ever has to grow; on Windows the file would be that large. */
@@ -233,7 +231,7 @@ export class LmdbFile {
     pieces: readonly Uint8Array[],
     tables: ReadonlySet<Table>,
     appliedIndex: number,
-    { course, limits, onCommit }: Buffering = { course: 'empty', limits: BUFFER_LIMITS },
+    { course, limits, onCommit, isPressing = () => true }: Buffering = { course: 'empty', limits: BUFFER_LIMITS },
   ): Promise<void> {
     const names = { stateName: STATE, stateKey: STATE_KEY, bufferName: CHANGE_BUFFER }
     this.#writer ??= new WriterThread({ options: this.#options, inTables: IN_TABLES, ...names })
@@ -242,12 +240,13 @@ export class LmdbFile {
     this.#newestIndex = appliedIndex
     this.#isNew = false
     const job = { pieces, state: encodeState(appliedIndex, this.#unit), number: this.#unit, course, limits }
+    const committed = (): void => {
+      this.#follow(0)
+      onCommit?.()
+    }
     try {
       this.#follow(1)
-      await this.#writer.write(job, () => {
-        this.#follow(0)
-        onCommit?.()
-      })
+      await this.#writer.write(job, { onCommit: committed, isPressing })
       this.#follow(-1)
     } catch (error) {
       throw lmdbFailure('write', this.path, error)

@@ -156,7 +156,7 @@ describe('the thread that writes', () => {
     const pieces = piecesOf([{ table: 'current', key: 'k', value: Uint8Array.of(7) }], 1)
     await thread.write(
       { pieces, state: withChecksum('applied', new Uint8Array(16)), number: 1, course: 'empty', limits: BUFFER_LIMITS },
-      () => undefined,
+      { onCommit: () => undefined, isPressing: () => true },
     )
     await thread.close()
     const file = LmdbFile.open({ path })

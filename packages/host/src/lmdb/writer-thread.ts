@@ -144,8 +144,15 @@ function runThread(load: ThreadModules, tools: typeof TOOLS): void {
   })
 }
 
-interface Waiting {
+/** Whoever hands over a job. */
+export interface JobOwner {
+  /** Called after each of its transactions; what that throws is the outcome. */
   readonly onCommit: () => void
+  /** Whether more depends on its end than on the syncs of the log: see early-sync.ts. */
+  readonly isPressing: () => boolean
+}
+
+interface Waiting extends JobOwner {
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
@@ -171,7 +178,7 @@ export class WriterThread {
     turns.add(turn)
     this.#worker.on('message', (told: 'commits' | 'committed' | Answer) => {
       if (told === 'commits') {
-        this.#early.start()
+        this.#early.start(() => this.#waiting[0]?.isPressing() === true)
         return
       }
       this.#early.stop()
@@ -192,11 +199,8 @@ export class WriterThread {
     })
   }
 
-  /**
-   * Takes the pieces over. Resolves when all of it is durable, and visible to who begins to read then. `onCommit` is called after each of
-   * its transactions; what that throws is the outcome.
-   */
-  write(job: Job, onCommit: () => void): Promise<void> {
+  /** Takes the pieces over. Resolves when all of it is durable, and visible to who begins to read then. */
+  write(job: Job, owner: JobOwner): Promise<void> {
     if (this.#ended !== null) return Promise.reject(this.#ended)
     this.#worker.ref()
     return new Promise((resolve, reject) => {
@@ -204,7 +208,7 @@ export class WriterThread {
         job,
         job.pieces.map(({ buffer }) => buffer as ArrayBuffer),
       )
-      this.#waiting.push({ onCommit, resolve, reject })
+      this.#waiting.push({ ...owner, resolve, reject })
     })
   }
 
