@@ -7,7 +7,7 @@ import { newDirectory, open } from './lmdb-backend.test-support.js'
 const KEYS = 1000
 const SEED = 20_261_220
 
-const NO_FILE = { get: () => undefined, has: () => false, countSome: () => ({ keys: 0, rest: null }) }
+const NO_FILE = { get: () => undefined, peek: () => undefined, has: () => false, countSome: () => ({ keys: 0, rest: null }) }
 
 const keyOf = (at: number): ByteString => `k${String(at).padStart(4, '0')}`
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

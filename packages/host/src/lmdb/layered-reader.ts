@@ -8,9 +8,9 @@ import {
   type TableRange,
   type TableReader,
 } from '@balsa/kv'
+import type { BufferedView } from './change-buffer/buffered-view.js'
 import { around, type Gap, type Gaps } from './gaps.js'
 import type { Overlay } from './generation.js'
-import type { LmdbView } from './lmdb-view.js'
 import { REMOVED } from './slab.js'
 
 interface Piece {
@@ -77,7 +77,7 @@ class Source {
   }
 }
 
-type FileView = Pick<LmdbView, 'get' | 'has' | 'entries' | 'countSome'>
+type FileView = Pick<BufferedView, 'get' | 'peek' | 'has' | 'entries' | 'countSome'>
 
 /** More changes than a key in so many are counted by reading all keys: to look for each in the file would take longer. */
 const KEYS_PER_CHANGE = 4
@@ -99,6 +99,15 @@ export class LayeredReader implements TableReader {
       if (place !== undefined) return slab.read(place)
     }
     return this.#view.get(table, key)
+  }
+
+  /** As `get`, without a copy: only good until the next read of any file, and in this turn. */
+  peek(table: Table, key: ByteString): Uint8Array | undefined {
+    for (const { places, slab } of this.#overlays) {
+      const place = places[table].get(key)
+      if (place !== undefined) return slab.view(place)
+    }
+    return this.#view.peek(table, key)
   }
 
   page(table: Table, range: TableRange, limit: number): readonly TableEntry[] {

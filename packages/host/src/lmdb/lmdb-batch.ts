@@ -21,6 +21,10 @@ export class LmdbBatch extends ReadThrough implements WriteBatch {
     this.#generation = generation
   }
 
+  peek(table: Table, key: ByteString): Uint8Array | undefined {
+    return this.reader().peek(table, key)
+  }
+
   put(table: Table, key: ByteString, value: Uint8Array): void {
     demandEntry(key, value)
     this.#generation.set(table, key, value)

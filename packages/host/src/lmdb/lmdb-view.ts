@@ -31,7 +31,8 @@ export class LmdbView {
     this.#options = transaction === null ? undefined : { transaction }
   }
 
-  get(table: Table, key: ByteString): Uint8Array | undefined {
+  /** Only good until the next read of any file: the library has one buffer for all. */
+  peek(table: Table, key: ByteString): Uint8Array | undefined {
     if (this.#file.isUntouched(table)) return undefined
     try {
       if (key.length <= WHOLE_KEY_BYTES) return this.#read(table, key, this.#file.tableOf(table), key)
@@ -43,7 +44,7 @@ export class LmdbView {
   }
 
   has(table: Table, key: ByteString): boolean {
-    if (key.length > WHOLE_KEY_BYTES || this.#file.isUntouched(table)) return this.get(table, key) !== undefined
+    if (key.length > WHOLE_KEY_BYTES || this.#file.isUntouched(table)) return this.peek(table, key) !== undefined
     try {
       return this.#file.tableOf(table).getBinaryFast(key, this.#options) !== undefined
     } catch (error) {
@@ -64,7 +65,7 @@ export class LmdbView {
   /** `place`: the key as that database knows it. */
   #read(table: Table, key: ByteString, database: EngineTable, place: ByteString): Uint8Array | undefined {
     const stored = database.getBinaryFast(place, this.#options)
-    return stored === undefined ? undefined : copyOf(this.#checked(table, key, stored))
+    return stored === undefined ? undefined : this.#checked(table, key, stored)
   }
 
   #checked(table: Table, key: ByteString, stored: Uint8Array): Uint8Array {

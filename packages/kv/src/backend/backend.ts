@@ -94,6 +94,11 @@ export interface TableReader {
 }
 
 export interface WriteBatch extends TableReader {
+  /**
+   * As `get`, for bytes that nobody keeps: they stay what they are through `put`, `scratch` and `memory`, and no longer than that. Absent:
+   * `get` makes no copy.
+   */
+  peek?(table: Table, key: ByteString): Uint8Array | undefined
   put(table: Table, key: ByteString, value: Uint8Array): void
   /** Without effect when there is no such key: whoever wants to know reads first, so that nobody else has to. */
   delete(table: Table, key: ByteString): void

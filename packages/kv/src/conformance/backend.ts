@@ -146,6 +146,20 @@ const reading: Readonly<Record<string, Check>> = {
         `a value of ${bytes.length} bytes stays what it was`,
       )
   },
+  'shows to a peek what a read finds, until more is done than to put': async ({ backend }) => {
+    backend.write(1, (batch) => ['old', 'gone'].forEach((key) => batch.put('current', key, value(key))))
+    await backend.flush()
+    backend.write(2, (batch) => {
+      batch.put('current', 'new', value('new'))
+      batch.delete('current', 'gone')
+      for (const key of ['old', 'new', 'gone', 'never']) {
+        const found = batch.get('current', key)
+        const seen = batch.peek === undefined ? found : batch.peek('current', key)
+        batch.put('current', key, batch.scratch?.(3)?.fill(1) ?? value('any'))
+        demand(found === undefined ? seen === undefined : seen !== undefined && bytesEqual(seen, found), `"${key}" is as it was read`)
+      }
+    })
+  },
   'a range is half-open, may be empty, and counts no further than asked': async ({ backend }) => {
     backend.write(1, (batch) => ['a', 'b', 'c', 'd'].forEach((key) => batch.put('current', key, value(key))))
     const keys = (from: string, to: string | null, reverse = false): string => backend.keys('current', { from, to, reverse }, 10).join('')

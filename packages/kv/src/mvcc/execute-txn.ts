@@ -282,11 +282,8 @@ function runPut(versions: VersionWriter, step: PutOperation): OperationOutcome {
   const key = keyToString(step.key)
   const keeps = step.value === null || step.lease === null ? versions.reader.current(key) : undefined
   const value = step.value ?? keeps?.value ?? new Uint8Array(0)
-  const { record, valueBytes, previous, stored } = versions.put(key, value, step.lease ?? keeps?.lease ?? 0n)
-  const shown =
-    step.previous && previous !== undefined && stored !== undefined
-      ? { ...withoutValue(previous), value: decodeRecord(stored).value }
-      : null
+  const { record, valueBytes, previous, stored } = versions.put(key, value, step.lease ?? keeps?.lease ?? 0n, step.previous)
+  const shown = previous !== undefined && stored !== undefined ? { ...withoutValue(previous), value: decodeRecord(stored).value } : null
   return { type: 'put', record: withoutValue(record), valueBytes, previous: shown }
 }
 

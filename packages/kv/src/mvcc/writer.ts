@@ -17,7 +17,7 @@ export interface Written {
   readonly record: RecordHead
   readonly valueBytes: number
   readonly previous: StoredHead | undefined
-  /** The record of `previous`. */
+  /** The record of `previous`, when it was asked for. */
   readonly stored: Uint8Array | undefined
 }
 
@@ -60,15 +60,19 @@ export class VersionWriter {
     this.#history.flush(this.#batch)
   }
 
-  put(key: ByteString, value: Uint8Array, lease: bigint): Written {
-    const stored = this.#batch.get('current', key)
+  put(key: ByteString, value: Uint8Array, lease: bigint, withStored = false): Written {
+    const batch = this.#batch
+    // The journal keeps what it is given.
+    const isKept = withStored || this.#journal !== null
+    const stored = isKept || batch.peek === undefined ? batch.get('current', key) : batch.peek('current', key)
     const previous = stored === undefined ? undefined : decodeHead(stored)
     const head = this.#head(previous, lease, 0)
+    // First: what was peeked at does not outlast the deletion of the key from its lease.
+    this.#supersede(key, head, previous, stored)
     const bytes = this.#encode(head, value, EMPTY)
     this.#write(key, bytes, value.length, lease, previous)
     this.#journal?.record(head.modRevision, key, bytes, stored)
-    this.#supersede(key, head, previous, stored)
-    return { record: head, valueBytes: value.length, previous, stored }
+    return { record: head, valueBytes: value.length, previous, stored: withStored ? stored : undefined }
   }
 
   /** Adds to the end of the value; the key keeps its lease. A key that is absent is put without one. */
@@ -83,7 +87,7 @@ export class VersionWriter {
     this.#write(key, bytes, valueBytes, previous.lease, previous)
     this.#journal?.record(head.modRevision, key, bytes, stored)
     this.#event(key, head.modRevision, this.#flagsOf(head), encodePrefix({ ...previous, chain }, previous.valueBytes))
-    return { record: head, valueBytes, previous, stored }
+    return { record: head, valueBytes, previous, stored: undefined }
   }
 
   /** Answers what was deleted; undefined when there was nothing. */

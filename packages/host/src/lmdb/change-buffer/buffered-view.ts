@@ -9,7 +9,10 @@ const KEYS_PER_CHANGE = 8
 /** Read at least, when keys of the table have turned out to be gone. */
 const FURTHER_KEYS = 16
 
-/** What a data file holds: its tables, as they look through the change buffer. Methods are those of {@link LmdbView}. */
+/**
+ * What a data file holds: its tables, as they look through the change buffer. Methods are those of {@link LmdbView}; what `get` answers may
+ * be kept.
+ */
 export class BufferedView {
   #tables: LmdbView
   #buffer: BufferReader
@@ -33,9 +36,13 @@ export class BufferedView {
   }
 
   get(table: Table, key: ByteString): Uint8Array | undefined {
+    const value = this.peek(table, key)
+    return value && copyOf(value)
+  }
+
+  peek(table: Table, key: ByteString): Uint8Array | undefined {
     const value = this.#buffered(table, key)
-    if (value === undefined) return this.#tables.get(table, key)
-    return value === null ? undefined : copyOf(value)
+    return value === undefined ? this.#tables.peek(table, key) : (value ?? undefined)
   }
 
   has(table: Table, key: ByteString): boolean {
