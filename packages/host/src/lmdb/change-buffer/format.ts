@@ -53,7 +53,6 @@ export interface BufferFormat {
   blockName(partition: Partition, block: number): string
   hashesName(partition: Partition, run: number): string
   orderName(partition: Partition, run: number): string
-  hash(partition: Partition, key: ByteString): number
   /** Of keys that have their first `common` bytes in common, a higher one has no lower rank. */
   rank(key: ByteString, common: number): number
   /** What the two records of a run say of a block with these keys. */
@@ -91,13 +90,10 @@ export function bufferFormat(
       for (let at = common; at < common + 4; at++) rank = rank * 256 + (at < key.length ? key.charCodeAt(at) : 0)
       return rank
     },
-    hash({ seed }, key) {
-      return hashKey(seed, key)
-    },
-    hashesOf(partition, keys) {
+    hashesOf({ seed }, keys) {
       const hashes = Buffer.allocUnsafe(2 + 4 * keys.length)
       let at = hashes.writeUInt16LE(keys.length)
-      for (const key of keys) at = hashes.writeInt32LE(this.hash(partition, key), at)
+      for (const key of keys) at = hashes.writeInt32LE(hashKey(seed, key), at)
       return hashes
     },
     orderOf(keys) {

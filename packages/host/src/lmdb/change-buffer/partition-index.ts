@@ -55,7 +55,7 @@ class RunOrder {
 
 /**
  * Which blocks of a partition are worth reading, from the records of its runs, each of which is read when it is first needed. It only
- * grows, so readers of different moments share one: each gives the partition as it sees it, and is not told of runs that came later.
+ * grows, so readers of different moments share one: each gives the partition as it sees it, and passes over runs that came later.
  */
 export class PartitionIndex {
   readonly #format: BufferFormat
@@ -69,11 +69,11 @@ export class PartitionIndex {
     this.#format = format
   }
 
-  /** The newest block below `below` that has a key with this hash; -1 = there is none. */
-  blockWith(source: ReadRecord, partition: Partition, hash: number, below: number): number {
+  /** Numbers of blocks, by the hashes of their keys. Those from `partition.blocks` on are of later moments. */
+  blocksByHash(source: ReadRecord, partition: Partition): HashIndex {
     while (this.#hashedRuns < partition.runs)
       this.#addHashes(this.#format.read(source, this.#format.hashesName(partition, this.#hashedRuns)))
-    return this.#byHash.highest(hash, below)
+    return this.#byHash
   }
 
   /** Of each run that may have something of the range, the newest first. */

@@ -1,7 +1,7 @@
 import type { ByteString, TableRange } from '@balsa/kv'
 import { crc32 } from '../../crc32.js'
 import { firstWhere } from '../first-where.js'
-import { hashKey } from '../hash-index.js'
+import { type HashIndex, hashKey } from '../hash-index.js'
 import { findPacked, type PackedChange, readPacked } from '../packed-changes.js'
 import { bufferFormat, type Partition, type ReadRecord } from './format.js'
 import { PartitionIndex } from './partition-index.js'
@@ -17,7 +17,14 @@ export class BufferReader {
   readonly #partitions: readonly Partition[]
   /** Of each partition. They are filled when somebody asks, so nothing but the directory is read at a start. */
   readonly #indexes: readonly PartitionIndex[]
+  /**
+   * What a read of one key needs of each partition, side by side. Most keys are in none, and on the way through its objects the processor
+   * would wait for the memory at every one.
+   */
   readonly #lastKeys: readonly ByteString[]
+  readonly #seeds: readonly number[]
+  readonly #blocks: readonly number[]
+  readonly #byHash: (HashIndex | null)[]
 
   /** The buffer must not change in `source`. `other`: of another moment of the same file. */
   constructor(source: ReadRecord, other?: BufferReader) {
@@ -26,6 +33,9 @@ export class BufferReader {
     const known = new Map(other === undefined ? [] : other.#partitions.map(({ id }, at) => [id, other.#indexes[at]]))
     this.#indexes = this.#partitions.map(({ id }) => known.get(id) ?? new PartitionIndex(format))
     this.#lastKeys = this.#partitions.map(({ last }) => last)
+    this.#seeds = this.#partitions.map(({ seed }) => seed)
+    this.#blocks = this.#partitions.map(({ blocks }) => blocks)
+    this.#byHash = this.#partitions.map(() => null)
   }
 
   get isEmpty(): boolean {
@@ -40,11 +50,11 @@ export class BufferReader {
   get(key: ByteString): Uint8Array | null | undefined {
     const at = this.#firstFrom(key)
     const partition = this.#partitions[at]
-    if (partition === undefined || key < partition.first) return undefined
-    const index = this.#indexes[at] as PartitionIndex
-    const hash = format.hash(partition, key)
-    for (let block = partition.blocks; ; ) {
-      block = index.blockWith(this.#source, partition, hash, block)
+    if (partition === undefined) return undefined
+    const byHash = (this.#byHash[at] ??= (this.#indexes[at] as PartitionIndex).blocksByHash(this.#source, partition))
+    const hash = hashKey(this.#seeds[at] as number, key)
+    for (let block = this.#blocks[at] as number; ; ) {
+      block = byHash.highest(hash, block)
       if (block < 0) return undefined
       const value = findPacked(this.#block(partition, block), key)
       if (value !== undefined) return value
