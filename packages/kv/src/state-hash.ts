@@ -48,10 +48,8 @@ export class StateHash {
   #mix(word: number): void {
     const a = Math.imul(this.#a ^ word, PRIME_A)
     const b = Math.imul(this.#b ^ (word + 0x27d4_eb2f), PRIME_C)
-    this.#a = (a ^ (a >>> 15)) + b
-    this.#b = (b ^ (b >>> 13)) + Math.imul(a, PRIME_B)
-    this.#a |= 0
-    this.#b |= 0
+    this.#a = ((a ^ (a >>> 15)) + b) | 0
+    this.#b = ((b ^ (b >>> 13)) + Math.imul(a, PRIME_B)) | 0
   }
 
   /** A safe integer of any sign. */

@@ -61,7 +61,7 @@ export class CallGuards {
     const untilMs = this.#untilMs(options)
     // It would never come, and nor would those of all other calls, which are looked for among it.
     if (Number.isNaN(untilMs)) return new BalsaError('INVALID', 'timeoutMs and untilMs must be numbers, not NaN')
-    return untilMs <= this.#clock.now() ? cancelled('DEADLINE', undefined) : null
+    return untilMs !== Infinity && untilMs <= this.#clock.now() ? cancelled('DEADLINE', undefined) : null
   }
 
   /** Null when there is nothing to watch. */
