@@ -6,10 +6,9 @@ import { Generation } from './generation.js'
  */
 const FULL_CHANGES = 65_536
 const FULL_BYTES = 32 * 1024 * 1024
-/** Batches wait when the disk is so much behind. */
-const MOST_CHANGES: number = 2 * FULL_CHANGES
-const MOST_BYTES: number = 2 * FULL_BYTES
-/** Half-way from the one to the other. */
+/** Batches wait when so many times as much has gathered. */
+const TOO_MUCH = 2
+/** From so many times as much on the disk does not keep up. */
 const BEHIND = 1.5
 /**
  * Nothing can go to the disk while the data file is copied, or much of its change buffer is merged: so many times as much may wait then, a
@@ -21,6 +20,10 @@ const PATIENCE_WHILE_HELD = 4
  * is as before.
  */
 const PATIENCE_LOST = 0.25
+
+/** Whether that is so many times what fills a generation. */
+const fills = ({ changes, bytes }: Pick<Generation, 'changes' | 'bytes'>, times = 1): boolean =>
+  changes >= times * FULL_CHANGES || bytes >= times * FULL_BYTES
 
 /** What is not known to be in the data file: the generation that gathers batches, those that are sealed, and the one on its way. */
 export class Backlog {
@@ -53,26 +56,19 @@ export class Backlog {
 
   /** Whether that should not wait any longer. */
   get isDue(): boolean {
-    return this.#sealed.length > 0 || this.#isFull
-  }
-
-  get #isFull(): boolean {
-    return this.gathering.changes >= FULL_CHANGES || this.gathering.bytes >= FULL_BYTES
+    return this.#sealed.length > 0 || fills(this.gathering)
   }
 
   /** Whether the disk does not keep up: batches will have to wait if it goes on like this. */
   get isBehind(): boolean {
-    return (
-      this.#sealed.length > 0 || this.all.some(({ changes, bytes }) => changes >= BEHIND * FULL_CHANGES || bytes >= BEHIND * FULL_BYTES)
-    )
+    return this.#sealed.length > 0 || this.all.some((generation) => fills(generation, BEHIND))
   }
 
   /** Whether batches should wait. */
   get isTooMuch(): boolean {
-    const { changes, bytes } = this.gathering
-    if (this.#patience === 1) return changes >= MOST_CHANGES || bytes >= MOST_BYTES || this.#sealed.length > 0
-    const all = this.all.reduce((sum, generation) => sum + generation.changes, 0)
-    return all >= this.#patience * MOST_CHANGES || this.bytes >= this.#patience * MOST_BYTES
+    if (this.#patience === 1) return fills(this.gathering, TOO_MUCH) || this.#sealed.length > 0
+    const changes = this.all.reduce((sum, generation) => sum + generation.changes, 0)
+    return fills({ changes, bytes: this.bytes }, this.#patience * TOO_MUCH)
   }
 
   /** From here on `next` gathers. The one before it waits behind those that do already. */
@@ -93,7 +89,7 @@ export class Backlog {
 
   /** What is held is to become durable piece by piece. Answers whether what lies over the file has changed. */
   divide(): boolean {
-    if (!this.#isHeld || !this.#isFull) return false
+    if (!this.#isHeld || !fills(this.gathering)) return false
     this.seal(new Generation(this.gathering))
     return true
   }
