@@ -20,7 +20,7 @@ const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 /** Bytes that {@link ByteWriter.varint} needs for `value`. */
 export function varintLength(value: number): number {
   let length = 1
-  for (let limit = 128; value >= limit && length < MAX_VARINT_BYTES; limit *= 128) length += 1
+  for (let limit = 128; value >= limit; limit *= 128) length += 1
   return length
 }
 
