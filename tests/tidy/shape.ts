@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import ts from 'typescript'
 import { importsOf } from './imports.js'
 import type { Finding, Source } from './source.js'
-import { isCode, isGenerated, isPackageSource, isSuite, isTest, lineOf, parse, walk } from './source.js'
+import { hasTests, isCode, isGenerated, isPackageSource, isSuite, isTest, lineOf, parse, walk } from './source.js'
 
 const MAX_FILE_LINES = 600
 const MAX_FUNCTION_LINES = 70
@@ -84,7 +84,7 @@ const SHORT_FORMS = new Set(['xit', 'fit', 'xtest', 'xdescribe', 'fdescribe'])
 
 /** A skipped test is a hole that nobody sees; `only` makes all others one. `skipIf(condition)` says why and stays allowed. */
 export function leftOutTests(source: Source): Finding[] {
-  if (!/\.test\.(ts|mjs)$/.test(source.path) && !isSuite(source.path)) return []
+  if (!hasTests(source.path) && !isSuite(source.path)) return []
   const tree = parse(source)
   const findings: Finding[] = []
   const find = (node: ts.Node, what: string): void => {

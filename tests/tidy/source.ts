@@ -79,3 +79,6 @@ export function walk(node: ts.Node, visitor: (node: ts.Node) => void): void {
 /** One line per finding, for the message of a failed test. */
 export const report = (findings: readonly Finding[]): string =>
   findings.map((finding) => `${finding.path}:${finding.line} ${finding.message}`).join('\n')
+
+/** A file that a runner takes tests from; not one that only supports them. */
+export const hasTests = (path: string): boolean => /\.test\.(ts|mjs)$/.test(path)

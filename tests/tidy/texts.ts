@@ -1,6 +1,7 @@
 /** Rules on text: words that mark unfinished work, paths of one machine, links of the documents. */
 import { posix } from 'node:path'
 import type { Finding, Source } from './source.js'
+import { hasTests } from './source.js'
 
 // Put together from pieces, so that this file does not break its own rules.
 const UNFINISHED = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X'].join('|')})\\b`)
@@ -36,7 +37,7 @@ const HOOK_OF_MODULE = /^(?:before|after)(?:Each|All)\(/
 
 /** A shared module runs once for all test files of a worker: its hooks are those of the first file that imports it, and of no other. */
 export const sharedHooks = (source: Source): Finding[] =>
-  /\.test\.(?:ts|mjs)$/.test(source.path)
+  hasTests(source.path)
     ? []
     : matchingLines(source, HOOK_OF_MODULE, () => 'a hook of a shared module holds for one test file only: use onTestFinished')
 
