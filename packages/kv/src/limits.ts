@@ -78,9 +78,9 @@ export const LEASE_KEYS_ENDED_PER_COMMAND = 256
 export const MAX_GUARDED_LEASE_KEYS = 4096
 /** Leases, or keys of a lease, in one answer at most. */
 export const MAX_LEASE_PAGE = 4096
-/** Compacted blocks of the history that one command removes at most, and one `advance`; a block has up to 128 events. */
-export const SWEPT_BLOCKS_PER_COMMAND = 4
-export const SWEPT_BLOCKS_PER_ADVANCE = 32
+/** Compacted blocks of the history that one command removes at most, and one `advance`; a block has up to 32 events. */
+export const SWEPT_BLOCKS_PER_COMMAND = 16
+export const SWEPT_BLOCKS_PER_ADVANCE = 128
 
 /**
  * Old revisions stay readable, and can be watched from, until somebody compacts them, or until there are this many of them or they take

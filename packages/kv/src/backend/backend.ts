@@ -113,8 +113,9 @@ export interface WriteBatch extends TableReader {
    */
   scratch?(bytes: number): Uint8Array | undefined
   /**
-   * Memory for a value that is put again and again while it grows: only bytes behind what was put are written then. Whatever is in it
-   * before says nothing. `old`: the memory of the value before, which has its last bytes. Absent: the caller makes its own.
+   * Memory for values, one behind the other, that are put again and again while they grow: only bytes behind what was put are written
+   * then. Whatever is in it before says nothing. `old`: a part of the memory before, which has the last bytes. Absent: the caller makes its
+   * own.
    */
   memory?(bytes: number, old: Uint8Array): Uint8Array
 }

@@ -50,9 +50,9 @@ function namesIn(block: HistoryBlock, revision: number): BlockNames {
 }
 
 /**
- * The blocks of the history that were written since the process began, so that they are forgotten without being read: each is 16 KiB and
- * has gone to the disk long ago, and reading them was a tenth of what a busy follower did. What is older is read. Both ways change the
- * tables in the same way.
+ * The blocks of the history that were written since the process began, so that they are forgotten without being read: each has gone to
+ * the disk long ago, and reading them was a tenth of what a busy follower did. What is older is read. Both ways change the tables in the
+ * same way.
  */
 export class HistoryNotes {
   readonly #finished = new OrderedMap<BlockNote>()

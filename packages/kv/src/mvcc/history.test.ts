@@ -2,7 +2,7 @@ import { BalsaError, ByteReader, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { checkBlock, EventFinder, HistoryEnd, walkHistory } from './history.js'
-import { EventFlag } from './history-block.js'
+import { EventFlag, HistoryBlock } from './history-block.js'
 import { encodeRecord } from './record.js'
 
 interface Event {
@@ -64,6 +64,14 @@ describe('the history', () => {
     for (const { revision, place, name } of events) expect(finder.find(revision, place)?.isOf(name)).toBe(true)
     for (const { revision, place, name } of events.toReversed()) expect(finder.find(revision, place)?.name).toBe(name)
     expect([finder.find(1, 0), finder.find(5, 5000), finder.find(300, 0)]).toEqual([undefined, undefined, undefined])
+  })
+
+  it('has blocks of a page at most, but for those of one event', () => {
+    const blocks = backend.page('history', { from: '', to: null }, Number.MAX_SAFE_INTEGER)
+    const longer = blocks.filter(({ value }) => value.length > 4064).map(({ key, value }) => new HistoryBlock(key, value))
+    expect(longer.length).toBeGreaterThan(0)
+    expect(longer.filter((block) => block.next() && block.next())).toEqual([])
+    expect(blocks.filter(({ value }) => value.length > 3900 && value.length <= 4064).length).toBeGreaterThan(10)
   })
 
   it('tells its blocks from others', () => {

@@ -5,7 +5,7 @@
  *
  *     history  u64be revision | u32be place of its first event     events, one after the other (history-block.ts)
  *
- * A block ends with the event that makes it long enough. Where blocks begin is decided by the events alone, so it is the same on every
+ * A block ends before the event that would make it too long. Where blocks begin is decided by the events alone, so it is the same on every
  * member.
  */
 import { type ByteReader, varintLength } from '@balsa/raft'
@@ -18,15 +18,15 @@ import { checkRecord, putVarint } from './record.js'
 import { HISTORY_KEY_BYTES, historyKey, placeOf, revisionOf } from './table-keys.js'
 
 /**
- * A block takes no more events when it has so many bytes, or so many of them; fewer when the history is short: it ends with a whole block.
+ * Only a block of one event is longer. With what a backend adds it is a page of 4 KiB, which fits wherever one is free. Puts to scattered
+ * keys leave single pages free: blocks that need several in a row would make the file longer without end.
  */
-const FULL_BLOCK_BYTES = 16 * 1024
-const FULL_BLOCK_EVENTS = 128
+const MOST_BLOCK_BYTES = 4064
+/** Fewer when the history is short: it ends with a whole block. */
+const FULL_BLOCK_EVENTS = 32
 const BLOCKS_OF_SHORT_HISTORY = 8
-const SMALLEST_BUFFER_BYTES = 2048
-/** A block ends with an event that goes beyond its limit. */
-const USUAL_EVENT_BYTES = 1024
-const USUAL_BLOCK_BYTES: number = FULL_BLOCK_BYTES + USUAL_EVENT_BYTES
+/** Memory of a backend is asked for many blocks at once: it has to keep track of each piece. */
+const LENT_BYTES = 64 * 1024
 
 /** The block that the events from this one on are in; undefined = there are none so old. */
 function blockAt(tables: TableReader, revision: number, place: number): HistoryBlock | undefined {
@@ -36,7 +36,7 @@ function blockAt(tables: TableReader, revision: number, place: number): HistoryB
 
 /** The blocks that an `EventFinder` remembers, at most: of large values the newest alone. */
 const REMEMBERED_BLOCKS = 32
-const REMEMBERED_BYTES = REMEMBERED_BLOCKS * USUAL_BLOCK_BYTES
+const REMEMBERED_BYTES = 512 * 1024
 
 interface Remembered {
   readonly block: HistoryBlock
@@ -138,6 +138,9 @@ export function walkHistory(tables: TableReader, revision: number, place: number
  */
 export class HistoryEnd {
   #key: ByteString = ''
+  /** That of the key. */
+  #revision = 0
+  /** The block begins with them. */
   #bytes: Uint8Array
   #length: number
   readonly #fullEvents: number
@@ -155,6 +158,7 @@ export class HistoryEnd {
     this.notes = new HistoryNotes(last?.key ?? '')
     if (last === undefined) return
     this.#key = last.key
+    this.#revision = revisionOf(last.key)
     const block = new HistoryBlock(last.key, last.value)
     while (block.next()) this.#events += 1
   }
@@ -166,11 +170,13 @@ export class HistoryEnd {
 
   /** Answers by how much the history has grown. */
   add(batch: WriteBatch, revision: number, place: number, flags: number, name: ByteString, superseded: Uint8Array | undefined): number {
-    const isFirst = this.#events === 0 || this.#length >= FULL_BLOCK_BYTES || this.#events >= this.#fullEvents
-    if (isFirst) this.#begin(batch, historyKey(revision, place))
-    const delta = revision - revisionOf(this.#key)
     const recordBytes = superseded === undefined ? 0 : varintLength(superseded.length) + superseded.length
-    const length = varintLength(delta) + varintLength(place) + 1 + varintLength(name.length) + name.length + recordBytes
+    const rest = varintLength(place) + 1 + varintLength(name.length) + name.length + recordBytes
+    const fits = this.#length + varintLength(revision - this.#revision) + rest <= MOST_BLOCK_BYTES
+    const isFirst = !fits || this.#events === 0 || this.#events >= this.#fullEvents
+    if (isFirst) this.#begin(batch, revision, place)
+    const delta = revision - this.#revision
+    const length = varintLength(delta) + rest
     this.#makeRoom(batch, length)
     const bytes = this.#bytes
     let at = putVarint(bytes, this.#length, delta)
@@ -193,11 +199,12 @@ export class HistoryEnd {
     batch.put('history', this.#key, this.#bytes.subarray(0, this.#length))
   }
 
-  #begin(batch: WriteBatch, key: ByteString): void {
+  #begin(batch: WriteBatch, revision: number, place: number): void {
     this.flush(batch)
-    this.notes.begin(key, this.#length)
-    this.#key = key
-    this.#bytes = batch.memory?.(USUAL_BLOCK_BYTES, this.#bytes) ?? new Uint8Array(SMALLEST_BUFFER_BYTES)
+    this.#key = historyKey(revision, place)
+    this.#revision = revision
+    this.notes.begin(this.#key, this.#length)
+    this.#bytes = this.#bytes.subarray(this.#length)
     this.#length = 0
     this.#events = 0
   }
@@ -205,8 +212,7 @@ export class HistoryEnd {
   #makeRoom(batch: WriteBatch, bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#bytes.length) return
-    const size = Math.max(needed, USUAL_BLOCK_BYTES)
-    const larger = batch.memory?.(size, this.#bytes) ?? new Uint8Array(size)
+    const larger = batch.memory?.(Math.max(needed, LENT_BYTES), this.#bytes) ?? new Uint8Array(Math.max(needed, MOST_BLOCK_BYTES))
     larger.set(this.#bytes.subarray(0, this.#length))
     this.#bytes = larger
   }

@@ -246,12 +246,13 @@ describe('the history', () => {
     const backend = new MemoryBackend()
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ backend, clock, watch: { sliceEvents: 100, maxPendingRevisions: 0 } })))
     for (let at = 2; at <= 1001; at++) apply(put(`k${at % 10}`, String(at)))
+    const blocks = backend.keys('history', { from: '', to: null }, 1000).length
     const read = countBlocksRead(backend)
     const open = Array.from({ length: 50 }, (_, at) => watch({ ...prefix(`k${at % 10}`), startRevision: 2 + at }))
     for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) turn()
     // Each revision once, and a block again in the slice that begins in it; then everybody has as many pending as may be, and nobody has
     // pulled.
-    expect(read.blocks).toBeLessThan(20)
+    expect(read.blocks).toBeLessThan(blocks + 12)
     expect(open.map(({ calls }) => calls())).toEqual(open.map(() => 1))
     expect(turns).toEqual([])
   })
