@@ -5,6 +5,7 @@ import type { FileSystem } from '@balsa/raft'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { EndingFileSystem } from '../ending-file-system.test-support.js'
+import type { Overgrown } from './growth.js'
 import type { LmdbBackend } from './lmdb-backend.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
 import { newDirectory, open } from './lmdb-backend.test-support.js'
@@ -127,6 +128,29 @@ describe('a data file without gaps', () => {
     const next = await backend.transfer.share()
     expect([next.sizeBytes, backend.totalBytes]).toEqual([shared.sizeBytes, smaller])
     next.close()
+  })
+
+  it('is made unasked when the old one grows although most of it is free, but not while that is being sent', async () => {
+    const told: Overgrown[] = []
+    const options = { needlessBytes: 1_000_000, onOvergrown: (overgrown: Overgrown) => void told.push(overgrown) }
+    const backend = await open(await newDirectory(), options)
+    let index = 0
+    const writeAll = async (): Promise<void> => {
+      index += 1
+      write(backend, index, 0, 2000, index)
+      await backend.flush()
+    }
+    await writeAll()
+    const shared = await backend.transfer.share()
+    while (index < 8) await writeAll()
+    expect(told).toEqual([])
+    const moment = backend.snapshot()
+    shared.close()
+    while (told.length === 0 && index < 30) await writeAll()
+    const [{ sizeBytes, defragmented }] = told as [Overgrown]
+    await defragmented
+    expect(backend.totalBytes).toBeLessThan(sizeBytes / 4)
+    expect([moment.get('current', 'key001999')?.[0], backend.get('current', 'key001999')?.[0]]).toEqual([8, index])
   })
 
   it('is given up when another content comes meanwhile', async () => {

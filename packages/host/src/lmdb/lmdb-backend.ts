@@ -26,6 +26,7 @@ import { CurrentFile } from './current-file.js'
 import { copyWithoutGaps } from './defragmentation.js'
 import { DurabilityLimit } from './durability-limit.js'
 import { Generation } from './generation.js'
+import { Growth, type GrowthOptions } from './growth.js'
 import { HandOver } from './hand-over.js'
 import { LayeredReader } from './layered-reader.js'
 import { LmdbBatch, LmdbOpenBatch } from './lmdb-batch.js'
@@ -41,6 +42,10 @@ interface OpenFile {
   readonly name: string
   holders: number
   replaced: boolean
+}
+
+interface LiveFile extends OpenFile {
+  readonly growth: Growth
 }
 
 export class LmdbBackend extends ReadThrough implements Backend {
@@ -61,7 +66,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
   readonly #maxDelayMs: number
   readonly #mapBytes: number | undefined
   readonly #thresholds: Thresholds
-  #live: OpenFile
+  readonly #growing: GrowthOptions
+  #live: LiveFile
   readonly #backlog = new Backlog()
   /** Of a batch that nobody else sees yet. */
   #open: { readonly generation: Generation; reader: LayeredReader } | null = null
@@ -96,6 +102,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#maxDelayMs = options.maxDelayMs ?? MAX_DELAY_MS
     this.#mapBytes = options.mapBytes
     this.#thresholds = { ...THRESHOLDS, ...options }
+    this.#growing = { needlessBytes: this.#thresholds.needlessBytes, defragment: () => this.defragment(), onOvergrown: options.onOvergrown }
     this.#live = this.#takeUp(file, name)
     this.#appliedIndex = file.appliedIndex
     this.#durableIndex = file.appliedIndex
@@ -466,6 +473,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
       this.#backlog.taken()
       this.#relayer()
       this.#dropStaged()
+      this.#live.growth.look(this.#shared.size > 0)
       this.#considerQuiet()
       this.#goOn()
     } catch (error) {
@@ -542,8 +550,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
   }
 
   /** Damage ends the backend, whoever finds it: what else is damaged nobody knows. */
-  #takeUp(file: LmdbFile, name: string): OpenFile {
-    const open = { file, name, holders: 1, replaced: false }
+  #takeUp(file: LmdbFile, name: string): LiveFile {
+    const open = { file, name, holders: 1, replaced: false, growth: new Growth(file, this.#growing) }
     file.lookForDamage((error) => {
       if (!open.replaced) this.#failed(error)
     })

@@ -1,5 +1,6 @@
 import type { FileSystem } from '@balsa/raft'
 import { BUFFER_LIMITS, type BufferLimits } from './change-buffer/limits.js'
+import type { Overgrown } from './growth.js'
 
 /** From how much on something is done in another way. Tests lower them. */
 export interface Thresholds {
@@ -9,6 +10,8 @@ export interface Thresholds {
   readonly threadChanges: number
   /** A larger data file goes to another member without its free pages if they are more than the others. */
   readonly smallFileBytes: number
+  /** A data file that has grown by so much while more than half of it was free is defragmented. */
+  readonly needlessBytes: number
   readonly buffer: BufferLimits
 }
 
@@ -16,6 +19,7 @@ export const THRESHOLDS: Thresholds = {
   largeUnitChanges: 16_384,
   threadChanges: 4096,
   smallFileBytes: 256 * 1024 * 1024,
+  needlessBytes: 1024 * 1024 * 1024,
   buffer: BUFFER_LIMITS,
 }
 
@@ -27,6 +31,8 @@ export interface LmdbBackendOptions extends Partial<Thresholds> {
   readonly maxDelayMs?: number
   /** Bytes of address space that a file begins with; it grows by itself. For tests. */
   readonly mapBytes?: number
+  /** Told when the backend begins to defragment by itself. */
+  readonly onOvergrown?: ((overgrown: Overgrown) => void) | undefined
 }
 
 /** Changes that go together change fewer pages. What is gathered at full speed is as much, and applied again as quickly after a crash. */

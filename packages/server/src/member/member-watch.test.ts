@@ -11,7 +11,7 @@ import {
 } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { SILENT_LOGGER } from '../logger.js'
-import { explained, Fate, watchRemoval, watchReplica, withNames } from './member-watch.js'
+import { explained, Fate, logOvergrown, watchRemoval, watchReplica, withNames } from './member-watch.js'
 import { createMemberMetrics } from '../metrics/member-metrics.js'
 
 const id = asMemberId(0xabc)
@@ -28,6 +28,21 @@ describe('explained', () => {
     expect(replaced.message).toContain('/d')
     const other = new BalsaError('DISK_FULL', 'no space')
     expect(explained(other, 'n3', id, '/d')).toBe(other)
+  })
+})
+
+describe('logOvergrown', () => {
+  it('tells when it begins, and how it has ended', async () => {
+    const lines: string[] = []
+    const note = (fields: object, text: string): void => void lines.push(`${text} ${Object.values(fields).join(' ')}`)
+    const refusal = new BalsaError('UNAVAILABLE', 'no room', { hint: 'Make some.' })
+    for (const outcome of [() => Promise.resolve(), () => Promise.reject(refusal)]) {
+      const defragmented = outcome()
+      logOvergrown({ ...SILENT_LOGGER, info: note, warn: note }, { sizeBytes: 30, usedBytes: 10, defragmented })
+      await defragmented.catch(() => undefined)
+    }
+    const begun = expect.stringMatching(/being defragmented 30 10$/)
+    expect(lines).toEqual([begun, 'the defragmentation has ended ', begun, expect.stringMatching(/not defragmented.*no room.*Make some/)])
   })
 })
 

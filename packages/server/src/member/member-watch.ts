@@ -1,7 +1,7 @@
 import { formatId } from './ids.js'
 import { errorFields, type Logger } from '../logger.js'
 import type { MemberMetrics } from '../metrics/member-metrics.js'
-import type { TransportEvent } from '@balsa/host'
+import type { Overgrown, TransportEvent } from '@balsa/host'
 import { BalsaError, type Clock, type Configuration, type MemberId, type Replica } from '@balsa/raft'
 
 const TRANSFER_TEXTS = {
@@ -162,4 +162,13 @@ export function watchRemoval(replica: Watched, fate: Fate, clock: Clock, electio
     watching = replica.on('commit', check)
     check()
   })
+}
+
+/** Writes may wait meanwhile, and whoever looks for the reason should find it. */
+export function logOvergrown(logger: Logger, { sizeBytes, usedBytes, defragmented }: Overgrown): void {
+  logger.warn({ sizeBytes, usedBytes }, 'the data file keeps growing although most of it is free: it is being defragmented')
+  defragmented.then(
+    () => logger.info({}, 'the defragmentation has ended'),
+    (error: unknown) => logger.warn(errorFields(error), 'the data file was not defragmented'),
+  )
 }

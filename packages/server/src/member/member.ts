@@ -10,6 +10,7 @@ import {
   openDataDirectory,
   openTables,
   type LmdbBackend,
+  type Overgrown,
   TcpTransport,
   tlsPeerSockets,
   withFreePorts,
@@ -45,7 +46,7 @@ import { countProposal, createMemberMetrics, type MemberMetrics } from '../metri
 import { MeteredFileSystem } from '../metrics/metered-ports.js'
 import { ReadinessTracker } from './readiness.js'
 import { type KvReplica, openReplica } from './member-replica.js'
-import { explained, Fate, logTransport, watchRemoval, watchReplica, withNames } from './member-watch.js'
+import { explained, Fate, logOvergrown, logTransport, watchRemoval, watchReplica, withNames } from './member-watch.js'
 import { MemberRequests } from '../client-port/request-handler.js'
 import { advertisedClientAddress, advertisedPeerAddress, type MemberOptions, type MemberSettings, withDefaults } from './member-options.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
@@ -178,9 +179,11 @@ export class Member implements AsyncDisposable {
   static async start(options: MemberOptions): Promise<Member> {
     demandOpenFiles(openFileLimit())
     const lock = await withFreePorts(await openDataDirectory(options.dataDir), options.listenPeer, options.listenClient)
-    const { directory, backend } = options.stateMachine === undefined ? await openTables(lock, options.fileSystem) : { directory: lock }
+    const settings = withDefaults(options)
+    const tables = { fileSystem: options.fileSystem, onOvergrown: (overgrown: Overgrown) => logOvergrown(settings.logger, overgrown) }
+    const { directory, backend } = options.stateMachine === undefined ? await openTables(lock, tables) : { directory: lock }
     try {
-      const member = new Member(await openParts(withDefaults(options), directory, backend))
+      const member = new Member(await openParts(settings, directory, backend))
       await member.#listen()
       return member
     } catch (error) {

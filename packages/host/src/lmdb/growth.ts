@@ -1,0 +1,73 @@
+import { dirname } from 'node:path'
+import { BalsaError } from '@balsa/raft'
+import { freeDiskBytes } from '../disk-space.js'
+
+/** A data file that is defragmented although nobody has asked for it. */
+export interface Overgrown {
+  /** Free pages included. */
+  readonly sizeBytes: number
+  readonly usedBytes: number
+  /** Rejects as `defragment` does: UNAVAILABLE (refused) = the file is as it was, and it is tried again when that has grown on. */
+  readonly defragmented: Promise<void>
+}
+
+interface GrowingFile {
+  readonly path: string
+  readonly sizeBytes: number
+  readonly usedBytes: number
+}
+
+export interface GrowthOptions {
+  /** See `Thresholds`. */
+  readonly needlessBytes: number
+  readonly defragment: () => Promise<void>
+  readonly onOvergrown: ((overgrown: Overgrown) => void) | undefined
+}
+
+/**
+ * Keeps a data file from growing without end. LMDB looks for pages in a row among the free ones that it has at hand (lmdb-file.ts), and
+ * else takes them from the end of the file. Puts to scattered keys use up such rows and leave single pages, while large values and LMDB's
+ * own list of what a transaction has freed need them again and again. So a file can grow although most of it is free.
+ */
+export class Growth {
+  readonly #file: GrowingFile
+  readonly #options: GrowthOptions
+  #sizeBytes: number
+  #needlessBytes = 0
+
+  constructor(file: GrowingFile, options: GrowthOptions) {
+    this.#file = file
+    this.#options = options
+    this.#sizeBytes = file.sizeBytes
+  }
+
+  /** After something was written. `isShared`: the file is being sent, so it has to grow, and a copy would slow that down. */
+  look(isShared: boolean): void {
+    const { sizeBytes } = this.#file
+    const grownBytes = sizeBytes - this.#sizeBytes
+    this.#sizeBytes = sizeBytes
+    if (grownBytes === 0 || isShared) return
+    const { usedBytes } = this.#file
+    this.#needlessBytes = sizeBytes > 2 * usedBytes ? this.#needlessBytes + grownBytes : 0
+    if (this.#needlessBytes < this.#options.needlessBytes) return
+    this.#needlessBytes = 0
+    const defragmented = this.#defragment(usedBytes)
+    // Nobody has to listen: what is fatal ends the backend.
+    defragmented.catch(() => undefined)
+    this.#options.onOvergrown?.({ sizeBytes, usedBytes, defragmented })
+  }
+
+  /** A copy that fills the disk would end the member, whose log lies there too. */
+  async #defragment(usedBytes: number): Promise<void> {
+    const neededBytes = usedBytes + this.#options.needlessBytes
+    const freeBytes = freeDiskBytes(dirname(this.#file.path))
+    if (freeBytes === null || freeBytes >= neededBytes) return this.#options.defragment()
+    throw new BalsaError(
+      'UNAVAILABLE',
+      `the data file was not copied: that needs ${neededBytes} free bytes, and the disk has ${freeBytes}`,
+      {
+        hint: 'The member goes on with the old one, which grows. Make room on the disk, then run `balsactl endpoint defrag`.',
+      },
+    )
+  }
+}
