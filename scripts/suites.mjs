@@ -10,7 +10,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root, run, tool } from './processes.mjs'
 
-/** @typedef {{ passed: number, failed: number, output: string, failures?: string }} Counts failures: that part of the output. */
+/**
+ * @typedef {{ passed: number, failed: number, skipped?: number, output: string, failures?: string }} Counts skipped: tests for which this
+ * machine lacks something. failures: that part of the output.
+ */
 /** @typedef {{ name: string, run: () => Promise<Counts>, background?: boolean }} Suite background: the next begins at once. */
 
 const minutes = 60_000
@@ -92,16 +95,18 @@ export function countVitest(report, exitCode, output, mayBeEmpty) {
   const { testResults } = /** @type {{ testResults: { status: string, assertionResults: { status: string }[] }[] }} */ (report)
   let passed = 0
   let failed = 0
+  let skipped = 0
   for (const file of testResults) {
     const failures = file.assertionResults.filter((test) => test.status === 'failed').length
     passed += file.assertionResults.filter((test) => test.status === 'passed').length
+    skipped += file.assertionResults.filter((test) => test.status === 'skipped').length
     // A file that cannot be loaded, or whose hooks fail, has no failed test of its own.
     failed += failures === 0 && file.status === 'failed' ? 1 : failures
   }
   if (passed + failed === 0 && !mayBeEmpty) return { passed, failed: 1, output: `${output}\nno tests found\n` }
   // Unhandled errors fail the run, although every test passed.
   if (exitCode !== 0 && failed === 0) failed = 1
-  return { passed, failed, output }
+  return { passed, failed, skipped, output }
 }
 
 /**
@@ -148,7 +153,8 @@ export function countTap(output, exitCode) {
     return { passed: 0, failed: 1, output: `${output}\nno closing lines: the suite crashed\n` }
   }
   const bad = failed + cancelled
-  if (bad === 0) return { passed, failed: exitCode === 0 ? 0 : 1, output }
+  const skipped = count('skipped') ?? 0
+  if (bad === 0) return { passed, failed: exitCode === 0 ? 0 : 1, skipped, output }
   // What a file has printed stands between its tests, as comments, and may tell why.
-  return { passed, failed: bad, output, failures: output.replace(PASSED_TEST, '') }
+  return { passed, failed: bad, skipped, output, failures: output.replace(PASSED_TEST, '') }
 }

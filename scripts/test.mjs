@@ -37,6 +37,7 @@ async function runAndTell(suite) {
   const elapsed = seconds(performance.now() - started)
   console.log(
     `${verdict}  ${suite.name.padEnd(12)} ${String(counts.passed).padStart(5)} passed ${String(counts.failed).padStart(4)} failed  ${elapsed.padStart(8)}` +
+      (counts.skipped ? `  ${counts.skipped} skipped on this machine` : '') +
       (suite.background === true ? '  in the background' : ''),
   )
   passed += counts.passed

@@ -15,6 +15,8 @@ describe('vitest report', () => {
   })
   it('counts a file that could not be loaded', () =>
     expect(vitest(1, file('failed'), file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
+  it('counts what was skipped by itself', () =>
+    expect(countVitest({ testResults: [file('passed', 'passed', 'skipped')] }, 0, '', false)).toMatchObject({ passed: 1, skipped: 1 }))
   it('counts an unhandled error', () => expect(vitest(1, file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
   it('counts a crash', () => expect(countVitest(null, 0, '', true)).toMatchObject({ passed: 0, failed: 1 }))
   it('counts nothing as failed unless that is allowed', () => {
@@ -27,6 +29,8 @@ describe('node:test output', () => {
   const tap = (pass: number, fail: number, cancelled: number): string => `# pass ${pass}\n# fail ${fail}\n# cancelled ${cancelled}\n`
 
   it('counts tests', () => expect(countTap(tap(3, 0, 0), 0)).toMatchObject({ passed: 3, failed: 0 }))
+  it('counts what was skipped by itself', () =>
+    expect(countTap(`${tap(3, 0, 0)}# skipped 2\n`, 0)).toMatchObject({ passed: 3, skipped: 2 }))
   it('counts what was cancelled as failed', () => expect(countTap(tap(3, 1, 2), 1)).toMatchObject({ passed: 3, failed: 3 }))
   it('counts a crash', () => expect(countTap('', 134)).toMatchObject({ passed: 0, failed: 1 }))
   it('counts a bad end after good tests', () => expect(countTap(tap(3, 0, 0), 1)).toMatchObject({ passed: 3, failed: 1 }))
