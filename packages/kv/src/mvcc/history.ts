@@ -138,8 +138,6 @@ export function walkHistory(tables: TableReader, revision: number, place: number
  */
 export class HistoryEnd {
   #key: ByteString = ''
-  /** That of the key. */
-  #revision = 0
   /** The block begins with them. */
   #bytes: Uint8Array
   #length: number
@@ -158,7 +156,6 @@ export class HistoryEnd {
     this.notes = new HistoryNotes(last?.key ?? '')
     if (last === undefined) return
     this.#key = last.key
-    this.#revision = revisionOf(last.key)
     const block = new HistoryBlock(last.key, last.value)
     while (block.next()) this.#events += 1
   }
@@ -172,10 +169,11 @@ export class HistoryEnd {
   add(batch: WriteBatch, revision: number, place: number, flags: number, name: ByteString, superseded: Uint8Array | undefined): number {
     const recordBytes = superseded === undefined ? 0 : varintLength(superseded.length) + superseded.length
     const rest = varintLength(place) + 1 + varintLength(name.length) + name.length + recordBytes
-    const fits = this.#length + varintLength(revision - this.#revision) + rest <= MOST_BLOCK_BYTES
+    const sinceBegin = revision - revisionOf(this.#key)
+    const fits = this.#length + varintLength(sinceBegin) + rest <= MOST_BLOCK_BYTES
     const isFirst = !fits || this.#events === 0 || this.#events >= this.#fullEvents
-    if (isFirst) this.#begin(batch, revision, place)
-    const delta = revision - this.#revision
+    if (isFirst) this.#begin(batch, historyKey(revision, place))
+    const delta = isFirst ? 0 : sinceBegin
     const length = varintLength(delta) + rest
     this.#makeRoom(batch, length)
     const bytes = this.#bytes
@@ -199,11 +197,10 @@ export class HistoryEnd {
     batch.put('history', this.#key, this.#bytes.subarray(0, this.#length))
   }
 
-  #begin(batch: WriteBatch, revision: number, place: number): void {
+  #begin(batch: WriteBatch, key: ByteString): void {
     this.flush(batch)
-    this.#key = historyKey(revision, place)
-    this.#revision = revision
-    this.notes.begin(this.#key, this.#length)
+    this.notes.begin(key, this.#length)
+    this.#key = key
     this.#bytes = this.#bytes.subarray(this.#length)
     this.#length = 0
     this.#events = 0
