@@ -17,6 +17,9 @@ interface GrowingFile {
   readonly usedBytes: number
 }
 
+/** A copy without gaps then gives back more than it has to write. */
+export const isMostlyFree = (sizeBytes: number, usedBytes: number): boolean => sizeBytes > 2 * usedBytes
+
 export interface GrowthOptions {
   /** See `Thresholds`. */
   readonly needlessBytes: number
@@ -48,7 +51,7 @@ export class Growth {
     this.#sizeBytes = sizeBytes
     if (grownBytes === 0 || isShared) return
     const { usedBytes } = this.#file
-    this.#needlessBytes = sizeBytes > 2 * usedBytes ? this.#needlessBytes + grownBytes : 0
+    this.#needlessBytes = isMostlyFree(sizeBytes, usedBytes) ? this.#needlessBytes + grownBytes : 0
     if (this.#needlessBytes < this.#options.needlessBytes) return
     this.#needlessBytes = 0
     const defragmented = this.#defragment(usedBytes)

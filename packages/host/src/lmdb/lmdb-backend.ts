@@ -26,7 +26,7 @@ import { CurrentFile } from './current-file.js'
 import { copyWithoutGaps } from './defragmentation.js'
 import { DurabilityLimit } from './durability-limit.js'
 import { Generation } from './generation.js'
-import { Growth, type GrowthOptions } from './growth.js'
+import { Growth, type GrowthOptions, isMostlyFree } from './growth.js'
 import { HandOver } from './hand-over.js'
 import { LayeredReader } from './layered-reader.js'
 import { LmdbBatch, LmdbOpenBatch } from './lmdb-batch.js'
@@ -307,7 +307,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
   async #shareNow(): Promise<SharedState> {
     const { sizeBytes, usedBytes } = this.#live.file
     // What cannot be copied here goes as it is.
-    if (sizeBytes > this.#thresholds.smallFileBytes && sizeBytes > 2 * usedBytes) await this.#defragmentNow().catch(() => undefined)
+    if (sizeBytes > this.#thresholds.smallFileBytes && isMostlyFree(sizeBytes, usedBytes))
+      await this.#defragmentNow().catch(() => undefined)
     this.#usable()
     const live = this.#live
     live.holders += 1
