@@ -1,5 +1,7 @@
 import { createServer, type Server } from 'node:net'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { LmdbBackend } from '@balsa/host'
+import { BalsaError } from '@balsa/raft'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../connect.js'
 import { freePorts, LocalCluster } from '../local-cluster.test-support.js'
 import { run } from './cli.test-support.js'
@@ -216,6 +218,14 @@ describe('endpoint defrag', () => {
     const rows = JSON.parse(out) as { readonly endpoint: string; readonly afterBytes: number }[]
     expect(rows.map(({ endpoint }) => endpoint)).toEqual(cluster.endpoints)
     for (const { afterBytes } of rows) expect(afterBytes).toBeGreaterThan(0)
+  })
+
+  it('says what to do about a member that has no room for it', async () => {
+    const refusal = new BalsaError('UNAVAILABLE', 'the data file was not copied: no room')
+    const defragment = vi.spyOn(LmdbBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
+    onTestFinished(() => defragment.mockRestore())
+    const { code, out, err } = await balsactl('endpoint', 'defrag', '-o', 'json')
+    expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(/no room\nNext: .*see that its disk has room/)])
   })
 
   it('goes on with the others when one does not answer, and says so', async () => {

@@ -3,10 +3,12 @@ import { join } from 'node:path'
 import { TABLES, type Table } from '@balsa/kv'
 import type { FileSystem } from '@balsa/raft'
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EndingFileSystem } from '../ending-file-system.test-support.js'
+import { roomForCopy } from './defragmentation.js'
 import type { Overgrown } from './growth.js'
 import type { LmdbBackend } from './lmdb-backend.js'
+import { LmdbFile } from './lmdb-file.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
 import { newDirectory, open } from './lmdb-backend.test-support.js'
 
@@ -179,6 +181,23 @@ describe('a data file without gaps', () => {
     await backend.defragment()
     await backend.close()
     expect(await dataFiles(directory)).toHaveLength(2)
+  })
+
+  it('is not begun when it would fill the disk', async () => {
+    const backend = await grown(await newDirectory())
+    const { totalBytes } = backend
+    const used = vi.spyOn(LmdbFile.prototype, 'usedBytes', 'get').mockReturnValue(2 ** 60)
+    onTestFinished(() => used.mockRestore())
+    await expect(backend.defragment()).rejects.toMatchObject({
+      code: 'UNAVAILABLE',
+      message: expect.stringMatching(/needs \d+ MB on the disk, which has \d+ MB free/),
+      hint: expect.stringContaining('endpoint defrag'),
+    })
+    expect([backend.totalBytes, backend.get('current', 'key001999')?.[0]]).toEqual([totalBytes, 6])
+  })
+
+  it('leaves the log a quarter as much room as it takes itself, and a GiB at most', () => {
+    expect([roomForCopy(4000), roomForCopy(2 ** 40)]).toEqual([5000, 2 ** 40 + 2 ** 30])
   })
 
   it('counts wholly or not at all when the process ends at any step', async () => {

@@ -1,10 +1,8 @@
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { Growth, type Overgrown } from './growth.js'
 
 function watched(usedBytes: number, sizeBytes: number) {
-  const file = { path: join(tmpdir(), 'state.mdb'), sizeBytes, usedBytes }
+  const file = { sizeBytes, usedBytes }
   const told: Overgrown[] = []
   const calls = { defragment: 0 }
   const growth = new Growth(file, {
@@ -40,15 +38,5 @@ describe('the growth of a data file', () => {
     grow(1)
     file.usedBytes = 10
     expect([grow(90), grow(10)]).toEqual([0, 1])
-  })
-
-  it('leads to no copy that the disk has no room for', async () => {
-    const { told, grow } = watched(2 ** 50, 2 ** 52)
-    expect(grow(100)).toBe(0)
-    await expect(told[0]?.defragmented).rejects.toMatchObject({
-      code: 'UNAVAILABLE',
-      family: 'refused',
-      hint: expect.stringMatching(/defrag/),
-    })
   })
 })

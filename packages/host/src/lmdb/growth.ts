@@ -1,7 +1,3 @@
-import { dirname } from 'node:path'
-import { BalsaError } from '@balsa/raft'
-import { freeDiskBytes } from '../disk-space.js'
-
 /** A data file that is defragmented although nobody has asked for it. */
 export interface Overgrown {
   /** Free pages included. */
@@ -12,7 +8,6 @@ export interface Overgrown {
 }
 
 interface GrowingFile {
-  readonly path: string
   readonly sizeBytes: number
   readonly usedBytes: number
 }
@@ -54,23 +49,9 @@ export class Growth {
     this.#needlessBytes = isMostlyFree(sizeBytes, usedBytes) ? this.#needlessBytes + grownBytes : 0
     if (this.#needlessBytes < this.#options.needlessBytes) return
     this.#needlessBytes = 0
-    const defragmented = this.#defragment(usedBytes)
+    const defragmented = this.#options.defragment()
     // Nobody has to listen: what is fatal ends the backend.
     defragmented.catch(() => undefined)
     this.#options.onOvergrown?.({ sizeBytes, usedBytes, defragmented })
-  }
-
-  /** A copy that fills the disk would end the member, whose log lies there too. */
-  async #defragment(usedBytes: number): Promise<void> {
-    const neededBytes = usedBytes + this.#options.needlessBytes
-    const freeBytes = freeDiskBytes(dirname(this.#file.path))
-    if (freeBytes === null || freeBytes >= neededBytes) return this.#options.defragment()
-    throw new BalsaError(
-      'UNAVAILABLE',
-      `the data file was not copied: that needs ${neededBytes} free bytes, and the disk has ${freeBytes}`,
-      {
-        hint: 'The member goes on with the old one, which grows. Make room on the disk, then run `balsactl endpoint defrag`.',
-      },
-    )
   }
 }

@@ -31,6 +31,13 @@ async function requireListener(endpoint: string, options: CommonOptions): Promis
   }
 }
 
+/** gRPC has no place for the member's own hint. */
+function withHint(error: unknown): unknown {
+  if (!(error instanceof BalsaError && error.message.includes('the data file was not copied'))) return error
+  const hint = 'the member goes on as it was; see that its disk has room (enlarge it, or delete keys and compact), then run this again'
+  return new BalsaError(error.code, error.message, { cause: error, hint })
+}
+
 async function defragment(endpoint: string, options: CommonOptions): Promise<Defragmented> {
   await requireListener(endpoint, options)
   return withCalls({ ...options, endpoints: [endpoint] }, async (client) => {
@@ -54,7 +61,7 @@ export async function endpointDefrag(flags: CommonFlags, io: Io): Promise<ExitCo
     } catch (error) {
       if (!(error instanceof BalsaError)) throw error
       // The others have no less to give back.
-      io.err(describeError(error, { command: 'endpoint defrag', endpoints: urlsOf({ ...options, endpoints: [endpoint] }) }))
+      io.err(describeError(withHint(error), { command: 'endpoint defrag', endpoints: urlsOf({ ...options, endpoints: [endpoint] }) }))
       code = exitCodeOf(error)
     }
   }
