@@ -4,8 +4,9 @@ import type { DurabilityLimit } from './durability-limit.js'
 import type { Generation, Unit } from './generation.js'
 import type { Buffering, LmdbFile } from './lmdb-file.js'
 import type { Thresholds } from './lmdb-options.js'
-import { packChanges } from './packed-changes.js'
+import { canPack, packChanges } from './packed-changes.js'
 import { breathe, Slice } from './slice.js'
+import { endOfPiece } from './staged-changes.js'
 
 /**
  * In one transaction of the thread. LMDB holds up to 131,072 changed pages of one in memory: with random keys every change has a page of
@@ -44,6 +45,7 @@ export class HandOver {
   readonly #file: LmdbFile
   readonly #usesThread: boolean
   readonly #bufferedBefore: number
+  readonly #slice = new Slice()
   #course: BufferCourse
   #isPacked = false
   #underWay: Promise<void>[] = []
@@ -60,7 +62,7 @@ export class HandOver {
     this.#options = options
     this.#file = file
     this.#bufferedBefore = file.view.bufferedChanges
-    this.#usesThread = changes >= thresholds.threadChanges || this.#bufferedBefore > 0
+    this.#usesThread = changes >= thresholds.threadChanges || this.#bufferedBefore > 0 || units.some((unit) => this.#hasManyBytes(unit))
     this.#course = Math.max(changes, ...changesBefore) >= thresholds.buffer.heavyChanges ? 'grow' : 'shrink'
   }
 
@@ -71,19 +73,18 @@ export class HandOver {
   async run(): Promise<number> {
     const { limit, thresholds, isWanted, isLive } = this.#options
     let durableIndex = this.#file.appliedIndex
-    const slice = new Slice()
     for (const unit of this.#units) {
       if (unit.appliedIndex > limit.index) {
         await this.#settle()
         await limit.reach(unit.appliedIndex, isWanted)
       }
       if (unit.appliedIndex > limit.index) break
-      if (unit.keys.length > thresholds.largeUnitChanges) {
+      if (unit.keys.length > thresholds.largeUnitChanges || (this.#hasManyBytes(unit) && !canPack(unit))) {
         await this.#emptyBuffer()
         if (!(await this.#file.appendLarge(unit, unit.appliedIndex, isLive))) break
       } else await this.#add(unit)
       durableIndex = unit.appliedIndex
-      if (slice.isOver) await slice.next()
+      if (this.#slice.isOver) await this.#slice.next()
     }
     await this.#settle()
     // Every promise of the library is in: what it does behind its own back in this turn is done, too.
@@ -93,10 +94,10 @@ export class HandOver {
 
   /** What has failed is told by `#settle`. */
   async #add(unit: Unit): Promise<void> {
-    const piece = this.#usesThread ? packChanges(unit) : null
-    if (this.#isPacked !== (piece !== null)) await this.#settle()
-    this.#isPacked = piece !== null
-    if (piece === null) {
+    const isPacked = this.#usesThread && canPack(unit)
+    if (this.#isPacked !== isPacked) await this.#settle()
+    this.#isPacked = isPacked
+    if (!isPacked) {
       if (this.#file.view.bufferedChanges > 0) await this.#emptyBuffer()
       if (this.#changesLarge(unit)) await this.#settle()
       this.#noteLarge(unit)
@@ -104,10 +105,24 @@ export class HandOver {
       return
     }
     if (this.#changes + unit.keys.length > MOST_TRANSACTION_CHANGES) this.#submit()
-    this.#pieces.push(piece)
+    if (this.#hasManyBytes(unit)) await this.#packInPieces(unit)
+    else this.#pieces.push(packChanges(unit))
     for (const table of unit.tables) this.#tables.add(table)
     this.#changes += unit.keys.length
     this.#appliedIndex = unit.appliedIndex
+  }
+
+  #hasManyBytes({ bytes }: Unit): boolean {
+    return bytes > this.#options.thresholds.largeUnitBytes
+  }
+
+  /** Nothing is submitted meanwhile: all of a unit is in one transaction. */
+  async #packInPieces(unit: Unit): Promise<void> {
+    for (let from = 0, to = 0; from < unit.keys.length; from = to) {
+      to = endOfPiece(unit, from)
+      this.#pieces.push(packChanges(unit, from, to))
+      if (this.#slice.isOver) await this.#slice.next()
+    }
   }
 
   /** Resolves when all that was added is durable. */

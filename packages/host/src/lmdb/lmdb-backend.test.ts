@@ -51,6 +51,11 @@ describe('LmdbBackend conforms to Backend also when everything goes to the disk 
   for (const { name, run } of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
 })
 
+describe('LmdbBackend conforms to Backend also when the thread and the library take turns, as values are large or not', () => {
+  const create = () => fixture({ maxDelayMs: 0, largeUnitBytes: 2000 })
+  for (const { name, run } of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
+})
+
 describe('LmdbBackend', () => {
   it('makes nothing durable of a batch that has thrown, also when the time comes for those before it', async () => {
     const { backend, reopen, dispose } = await fixture()

@@ -6,6 +6,8 @@ import type { Overgrown } from './growth.js'
 export interface Thresholds {
   /** A unit of more changes is handed to LMDB in many steps: in one turn that would take some ms. */
   readonly largeUnitChanges: number
+  /** So is one of more bytes; they are packed for the thread piece by piece. */
+  readonly largeUnitBytes: number
   /** A generation of so many changes is written by a thread of its own. */
   readonly threadChanges: number
   /** A larger data file goes to another member without its free pages if they are more than the others. */
@@ -17,6 +19,7 @@ export interface Thresholds {
 
 export const THRESHOLDS: Thresholds = {
   largeUnitChanges: 16_384,
+  largeUnitBytes: 4 * 1024 * 1024,
   threadChanges: 4096,
   smallFileBytes: 256 * 1024 * 1024,
   needlessBytes: 1024 * 1024 * 1024,

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { murmur3, withChecksum } from './checksum.js'
 import { Unit } from './generation.js'
-import { completeChecksums, inOrder, type PackedTable, packChanges, unpackChanges } from './packed-changes.js'
+import { canPack, completeChecksums, inOrder, type PackedTable, packChanges, unpackChanges } from './packed-changes.js'
 import { radixOrder } from './radix-order.js'
 import { NO_MARKER } from './slab.js'
 
@@ -23,7 +23,7 @@ describe('packChanges', () => {
       0,
       0,
     ]
-    const piece = packChanges(unit) as Uint8Array
+    const piece = packChanges(unit)
     completeChecksums(piece, murmur3)
     expect([...piece]).toEqual([
       ...head('current', 0, 4, 6),
@@ -42,7 +42,7 @@ describe('packChanges', () => {
     const keys = ['kc', 'k', 'kb\u00ff', 'k'.repeat(300), 'kb', 'kc', 'ka1234567', 'ka123456', 'k\0', 'kc']
     for (const [at, key] of keys.entries()) unit.add('history', key, Uint8Array.of(at))
     unit.add('current', 'a', new Uint8Array(70_000))
-    const pieces = [packChanges(unit) as Uint8Array, packChanges(unit) as Uint8Array]
+    const pieces = [packChanges(unit), packChanges(unit)]
     const unpacked = unpackChanges(pieces, TABLES.length)
     expect(unpacked.map(({ starts }) => starts.length)).toEqual(TABLES.map((table) => ({ history: 20, current: 2 })[table as string] ?? 0))
     const ordered = unpacked.filter(({ starts }) => starts.length === 20).flatMap((history) => [...inOrder(history, radixOrder)])
@@ -58,7 +58,7 @@ describe('packChanges', () => {
     const property = fc.property(fc.constantFrom('', 'common/'), fc.array(key, { maxLength: 100, size: 'max' }), (prefix, keys) => {
       const unit = new Unit(1)
       for (const each of keys) unit.add('current', prefix + each, null)
-      const [table] = unpackChanges([packChanges(unit) as Uint8Array], 1) as [PackedTable]
+      const [table] = unpackChanges([packChanges(unit)], 1) as [PackedTable]
       const expected = [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1)).map((each) => keys.lastIndexOf(each))
       expect([...inOrder(table, radixOrder)]).toEqual(expected)
     })
@@ -70,6 +70,6 @@ describe('packChanges', () => {
     long.add('current', 'k'.repeat(1978), null)
     const marker = new Unit(1)
     marker.note('current', 'k', NO_MARKER)
-    expect([packChanges(long), packChanges(marker)]).toEqual([null, null])
+    expect([canPack(long), canPack(marker), canPack(new Unit(1))]).toEqual([false, false, true])
   })
 })

@@ -18,18 +18,21 @@ const HEAD_BYTES = 8
 
 const TABLE_NUMBERS: ReadonlyMap<Table, number> = new Map(TABLES.map((table, number) => [table, number]))
 
-/** Checksums have their key's part alone. Null when there are changes of long keys among them: those count on their order. */
-export function packChanges({ slab, tables, keys, places }: Changes): Uint8Array | null {
+/** Not changes of long keys: those count on their order. */
+export const canPack = ({ keys, places }: Changes): boolean =>
+  keys.every((key, at) => key.length <= WHOLE_KEY_BYTES && places[at] !== NO_MARKER)
+
+/** Those from one on, below another, of changes that can be packed. Checksums have their key's part alone. */
+export function packChanges({ slab, tables, keys, places }: Changes, from = 0, below = keys.length): Uint8Array {
   let size = 0
-  for (let at = 0; at < keys.length; at++) {
+  for (let at = from; at < below; at++) {
     const { length } = keys[at] as ByteString
     const place = places[at] as number
-    if (length > WHOLE_KEY_BYTES || place === NO_MARKER) return null
     size += HEAD_BYTES + length + (place === REMOVED ? 0 : slab.lengthAt(place) + CHECKSUM_BYTES)
   }
   const bytes = Buffer.allocUnsafeSlow(size)
   const numbers = new DataView(bytes.buffer, bytes.byteOffset, size)
-  for (let at = 0, to = 0; at < keys.length; at++) {
+  for (let at = from, to = 0; at < below; at++) {
     const key = keys[at] as ByteString
     const value = slab.view(places[at] as number)
     bytes[to] = TABLE_NUMBERS.get(tables[at] as Table) as number

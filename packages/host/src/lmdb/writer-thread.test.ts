@@ -28,7 +28,7 @@ function piecesOf(changes: readonly Change[], perPiece: number): Uint8Array[] {
   for (let from = 0; from < changes.length; from += perPiece) {
     const unit = new Unit(0)
     for (const { table, key, value } of changes.slice(from, from + perPiece)) unit.add(table, key, value)
-    pieces.push(packChanges(unit) as Uint8Array)
+    pieces.push(packChanges(unit))
   }
   return pieces
 }

@@ -7,6 +7,6 @@ import { type SortedChanges, sortedChanges } from './sorted-changes.js'
 export function changesTo(keys: readonly string[], value: Uint8Array | null): SortedChanges {
   const unit = new Unit(0)
   for (const key of keys) unit.add('current', key, value)
-  const [table] = unpackChanges([packChanges(unit) as Uint8Array], 1) as [PackedTable]
+  const [table] = unpackChanges([packChanges(unit)], 1) as [PackedTable]
   return sortedChanges(table, inOrder(table, radixOrder))
 }
