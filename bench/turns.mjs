@@ -2,7 +2,7 @@
 /**
  * How long one turn of the event loop takes while something large goes on: CPU time of this thread between two looks at the loop, so that
  * other programs on the machine do not count (Linux; elsewhere time on the wall). A million keys or old revisions on both backends, driven
- * as a member with little else to do drives them: a batch, then the loop's turn.
+ * as a member with little else to do drives them: a batch, then the loop's turn. Before that, few keys with large values, on disk.
  */
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -15,6 +15,11 @@ import { asIndex, asTerm } from '@balsa/raft'
 const COUNT = Number(process.argv[2] ?? 1_000_000)
 const BATCH = 128
 const VALUE = new Uint8Array(100)
+const LARGE_VALUES = [50_000, 1_000_000]
+/** Of all large values together. */
+const LARGE_BYTES = 400_000_000
+const REPLACED_BYTES = 50_000_000
+const DELIVERY_BYTES = 1024 * 1024
 const LEASE = 7n
 /** As many as there may be, and as many answers. */
 const SESSIONS = 10_000
@@ -86,6 +91,7 @@ class Store {
       command: encodeCommand(command),
     }))
     const results = await this.machine.apply(entries)
+    for (const result of results) if (result.type === 'refused') throw new Error(`a command was refused: ${result.code}`)
     // As if the log had it.
     this.machine.durable?.logDurable?.(asIndex(this.index))
     await immediate()
@@ -94,7 +100,7 @@ class Store {
 
   async fill(lease = 0n) {
     for (let at = 0; at < COUNT; at += BATCH) {
-      const success = Array.from({ length: BATCH }, (_, step) => ({
+      const success = Array.from({ length: Math.min(BATCH, COUNT - at) }, (_, step) => ({
         type: /** @type {const} */ ('put'),
         key: keyOf(at + step),
         value: VALUE,
@@ -103,6 +109,13 @@ class Store {
       }))
       await this.apply([{ type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } }])
     }
+  }
+
+  /** To the newest revision, which a command that has superseded very much has done by itself. */
+  async compact() {
+    const { revision, compactedRevision } = this.machine.query({ type: 'stats' })
+    if (compactedRevision < revision) await this.apply([{ type: 'compact', stamp: null, revision }])
+    await this.upkeep()
   }
 
   /** As long as the machine says that there is work left, as the leader does. */
@@ -119,7 +132,7 @@ async function openSessions(store) {
       Array.from({ length: Math.min(BATCH, SESSIONS - at) }, (_, step) => ({
         type: 'openSession',
         ttlMs: 60_000,
-        clientNonce: Buffer.alloc(16, String(at + step)),
+        clientNonce: text.encode(String(at + step).padStart(16, '0')),
       })),
     )
   for (let sequence = 1; sequence <= ANSWERS; sequence++)
@@ -134,10 +147,10 @@ async function openSessions(store) {
       )
 }
 
-/** @param {string} name @param {() => Promise<import('@balsa/kv').Backend>} open */
-async function measure(name, open) {
+/** @param {string} name @param {import('@balsa/kv').Backend} backend */
+async function measure(name, backend) {
   console.log(`${name}, ${COUNT} keys of 13 bytes, values of ${VALUE.length} bytes`)
-  const store = new Store(await open())
+  const store = new Store(backend)
   let probe = new Probe()
   await store.fill()
   await probe.report(`puts, in transactions of ${BATCH}`)
@@ -168,8 +181,7 @@ async function measure(name, open) {
       Array.from({ length: BATCH }, (_, step) => ({ type: 'put', stamp: null, key: keyOf((at + step) % COUNT), value: VALUE })),
     )
   probe = new Probe()
-  await store.apply([{ type: 'compact', stamp: null, revision: store.machine.revision }])
-  await store.upkeep()
+  await store.compact()
   await probe.report(`compaction of ${MAX_HISTORY_REVISIONS} revisions, as many as are ever kept`)
 
   probe = new Probe()
@@ -178,8 +190,7 @@ async function measure(name, open) {
   ])
   await probe.report('a range of all keys deleted by one command')
   probe = new Probe()
-  await store.apply([{ type: 'compact', stamp: null, revision: store.machine.revision }])
-  await store.upkeep()
+  await store.compact()
   await probe.report('compaction of that')
 
   await store.apply([{ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: 1000 }])
@@ -199,9 +210,91 @@ async function measure(name, open) {
   console.log(`  left: ${store.machine.query({ type: 'stats' }).keys} keys`)
 }
 
-await measure('memory', async () => new MemoryBackend())
-const directory = await mkdtemp(join(tmpdir(), 'balsa-turns-'))
-const lmdb = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory })
-await measure('LMDB', async () => lmdb)
-await lmdb.close()
-await rm(directory, { recursive: true })
+/** @param {Partial<import('@balsa/kv').Txn>} parts @returns {import('@balsa/kv').Command} */
+const txnOf = (parts) => ({ type: 'txn', stamp: null, txn: { compares: [], success: [], failure: [], ...parts } })
+
+/** Until it has been given so many events. @param {Store} store @param {number} startRevision @param {number} events */
+function watchAll({ machine }, startRevision, events) {
+  return new Promise((resolve) => {
+    let left = events
+    const pull = async () => {
+      for (let delivery = watcher.pull(DELIVERY_BYTES); delivery !== null; delivery = watcher.pull(DELIVERY_BYTES)) {
+        if (delivery.type === 'compacted') throw new Error('the history was compacted')
+        left -= delivery.events.length
+        await immediate()
+      }
+      if (left > 0) return
+      watcher.close()
+      resolve(null)
+    }
+    const watcher = machine.watches.open({ ...ALL, startRevision, previous: false, noPut: false, noDelete: false }, () => void pull())
+    void pull()
+  })
+}
+
+/** @param {number} valueBytes @param {import('@balsa/kv').Backend} backend */
+async function measureLarge(valueBytes, backend) {
+  const count = Math.floor(LARGE_BYTES / valueBytes)
+  console.log(`LMDB, ${count} values of ${valueBytes} bytes`)
+  const store = new Store(backend)
+  const { machine } = store
+  const value = new Uint8Array(valueBytes)
+  const put = (/** @type {number} */ at, lease = 0n, bytes = value) =>
+    /** @type {const} */ ({ type: 'put', key: keyOf(at), value: bytes, lease, previous: false })
+  const fill = async (lease = 0n) => {
+    for (let at = 0; at < count; at++) await store.apply([txnOf({ success: [put(at, lease)] })])
+  }
+  const scan = async (/** @type {Partial<import('@balsa/kv').RangeRequest>} */ parts) => {
+    const { refusal } = await machine.scan({
+      type: 'scan',
+      request: { ...PLAIN_RANGE, ...ALL, ...parts },
+      maxBytes: Number.POSITIVE_INFINITY,
+    })
+    if (refusal !== null) throw new Error(`a range was refused: ${refusal}`)
+  }
+  /** With its way to the disk. @param {string} what @param {() => Promise<unknown>} work */
+  const probed = async (what, work) => {
+    const probe = new Probe()
+    await work()
+    while (backend.durableIndex < store.index) await backend.flush()
+    await probe.report(what)
+  }
+  const exists = /** @type {const} */ ({ ...ALL, target: 'version', result: 'greater', operand: 0 })
+  await probed('puts, one by one', fill)
+  await probed('all keys without their values', () => scan({ keysOnly: true }))
+  await probed('the newest of them', () => scan({ sortTarget: 'modRevision', descending: true, limit: 1 }))
+  await probed('a watch from the first revision', () => watchAll(store, 2, count))
+  await probed('a condition on all of them', () => store.apply([txnOf({ compares: [exists], success: [put(0)] })]))
+  // No more than the history keeps.
+  const some = Array.from({ length: Math.min(BATCH, Math.floor(REPLACED_BYTES / valueBytes)) }, (_, at) => put(at, 0n, VALUE))
+  const whole = machine.revision
+  await probed(`a transaction that replaces ${some.length} with small ones`, () => store.apply([txnOf({ success: some })]))
+  await probed('a count of the revision before', () => scan({ revision: whole, countOnly: true }))
+  await store.compact()
+  const before = machine.revision
+  await probed('a range of all keys deleted by one command', () =>
+    store.apply([txnOf({ success: [{ type: 'delete', ...ALL, previous: false }] })]),
+  )
+  await probed('a watch of that', () => watchAll(store, before + 1, count))
+  await probed('compaction of that', () => store.compact())
+  await store.apply([{ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: 1000 }])
+  await fill(LEASE)
+  await backend.flush()
+  store.timeMs += 2000
+  await probed('the end of a lease with all keys', () => store.apply([{ type: 'advance' }]).then(() => store.upkeep()))
+  console.log(`  left: ${machine.query({ type: 'stats' }).keys} keys`)
+}
+
+/** @param {(backend: LmdbBackend) => Promise<void>} run */
+async function withLmdb(run) {
+  const directory = await mkdtemp(join(tmpdir(), 'balsa-turns-'))
+  const lmdb = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory })
+  await run(lmdb)
+  await lmdb.close()
+  await rm(directory, { recursive: true })
+}
+
+// First: every 64 MiB of buffers make V8 go through the whole heap, and with it through what the others have left there.
+for (const valueBytes of LARGE_VALUES) await withLmdb((lmdb) => measureLarge(valueBytes, lmdb))
+await measure('memory', new MemoryBackend())
+await withLmdb((lmdb) => measure('LMDB', lmdb))
