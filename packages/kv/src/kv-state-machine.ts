@@ -32,12 +32,13 @@ import type { RaisedAlarm } from './mvcc/alarms.js'
 import { pageOfLeaseKeys, pageOfLeases } from './mvcc/lease-pages.js'
 import { keysOfLease, livingLease } from './mvcc/leases.js'
 import { MvccStore, type StoreWrites } from './mvcc/mvcc-store.js'
-import { isRanged, keysInRanges, STEP_KEYS } from './mvcc/execute-txn.js'
+import { STEP_KEYS } from './mvcc/execute-txn.js'
 import { PageCounts } from './mvcc/page-counts.js'
 import { type RangeRequest, RangeScan, revisionToScan } from './mvcc/range.js'
 import { readTxn } from './mvcc/read-txn.js'
 import type { VersionReader } from './mvcc/reader.js'
 import { operationsIn, txnRefusal } from './mvcc/txn.js'
+import { isHeavy, keysInRanges, mayBeHeavy } from './mvcc/txn-weight.js'
 import { Pacing } from './pacing.js'
 import { type CommandResult, hashResult, keptResult, type RefusalCode } from './result.js'
 import { SessionTable } from './sessions.js'
@@ -50,7 +51,7 @@ import { WatchHub, type WatchLimits } from './watch/hub.js'
 
 /** How a command about very many keys is spread over turns of the event loop. What it does and answers does not depend on it. */
 export interface LongCommands {
-  /** A command about more keys than that is long. Default 1024: some ms. */
+  /** A command about more keys than that is long, and so is one that reads more times 4 KiB of values. Default 1024: some ms. */
   readonly keys?: number
   /** Keys between two places where it may be interrupted, about. Default 256. */
   readonly stepKeys?: number
@@ -198,9 +199,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   /**
-   * A promise when a command is about very many keys, and there is a clock: it is done in several turns of the event loop, and until its
-   * end everybody sees the state as it was before. Stops behind the command after which `isTimeUp` says so. Throws STATE_MACHINE_FAILED
-   * (fatal) for a command of a newer format.
+   * A promise when a command is about very many keys or bytes, and there is a clock: it is done in several turns of the event loop, and
+   * until its end everybody sees the state as it was before. Stops behind the command after which `isTimeUp` says so. Throws
+   * STATE_MACHINE_FAILED (fatal) for a command of a newer format.
    */
   apply(entries: readonly AppliedCommand[], isTimeUp?: () => boolean): readonly CommandResult[] | Promise<readonly CommandResult[]> {
     this.#demandRest()
@@ -248,7 +249,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   /** What is there is decided by the state at the time of the command: so nothing comes before it in one batch of the tables. */
   #mayBeLong({ entry, command }: DecodedEntry): boolean {
-    return this.#clock !== null && ((command?.type === 'txn' && isRanged(command.txn)) || this.#sessions.sweepsAt(entry.timeMs))
+    return this.#clock !== null && ((command?.type === 'txn' && mayBeHeavy(command.txn)) || this.#sessions.sweepsAt(entry.timeMs))
   }
 
   /** By itself, or because very many sessions end with it. */
@@ -258,9 +259,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   #isLongTxn(command: Command | null): command is TxnCommand {
-    return (
-      command?.type === 'txn' && refusalOf(command) === null && keysInRanges(this.#backend, command.txn, this.#mostKeys) > this.#mostKeys
-    )
+    return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#mostKeys)
   }
 
   /** About how many keys it would look at or change if it were applied now. To count ends somewhere above `most`. */

@@ -71,6 +71,8 @@ export const MAX_LEASE_TTL_MS = 9_000_000_000_000
 export const LEASES_ENDED_PER_COMMAND = 16
 /** Keys that vanish with leases in one command at most. Those of a lease with more go with the commands that follow. */
 export const LEASE_KEYS_ENDED_PER_COMMAND = 256
+/** So do those behind the key with which so many bytes of keys and values have vanished. */
+export const LEASE_BYTES_ENDED_PER_COMMAND: number = 4 * 1024 * 1024
 /**
  * Where there are users: who attaches a key to a lease, or revokes it, must have the right to write all of its keys. One with more of them
  * is for root alone.
@@ -81,6 +83,8 @@ export const MAX_LEASE_PAGE = 4096
 /** Compacted blocks of the history that one command removes at most, and one `advance`; a block has up to 32 events. */
 export const SWEPT_BLOCKS_PER_COMMAND = 16
 export const SWEPT_BLOCKS_PER_ADVANCE = 128
+/** A block of one event may have a large value, which may have to be read. More than a put can add, or the history would outgrow it. */
+export const SWEPT_BYTES_AT_ONCE: number = 2 * 1024 * 1024
 
 /**
  * Old revisions stay readable, and can be watched from, until somebody compacts them, or until there are this many of them or they take

@@ -8,19 +8,21 @@
  * need not write something else first.
  */
 import type { WriteBatch } from '../backend/backend.js'
+import { SWEPT_BYTES_AT_ONCE } from '../limits.js'
 import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
 import { HISTORY_KEY_BYTES, revisionOf } from './table-keys.js'
 
-/** Goes through `most` blocks. */
+/** Goes through `most` blocks, or fewer large ones. */
 export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd, most: number): void {
-  for (let at = 0; at < most && counters.sweepFrom !== null; at++) {
+  for (let at = 0, bytes = 0; at < most && bytes < SWEPT_BYTES_AT_ONCE && counters.sweepFrom !== null; at++) {
     const block = history.notes.firstFrom(batch, counters.sweepFrom)
     // The one that is still growing has the newest revision in it.
     if (block === undefined || block.key === history.key || revisionOf(block.key) > counters.compactedRevision) {
       counters.sweepFrom = null
       return
     }
+    bytes += block.bytes
     if (block.lastRevision < counters.compactedRevision) {
       counters.historyBytes -= HISTORY_KEY_BYTES + block.bytes
       history.notes.remove(batch, block)

@@ -2,8 +2,8 @@
  * Transactions: which branch is taken is decided, at every level, by the state before; everything that can be refused is refused before
  * anything is written; then the operations run in order, and each sees the writes before it.
  *
- * Everything is a generator that yields whenever it has looked at, or changed, a counted number of keys: one command may concern all keys
- * of the store. What it does depends on nothing that happens meanwhile.
+ * Everything is a generator that yields whenever it has looked at, or changed, a counted number of keys or of bytes: one command may
+ * concern all keys of the store. What it does depends on nothing that happens meanwhile.
  */
 import type { Counters } from './counters.js'
 import { livingLease } from './leases.js'
@@ -12,9 +12,8 @@ import { boundsOf, ENTRY_BYTES, type KeyRange, type RangeRequest, type RangeResu
 import type { VersionReader } from './reader.js'
 import { decodeRecord, type KeyEntry, type KeyRecord } from './record.js'
 import type { AppendOperation, Compare, DeleteOperation, PutOperation, Txn, TxnOperation } from './txn.js'
+import { isRanged } from './txn-weight.js'
 import type { VersionWriter } from './writer.js'
-import { countOf } from '../backend/all-of.js'
-import type { TableReader } from '../backend/backend.js'
 import { type ByteString, compareBytes, keyToString } from '../backend/byte-string.js'
 import {
   COUNTED_KEY_BYTES,
@@ -87,6 +86,7 @@ export function* choosePath(reader: VersionReader, txn: Txn, stepKeys: number, s
       compare.rangeEnd.length === 0
         ? holdsFor(compare, reader.current(keyToString(compare.key)))
         : yield* holdsForAll(reader, compare, stepKeys, sight)
+    if (reader.endsStep()) yield
   }
   const steps: Step[] = []
   for (const operation of succeeded ? txn.success : txn.failure)
@@ -101,6 +101,7 @@ function* holdsForAll(reader: VersionReader, compare: Compare, stepKeys: number,
       const record = reader.current(key)
       sight.bytes -= SEEN_KEY_BYTES + (record?.valueBytes ?? 0)
       if (sight.bytes < 0 || !holdsFor(compare, record)) return false
+      if (reader.endsStep()) yield
     }
     found ||= keys.length > 0
     yield
@@ -155,6 +156,7 @@ function* checkPath(reader: VersionReader, context: TxnContext, path: Path, budg
     else if (step.type === 'txn') refusal = yield* checkPath(reader, context, step.path, budget)
     else refusal = yield* checkDelete(reader, context, step, budget)
     if (refusal !== null) return refusal
+    if (reader.endsStep()) yield
   }
   return null
 }
@@ -258,6 +260,7 @@ export function* runPath(versions: VersionWriter, path: Path, stepKeys: number):
     else if (step.type === 'txn') responses.push({ type: 'txn', outcome: yield* runPath(versions, step.path, stepKeys) })
     else if (step.type === 'delete') responses.push({ type: 'delete', ...(yield* deleteRange(versions, step, stepKeys)) })
     else responses.push({ type: 'range', ...(yield* runRange(versions, step.request, stepKeys)) })
+    if (versions.reader.endsStep()) yield
   }
   return { succeeded: path.succeeded, responses }
 }
@@ -306,6 +309,7 @@ function* deleteRange(
   for (const keys of pagesOf(versions.reader, operation, stepKeys)) {
     for (const key of keys) {
       const removed = versions.remove(key)
+      if (versions.reader.endsStep()) yield
       if (!operation.previous || removed === undefined) continue
       previous.push({ key, ...withoutValue(removed.previous), value: decodeRecord(removed.stored).value })
     }
@@ -315,40 +319,4 @@ function* deleteRange(
   }
   if (deleted >= stepKeys) versions.emptied(boundsOf(operation).from, `${last}\0`)
   return { deleted, previous }
-}
-
-/**
- * How many keys it looks at, or changes, by its ranges in either branch; `most` + 1 = more than `most`, which bounds the work. An estimate
- * that is too high for what is not taken, and never much too low.
- */
-export const keysInRanges = (tables: TableReader, txn: Txn, most: number): number => most - leftOf(tables, txn, most)
-
-/** What is left of so many keys. */
-function leftOf(tables: TableReader, { compares, success, failure }: Txn, most: number): number {
-  let left = most
-  const take = (range: KeyRange): void => {
-    if (left >= 0 && range.rangeEnd.length > 0) left -= countOf(tables, 'current', boundsOf(range), left + 1)
-  }
-  for (const compare of compares) take(compare)
-  for (const operation of [...success, ...failure]) {
-    if (operation.type === 'txn') left = leftOf(tables, operation.txn, left)
-    else if (operation.type === 'delete') take(operation)
-    else if (operation.type === 'range') {
-      // How many keys of the past there are is not known before somebody has looked.
-      if (operation.request.revision !== 0 && operation.request.rangeEnd.length > 0) left = -1
-      take(operation.request)
-    }
-    if (left < 0) return left
-  }
-  return left
-}
-
-/** Whether any compare or operation of it is about a range. */
-export const isRanged = ({ compares, success, failure }: Txn): boolean =>
-  compares.some(({ rangeEnd }) => rangeEnd.length > 0) || success.some(hasRange) || failure.some(hasRange)
-
-function hasRange(operation: TxnOperation): boolean {
-  if (operation.type === 'txn') return isRanged(operation.txn)
-  if (operation.type === 'range') return operation.request.rangeEnd.length > 0
-  return operation.type === 'delete' && operation.rangeEnd.length > 0
 }

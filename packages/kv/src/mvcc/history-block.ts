@@ -82,6 +82,11 @@ export class HistoryBlock {
     return (this.flags & EventFlag.superseding) === 0 ? undefined : this.#bytes.subarray(this.#recordAt, this.#at)
   }
 
+  /** Of that record; 0 without one. */
+  get supersededBytes(): number {
+    return (this.flags & EventFlag.superseding) === 0 ? 0 : this.#at - this.#recordAt
+  }
+
   /**
    * Its bytes without what events up to this revision superseded, which nobody can ask for any more; the same bytes when there is nothing
    * to leave out.

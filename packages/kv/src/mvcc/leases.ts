@@ -6,12 +6,13 @@
  * clock and stands still while there is no leader: it can lag behind real time, never run ahead. So a lease ends late at times, and never
  * earlier than its time to live after the request was *sent* that granted or renewed it; that is from when its owner must count. A lease
  * ends in the first command whose cluster time is greater than the deadline, whatever that command is; while nothing is written the leader
- * proposes empty ones. From then on it cannot be renewed or used; its keys go in that command too, or, of a lease with very many, a counted
- * number with each command.
+ * proposes empty ones. From then on it cannot be renewed or used; its keys go in that command too, or, of a lease with very many or large
+ * ones, a counted number with each command.
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
+import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_KEYS_ENDED_PER_COMMAND } from '../limits.js'
 import { behindPrefix, LEASE_BYTES, leaseAt, leaseKey, u64At, u64Key } from './table-keys.js'
 import type { VersionWriter } from './writer.js'
 
@@ -124,22 +125,36 @@ export function setLease(batch: WriteBatch, id: bigint, ttlMs: number, timeMs: n
   return lease
 }
 
+/** What one command may still delete with leases. */
+export class EndingRoom {
+  keys: number = LEASE_KEYS_ENDED_PER_COMMAND
+  bytes: number = LEASE_BYTES_ENDED_PER_COMMAND
+
+  get isLeft(): boolean {
+    return this.keys > 0 && this.bytes > 0
+  }
+}
+
 /**
- * Ends a lease and deletes its keys, in their order, but not more than so many. Answers how many there were; the caller finishes the
+ * Ends a lease and deletes its keys, in their order, as long as room is left. Answers how many there were; the caller finishes the
  * revision. A lease that has more stays, as one whose time is over, until commands that come later have deleted the rest: so no command
  * takes long.
  */
-export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, most: number): number {
-  const keys = keysOfLease(batch, lease.id, '', most + 1)
-  const isLast = keys.length <= most
-  if (!isLast) keys.pop()
-  for (const key of keys) versions.remove(key)
+export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, room: EndingRoom): number {
+  const keys = keysOfLease(batch, lease.id, '', room.keys + 1)
+  let deleted = 0
+  for (const key of keys) {
+    if (!room.isLeft) break
+    room.bytes -= key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
+    room.keys -= 1
+    deleted += 1
+  }
   batch.delete('leaseDeadlines', deadlineKey(lease))
-  if (isLast) batch.delete('leases', leaseKey(lease.id))
+  if (deleted === keys.length) batch.delete('leases', leaseKey(lease.id))
   else {
     const over = { ...lease, deadlineMs: 0 }
     batch.put('leases', leaseKey(lease.id), encodeLease(over))
     batch.put('leaseDeadlines', deadlineKey(over), EMPTY)
   }
-  return keys.length
+  return deleted
 }

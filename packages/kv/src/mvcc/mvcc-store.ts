@@ -3,7 +3,6 @@ import type { Backend, WriteBatch } from '../backend/backend.js'
 import { type ByteString, bytesEqual, keyToString } from '../backend/byte-string.js'
 import type { Command, CompareAndPutCommand, KeyWriteCommand, ModelCommand } from '../command.js'
 import {
-  LEASE_KEYS_ENDED_PER_COMMAND,
   LEASES_ENDED_PER_COMMAND,
   MAX_GUARDED_LEASE_KEYS,
   MAX_HISTORY_BYTES,
@@ -22,7 +21,7 @@ import { type Counters, readCounters, writeCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
 import { type Steps, toEnd } from '../steps.js'
 import { HistoryEnd } from './history.js'
-import { endLease, keysOfLease, LeaseClock, leaseOf, livingLease, overdueLeases, setLease } from './leases.js'
+import { EndingRoom, endLease, keysOfLease, LeaseClock, leaseOf, livingLease, overdueLeases, setLease } from './leases.js'
 import { VersionReader } from './reader.js'
 import type { StoredHead, StoredRecord } from './record.js'
 import type { Txn } from './txn.js'
@@ -189,26 +188,28 @@ export class StoreWrites {
   /** What comes before every command: leases that have ended, and a little of the compaction under way. */
   prepare(timeMs: number): void {
     if (this.#leases.hasEnded(this.#batch, timeMs)) {
-      let most = LEASE_KEYS_ENDED_PER_COMMAND
-      for (const id of overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)) if (most > 0) most -= this.#endLease(id, most) ?? 0
+      const room = new EndingRoom()
+      for (const id of overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)) if (room.isLeft) this.#endLease(id, room)
     }
     sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
   }
 
   /** Executes a command that {@link refusalOf} lets pass. `index` is its place in the log. */
   execute(command: KeyWriteCommand | ModelCommand, index: number, timeMs: number): CommandResult {
+    const { historyBytes } = this.#counters
     const result = this.#execute(command, index, timeMs)
     this.#versions.finish()
-    this.#limitHistory()
+    this.#limitHistory(historyBytes)
     return result
   }
 
   /** As `execute`, in steps of about so many keys. */
   *executeTxn(txn: Txn, timeMs: number, stepKeys: number): Steps<CommandResult> {
+    const { historyBytes } = this.#counters
     const refusal = this.#alarmed('txn')
     const result = refusal === null ? yield* this.#txn(txn, timeMs, stepKeys) : refused(refusal)
     this.#versions.finish()
-    this.#limitHistory()
+    this.#limitHistory(historyBytes)
     return result
   }
 
@@ -304,11 +305,14 @@ export class StoreWrites {
     this.#counters.sweepFrom = ''
   }
 
-  /** Halves what is too much, so that it does not begin anew with every command. */
-  #limitHistory(): void {
+  /** Halves what is too much, so that it does not begin anew with every command. `bytesBefore`: of the history, before this one. */
+  #limitHistory(bytesBefore: number): void {
     const { revision, compactedRevision, historyBytes, sweepFrom } = this.#counters
     const most = this.#maxHistoryRevisions
-    if (revision - compactedRevision > most + most / 8) {
+    // What it has superseded must go in any case. Halves would go past it while others write, before its watchers have read its events.
+    if (historyBytes - bytesBefore > MAX_HISTORY_BYTES) {
+      this.#compactTo(revision)
+    } else if (revision - compactedRevision > most + most / 8) {
       this.#compactTo(revision - most)
     } else if (historyBytes > MAX_HISTORY_BYTES && sweepFrom === null && compactedRevision < revision) {
       this.#compactTo(compactedRevision + Math.ceil((revision - compactedRevision) / 2))
@@ -319,8 +323,7 @@ export class StoreWrites {
     let id = wanted
     if (id === 0n) for (id = BigInt(index); leaseOf(this.#batch, id) !== undefined; ) id += 1n
     // An overdue lease is gone for everybody but the tables.
-    if (leaseOf(this.#batch, id) !== undefined && livingLease(this.#batch, id, timeMs) === undefined)
-      this.#endLease(id, LEASE_KEYS_ENDED_PER_COMMAND)
+    if (leaseOf(this.#batch, id) !== undefined && livingLease(this.#batch, id, timeMs) === undefined) this.#endLease(id)
     if (leaseOf(this.#batch, id) !== undefined) return refused('LEASE_EXISTS')
     const granted = Math.min(MAX_LEASE_TTL_MS, Math.max(MIN_LEASE_TTL_MS, ttlMs))
     this.#leases.set(setLease(this.#batch, id, granted, timeMs).deadlineMs)
@@ -328,7 +331,7 @@ export class StoreWrites {
   }
 
   #revoke(id: bigint): CommandResult {
-    const deleted = this.#endLease(id, LEASE_KEYS_ENDED_PER_COMMAND)
+    const deleted = this.#endLease(id)
     return deleted === null ? refused('LEASE_NOT_FOUND') : { type: 'leaseRevoked', revision: this.#counters.revision, deleted }
   }
 
@@ -339,10 +342,10 @@ export class StoreWrites {
   }
 
   /** The keys of a lease vanish in one revision, unless there are more. Answers how many it were; null = there is no such lease. */
-  #endLease(id: bigint, most: number): number | null {
+  #endLease(id: bigint, room = new EndingRoom()): number | null {
     const lease = leaseOf(this.#batch, id)
     if (lease === undefined) return null
-    const deleted = endLease(this.#batch, this.#versions, lease, most)
+    const deleted = endLease(this.#batch, this.#versions, lease, room)
     this.#leases.changed()
     const before = this.#counters.revision
     invariant(this.#versions.finish() === before + (deleted > 0 ? 1 : 0), 'a lease takes a revision with its keys', { deleted })

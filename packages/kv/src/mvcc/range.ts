@@ -74,6 +74,9 @@ export function boundsOf({ key, rangeEnd }: KeyRange): Bounds {
 
 export const isIn = ({ from, to }: Bounds, key: ByteString): boolean => key >= from && (to === null || key < to)
 
+export const isFiltered = (request: RangeRequest): boolean =>
+  request.minModRevision > 0 || request.maxModRevision > 0 || request.minCreateRevision > 0 || request.maxCreateRevision > 0
+
 /** What a scan is told: null = the living keys, which are quicker to read. `present`: revision of the store. */
 export const revisionToScan = (asked: number, present: number): number | null => (asked === 0 || asked === present ? null : asked)
 
@@ -82,17 +85,16 @@ const PAGE_KEYS = 64
 const FIRST_PAGE_KEYS = 8
 /** Values of a page, about: to read 64 of a MiB each takes longer than others should wait. */
 const PAGE_BYTES = 256 * 1024
-/** What is answered of large values counts as if there were more keys. */
-const BYTES_OF_KEY = 1024
 /** What an entry takes in an answer beside key and value, at most. */
 export const ENTRY_BYTES = 48
 const COUNT_STEP = 4096
 
 /**
- * One range, done in steps of bounded work: `step` looks at so many keys at most and says whether it has finished. The tables must not
- * change between steps (take a snapshot), and the revision must be readable.
+ * One range, done in steps of bounded work: `step` looks at so many keys at most, fewer of large values, and says whether it has
+ * finished. The tables must not change between steps (take a snapshot), and the revision must be readable.
  */
 export class RangeScan {
+  readonly #reader: VersionReader
   readonly #request: RangeRequest
   readonly #walk: Walk
   /** Null = the order of keys. */
@@ -129,12 +131,12 @@ export class RangeScan {
     maxHeldBytes: number = Number.POSITIVE_INFINITY,
     knownCount: number | null = null,
   ) {
+    this.#reader = reader
     this.#request = request
     this.#knownCount = knownCount
     const isSorted = request.sortTarget !== 'key'
     this.#sorted = isSorted ? new SortedEntries(orderOf(request), request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit) : null
-    this.#filtered =
-      request.minModRevision > 0 || request.maxModRevision > 0 || request.minCreateRevision > 0 || request.maxCreateRevision > 0
+    this.#filtered = isFiltered(request)
     this.#maxBytes = maxBytes
     this.#maxHeldBytes = maxHeldBytes
     this.#walk = request.rangeEnd.length === 0 ? new SingleKey(reader, keyToString(request.key), revision) : this.#walkOf(reader, revision)
@@ -168,9 +170,10 @@ export class RangeScan {
 
   /** Looks at about `keys` keys. False = there is more to do. */
   step(keys: number): boolean {
-    if (this.#finished) return true
-    let left = keys
-    while (left > 0 && !this.#finished) left -= this.#doSome(left)
+    for (let left = keys; left > 0 && !this.#finished; ) {
+      left -= this.#doSome(left)
+      if (this.#reader.endsStep()) break
+    }
     return this.#finished
   }
 
@@ -212,7 +215,6 @@ export class RangeScan {
       return 1
     }
     const { limit } = this.#request
-    const before = this.#bytes
     for (let at = 0; at < entries.length; at++) {
       const entry = entries[at] as KeyEntry
       this.#seenBytes += SEEN_KEY_BYTES + entry.value.length
@@ -225,7 +227,7 @@ export class RangeScan {
       }
       this.#count += 1
     }
-    return Math.max(PAGE_KEYS, (this.#bytes - before) / BYTES_OF_KEY)
+    return PAGE_KEYS
   }
 
   #answer(entry: KeyEntry): void {
@@ -346,28 +348,33 @@ class SingleKey implements Walk {
   }
 }
 
-/** How many keys to ask the tables for. */
-class PageSize {
+/** Pages of living keys: the larger the values of the last one were, the fewer. */
+class Pages {
+  readonly #reader: VersionReader
   readonly #most: number
-  keys: number
+  #keys: number
 
-  constructor(most: number) {
+  constructor(reader: VersionReader, most: number) {
+    this.#reader = reader
     this.#most = most
-    this.keys = Math.min(most, FIRST_PAGE_KEYS)
+    this.#keys = Math.min(most, FIRST_PAGE_KEYS)
   }
 
-  saw(page: readonly TableEntry[]): void {
-    if (page.length === 0) return
+  first(range: TableRange): readonly TableEntry[] {
+    const page = this.#reader.tables.page('current', range, this.#keys)
+    if (page.length === 0) return page
     let bytes = 1
     for (const { value } of page) bytes += value.length
-    this.keys = Math.max(1, Math.min(this.#most, Math.floor((PAGE_BYTES * page.length) / bytes)))
+    this.#reader.noteRead(bytes)
+    this.#keys = Math.max(1, Math.min(this.#most, Math.floor((PAGE_BYTES * page.length) / bytes)))
+    return page
   }
 }
 
 class CurrentWalk implements Walk {
   readonly #reader: VersionReader
   readonly #reverse: boolean
-  readonly #pages: PageSize
+  readonly #pages: Pages
   #from: ByteString
   #to: ByteString | null
   #isCounted = false
@@ -377,14 +384,13 @@ class CurrentWalk implements Walk {
     this.#from = from
     this.#to = to
     this.#reverse = reverse
-    this.#pages = new PageSize(pageKeys)
+    this.#pages = new Pages(reader, pageKeys)
   }
 
   next(): readonly KeyEntry[] | null {
-    const page = this.#reader.tables.page('current', this.#range(), this.#pages.keys)
+    const page = this.#pages.first(this.#range())
     const last = page.at(-1)
     if (last === undefined) return null
-    this.#pages.saw(page)
     this.#passed(last.key)
     return page.map(({ key, value }) => entryOf(key, decodeRecord(value)))
   }
@@ -410,7 +416,9 @@ class CurrentWalk implements Walk {
 
 /** At an old revision: the keys that live now and those that were deleted, merged. */
 class PastWalk implements Walk {
-  readonly #pages = new PageSize(PAGE_KEYS)
+  readonly #pages: Pages
+  /** Living keys that were read, and are not passed yet. */
+  readonly #ahead: TableEntry[] = []
   readonly #reader: VersionReader
   readonly #reverse: boolean
   readonly #revision: number
@@ -423,29 +431,35 @@ class PastWalk implements Walk {
     this.#to = to
     this.#reverse = reverse
     this.#revision = revision
+    this.#pages = new Pages(reader, PAGE_KEYS)
   }
 
-  /** Very many keys in a row may have been absent then: nobody waits until one is found that was there. */
+  /**
+   * Very many keys in a row may have been absent then: nobody waits until one is found that was there. And values that are small or gone
+   * may have been large.
+   */
   next(): readonly KeyEntry[] | null {
-    const page = this.#reader.tables.page('current', { from: this.#from, to: this.#to, reverse: this.#reverse }, this.#pages.keys)
-    this.#pages.saw(page)
+    const ahead = this.#ahead
+    if (ahead.length === 0) ahead.push(...this.#pages.first({ from: this.#from, to: this.#to, reverse: this.#reverse }))
+    const areAllPassed = ahead.length === 0
     let past = this.#nextPast()
-    if (page.length === 0 && past === undefined) return null
+    if (areAllPassed && past === undefined) return null
     const found: KeyEntry[] = []
-    let looked = 0
-    for (const { key, value } of page) {
-      for (; past !== undefined && this.#isBefore(past, key); past = this.#nextPast()) {
-        if (looked++ === PAGE_KEYS) return found
-        this.#take(found, past)
+    for (let looked = 0, pastBytes = 0; looked < PAGE_KEYS && pastBytes < PAGE_BYTES; looked++) {
+      const [living] = ahead
+      if (past !== undefined && (living === undefined ? areAllPassed : this.#isBefore(past, living.key))) {
+        pastBytes += this.#take(found, past)
+        past = this.#nextPast()
+        continue
       }
-      const record = decodeRecord(value)
-      if (record.modRevision <= this.#revision) found.push(entryOf(key, record))
-      else this.#take(found, key, record)
-      this.#passed(key)
-      if (past === key) past = this.#nextPast()
+      if (living === undefined) break
+      ahead.shift()
+      const record = decodeRecord(living.value)
+      if (record.modRevision <= this.#revision) found.push(entryOf(living.key, record))
+      else pastBytes += this.#take(found, living.key, record)
+      this.#passed(living.key)
+      if (past === living.key) past = this.#nextPast()
     }
-    if (page.length > 0) return found
-    for (; past !== undefined && looked < PAGE_KEYS; looked++, past = this.#nextPast()) this.#take(found, past)
     return found
   }
 
@@ -461,10 +475,12 @@ class PastWalk implements Walk {
     return this.#reader.nextPast(this.#from, this.#to, this.#reverse)
   }
 
-  #take(found: KeyEntry[], key: ByteString, current?: StoredRecord): void {
+  /** Answers the bytes of its value. */
+  #take(found: KeyEntry[], key: ByteString, current?: StoredRecord): number {
     const record = this.#reader.pastAt(key, this.#revision, current)
     if (record !== undefined) found.push(entryOf(key, record))
     this.#passed(key)
+    return record?.value.length ?? 0
   }
 
   #passed(key: ByteString): void {

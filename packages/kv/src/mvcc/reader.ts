@@ -6,12 +6,16 @@ import { EventFlag, type HistoryBlock } from './history-block.js'
 import { decodeRecord, type KeyRecord, type StoredRecord } from './record.js'
 import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32At, versionOf } from './table-keys.js'
 
+/** Values after which work in steps lets others have their turn, however few keys they were: about a millisecond on disk. */
+export const STEP_BYTES: number = 512 * 1024
+
 /**
  * Reads versions of keys from the live tables, from a batch, or from a snapshot. Knows no limits: whoever asks has checked the revision.
  */
 export class VersionReader {
   readonly tables: TableReader
   readonly #events: EventFinder
+  #stepBytes = 0
 
   constructor(tables: TableReader) {
     this.tables = tables
@@ -25,7 +29,24 @@ export class VersionReader {
 
   current(key: ByteString): StoredRecord | undefined {
     const bytes = this.tables.get('current', key)
-    return bytes === undefined ? undefined : decodeRecord(bytes)
+    if (bytes === undefined) return undefined
+    this.noteRead(bytes.length)
+    return decodeRecord(bytes)
+  }
+
+  /** Of records that somebody has read from the tables himself. */
+  noteRead(bytes: number): void {
+    this.#stepBytes += bytes
+  }
+
+  /**
+   * True once for every STEP_BYTES of records that were read. When that is depends on what else was read before, which differs between
+   * members: it may decide where work is interrupted, and nothing else.
+   */
+  endsStep(): boolean {
+    if (this.#stepBytes < STEP_BYTES) return false
+    this.#stepBytes = 0
+    return true
   }
 
   /** The key as it was after `revision`; undefined when it was absent. */
@@ -58,6 +79,7 @@ export class VersionReader {
       invariant(event?.isOf(key) === true, 'a retained version has its event', { revision, at, place })
       const { superseded } = event
       if (superseded === undefined) return undefined
+      this.noteRead(superseded.length)
       const record = decodeRecord(superseded)
       if (record.modRevision <= revision) return record
       if (record.createRevision > revision) return undefined
@@ -91,6 +113,7 @@ export class VersionReader {
     const link = this.tables.get('chains', pastKey(key, record.chain))
     const held = link === undefined ? this.tables.get('current', key) : this.#supersededBy(keyToString(link))
     invariant(held !== undefined, 'a run of appends ends with a version that holds its bytes')
+    this.noteRead(held.length)
     const holder = decodeRecord(held)
     invariant(holder.chain === record.chain && holder.valueBytes >= record.valueBytes, 'the holder belongs to the same run')
     return { ...record, value: holder.value.subarray(0, record.valueBytes) }

@@ -116,10 +116,10 @@ function sumRefusal(txn: Txn): Refusal | null {
 
 /** Compares and operations, on all branches and with those nested in it. */
 export const operationsIn = ({ compares, success, failure }: Txn): number =>
-  [...success, ...failure].reduce(
-    (sum, operation) => sum + (operation.type === 'txn' ? operationsIn(operation.txn) : 0),
-    compares.length + success.length + failure.length,
-  )
+  failure.reduce(addOperation, success.reduce(addOperation, compares.length))
+
+const addOperation = (sum: number, operation: TxnOperation): number =>
+  sum + 1 + (operation.type === 'txn' ? operationsIn(operation.txn) : 0)
 
 function operationRefusal(operation: Exclude<TxnOperation, { readonly type: 'txn' }>): Refusal | null {
   if (operation.type === 'range') return rangeRefusal(operation.request)

@@ -154,8 +154,8 @@ export class WatchStreams {
       room -= PULL_BYTES
       const delivery = this.#pull(stream, stream.watcher)
       if (delivery === null) break
-      const { revision, events, bytes, more } = delivery
-      room -= bytes
+      const { revision, events, bytes, passedBytes, more } = delivery
+      room -= bytes + passedBytes
       stream.credit -= bytes
       stream.sentAtMs = this.#connection.now()
       this.#connection.send({ type: 'events', id: stream.id, watched: { revision, position: stream.watcher.position, more, events } })

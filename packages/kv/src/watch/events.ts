@@ -1,7 +1,7 @@
 import type { ByteString } from '../backend/byte-string.js'
 import { keyFromString } from '../backend/byte-string.js'
 import type { Bounds } from '../mvcc/range.js'
-import type { VersionReader } from '../mvcc/reader.js'
+import { STEP_BYTES, type VersionReader } from '../mvcc/reader.js'
 import { decodeRecord, type KeyRecord } from '../mvcc/record.js'
 import { walkHistory } from '../mvcc/history.js'
 import { EventFlag, type HistoryBlock } from '../mvcc/history-block.js'
@@ -149,6 +149,8 @@ export class EventReader {
   readonly #maxBytes: number
   readonly #kept = new Map<number, KeptRevision>()
   #bytes = 0
+  /** Of the values that were read with the events that have superseded them, wanted or not; only grows. */
+  passedBytes = 0
 
   constructor(reader: VersionReader, compactedRevision: () => number, maxBytes: number) {
     this.#reader = reader
@@ -178,10 +180,11 @@ export class EventReader {
       return event === undefined ? [] : [this.#read(event)]
     }
     const found: SharedEvent[] = []
+    const enough = this.passedBytes + STEP_BYTES
     walkHistory(this.#reader.tables, revision, from, (event) => {
       if (event.revision !== revision || event.place > last) return false
       found.push(this.#read(event))
-      return found.length < PAGE_EVENTS
+      return found.length < PAGE_EVENTS && this.passedBytes < enough
     })
     return found
   }
@@ -205,6 +208,7 @@ export class EventReader {
 
   #read(found: HistoryBlock): SharedEvent {
     const { revision, place, name } = found
+    this.passedBytes += found.supersededBytes
     const isDelete = (found.flags & EventFlag.deletion) !== 0
     const written = this.#reader.writtenBy(found)
     // A copy: a small value must not hold a whole block.

@@ -1,9 +1,12 @@
 import type { TableReader } from '../backend/backend.js'
 import { walkHistory } from '../mvcc/history.js'
+import { EventFlag } from '../mvcc/history-block.js'
 import { RangeIndex } from './range-index.js'
 import type { WatcherState } from './watcher-state.js'
 
 const PAGE_EVENTS = 128
+/** The value that an event has superseded is read with it: so many bytes of it count as another event. */
+const BYTES_OF_EVENT = 1024
 
 /** Where the history can be read. */
 export interface HistoryBounds {
@@ -78,8 +81,11 @@ export class HistoryPass {
     if (this.#revision < history.compactedRevision) this.#skipCompacted(history.compactedRevision, ready)
     let finished = false
     // Nobody may be left before the end: when all have as much pending as they may.
-    for (let left = most; left > 0 && !finished && this.#members.size > 0; left -= PAGE_EVENTS)
-      finished = this.#page(history, Math.min(left, PAGE_EVENTS))
+    for (let left = most; left > 0 && !finished && this.#members.size > 0; ) {
+      const looked = this.#page(history, Math.min(left, PAGE_EVENTS))
+      finished = looked === null
+      left -= looked ?? 0
+    }
     this.#tell(ready)
     if (!finished) return { ready, caughtUp: [] }
     const caughtUp = [...this.#members]
@@ -88,23 +94,21 @@ export class HistoryPass {
     return { ready, caughtUp }
   }
 
-  /** True = that was all. */
-  #page(history: HistoryBounds, most: number): boolean {
+  /** Answers how many events it counts for, `most` at least; null = that was all. */
+  #page(history: HistoryBounds, most: number): number | null {
     let left = most
-    walkHistory(history.tables, this.#revision, this.#place, ({ revision, place, name }) => {
+    walkHistory(history.tables, this.#revision, this.#place, ({ revision, place, name, flags, supersededBytes }) => {
       if (revision > history.revision) return false
-      this.#match(revision, place, name)
+      this.#match(revision, place, name, (flags & EventFlag.deletion) !== 0)
       this.#revision = revision
       this.#place = place + 1
-      left -= 1
+      left -= 1 + Math.floor(supersededBytes / BYTES_OF_EVENT)
       return left > 0
     })
-    const finished = left > 0
-    if (finished) {
-      this.#revision = history.revision + 1
-      this.#place = 0
-    }
-    return finished
+    if (left <= 0) return most - left
+    this.#revision = history.revision + 1
+    this.#place = 0
+    return null
   }
 
   #begin(): void {
@@ -132,8 +136,9 @@ export class HistoryPass {
     this.#place = 0
   }
 
-  #match(revision: number, place: number, name: string): void {
+  #match(revision: number, place: number, name: string, isDelete: boolean): void {
     for (const state of this.#index.find(name)) {
+      if (!state.wants(isDelete)) continue
       if (!state.note(revision, place)) {
         this.remove(state)
         state.standing = 'stalled'

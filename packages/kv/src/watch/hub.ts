@@ -1,7 +1,7 @@
 import { BalsaError, invariant } from '@balsa/raft'
 import type { TableReader } from '../backend/backend.js'
 import { boundsOf } from '../mvcc/range.js'
-import { VersionReader } from '../mvcc/reader.js'
+import { STEP_BYTES, VersionReader } from '../mvcc/reader.js'
 import { type ChangedKeys, deliveredBytes, type EventJournal, EventReader, type SharedEvent } from './events.js'
 import { HistoryPass } from './history-pass.js'
 import { RangeIndex } from './range-index.js'
@@ -395,8 +395,10 @@ export class WatchHub {
     let events: StoreEvent[] = []
     let bytes = 0
     let more = false
+    const passedBefore = this.#events.passedBytes
+    const hasPassedMuch = (): boolean => this.#events.passedBytes - passedBefore >= STEP_BYTES
     for (let next = state.pending[0]; next !== undefined && next.revision < below && bytes < ENOUGH_BYTES; next = state.pending[0]) {
-      const taken = this.#collect(state, next, maxBytes - bytes)
+      const taken = this.#collect(state, next, maxBytes - bytes, hasPassedMuch)
       if (taken === null) {
         if (events.length > 0) break
         this.#leave(state)
@@ -413,15 +415,19 @@ export class WatchHub {
         break
       }
       state.shift()
+      if (events.length > 0 && hasPassedMuch()) break
     }
-    return events.length === 0 ? null : { type: 'events', revision: this.#revision, events, bytes, more }
+    if (events.length === 0) return null
+    return { type: 'events', revision: this.#revision, events, bytes, passedBytes: this.#events.passedBytes - passedBefore, more }
   }
 
-  /** What the watcher wants of a revision, up to `room` bytes but at least one event. Null = it has been compacted. */
-  #collect(state: WatcherState, { revision, first, last }: PendingRevision, room: number): Taken | null {
+  /** What the watcher wants of a revision, up to `room` bytes or until `isEnough`, but at least one event. Null = it has been compacted. */
+  #collect(state: WatcherState, { revision, first, last }: PendingRevision, room: number, isEnough: () => boolean): Taken | null {
     const events: StoreEvent[] = []
     let bytes = 0
     for (let place = first; place <= last; ) {
+      // More does follow: the event at the last place is one that it wants.
+      if (events.length > 0 && isEnough()) return { events, bytes, nextPlace: place }
       const page = this.#events.page(revision, place, last)
       if (page === null) return null
       for (const event of page) {

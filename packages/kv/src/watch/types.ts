@@ -36,6 +36,8 @@ export type WatchDelivery =
       readonly events: readonly StoreEvent[]
       /** What they were reckoned with. */
       readonly bytes: number
+      /** Of old values that had to be read to find them: work, though nothing of it is delivered. */
+      readonly passedBytes: number
       /** The last revision here continues in the next delivery. */
       readonly more: boolean
     }
@@ -49,7 +51,8 @@ export type WatchDelivery =
 export interface Watcher {
   /**
    * The next events: whole revisions, as many as fit in `maxBytes` (keys, values and 64 bytes for each event and each previous version). A
-   * revision that alone exceeds it comes in parts of at least one event. Null = nothing now; `onReady` will be called once when there is.
+   * revision that alone exceeds it comes in parts of at least one event, and so may one that has superseded large values. Null = nothing
+   * now; `onReady` will be called once when there is.
    */
   pull(maxBytes: number): WatchDelivery | null
   /** Every event up to this revision has been pulled: a new watch from the next one on would miss nothing. Never goes down. */

@@ -271,9 +271,9 @@ describe('a revision that is larger than a message', () => {
     const request = { ...ALL, startRevision: 10, prevKv: true }
     const parts = client().create({ ...request, fragment: true })
     await haveTurns()
-    await parts.sink.count(4)
+    await parts.sink.count(5)
     const messages = parts.sink.messages.slice(1)
-    expect(messages.map(({ fragment }) => fragment)).toEqual([true, true, false])
+    expect(messages.map(({ fragment }) => fragment)).toEqual([true, true, true, false])
     expect(messages.flatMap(({ events = [] }) => events)).toHaveLength(8)
     const whole = client().create(request)
     await haveTurns()
@@ -294,7 +294,7 @@ describe('a revision that is larger than a message', () => {
 
   it('ends the watch, and none of it is sent, when it is compacted meanwhile', async () => {
     const deliveries: WatchDelivery[] = [
-      { type: 'events', revision: 9, events: [], bytes: 1, more: true },
+      { type: 'events', revision: 9, events: [], bytes: 1, passedBytes: 0, more: true },
       { type: 'compacted', compactedRevision: 7 },
     ]
     const watcher = { position: 0, pull: () => deliveries.shift() ?? null, close: () => undefined }

@@ -234,7 +234,7 @@ export class WatchStream {
 
   #pull({ watcher, fragment }: Watch): Delivery | null {
     const delivery = watcher?.pull(fragment ? MAX_REQUEST_BYTES : PIECE_BYTES) ?? null
-    this.#room -= PULL_BYTES + (delivery?.type === 'events' ? delivery.bytes : 0)
+    this.#room -= PULL_BYTES + (delivery?.type === 'events' ? delivery.bytes + delivery.passedBytes : 0)
     return delivery
   }
 
