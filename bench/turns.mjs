@@ -263,6 +263,9 @@ async function measureLarge(valueBytes, backend) {
   await probed('puts, one by one', fill)
   await probed('all keys without their values', () => scan({ keysOnly: true }))
   await probed('the newest of them', () => scan({ sortTarget: 'modRevision', descending: true, limit: 1 }))
+  await probed('a snapshot, as for a backup', async () => {
+    for await (const _ of machine.snapshot()) continue
+  })
   await probed('a watch from the first revision', () => watchAll(store, 2, count))
   await probed('a condition on all of them', () => store.apply([txnOf({ compares: [exists], success: [put(0)] })]))
   // No more than the history keeps.

@@ -180,6 +180,15 @@ describe('no turn reads more than a few of many large values', () => {
     expect(machine.query({ type: 'stats' }).historyBytes).toBeLessThan(MIB)
   })
 
+  it('when a snapshot is made of them', async () => {
+    const member = new Member()
+    let bytes = 0
+    await member.inShortTurns(async () => {
+      for await (const { length } of member.machine.snapshot()) bytes += length
+    })
+    expect(bytes).toBeGreaterThan(KEYS * LARGE.length)
+  })
+
   it('when their deletions, one in each revision, wait for a watcher that has not pulled', async () => {
     const member = new Member()
     const before = member.machine.revision

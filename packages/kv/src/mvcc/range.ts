@@ -1,3 +1,4 @@
+import { PAGE_BYTES, Pages } from '../backend/all-of.js'
 import type { TableEntry, TableRange } from '../backend/backend.js'
 import { type ByteString, bytesEqual, compareBytes, keyToString } from '../backend/byte-string.js'
 import { SEEN_KEY_BYTES } from '../limits.js'
@@ -81,10 +82,6 @@ export const isFiltered = (request: RangeRequest): boolean =>
 export const revisionToScan = (asked: number, present: number): number | null => (asked === 0 || asked === present ? null : asked)
 
 const PAGE_KEYS = 64
-/** Of a range about whose values nothing is known yet. */
-const FIRST_PAGE_KEYS = 8
-/** Values of a page, about: to read 64 of a MiB each takes longer than others should wait. */
-const PAGE_BYTES = 256 * 1024
 /** What an entry takes in an answer beside key and value, at most. */
 export const ENTRY_BYTES = 48
 const COUNT_STEP = 4096
@@ -348,29 +345,6 @@ class SingleKey implements Walk {
   }
 }
 
-/** Pages of living keys: the larger the values of the last one were, the fewer. */
-class Pages {
-  readonly #reader: VersionReader
-  readonly #most: number
-  #keys: number
-
-  constructor(reader: VersionReader, most: number) {
-    this.#reader = reader
-    this.#most = most
-    this.#keys = Math.min(most, FIRST_PAGE_KEYS)
-  }
-
-  first(range: TableRange): readonly TableEntry[] {
-    const page = this.#reader.tables.page('current', range, this.#keys)
-    if (page.length === 0) return page
-    let bytes = 1
-    for (const { value } of page) bytes += value.length
-    this.#reader.noteRead(bytes)
-    this.#keys = Math.max(1, Math.min(this.#most, Math.floor((PAGE_BYTES * page.length) / bytes)))
-    return page
-  }
-}
-
 class CurrentWalk implements Walk {
   readonly #reader: VersionReader
   readonly #reverse: boolean
@@ -384,11 +358,12 @@ class CurrentWalk implements Walk {
     this.#from = from
     this.#to = to
     this.#reverse = reverse
-    this.#pages = new Pages(reader, pageKeys)
+    this.#pages = new Pages(reader.tables, 'current', pageKeys)
   }
 
   next(): readonly KeyEntry[] | null {
     const page = this.#pages.first(this.#range())
+    this.#reader.noteRead(this.#pages.bytes)
     const last = page.at(-1)
     if (last === undefined) return null
     this.#passed(last.key)
@@ -431,7 +406,7 @@ class PastWalk implements Walk {
     this.#to = to
     this.#reverse = reverse
     this.#revision = revision
-    this.#pages = new Pages(reader, PAGE_KEYS)
+    this.#pages = new Pages(reader.tables, 'current', PAGE_KEYS)
   }
 
   /**
@@ -440,7 +415,10 @@ class PastWalk implements Walk {
    */
   next(): readonly KeyEntry[] | null {
     const ahead = this.#ahead
-    if (ahead.length === 0) ahead.push(...this.#pages.first({ from: this.#from, to: this.#to, reverse: this.#reverse }))
+    if (ahead.length === 0) {
+      ahead.push(...this.#pages.first({ from: this.#from, to: this.#to, reverse: this.#reverse }))
+      this.#reader.noteRead(this.#pages.bytes)
+    }
     const areAllPassed = ahead.length === 0
     let past = this.#nextPast()
     if (areAllPassed && past === undefined) return null
