@@ -25,13 +25,19 @@ async function runSuite(suite) {
   }
 }
 
+/** The longest suites take minutes, and say nothing by themselves. */
+const SIGN_OF_LIFE_MS = 60_000
+
 let passed = 0
 let failed = 0
 
 /** @param {import('./suites.mjs').Suite} suite */
 async function runAndTell(suite) {
   const started = performance.now()
+  const tellOfLife = () => console.log(`      ${suite.name.padEnd(12)} running for ${seconds(performance.now() - started)}`)
+  const signs = suite.background === true ? undefined : setInterval(tellOfLife, SIGN_OF_LIFE_MS)
   const counts = await runSuite(suite)
+  clearInterval(signs)
   if (verbose || counts.failed > 0) console.log(`\n${(verbose ? counts.output : (counts.failures ?? counts.output)).trimEnd()}\n`)
   const verdict = counts.failed > 0 ? 'FAIL' : counts.passed === 0 ? 'none' : 'ok  '
   const elapsed = seconds(performance.now() - started)
