@@ -91,9 +91,6 @@ async function measure(protocol, perKey) {
   const keys = (CONNECTIONS * WATCHES) / perKey
   const store = await open(cluster.endpoints, 'balsa')
   await puts(store, keys)
-  const baseStart = cpuMs()
-  await puts(store, keys)
-  const baseMs = cpuMs() - baseStart
   const child = fork(fileURLToPath(import.meta.url), {
     env: { ...process.env, BENCH_WATCHERS: protocol, BENCH_PER_KEY: String(perKey), BENCH_ENDPOINTS: cluster.endpoints.join(',') },
   })
@@ -116,6 +113,12 @@ async function measure(protocol, perKey) {
     await until(async () => (await ask(child, 'how far')).seen >= expected, { what: 'all events' })
     const memberMs = cpuMs() - startMs
     const { latencies, cpuMs: watcherMs } = await ask(child, 'end')
+    // Last: at this rate a member is still being compiled in its first ten seconds, and would seem to need more without watchers.
+    child.kill('SIGKILL')
+    await puts(store, keys)
+    const baseStart = cpuMs()
+    await puts(store, keys)
+    const baseMs = cpuMs() - baseStart
     latencies.sort((/** @type {number} */ a, /** @type {number} */ b) => a - b)
     const at = (/** @type {number} */ share) =>
       (latencies[Math.min(latencies.length - 1, Math.floor(latencies.length * share))] ?? 0).toFixed(1)

@@ -6,8 +6,10 @@
  */
 import { encodeCommand, KvStateMachine } from '@balsa/kv'
 import { asIndex, asTerm } from '@balsa/raft'
+import { median } from './load/median.mjs'
 
 const WATCHERS = 10_000
+const MANY_EVENTS = 100
 const VALUE = new Uint8Array(64)
 const text = new TextEncoder()
 const PLAIN = { startRevision: 0, previous: false, noPut: false, noDelete: false }
@@ -37,6 +39,8 @@ class Member {
   put(key) {
     const command = encodeCommand({ type: 'put', stamp: null, key: text.encode(key), value: VALUE })
     this.machine.applyAtOnce([{ index: asIndex(++this.index), term: asTerm(1), timeMs: this.index, command }])
+    // Of many watchers most are told in later turns.
+    for (let turn = this.turns.shift(); turn !== undefined; turn = this.turns.shift()) turn()
   }
 
   /** @param {{ readonly key: Uint8Array; readonly rangeEnd: Uint8Array }} range */
@@ -67,8 +71,7 @@ function costOfPut(member, keyOf, puts) {
     for (let each = at; each < at + step; each++) member.put(keyOf(each))
     slices.push(((performance.now() - start) * 1000) / step)
   }
-  slices.sort((a, b) => a - b)
-  return { micros: slices[slices.length >> 1] ?? 0, events: (member.delivered - before) / (step * 20) }
+  return { micros: median(slices), events: (member.delivered - before) / (step * 20) }
 }
 
 /** @param {string} name @param {(member: Member) => void} open @param {number} puts */
@@ -78,7 +81,8 @@ function measure(name, open, puts, base = 0) {
   for (let at = 0; at < 20_000; at++) member.put(keyOf(at))
   open(member)
   const { micros, events } = costOfPut(member, keyOf, puts)
-  const share = events > 0 ? `, ${((micros - base) / events).toFixed(3)} us per event delivered` : ''
+  // Two measurements differ by more than a few events cost.
+  const share = events >= MANY_EVENTS ? `, ${((micros - base) / events).toFixed(3)} us per event delivered` : ''
   console.log(`${name.padEnd(52)} ${micros.toFixed(2).padStart(9)} us per put, ${events.toFixed(1).padStart(7)} events${share}`)
   return micros
 }
