@@ -51,7 +51,7 @@ import { WatchHub, type WatchLimits } from './watch/hub.js'
 
 /** How a command about very many keys is spread over turns of the event loop. What it does and answers does not depend on it. */
 export interface LongCommands {
-  /** A command about more keys than that is long, and so is one that reads more times 4 KiB of values. Default 1024: some ms. */
+  /** A command about more keys than that is long; 4 KiB of the values that it reads weigh as much as a key. Default 1024: some ms. */
   readonly keys?: number
   /** Keys between two places where it may be interrupted, about. Default 256. */
   readonly stepKeys?: number

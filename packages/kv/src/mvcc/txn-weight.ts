@@ -12,6 +12,8 @@ const KEYS_PER_SAMPLE = 8
 /** Its multiples spread evenly behind the point, and never repeat: no pattern of small and large values stays unseen. */
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
 
+const NO_END = new Uint8Array(0)
+
 /** Without a look at the state. */
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
 
@@ -57,8 +59,6 @@ function keysRead(
   }
   return keys
 }
-
-const NO_END = new Uint8Array(0)
 
 const readAtMost = (request: RangeRequest, most: number): number =>
   request.limit > 0 && request.sortTarget === 'key' && !isFiltered(request) ? Math.min(most, request.limit) : most
