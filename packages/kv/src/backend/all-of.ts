@@ -11,23 +11,24 @@ export class Pages {
   readonly #tables: TableReader
   readonly #table: Table
   readonly #most: number
+  readonly #onRead: (bytes: number) => void
   #entries: number
-  /** Of the values of the last page. */
-  bytes = 0
 
-  /** A page has `most` entries at most. */
-  constructor(tables: TableReader, table: Table, most: number) {
+  /** A page has `most` entries at most. `onRead` is told the bytes of its values. */
+  constructor(tables: TableReader, table: Table, most: number, onRead: (bytes: number) => void = () => undefined) {
     this.#tables = tables
     this.#table = table
     this.#most = most
+    this.#onRead = onRead
     this.#entries = Math.min(most, FIRST_PAGE_ENTRIES)
   }
 
   /** The first entries of the range; none = it has none. */
   first(range: TableRange): readonly TableEntry[] {
     const page = this.#tables.page(this.#table, range, this.#entries)
-    this.bytes = page.reduce((bytes, { value }) => bytes + value.length, 0)
-    this.#entries = Math.max(1, Math.min(this.#most, Math.floor((PAGE_BYTES * page.length) / (this.bytes + 1))))
+    const bytes = page.reduce((sum, { value }) => sum + value.length, 0)
+    this.#onRead(bytes)
+    this.#entries = Math.max(1, Math.min(this.#most, Math.floor((PAGE_BYTES * page.length) / (bytes + 1))))
     return page
   }
 }

@@ -62,6 +62,10 @@ export class HistoryBlock {
     return keyToString(this.#bytes.subarray(this.#keyAt, this.#keyEnd))
   }
 
+  get isDeletion(): boolean {
+    return (this.flags & EventFlag.deletion) !== 0
+  }
+
   isOf(name: ByteString): boolean {
     if (this.#keyEnd - this.#keyAt !== name.length) return false
     for (let at = 0; at < name.length; at++) if (this.#bytes[this.#keyAt + at] !== name.charCodeAt(at)) return false

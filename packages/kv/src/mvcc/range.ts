@@ -1,4 +1,4 @@
-import { PAGE_BYTES, Pages } from '../backend/all-of.js'
+import { PAGE_BYTES, type Pages } from '../backend/all-of.js'
 import type { TableEntry, TableRange } from '../backend/backend.js'
 import { type ByteString, bytesEqual, compareBytes, keyToString } from '../backend/byte-string.js'
 import { SEEN_KEY_BYTES } from '../limits.js'
@@ -358,12 +358,11 @@ class CurrentWalk implements Walk {
     this.#from = from
     this.#to = to
     this.#reverse = reverse
-    this.#pages = new Pages(reader.tables, 'current', pageKeys)
+    this.#pages = reader.pages(pageKeys)
   }
 
   next(): readonly KeyEntry[] | null {
     const page = this.#pages.first(this.#range())
-    this.#reader.noteRead(this.#pages.bytes)
     const last = page.at(-1)
     if (last === undefined) return null
     this.#passed(last.key)
@@ -406,7 +405,7 @@ class PastWalk implements Walk {
     this.#to = to
     this.#reverse = reverse
     this.#revision = revision
-    this.#pages = new Pages(reader.tables, 'current', PAGE_KEYS)
+    this.#pages = reader.pages(PAGE_KEYS)
   }
 
   /**
@@ -415,10 +414,7 @@ class PastWalk implements Walk {
    */
   next(): readonly KeyEntry[] | null {
     const ahead = this.#ahead
-    if (ahead.length === 0) {
-      ahead.push(...this.#pages.first({ from: this.#from, to: this.#to, reverse: this.#reverse }))
-      this.#reader.noteRead(this.#pages.bytes)
-    }
+    if (ahead.length === 0) ahead.push(...this.#pages.first({ from: this.#from, to: this.#to, reverse: this.#reverse }))
     const areAllPassed = ahead.length === 0
     let past = this.#nextPast()
     if (areAllPassed && past === undefined) return null

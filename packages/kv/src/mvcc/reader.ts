@@ -1,8 +1,9 @@
 import { invariant } from '@balsa/raft'
+import { Pages } from '../backend/all-of.js'
 import type { TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { EventFinder } from './history.js'
-import { EventFlag, type HistoryBlock } from './history-block.js'
+import type { HistoryBlock } from './history-block.js'
 import { decodeRecord, type KeyRecord, type StoredRecord } from './record.js'
 import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32At, versionOf } from './table-keys.js'
 
@@ -32,6 +33,11 @@ export class VersionReader {
     if (bytes === undefined) return undefined
     this.noteRead(bytes.length)
     return decodeRecord(bytes)
+  }
+
+  /** Of the living keys, with `most` in each at most. */
+  pages(most: number): Pages {
+    return new Pages(this.tables, 'current', most, (bytes) => this.noteRead(bytes))
   }
 
   /** Of records that somebody has read from the tables himself. */
@@ -97,7 +103,7 @@ export class VersionReader {
 
   /** What the event made of its key: undefined = it deleted it. */
   writtenBy(event: HistoryBlock): KeyRecord | undefined {
-    if ((event.flags & EventFlag.deletion) !== 0) return undefined
+    if (event.isDeletion) return undefined
     const { name, revision } = event
     const current = this.current(name)
     if (current?.modRevision === revision) return current

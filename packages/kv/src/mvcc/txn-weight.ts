@@ -3,7 +3,7 @@ import { countOf } from '../backend/all-of.js'
 import type { TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from './range.js'
-import { operationsIn, rangeRefusal, type Txn, type TxnOperation, txnRefusal } from './txn.js'
+import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from './txn.js'
 
 /** So many bytes of values are as much work as a key. */
 const BYTES_OF_KEY = 4096
@@ -11,8 +11,6 @@ const BYTES_OF_KEY = 4096
 const KEYS_PER_SAMPLE = 8
 /** Its multiples spread evenly behind the point, and never repeat: no pattern of small and large values stays unseen. */
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
-
-const NO_END = new Uint8Array(0)
 
 /** Without a look at the state. */
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
@@ -46,15 +44,18 @@ function keysRead(
   most: number,
   keys: (ByteString | Uint8Array)[] = [],
 ): readonly (ByteString | Uint8Array)[] {
+  const addKey = (key: Uint8Array): void => {
+    if (keyRefusal(key) === null) keys.push(key)
+  }
   const add = (range: KeyRange, limit = most, reverse = false): void => {
     if (range.rangeEnd.length > 0) keys.push(...tables.keys('current', { ...boundsOf(range), reverse }, limit))
-    else if (rangeRefusal(range) === null) keys.push(range.key)
+    else addKey(range.key)
   }
   for (const compare of txn.compares) add(compare)
   for (const operation of [...txn.success, ...txn.failure]) {
     if (operation.type === 'txn') keysRead(tables, operation.txn, most, keys)
     else if (operation.type === 'delete') add(operation)
-    else if (operation.type !== 'range') add({ key: operation.key, rangeEnd: NO_END })
+    else if (operation.type !== 'range') addKey(operation.key)
     else if (!operation.request.countOnly) add(operation.request, readAtMost(operation.request, most), operation.request.descending)
   }
   return keys

@@ -4,7 +4,7 @@ import type { Bounds } from '../mvcc/range.js'
 import { STEP_BYTES, type VersionReader } from '../mvcc/reader.js'
 import { decodeRecord, type KeyRecord } from '../mvcc/record.js'
 import { walkHistory } from '../mvcc/history.js'
-import { EventFlag, type HistoryBlock } from '../mvcc/history-block.js'
+import type { HistoryBlock } from '../mvcc/history-block.js'
 import type { KeyValueRecord, StoreEvent } from './types.js'
 
 /** What an event costs beside its bytes. */
@@ -209,7 +209,7 @@ export class EventReader {
   #read(found: HistoryBlock): SharedEvent {
     const { revision, place, name } = found
     this.passedBytes += found.supersededBytes
-    const isDelete = (found.flags & EventFlag.deletion) !== 0
+    const isDelete = found.isDeletion
     const written = this.#reader.writtenBy(found)
     // A copy: a small value must not hold a whole block.
     const record = written === undefined ? undefined : { ...written, value: written.value.slice() }

@@ -1,6 +1,5 @@
 import type { TableReader } from '../backend/backend.js'
 import { walkHistory } from '../mvcc/history.js'
-import { EventFlag } from '../mvcc/history-block.js'
 import { RangeIndex } from './range-index.js'
 import type { WatcherState } from './watcher-state.js'
 
@@ -97,9 +96,9 @@ export class HistoryPass {
   /** Answers how many events it counts for, `most` at least; null = that was all. */
   #page(history: HistoryBounds, most: number): number | null {
     let left = most
-    walkHistory(history.tables, this.#revision, this.#place, ({ revision, place, name, flags, supersededBytes }) => {
+    walkHistory(history.tables, this.#revision, this.#place, ({ revision, place, name, isDeletion, supersededBytes }) => {
       if (revision > history.revision) return false
-      this.#match(revision, place, name, (flags & EventFlag.deletion) !== 0)
+      this.#match(revision, place, name, isDeletion)
       this.#revision = revision
       this.#place = place + 1
       left -= 1 + Math.floor(supersededBytes / BYTES_OF_EVENT)
