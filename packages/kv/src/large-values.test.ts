@@ -93,6 +93,12 @@ class Member implements Clock {
     return (await this.machine.scan({ type: 'scan', request, maxBytes: Number.POSITIVE_INFINITY })).result
   }
 
+  async snapshotBytes(): Promise<number> {
+    let bytes = 0
+    for await (const { length } of this.machine.snapshot()) bytes += length
+    return bytes
+  }
+
   /** Resolves to what a client is sent up to the end of a revision, when that is so many events. */
   watch(startRevision: number, events: number, noDelete = false): Promise<readonly string[]> {
     const seen: string[] = []
@@ -165,6 +171,13 @@ describe('no turn reads more than a few of many large values', () => {
     expect((await member.inShortTurns(() => member.scan(parts)))?.count).toBe(3 * KEYS)
   })
 
+  it('when they follow small ones in a range or a snapshot', async () => {
+    const member = new Member()
+    await member.inShortTurns(() => member.apply(txn({ success: each((at) => put(text.encode(`k-${at}`), NO_END)) })))
+    expect((await member.inShortTurns(() => member.scan({ keysOnly: true })))?.entries).toHaveLength(2 * KEYS)
+    expect(await member.inShortTurns(() => member.snapshotBytes())).toBeGreaterThan(KEYS * LARGE.length)
+  })
+
   it.each<[string, Command]>([
     ['deleted', DELETE_ALL],
     ['replaced', txn({ success: each((at) => put(keyOf(at), NO_END)) })],
@@ -182,11 +195,7 @@ describe('no turn reads more than a few of many large values', () => {
 
   it('when a snapshot is made of them', async () => {
     const member = new Member()
-    let bytes = 0
-    await member.inShortTurns(async () => {
-      for await (const { length } of member.machine.snapshot()) bytes += length
-    })
-    expect(bytes).toBeGreaterThan(KEYS * LARGE.length)
+    expect(await member.inShortTurns(() => member.snapshotBytes())).toBeGreaterThan(KEYS * LARGE.length)
   })
 
   it('when their deletions, one in each revision, wait for a watcher that has not pulled', async () => {

@@ -1,4 +1,4 @@
-import type { ByteString, Table, TableReader, WriteBatch } from '@balsa/kv'
+import type { ByteString, Page, Table, TableRange, TableReader, WriteBatch } from '@balsa/kv'
 import { describe, expect, it } from 'vitest'
 import { Generation } from './generation.js'
 import { LayeredReader } from './layered-reader.js'
@@ -89,9 +89,9 @@ describe('a reader through overlays', () => {
     const asked: (readonly [string, string | null])[] = []
     const file = {
       ...NO_FILE,
-      entries: (_: Table, from: ByteString, to: ByteString | null) => {
+      fill: (page: Page, _: Table, { from, to }: TableRange) => {
         asked.push([from, to])
-        return []
+        return page
       },
     }
     const generation = new Generation()
@@ -110,17 +110,34 @@ describe('a reader through overlays', () => {
     ])
   })
 
+  it('reads no more of the file than the bytes of a page, and goes on behind what is gone', () => {
+    const inFile = Array.from({ length: 100 }, (_, at) => ({ key: keyOf(at), value: new Uint8Array(1000) }))
+    let read = 0
+    const file = {
+      ...NO_FILE,
+      fill: (page: Page, _: Table, { from }: TableRange) => {
+        read += page.addAll(inFile.filter(({ key }) => key >= from)).entries.length
+        return page
+      },
+    }
+    const generation = new Generation()
+    generation.begin(1, Number.POSITIVE_INFINITY)
+    generation.set('current', keyOf(1), null)
+    const page = new LayeredReader([generation], file).page('current', { from: '', to: null }, 100, 2500)
+    expect([page.map(({ key }) => key), read]).toEqual([[0, 2, 3].map(keyOf), 6])
+  })
+
   it('passes the keys that were taken from the front of a queue once, in both directions', () => {
     const jobs = Array.from({ length: 1000 }, (_, at) => keyOf(at))
     const fileKeys = [...jobs, 'last']
     let passed = 0
     const file = {
       ...NO_FILE,
-      entries: (_: Table, from: ByteString, to: ByteString | null, reverse: boolean, limit: number) => {
+      fill: (page: Page, _: Table, { from, to, reverse }: TableRange) => {
         const found = fileKeys.filter((key) => key >= from && (to === null || key < to))
-        const entries = (reverse ? found.reverse() : found).slice(0, limit).map((key) => ({ key, value: bytes(key) }))
-        passed += entries.length
-        return entries
+        page.addAll((reverse === true ? found.reverse() : found).map((key) => ({ key, value: bytes(key) })))
+        passed += page.entries.length
+        return page
       },
     }
     const generation = new Generation()

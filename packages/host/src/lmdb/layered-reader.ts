@@ -3,6 +3,7 @@ import {
   countedKeys,
   type CountedKeys,
   type OrderedMapEntry,
+  Page,
   type Table,
   type TableEntry,
   type TableRange,
@@ -19,7 +20,8 @@ interface Piece {
   readonly value: Uint8Array | null
 }
 
-type Fetch = (from: ByteString, to: ByteString | null, limit: number) => readonly Piece[]
+/** Unless it `isFull` the range has no more. */
+type Fetch = (range: TableRange, limit: number) => { readonly entries: readonly Piece[]; readonly isFull: boolean }
 
 /**
  * Whoever goes on behind a piece is likely to pass many that are gone: each further piece is twice as long, up to this. Values may be
@@ -66,18 +68,18 @@ class Source {
   }
 
   #more({ from, to }: TableRange): void {
-    const limit = this.#limit
-    const pieces = this.#fetch(from, to, limit)
-    this.#pieces = pieces
+    const [limit, reverse] = [this.#limit, this.#reverse]
+    const { entries, isFull } = this.#fetch({ from, to, reverse }, limit)
+    this.#pieces = entries
     this.#at = 0
     this.#limit = Math.max(limit, Math.min(2 * limit, this.#longest))
-    const last = pieces.at(-1)
-    if (last === undefined || pieces.length < limit) this.#stretch = this.#next()
-    else this.#stretch = this.#reverse ? { from, to: last.key } : { from: `${last.key}\0`, to }
+    const last = entries.at(-1)
+    if (last === undefined || !isFull) this.#stretch = this.#next()
+    else this.#stretch = reverse ? { from, to: last.key } : { from: `${last.key}\0`, to }
   }
 }
 
-type FileView = Pick<BufferedView, 'get' | 'peek' | 'has' | 'entries' | 'countSome'>
+type FileView = Pick<BufferedView, 'get' | 'peek' | 'has' | 'fill' | 'countSome'>
 
 /** More changes than a key in so many are counted by reading all keys: to look for each in the file would take longer. */
 const KEYS_PER_CHANGE = 4
@@ -110,12 +112,12 @@ export class LayeredReader implements TableReader {
     return this.#view.peek(table, key)
   }
 
-  page(table: Table, range: TableRange, limit: number): readonly TableEntry[] {
-    return this.#read(table, range, limit, true)
+  page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
+    return this.#fill(new Page(limit, mostBytes), table, range, true).entries
   }
 
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[] {
-    return this.#read(table, range, limit, false).map(({ key }) => key)
+    return this.#fill(new Page(limit), table, range, false).entries.map(({ key }) => key)
   }
 
   countSome(table: Table, { from, to }: TableRange, most: number): CountedKeys {
@@ -139,10 +141,9 @@ export class LayeredReader implements TableReader {
     return changes
   }
 
-  #read(table: Table, range: TableRange, limit: number, withValues: boolean): readonly TableEntry[] {
+  #fill(page: Page, table: Table, range: TableRange, withValues: boolean): Page {
     const { from, to, reverse = false } = range
-    const inFile = (start: ByteString, end: ByteString | null, most: number): TableEntry[] =>
-      this.#view.entries(table, start, end, reverse, most, withValues)
+    const { entriesLeft: limit, bytesLeft: mostBytes } = page
     const longest = withValues ? LONGEST_PIECE.values : LONGEST_PIECE.keys
     const gaps: Gaps[] = []
     const sources: Source[] = []
@@ -153,31 +154,34 @@ export class LayeredReader implements TableReader {
         key,
         value: place === REMOVED ? null : withValues ? (slab.read(place) ?? null) : NOTHING,
       })
-      const fetch: Fetch = (start, end, most) => places[table].page(start, end, reverse, most).map(pieceOf)
+      const fetch: Fetch = (part, most) => {
+        const entries = places[table].page(part.from, part.to, reverse, most).map(pieceOf)
+        return { entries, isFull: entries.length === most }
+      }
       sources.push(new Source(fetch, [...gaps], range, limit, longest))
     }
-    if (sources.length === 0) return inFile(from, to, limit)
+    if (sources.length === 0) return this.#view.fill(page, table, range, withValues)
+    const inFile: Fetch = (part, most) => this.#view.fill(new Page(most, mostBytes), table, part, withValues)
     const known = this.#overlays[0]?.gaps[table]
-    return merge([...sources, new Source(inFile, gaps, range, limit, longest)], range, limit, (gap) => known?.add(gap))
+    return merge(page, [...sources, new Source(inFile, gaps, range, limit, longest)], range, (gap) => known?.add(gap))
   }
 }
 
 /**
- * The first `limit` living keys. Of sources that have the same key, the first one speaks. Long stretches in which nothing lives are told to
- * `onGap`, so that the next reader gets over them: at the beginning of a queue whose first entries are taken again and again everybody
- * would pass all that were taken lately.
+ * Fills the page with the first living keys. Of sources that have the same key, the first one speaks. Long stretches in which nothing lives
+ * are told to `onGap`, so that the next reader gets over them: at the beginning of a queue whose first entries are taken again and again
+ * everybody would pass all that were taken lately.
  */
-function merge(sources: readonly Source[], range: TableRange, limit: number, onGap: (gap: Gap) => void): TableEntry[] {
+function merge(page: Page, sources: readonly Source[], range: TableRange, onGap: (gap: Gap) => void): Page {
   const { reverse = false } = range
-  const merged: TableEntry[] = []
   let deletions = 0
   let highest: ByteString = ''
   /** `next`: the living key at which the stretch ends; undefined = the range does. */
   const endStretch = (next?: ByteString): void => {
-    if (deletions >= NOTED_DELETIONS) onGap(stretchBetween(range, merged.at(-1)?.key, next, highest))
+    if (deletions >= NOTED_DELETIONS) onGap(stretchBetween(range, page.entries.at(-1)?.key, next, highest))
     deletions = 0
   }
-  while (merged.length < limit) {
+  while (!page.isFull) {
     let next: Piece | undefined
     for (const { first } of sources) {
       if (first === undefined || first.key === next?.key) continue
@@ -195,9 +199,9 @@ function merge(sources: readonly Source[], range: TableRange, limit: number, onG
       continue
     }
     endStretch(key)
-    merged.push({ key, value })
+    page.add({ key, value })
   }
-  return merged
+  return page
 }
 
 /**

@@ -8,7 +8,7 @@
  * transaction, and does nothing when it is not: what is in the file is always the beginning of what was written, whole units only. One of
  * very many changes comes in several steps, each as a unit; see staged-changes.ts.
  */
-import { type ByteString, perTable, type Table, TABLES } from '@balsa/kv'
+import { type ByteString, Page, perTable, type Table, TABLES } from '@balsa/kv'
 import { BalsaError, invariant } from '@balsa/raft'
 import { BufferedView } from './change-buffer/buffered-view.js'
 import { BUFFERED_TABLE } from './change-buffer/format.js'
@@ -121,7 +121,7 @@ export class LmdbFile {
     this.changeBuffer = root.openDB({ ...inTables, name: CHANGE_BUFFER })
     const tables = new LmdbView(this, null)
     this.view = new BufferedView(tables)
-    this.#untouched = new Set(TABLES.filter((table) => tables.entries(table, '', null, false, 1, false).length === 0))
+    this.#untouched = new Set(TABLES.filter((table) => !tables.fill(new Page(1), table, { from: '', to: null }, false).isFull))
     const state = this.#readOwn(this.#state, STATE_KEY)
     this.#isNew = state === undefined
     if (this.view.bufferedChanges === 0 && this.changeBuffer.getStats().entryCount > 1)

@@ -1,4 +1,4 @@
-import { behindPrefix, type ByteString, countedKeys, type CountedKeys, type Table, type TableEntry } from '@balsa/kv'
+import { behindPrefix, type ByteString, countedKeys, type CountedKeys, Page, type Table, type TableRange } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
 import { checkedValue } from './checksum.js'
 import type { EngineTable, RangeOptions, ReadBuffer, ReadOptions, Transaction } from './engine.js'
@@ -75,20 +75,15 @@ export class LmdbView {
     return value
   }
 
-  /** As TableReader.page; without `withValues` all values are empty. */
-  entries(table: Table, from: ByteString, to: ByteString | null, reverse: boolean, limit: number, withValues: boolean): TableEntry[] {
-    const found: TableEntry[] = []
-    if ((to !== null && from >= to) || this.#file.isUntouched(table)) return found
-    const visit: Visit = (key, value) => {
-      found.push({ key, value })
-      return found.length < limit
-    }
+  /** Fills an empty page as TableReader.page does; without `withValues` all values are empty. */
+  fill(page: Page, table: Table, { from, to, reverse = false }: TableRange, withValues: boolean): Page {
+    if ((to !== null && from >= to) || this.#file.isUntouched(table)) return page
     try {
-      this.#walk(rootSpace(table), '', from, to, reverse, withValues, visit)
+      this.#walk(rootSpace(table), '', from, to, reverse, withValues, (key, value) => page.add({ key, value }))
     } catch (error) {
       throw this.#file.readFailure(error)
     }
-    return found
+    return page
   }
 
   /**
@@ -116,7 +111,7 @@ export class LmdbView {
     try {
       return this.#hasLongKeys()
         ? countedKeys(
-            this.entries(table, from, to, false, most, false).map(({ key }) => key),
+            this.fill(new Page(most), table, { from, to }, false).entries.map(({ key }) => key),
             most,
           )
         : this.#skipSome(table, from, to, most)

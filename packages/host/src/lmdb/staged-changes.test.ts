@@ -1,7 +1,7 @@
 import { copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Table } from '@balsa/kv'
+import { Page, type Table } from '@balsa/kv'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Unit } from './generation.js'
 import { loadEngine } from './engine.js'
@@ -37,7 +37,9 @@ function large(appliedIndex: number): Unit {
 
 const contentOf = ({ view }: LmdbFile): string =>
   (['current', 'past', 'history'] as const)
-    .map((table: Table) => view.entries(table, '', null, false, 2 * CHANGES, true).map(({ key, value }) => `${key}=${String(value)}`))
+    .map((table: Table) =>
+      view.fill(new Page(2 * CHANGES), table, { from: '', to: null }, true).entries.map(({ key, value }) => `${key}=${String(value)}`),
+    )
     .join('\n')
 
 describe('a piece of changes', () => {

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { TABLES, type Table } from '@balsa/kv'
+import { Page, TABLES, type Table } from '@balsa/kv'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { BUFFER_LIMITS } from './change-buffer/limits.js'
@@ -35,7 +35,9 @@ function piecesOf(changes: readonly Change[], perPiece: number): Uint8Array[] {
 
 const contentOf = (file: LmdbFile): string[] =>
   TABLES.flatMap((table) =>
-    file.view.entries(table, '', null, false, 100_000, true).map(({ key, value }) => `${table} ${key} ${value.length} ${value[0]}`),
+    file.view
+      .fill(new Page(100_000), table, { from: '', to: null }, true)
+      .entries.map(({ key, value }) => `${table} ${key} ${value.length} ${value[0]}`),
   )
 
 const change: fc.Arbitrary<Change> = fc.record({
@@ -89,7 +91,7 @@ describe('the thread that writes', () => {
       for (let at = 0; at < 10_000; at += 2) half.add('current', `key${at}`, null)
       await file.append(half, round + 1)
       file.renew()
-      expect(file.view.entries('current', '', null, false, 20_000, false)).toHaveLength(5000)
+      expect(file.view.fill(new Page(20_000), 'current', { from: '', to: null }, false).entries).toHaveLength(5000)
     }
     await file.close()
   })

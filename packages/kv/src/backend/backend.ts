@@ -80,10 +80,11 @@ export interface CountedKeys {
 export interface TableReader {
   get(table: Table, key: ByteString): Uint8Array | undefined
   /**
-   * The first entries of the range, at most `limit` (at least 1). A next page begins behind the last key: `from` = key + '\0', or in
-   * reverse `to` = key. Fewer than `limit` means that there are no more.
+   * The first entries of the range: `limit` of them, or up to the one with which their values have `mostBytes` or more (both are at least
+   * 1). A page that reaches neither has all that there are. A next one begins behind the last key: `from` = key + '\0', or in reverse
+   * `to` = key.
    */
-  page(table: Table, range: TableRange, limit: number): readonly TableEntry[]
+  page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[]
   /** As `page`, without reading values. */
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[]
   /**

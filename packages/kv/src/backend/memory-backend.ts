@@ -14,6 +14,7 @@ import {
 } from './backend.js'
 import type { ByteString } from './byte-string.js'
 import { OrderedMap, type OrderedMapReader } from './ordered-map.js'
+import { Page } from './page.js'
 import { demandEntry, ReaderSnapshot, ReadThrough } from './read-through.js'
 
 type Maps = Readonly<Record<Table, OrderedMap<Uint8Array>>>
@@ -38,8 +39,8 @@ class MapsReader implements TableReader {
     return this.maps[table].get(key)
   }
 
-  page(table: Table, { from, to, reverse = false }: TableRange, limit: number): readonly TableEntry[] {
-    return this.maps[table].page(from, to, reverse, limit)
+  page(table: Table, { from, to, reverse = false }: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
+    return new Page(limit, mostBytes).addAll(this.maps[table].page(from, to, reverse, limit)).entries
   }
 
   keys(table: Table, { from, to, reverse = false }: TableRange, limit: number): readonly ByteString[] {

@@ -20,8 +20,8 @@ export abstract class ReadThrough implements TableReader {
     return this.reader().get(table, key)
   }
 
-  page(table: Table, range: TableRange, limit: number): readonly TableEntry[] {
-    return this.reader().page(table, range, limit)
+  page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
+    return this.reader().page(table, range, limit, mostBytes)
   }
 
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[] {

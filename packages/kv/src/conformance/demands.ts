@@ -24,15 +24,21 @@ export function demandCode(work: () => unknown, code: ErrorCode, what: string): 
   throw new Error(`${what}: does not fail`)
 }
 
-/** All of a table, page by page. */
+/** All of a table, page by page. Small values end a page by their number, others by their bytes. */
 export function entriesOf(reader: TableReader, table: Table, reverse = false, limit = 7): [string, string][] {
+  const mostBytes = 30 * limit
   const found: [string, string][] = []
   let from = ''
   let to: string | null = null
   for (;;) {
-    const page = reader.page(table, { from, to, reverse }, limit)
-    for (const entry of page) found.push([entry.key, textOf(entry.value) ?? ''])
-    if (page.length < limit) return found
+    const page = reader.page(table, { from, to, reverse }, limit, mostBytes)
+    let bytes = 0
+    for (const entry of page) {
+      demand(bytes < mostBytes, 'a page ends with the entry that brings it to its bytes')
+      bytes += entry.value.length
+      found.push([entry.key, textOf(entry.value) ?? ''])
+    }
+    if (page.length < limit && bytes < mostBytes) return found
     const last = page.at(-1)
     demand(last !== undefined, 'a full page is not empty')
     if (reverse) to = last.key

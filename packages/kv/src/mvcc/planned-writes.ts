@@ -1,6 +1,7 @@
 import type { CountedKeys, TableEntry, TableRange, TableReader, Table } from '../backend/backend.js'
 import { countedKeys } from '../backend/all-of.js'
 import type { ByteString } from '../backend/byte-string.js'
+import { Page } from '../backend/page.js'
 import { type Bounds, boundsOf, ENTRY_BYTES, isIn, type KeyRange, type RangeRequest } from './range.js'
 import { VersionReader } from './reader.js'
 
@@ -52,29 +53,29 @@ class Untouched implements TableReader {
     return this.#gaps.some((gap) => isIn(gap, key)) ? undefined : this.#tables.get(table, key)
   }
 
-  page(table: Table, range: TableRange, limit: number): readonly TableEntry[] {
-    return this.#around(range, limit, (part, most) => this.#tables.page(table, part, most))
+  page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
+    const page = new Page(limit, mostBytes)
+    for (const part of this.#partsOf(range)) if (page.addAll(this.#tables.page(table, part, page.entriesLeft, page.bytesLeft)).isFull) break
+    return page.entries
   }
 
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[] {
-    return this.#around(range, limit, (part, most) => this.#tables.keys(table, part, most))
+    const keys: ByteString[] = []
+    for (const part of this.#partsOf(range)) if (keys.push(...this.#tables.keys(table, part, limit - keys.length)) === limit) break
+    return keys
   }
 
   countSome(table: Table, { from, to }: TableRange, most: number): CountedKeys {
     return countedKeys(this.keys(table, { from, to }, most), most)
   }
 
-  #around<Found>(range: TableRange, limit: number, read: (part: TableRange, most: number) => readonly Found[]): readonly Found[] {
-    const found: Found[] = []
-    const parts = this.#partsOf(range)
-    for (const part of range.reverse === true ? parts.reverse() : parts) {
-      found.push(...read(part, limit - found.length))
-      if (found.length === limit) break
-    }
-    return found
+  /** In the order in which the range is read. */
+  #partsOf(range: TableRange): readonly TableRange[] {
+    const parts = this.#ascendingParts(range)
+    return range.reverse === true ? parts.reverse() : parts
   }
 
-  #partsOf(range: TableRange): TableRange[] {
+  #ascendingParts(range: TableRange): TableRange[] {
     const parts: TableRange[] = []
     let { from } = range
     for (const gap of this.#gaps) {

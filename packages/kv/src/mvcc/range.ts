@@ -1,4 +1,4 @@
-import { PAGE_BYTES, type Pages } from '../backend/all-of.js'
+import { PAGE_BYTES } from '../backend/page.js'
 import type { TableEntry, TableRange } from '../backend/backend.js'
 import { type ByteString, bytesEqual, compareBytes, keyToString } from '../backend/byte-string.js'
 import { SEEN_KEY_BYTES } from '../limits.js'
@@ -348,7 +348,7 @@ class SingleKey implements Walk {
 class CurrentWalk implements Walk {
   readonly #reader: VersionReader
   readonly #reverse: boolean
-  readonly #pages: Pages
+  readonly #pageKeys: number
   #from: ByteString
   #to: ByteString | null
   #isCounted = false
@@ -358,11 +358,11 @@ class CurrentWalk implements Walk {
     this.#from = from
     this.#to = to
     this.#reverse = reverse
-    this.#pages = reader.pages(pageKeys)
+    this.#pageKeys = pageKeys
   }
 
   next(): readonly KeyEntry[] | null {
-    const page = this.#pages.first(this.#range())
+    const page = this.#reader.page(this.#range(), this.#pageKeys)
     const last = page.at(-1)
     if (last === undefined) return null
     this.#passed(last.key)
@@ -390,7 +390,6 @@ class CurrentWalk implements Walk {
 
 /** At an old revision: the keys that live now and those that were deleted, merged. */
 class PastWalk implements Walk {
-  readonly #pages: Pages
   /** Living keys that were read, and are not passed yet. */
   readonly #ahead: TableEntry[] = []
   readonly #reader: VersionReader
@@ -405,7 +404,6 @@ class PastWalk implements Walk {
     this.#to = to
     this.#reverse = reverse
     this.#revision = revision
-    this.#pages = reader.pages(PAGE_KEYS)
   }
 
   /**
@@ -414,7 +412,7 @@ class PastWalk implements Walk {
    */
   next(): readonly KeyEntry[] | null {
     const ahead = this.#ahead
-    if (ahead.length === 0) ahead.push(...this.#pages.first({ from: this.#from, to: this.#to, reverse: this.#reverse }))
+    if (ahead.length === 0) ahead.push(...this.#reader.page({ from: this.#from, to: this.#to, reverse: this.#reverse }, PAGE_KEYS))
     const areAllPassed = ahead.length === 0
     let past = this.#nextPast()
     if (areAllPassed && past === undefined) return null

@@ -1,7 +1,7 @@
 import { invariant } from '@balsa/raft'
-import { Pages } from '../backend/all-of.js'
-import type { TableReader } from '../backend/backend.js'
+import type { TableEntry, TableRange, TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
+import { PAGE_BYTES } from '../backend/page.js'
 import { EventFinder } from './history.js'
 import type { HistoryBlock } from './history-block.js'
 import { decodeRecord, type KeyRecord, type StoredRecord } from './record.js'
@@ -35,9 +35,11 @@ export class VersionReader {
     return decodeRecord(bytes)
   }
 
-  /** Of the living keys, with `most` in each at most. */
-  pages(most: number): Pages {
-    return new Pages(this.tables, 'current', most, (bytes) => this.noteRead(bytes))
+  /** The first living keys of the range: `limit` at most, fewer of large values; none = it has none. */
+  page(range: TableRange, limit: number): readonly TableEntry[] {
+    const page = this.tables.page('current', range, limit, PAGE_BYTES)
+    for (const { value } of page) this.noteRead(value.length)
+    return page
   }
 
   /** Of records that somebody has read from the tables himself. */

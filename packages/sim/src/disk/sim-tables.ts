@@ -96,8 +96,8 @@ export class SimTables implements Backend {
     return this.#inner.get(table, key)
   }
 
-  page(table: Table, range: TableRange, limit: number): readonly TableEntry[] {
-    return this.#inner.page(table, range, limit)
+  page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
+    return this.#inner.page(table, range, limit, mostBytes)
   }
 
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[] {

@@ -1,4 +1,4 @@
-import type { ByteString, CountedKeys, Table, TableEntry } from '@balsa/kv'
+import { type ByteString, type CountedKeys, Page, type Table, type TableRange } from '@balsa/kv'
 import { copyOf } from '../copy-of.js'
 import type { LmdbView } from '../lmdb-view.js'
 import { BUFFERED_TABLE } from './format.js'
@@ -50,22 +50,23 @@ export class BufferedView {
     return value === undefined ? this.#tables.has(table, key) : value !== null
   }
 
-  entries(table: Table, from: ByteString, to: ByteString | null, reverse: boolean, limit: number, withValues: boolean): TableEntry[] {
-    if (this.#isPlain(table)) return this.#tables.entries(table, from, to, reverse, limit, withValues)
-    const found: TableEntry[] = []
-    for (let [low, high, most] = [from, to, limit]; ; most = Math.max(FURTHER_KEYS, limit - found.length)) {
+  fill(page: Page, table: Table, range: TableRange, withValues: boolean): Page {
+    if (this.#isPlain(table)) return this.#tables.fill(page, table, range, withValues)
+    const { reverse = false } = range
+    const mostBytes = page.bytesLeft
+    for (let [low, high, most] = [range.from, range.to, page.entriesLeft]; ; most = Math.max(FURTHER_KEYS, page.entriesLeft)) {
       // The table first: where its page ends, nothing more of the buffer has to be read.
-      const page = this.#tables.entries(table, low, high, reverse, most, withValues)
-      const last = page.length < most ? undefined : page.at(-1)?.key
+      const { entries, isFull } = this.#tables.fill(new Page(most, mostBytes), table, { from: low, to: high, reverse }, withValues)
+      const last = isFull ? entries.at(-1)?.key : undefined
       const covered = last === undefined ? { from: low, to: high } : reverse ? { from: last, to: high } : { from: low, to: `${last}\0` }
       try {
-        for (const { key, value } of merged([this.#buffer.within({ ...covered, reverse }, withValues), page.values()], reverse)) {
-          if (value !== null && found.push({ key, value }) === limit) return found
+        for (const { key, value } of merged([this.#buffer.within({ ...covered, reverse }, withValues), entries.values()], reverse)) {
+          if (value !== null && !page.add({ key, value })) return page
         }
       } catch (error) {
         throw this.#tables.failure(error)
       }
-      if (last === undefined) return found
+      if (last === undefined) return page
       if (reverse) high = last
       else low = `${last}\0`
     }
