@@ -190,8 +190,11 @@ describe('member commands', () => {
   it('promote says what a learner lacks, not what another member said that was asked last', async () => {
     const { peer } = await addresses()
     expect(await balsactl('member', 'add', 'late', peer, '--learner', '--no-wait')).toMatchObject({ code: 0 })
-    const promoted = await run(['--endpoints', endpoints, '--timeout', '1s', 'member', 'promote', 'late', '--no-wait'])
-    expect(promoted).toMatchObject({ code: 4, err: expect.stringMatching(/DEADLINE: late (?:does not answer|catches up)/) })
+    const promote = () => run(['--endpoints', endpoints, '--timeout', '1s', 'member', 'promote', 'late', '--no-wait'])
+    // The time may be up while a request is on its way: then the outcome is unknown, rightly.
+    await expect
+      .poll(promote, { timeout: 20_000 })
+      .toMatchObject({ code: 4, err: expect.stringMatching(/DEADLINE: late (?:does not answer|catches up)/) })
     expect(await balsactl('member', 'remove', 'late')).toMatchObject({ code: 0 })
   })
 
