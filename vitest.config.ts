@@ -21,6 +21,6 @@ export default defineConfig({
     maxWorkers: '100%',
     // Files share their worker's modules: to load and compile them anew for each took a quarter of the time. So no `vi.mock`.
     isolate: false,
-    testTimeout: 60_000,
+    testTimeout: 120_000,
   },
 })

@@ -18,18 +18,26 @@ import { root, run, tool } from './processes.mjs'
 
 const minutes = 60_000
 
+/**
+ * For what has virtual time, to which it does not matter how slowly it runs. It gets the CPU time that the other suites leave while they
+ * wait for timers and disks, so it may take as long as all of them.
+ */
+const BACKGROUND = { background: true, deadlineMs: 50 * minutes }
+
 /** @type {readonly Suite[]} */
 export const suites = [
   { name: 'build', run: program([process.execPath, 'scripts/build.mjs']) },
   { name: 'lab', ...inBackground([process.execPath, 'scripts/lab.mjs', '--quiet', '--no-build']) },
   { name: 'sim', ...inBackground([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300']) },
   { name: 'tidy', run: vitest(['tests/tidy']) },
-  { name: 'unit', run: vitest(['--exclude=tests/**'], { deadlineMs: 25 * minutes }) },
+  { name: 'unit', run: vitest(['--exclude=tests/**', '--exclude=packages/{raft,sim}/**'], { deadlineMs: 25 * minutes }) },
   {
     name: 'integration',
     run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**', '--exclude=tests/process/**'], { mayBeEmpty: true }),
   },
-  { name: 'mutants', run: program([process.execPath, 'scripts/mutants.mjs', '--no-build', '--quick'], { deadlineMs: 15 * minutes }) },
+  // Only now: each of their steps has a limit of ten minutes, and `unit` leaves them hardly any time. `process` waits most of its own.
+  { name: 'mutants', ...inBackground([process.execPath, 'scripts/mutants.mjs', '--no-build', '--quick']) },
+  { name: 'unit-virtual', background: true, run: vitest(['packages/raft/', 'packages/sim/', `--testTimeout=${10 * minutes}`], BACKGROUND) },
   { name: 'process', run: nodeTest('tests/process', { deadlineMs: 25 * minutes }) },
 ]
 
@@ -45,28 +53,25 @@ export function program(command, options = {}) {
   }
 }
 
-/**
- * A program with virtual time, to which it does not matter how slowly it runs. It gets the CPU time that the other suites leave while they
- * wait for timers and disks, so it may take as long as all of them.
- * @param {readonly string[]} command
- */
+/** @param {readonly string[]} command */
 function inBackground(command) {
-  return { background: true, run: program(command, { background: true, deadlineMs: 50 * minutes }) }
+  return { background: true, run: program(command, BACKGROUND) }
 }
 
 /**
  * Vitest with these filters and flags. Counted from its JSON report, not from its text.
  * @param {readonly string[]} filters
- * @param {{ deadlineMs?: number, mayBeEmpty?: boolean }} [options]
+ * @param {{ deadlineMs?: number, mayBeEmpty?: boolean, background?: boolean }} [options]
  */
 export function vitest(filters, options = {}) {
-  const { deadlineMs = 5 * minutes, mayBeEmpty = false } = options
+  const { deadlineMs = 5 * minutes, mayBeEmpty = false, background = false } = options
   return async () => {
     const folder = mkdtempSync(join(tmpdir(), 'balsa-test-'))
     const report = join(folder, 'report.json')
     try {
       const reporters = ['--reporter=dot', '--reporter=json', `--outputFile.json=${report}`]
-      const { exitCode, output } = await run([tool('vitest'), 'run', '--passWithNoTests', ...reporters, ...filters], { deadlineMs })
+      const command = [tool('vitest'), 'run', '--passWithNoTests', ...reporters, ...filters]
+      const { exitCode, output } = await run(command, { deadlineMs, background })
       return countVitest(readReport(report), exitCode, output, mayBeEmpty)
     } finally {
       rmSync(folder, { recursive: true, force: true })

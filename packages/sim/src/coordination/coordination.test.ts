@@ -110,5 +110,5 @@ describe('a lock in a simulated cluster', () => {
     expect(tally.acquired).toBeGreaterThan(10)
     expect(tally.written).toBeGreaterThan(100)
     expect(tally.lost + tally.fenced).toBeGreaterThan(1)
-  }, 120_000)
+  })
 })

@@ -114,7 +114,7 @@ describe('a command that takes every member seconds', () => {
     for (const id of cluster.members.keys()) expect(cluster.keysOf(id)).toBe(1)
     expect((await cluster.answered(reading)).count).toBe(0)
     expect(finished.sort()).toEqual(['put', 'read 0'])
-  }, 60_000)
+  })
 
   it('is done again, from its beginning, by a member that crashed in the middle of it; and others go on without it', async () => {
     const cluster = new Cluster(2)
@@ -133,5 +133,5 @@ describe('a command that takes every member seconds', () => {
     await passTime(cluster.world, cluster.world.nowMs + 20_000, 100)
     for (const id of cluster.members.keys()) expect(cluster.keysOf(id)).toBe(0)
     expect(new Set([...cluster.members.values()].map(({ machine }) => machine.stateHash)).size).toBe(1)
-  }, 60_000)
+  })
 })

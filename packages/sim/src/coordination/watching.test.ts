@@ -136,5 +136,5 @@ describe('watches in a simulated cluster', () => {
     // Members must have come back, and have been given the state of another one while they ran.
     expect(lives).toBeGreaterThan(3 * SEEDS)
     expect(restores).toBeGreaterThan(0)
-  }, 120_000)
+  })
 })

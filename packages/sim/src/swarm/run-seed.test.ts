@@ -23,7 +23,7 @@ async function traced(seed: number, options: RunOptions): Promise<{ readonly rep
 }
 
 describe('a simulated run', () => {
-  it('is the same for the same seed, byte for byte', { timeout: 120_000 }, async () => {
+  it('is the same for the same seed, byte for byte', async () => {
     for (const seed of [3, 8, 21]) {
       const first = await traced(seed, {})
       const second = await traced(seed, {})
@@ -33,9 +33,7 @@ describe('a simulated run', () => {
     }
   })
 
-  it('lets every promise go on as far as it can before time moves: a host that does it exactly gives the same trace', {
-    timeout: 120_000,
-  }, async () => {
+  it('lets every promise go on as far as it can before time moves: a host that does it exactly gives the same trace', async () => {
     const settle = (then: () => void): void => void setImmediate(then)
     for (const seed of [2, 5, 12]) {
       const own = await traced(seed, {})
@@ -72,7 +70,6 @@ describe('a simulated run', () => {
 
   it.each<Profile>(['default', 'elections', 'disk', 'snapshots', 'network', 'membership', 'store', 'calm'])(
     'finds nothing with the profile %s',
-    { timeout: 120_000 },
     async (profile) => {
       for (const seed of [900, 901]) {
         const { violation, operations } = await runSeed(seed, { profile, globals: globalThis })
