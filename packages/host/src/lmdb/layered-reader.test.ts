@@ -7,7 +7,7 @@ import { newDirectory, open } from './lmdb-backend.test-support.js'
 const KEYS = 1000
 const SEED = 20_261_220
 
-const NO_FILE = { get: () => undefined, peek: () => undefined, has: () => false, countSome: () => ({ keys: 0, rest: null }) }
+const NO_FILE = { get: () => undefined, peek: () => undefined, lengthOf: () => undefined, countSome: () => ({ keys: 0, rest: null }) }
 
 const keyOf = (at: number): ByteString => `k${String(at).padStart(4, '0')}`
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -110,23 +110,6 @@ describe('a reader through overlays', () => {
     ])
   })
 
-  it('reads no more of the file than the bytes of a page, and goes on behind what is gone', () => {
-    const inFile = Array.from({ length: 100 }, (_, at) => ({ key: keyOf(at), value: new Uint8Array(1000) }))
-    let read = 0
-    const file = {
-      ...NO_FILE,
-      fill: (page: Page, _: Table, { from }: TableRange) => {
-        read += page.addAll(inFile.filter(({ key }) => key >= from)).entries.length
-        return page
-      },
-    }
-    const generation = new Generation()
-    generation.begin(1, Number.POSITIVE_INFINITY)
-    generation.set('current', keyOf(1), null)
-    const page = new LayeredReader([generation], file).page('current', { from: '', to: null }, 100, 2500)
-    expect([page.map(({ key }) => key), read]).toEqual([[0, 2, 3].map(keyOf), 6])
-  })
-
   it('passes the keys that were taken from the front of a queue once, in both directions', () => {
     const jobs = Array.from({ length: 1000 }, (_, at) => keyOf(at))
     const fileKeys = [...jobs, 'last']
@@ -135,7 +118,7 @@ describe('a reader through overlays', () => {
       ...NO_FILE,
       fill: (page: Page, _: Table, { from, to, reverse }: TableRange) => {
         const found = fileKeys.filter((key) => key >= from && (to === null || key < to))
-        page.addAll((reverse === true ? found.reverse() : found).map((key) => ({ key, value: bytes(key) })))
+        page.addAll((reverse === true ? found.reverse() : found).slice(0, page.entriesLeft).map((key) => ({ key, value: bytes(key) })))
         passed += page.entries.length
         return page
       },

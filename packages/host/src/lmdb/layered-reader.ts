@@ -9,25 +9,23 @@ import {
   type TableRange,
   type TableReader,
 } from '@balsa/kv'
-import type { BufferedView } from './change-buffer/buffered-view.js'
+import { invariant } from '@balsa/raft'
+import { type BufferedView, MOST_COUNTING_BYTES } from './change-buffer/buffered-view.js'
 import { around, type Gap, type Gaps } from './gaps.js'
 import type { Overlay } from './generation.js'
 import { REMOVED } from './slab.js'
 
 interface Piece {
   readonly key: ByteString
-  /** Null = the key is gone. */
-  readonly value: Uint8Array | null
+  /** Null = the key is gone. Absent = it lives, and was not read: it may be large, and a newer source may have the key. */
+  readonly value?: Uint8Array | null
 }
 
 /** Unless it `isFull` the range has no more. */
 type Fetch = (range: TableRange, limit: number) => { readonly entries: readonly Piece[]; readonly isFull: boolean }
 
-/**
- * Whoever goes on behind a piece is likely to pass many that are gone: each further piece is twice as long, up to this. Values may be
- * large.
- */
-const LONGEST_PIECE = { keys: 256, values: 16 }
+/** Whoever goes on behind a piece is likely to pass many that are gone: each further piece is twice as long, up to this. */
+const LONGEST_PIECE = 256
 /** So many deleted keys in a row are worth a note of where nothing lives. */
 const NOTED_DELETIONS = 16
 
@@ -36,7 +34,6 @@ class Source {
   readonly #fetch: Fetch
   readonly #rest: Iterator<TableRange, void>
   readonly #reverse: boolean
-  readonly #longest: number
   #limit: number
   /** Where it is being read; undefined = it has ended. */
   #stretch: TableRange | undefined
@@ -44,12 +41,11 @@ class Source {
   #at = 0
 
   /** `gaps`: of the source itself and of all that speak before it. */
-  constructor(fetch: Fetch, gaps: readonly Gaps[], range: TableRange, limit: number, longest: number) {
+  constructor(fetch: Fetch, gaps: readonly Gaps[], range: TableRange, limit: number) {
     this.#fetch = fetch
     this.#rest = around(gaps, range)
     this.#reverse = range.reverse === true
     this.#limit = limit
-    this.#longest = longest
     this.#stretch = this.#next()
   }
 
@@ -72,14 +68,14 @@ class Source {
     const { entries, isFull } = this.#fetch({ from, to, reverse }, limit)
     this.#pieces = entries
     this.#at = 0
-    this.#limit = Math.max(limit, Math.min(2 * limit, this.#longest))
+    this.#limit = Math.max(limit, Math.min(2 * limit, LONGEST_PIECE))
     const last = entries.at(-1)
     if (last === undefined || !isFull) this.#stretch = this.#next()
     else this.#stretch = reverse ? { from, to: last.key } : { from: `${last.key}\0`, to }
   }
 }
 
-type FileView = Pick<BufferedView, 'get' | 'peek' | 'has' | 'fill' | 'countSome'>
+type FileView = Pick<BufferedView, 'get' | 'peek' | 'lengthOf' | 'fill' | 'countSome'>
 
 /** More changes than a key in so many are counted by reading all keys: to look for each in the file would take longer. */
 const KEYS_PER_CHANGE = 4
@@ -117,16 +113,26 @@ export class LayeredReader implements TableReader {
   }
 
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[] {
-    return this.#fill(new Page(limit), table, range, false).entries.map(({ key }) => key)
+    return this.#fill(new Page(limit), table, range, false).keys
   }
 
   countSome(table: Table, { from, to }: TableRange, most: number): CountedKeys {
     const inFile = this.#view.countSome(table, from, to, most)
     const changes = this.#changesIn(table, from, inFile.rest ?? to, Math.floor(most / KEYS_PER_CHANGE))
-    if (changes === null) return countedKeys(this.keys(table, { from, to }, most), most)
-    let { keys } = inFile
-    for (const [key, place] of changes) keys += Number(place !== REMOVED) - Number(this.#view.has(table, key))
-    return { keys, rest: inFile.rest }
+    const more = changes === null ? null : this.#keysAddedBy(table, changes)
+    return more === null ? countedKeys(this.keys(table, { from, to }, most), most) : { keys: inFile.keys + more, rest: inFile.rest }
+  }
+
+  /** To those of the file; null = their values there are too large to look. */
+  #keysAddedBy(table: Table, changes: ReadonlyMap<ByteString, number>): number | null {
+    let [more, readBytes] = [0, 0]
+    for (const [key, place] of changes) {
+      const bytes = this.#view.lengthOf(table, key)
+      readBytes += bytes ?? 0
+      if (readBytes > MOST_COUNTING_BYTES) return null
+      more += Number(place !== REMOVED) - Number(bytes !== undefined)
+    }
+    return more
   }
 
   /** The newest of each key that stand before the file; null = there are more than `most`. */
@@ -144,27 +150,37 @@ export class LayeredReader implements TableReader {
   #fill(page: Page, table: Table, range: TableRange, withValues: boolean): Page {
     const { from, to, reverse = false } = range
     const { entriesLeft: limit, bytesLeft: mostBytes } = page
-    const longest = withValues ? LONGEST_PIECE.values : LONGEST_PIECE.keys
     const gaps: Gaps[] = []
     const sources: Source[] = []
-    for (const { places, slab, gaps: own } of this.#overlays) {
+    for (const { places, gaps: own } of this.#overlays) {
       if (own[table].size > 0) gaps.push(own[table])
       if (places[table].size === 0 || places[table].count(from, to, 1) === 0) continue
-      const pieceOf = ({ key, value: place }: OrderedMapEntry<number>): Piece => ({
-        key,
-        value: place === REMOVED ? null : withValues ? (slab.read(place) ?? null) : NOTHING,
-      })
       const fetch: Fetch = (part, most) => {
         const entries = places[table].page(part.from, part.to, reverse, most).map(pieceOf)
         return { entries, isFull: entries.length === most }
       }
-      sources.push(new Source(fetch, [...gaps], range, limit, longest))
+      sources.push(new Source(fetch, [...gaps], range, limit))
     }
     if (sources.length === 0) return this.#view.fill(page, table, range, withValues)
-    const inFile: Fetch = (part, most) => this.#view.fill(new Page(most, mostBytes), table, part, withValues)
+    let fetches = 0
+    // Most of the first piece is wanted, as a rule.
+    const inFile: Fetch = (part, most) => {
+      if (!withValues || fetches++ === 0) return this.#view.fill(new Page(most, mostBytes), table, part, withValues)
+      const { entries, isFull } = this.#view.fill(new Page(most), table, part, false)
+      return { entries: entries.map(({ key }) => ({ key })), isFull }
+    }
     const known = this.#overlays[0]?.gaps[table]
-    return merge(page, [...sources, new Source(inFile, gaps, range, limit, longest)], range, (gap) => known?.add(gap))
+    const read = (key: ByteString): Uint8Array | undefined => (withValues ? this.get(table, key) : NOTHING)
+    return merge(page, [...sources, new Source(inFile, gaps, range, limit)], range, { read, onGap: (gap) => known?.add(gap) })
   }
+}
+
+const pieceOf = ({ key, value: place }: OrderedMapEntry<number>): Piece => (place === REMOVED ? { key, value: null } : { key })
+
+interface Merging {
+  /** For a piece without its value. */
+  readonly read: (key: ByteString) => Uint8Array | undefined
+  readonly onGap: (gap: Gap) => void
 }
 
 /**
@@ -172,7 +188,7 @@ export class LayeredReader implements TableReader {
  * are told to `onGap`, so that the next reader gets over them: at the beginning of a queue whose first entries are taken again and again
  * everybody would pass all that were taken lately.
  */
-function merge(page: Page, sources: readonly Source[], range: TableRange, onGap: (gap: Gap) => void): Page {
+function merge(page: Page, sources: readonly Source[], range: TableRange, { read, onGap }: Merging): Page {
   const { reverse = false } = range
   let deletions = 0
   let highest: ByteString = ''
@@ -191,7 +207,8 @@ function merge(page: Page, sources: readonly Source[], range: TableRange, onGap:
       endStretch()
       break
     }
-    const { key, value } = next
+    const { key, value = read(key) } = next
+    invariant(value !== undefined, 'a key of a page has a value')
     for (const source of sources) if (source.first?.key === key) source.next()
     if (value === null) {
       if (deletions === 0 || !reverse) highest = key

@@ -43,10 +43,11 @@ export class LmdbView {
     }
   }
 
-  has(table: Table, key: ByteString): boolean {
-    if (key.length > WHOLE_KEY_BYTES || this.#file.isUntouched(table)) return this.peek(table, key) !== undefined
+  /** About that of its value, which is copied for this, but not checked; undefined = there is no such key. */
+  lengthOf(table: Table, key: ByteString): number | undefined {
+    if (key.length > WHOLE_KEY_BYTES || this.#file.isUntouched(table)) return this.peek(table, key)?.length
     try {
-      return this.#file.tableOf(table).getBinaryFast(key, this.#options) !== undefined
+      return this.#file.tableOf(table).getBinaryFast(key, this.#options)?.length
     } catch (error) {
       throw this.#file.readFailure(error)
     }
@@ -94,7 +95,8 @@ export class LmdbView {
     if (this.#file.isUntouched(table)) return null
     let next = from
     const visit: Visit = (key) => {
-      if (key < next || !this.has(table, key)) throw damageIn(this.#file.path, `an entry of the table "${table}" is out of its place`)
+      if (key < next || this.lengthOf(table, key) === undefined)
+        throw damageIn(this.#file.path, `an entry of the table "${table}" is out of its place`)
       next = `${key}\0`
       return !isEnough()
     }
@@ -110,10 +112,7 @@ export class LmdbView {
     if ((to !== null && from >= to) || this.#file.isUntouched(table)) return { keys: 0, rest: null }
     try {
       return this.#hasLongKeys()
-        ? countedKeys(
-            this.fill(new Page(most), table, { from, to }, false).entries.map(({ key }) => key),
-            most,
-          )
+        ? countedKeys(this.fill(new Page(most), table, { from, to }, false).keys, most)
         : this.#skipSome(table, from, to, most)
     } catch (error) {
       throw this.#file.readFailure(error)

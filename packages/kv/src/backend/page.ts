@@ -1,4 +1,5 @@
 import type { TableEntry } from './backend.js'
+import type { ByteString } from './byte-string.js'
 
 /** Values of a page for whoever reads in steps: to read 64 of a MiB each takes longer than others should wait. */
 export const PAGE_BYTES: number = 256 * 1024
@@ -13,6 +14,10 @@ export class Page {
   constructor(limit: number, mostBytes: number = Number.POSITIVE_INFINITY) {
     this.#limit = limit
     this.#bytesLeft = mostBytes
+  }
+
+  get keys(): readonly ByteString[] {
+    return this.entries.map(({ key }) => key)
   }
 
   get entriesLeft(): number {

@@ -1,4 +1,5 @@
-import { type ByteString, type CountedKeys, Page, type Table, type TableRange } from '@balsa/kv'
+import { type ByteString, countedKeys, type CountedKeys, Page, type Table, type TableRange } from '@balsa/kv'
+import { invariant } from '@balsa/raft'
 import { copyOf } from '../copy-of.js'
 import type { LmdbView } from '../lmdb-view.js'
 import { BUFFERED_TABLE } from './format.js'
@@ -6,6 +7,8 @@ import { BufferReader, merged } from './reader.js'
 
 /** To count a change of the buffer takes as long as to count so many keys of the table, or longer. */
 const KEYS_PER_CHANGE = 8
+/** LMDB copies the value of each key that it is asked for. When a count has come to so many, the keys are listed instead. */
+export const MOST_COUNTING_BYTES: number = 1024 * 1024
 /** Read at least, when keys of the table have turned out to be gone. */
 const FURTHER_KEYS = 16
 
@@ -45,23 +48,27 @@ export class BufferedView {
     return value === undefined ? this.#tables.peek(table, key) : (value ?? undefined)
   }
 
-  has(table: Table, key: ByteString): boolean {
+  lengthOf(table: Table, key: ByteString): number | undefined {
     const value = this.#buffered(table, key)
-    return value === undefined ? this.#tables.has(table, key) : value !== null
+    return value === undefined ? this.#tables.lengthOf(table, key) : value?.length
   }
 
   fill(page: Page, table: Table, range: TableRange, withValues: boolean): Page {
     if (this.#isPlain(table)) return this.#tables.fill(page, table, range, withValues)
     const { reverse = false } = range
-    const mostBytes = page.bytesLeft
-    for (let [low, high, most] = [range.from, range.to, page.entriesLeft]; ; most = Math.max(FURTHER_KEYS, page.entriesLeft)) {
+    let { from: low, to: high } = range
+    // Who needs a second page of the table passes keys that are gone or replaced. Their values may be large: it has none.
+    for (let [most, isRead] = [page.entriesLeft, withValues]; ; [most, isRead] = [Math.max(FURTHER_KEYS, page.entriesLeft), false]) {
       // The table first: where its page ends, nothing more of the buffer has to be read.
-      const { entries, isFull } = this.#tables.fill(new Page(most, mostBytes), table, { from: low, to: high, reverse }, withValues)
+      const { entries, isFull } = this.#tables.fill(new Page(most, page.bytesLeft), table, { from: low, to: high, reverse }, isRead)
       const last = isFull ? entries.at(-1)?.key : undefined
       const covered = last === undefined ? { from: low, to: high } : reverse ? { from: last, to: high } : { from: low, to: `${last}\0` }
       try {
-        for (const { key, value } of merged([this.#buffer.within({ ...covered, reverse }, withValues), entries.values()], reverse)) {
-          if (value !== null && !page.add({ key, value })) return page
+        for (const { key, value } of merged([this.#buffer.within({ ...covered, reverse }, isRead), entries.values()], reverse)) {
+          if (value === null) continue
+          const whole = isRead === withValues ? value : this.get(table, key)
+          invariant(whole !== undefined, 'a key of a page has a value')
+          if (!page.add({ key, value: whole })) return page
         }
       } catch (error) {
         throw this.#tables.failure(error)
@@ -75,12 +82,15 @@ export class BufferedView {
   countSome(table: Table, from: ByteString, to: ByteString | null, most: number): CountedKeys {
     const counted = this.#tables.countSome(table, from, to, most)
     if (this.#isPlain(table)) return counted
-    let more = 0
+    let [more, readBytes] = [0, 0]
     let changesLeft = Math.ceil(most / KEYS_PER_CHANGE)
     try {
       for (const { key, value } of this.#buffer.within({ from, to: counted.rest ?? to }, false)) {
         if (changesLeft-- === 0) return { keys: this.#tables.countSome(table, from, key, most).keys + more, rest: key }
-        more += Number(value !== null) - Number(this.#tables.has(table, key))
+        const bytes = this.#tables.lengthOf(table, key)
+        readBytes += bytes ?? 0
+        if (readBytes > MOST_COUNTING_BYTES) return countedKeys(this.fill(new Page(most), table, { from, to }, false).keys, most)
+        more += Number(value !== null) - Number(bytes !== undefined)
       }
     } catch (error) {
       throw this.#tables.failure(error)
