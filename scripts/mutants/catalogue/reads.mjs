@@ -49,7 +49,7 @@ export const reads = [
   {
     key: 'E5',
     title: 'a confirmed read does not wait until its index is applied',
-    patches: [['raft/replica/reads', '(confirmed.index <= index ? ready : later).push(confirmed);', 'ready.push(confirmed);']],
+    patches: [['raft/replica/reads', 'if (confirmed.index <= index)', 'if (true)']],
     swarm: ['default', 'elections'],
   },
   {

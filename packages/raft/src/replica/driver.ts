@@ -120,7 +120,7 @@ export class Driver<Result> {
     this.proposals = new ProposalTable(limits, this.guards)
     this.#gather = new Gather(gatherMs)
     this.#readGather = new Gather(gatherMs / READ_SHARE)
-    this.reads = new ReadTable(limits.maxPendingReads, this.guards)
+    this.reads = new ReadTable({ maxPending: limits.maxPendingReads, guards: this.guards, clock, onTurn: () => this.#readOn() })
     this.transfers = new TransferTable(this.guards)
     this.changes = new ChangeTable(this.guards)
     const hooks = {
@@ -494,6 +494,12 @@ export class Driver<Result> {
     this.events.emit({ type: 'restored', meta })
     this.input({ type: 'applied', index: meta.index })
     this.#readsReady()
+  }
+
+  /** Reads that had to wait for time. A turn tells those who wait for their end. */
+  #readOn(): void {
+    this.#readsReady()
+    this.schedule()
   }
 
   /** Reads run only while the state machine is at rest: between two batches, never in the middle of one. */

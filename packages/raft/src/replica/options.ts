@@ -14,7 +14,7 @@ import { DEFAULT_SLOWNESS, type SlownessPolicy } from './slowness.js'
 import type { SnapshotPolicy } from './snapshot-taking.js'
 
 export interface ReplicaLimits extends ProposalLimits, ApplyLimits {
-  /** Reads that wait for confirmation or for the state machine. */
+  /** Reads that wait for confirmation, for the state machine, or for other reads. */
   readonly maxPendingReads: number
   /** To all peers together. Infinity: no limit. */
   readonly snapshotBytesPerSecond: number

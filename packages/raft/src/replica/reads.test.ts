@@ -17,7 +17,7 @@ describe('read table', () => {
 
   beforeEach(() => {
     clock = new ManualClock()
-    reads = new ReadTable(2, new CallGuards(clock))
+    reads = new ReadTable({ maxPending: 2, guards: new CallGuards(clock), clock, onTurn: () => undefined })
   })
 
   const add = (options = {}) => reads.add(options, (index) => index)

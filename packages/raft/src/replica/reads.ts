@@ -1,10 +1,13 @@
 import type { ReadOutcome } from '../core/effects.js'
 import { BalsaError } from '../errors.js'
+import { Fifo } from '../fifo.js'
 import { NumberMap } from '../number-map.js'
-import type { LogIndex, MemberId } from '../types.js'
+import type { Clock } from '../ports/clock.js'
+import { type LogIndex, type MemberId, ZERO_INDEX } from '../types.js'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from './calls.js'
 import { cancelled, stopped } from './calls.js'
 import { refusalError } from './proposals.js'
+import { QueryTime } from './query-time.js'
 
 /** Thousands of them may wait at the same time, so it has no more closures than its caller has made. */
 class PendingRead implements Cancellable {
@@ -22,9 +25,9 @@ class PendingRead implements Cancellable {
     this.reject = reject
   }
 
-  answer(index: LogIndex): void {
+  answer(index: LogIndex, time: QueryTime): void {
     try {
-      this.#resolve(this.#ready(index))
+      this.#resolve(time.spend(this.#ready, index))
     } catch (error) {
       // A query that throws is the caller's affair, not the node's.
       this.reject(error instanceof Error ? error : new BalsaError('INVALID', `the query failed: ${String(error)}`))
@@ -39,11 +42,22 @@ class PendingRead implements Cancellable {
 interface Confirmed {
   readonly index: LogIndex
   readonly reads: readonly PendingRead[]
+  /** So many of them have had their turn. */
+  passed: number
+}
+
+export interface ReadTableOptions {
+  readonly maxPending: number
+  readonly guards: CallGuards
+  readonly clock: Pick<Clock, 'now' | 'defer'>
+  /** Reads had to wait for another turn, which has come: `applied` is to be called again. */
+  readonly onTurn: () => void
 }
 
 /**
  * Reads on their way to linearizability: first the core confirms an index, then the state machine must have applied it. All
- * reads of one turn share one question to the core: each of them began before it was asked, so its answer covers all.
+ * reads of one turn share one question to the core: each of them began before it was asked, so its answer covers all. Stale reads
+ * are here only while they wait for time.
  */
 export class ReadTable {
   readonly #guards: CallGuards
@@ -53,10 +67,19 @@ export class ReadTable {
   #confirmed: Confirmed[] = []
   #nextRef = 1
   #pending = 0
+  readonly #stale = new Fifo<PendingRead>()
+  readonly #time: QueryTime
+  /** Their own: a flood of one kind does not starve the other. */
+  readonly #staleTime: QueryTime
 
-  constructor(maxPending: number, guards: CallGuards) {
+  constructor({ maxPending, guards, clock, onTurn }: ReadTableOptions) {
     this.#maxPending = maxPending
     this.#guards = guards
+    this.#time = new QueryTime(clock, onTurn)
+    this.#staleTime = new QueryTime(clock, () => {
+      this.#answerStale()
+      onTurn()
+    })
   }
 
   get pending(): number {
@@ -74,6 +97,23 @@ export class ReadTable {
 
   /** `ready` runs synchronously at a moment when the state machine has applied the confirmed index. */
   add<T>(options: CallOptions, ready: (index: LogIndex) => T): Promise<T> {
+    return this.#admit(options, ready, this.#queue)
+  }
+
+  /** `query` runs at once, unless others have used up the time of this turn. It waits for nothing else. */
+  async addStale<T>(options: CallOptions, query: () => T): Promise<T> {
+    return this.#staleTime.isUp ? this.#admit(options, query, this.#stale) : this.#staleTime.spend(query, undefined)
+  }
+
+  #answerStale(): void {
+    while (!this.#staleTime.isUp) {
+      const read = this.#stale.shift()
+      if (read === undefined) return
+      if (this.#finish(read)) read.answer(ZERO_INDEX, this.#staleTime)
+    }
+  }
+
+  #admit<T>(options: CallOptions, ready: (index: LogIndex) => T, line: { push(read: PendingRead): unknown }): Promise<T> {
     if (this.#pending >= this.#maxPending) {
       return Promise.reject(
         new BalsaError('OVERLOADED', `${this.#maxPending} reads wait already`, { hint: 'Wait a little, then try again.' }),
@@ -84,7 +124,7 @@ export class ReadTable {
     return new Promise<T>((resolve, reject) => {
       const read = new PendingRead(this, ready, resolve as (answer: unknown) => void, reject)
       read.guard = this.#guards.guard(read, options)
-      this.#queue.push(read)
+      line.push(read)
       this.#pending++
     })
   }
@@ -108,7 +148,7 @@ export class ReadTable {
         const error = refusalError(outcome.refused, outcome.leaderId, leaderAddress)
         for (const read of reads) this.fail(read, error)
       } else {
-        this.#confirmed.push({ index: outcome.index, reads })
+        this.#confirmed.push({ index: outcome.index, reads, passed: 0 })
       }
     }
   }
@@ -116,12 +156,17 @@ export class ReadTable {
   /** Everything up to `index` is applied, and nothing is being applied or restored right now. */
   applied(index: LogIndex): void {
     if (this.#confirmed.length === 0) return
-    const later: Confirmed[] = []
-    const ready: Confirmed[] = []
-    for (const confirmed of this.#confirmed) (confirmed.index <= index ? ready : later).push(confirmed)
-    this.#confirmed = later
-    for (const { index: confirmedIndex, reads } of ready) {
-      for (const read of reads) if (this.#finish(read)) read.answer(confirmedIndex)
+    for (const confirmed of this.#confirmed) if (confirmed.index <= index) this.#answer(confirmed)
+    this.#confirmed = this.#confirmed.filter(({ reads, passed }) => passed < reads.length)
+  }
+
+  /** Those that are left for a later turn may see a later state: each is answered between its begin and its end all the same. */
+  #answer(confirmed: Confirmed): void {
+    while (!this.#time.isUp) {
+      const read = confirmed.reads[confirmed.passed]
+      if (read === undefined) return
+      confirmed.passed += 1
+      if (this.#finish(read)) read.answer(confirmed.index, this.#time)
     }
   }
 
@@ -131,6 +176,7 @@ export class ReadTable {
     this.#queue = []
     this.#asked = new NumberMap()
     this.#confirmed = []
+    for (let read = this.#stale.shift(); read !== undefined; read = this.#stale.shift()) all.push(read)
     for (const read of all) this.fail(read, error)
   }
 

@@ -168,6 +168,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * A query, linearizable unless told otherwise: {@link readIndex}, then the query in the same synchronous step, so that nothing can come
    * in between. Where lease reads are on, the leader answers without asking anybody while its lease holds; `lease` demands that they are
    * on. A `stale` one is answered at once from what this member has applied; with `maxStaleMs` only when that is known to be young enough.
+   * After 4 ms of queries the next ones, of any kind, wait for another turn of the event loop.
    * Refused: as `readIndex`, and LEASES_OFF (lease), TOO_STALE, UNAVAILABLE (stale: a snapshot replaces the state), INVALID.
    */
   async read(query: Query, options: ReadOptions = {}): Promise<Answer> {
@@ -179,15 +180,15 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     const { consistency, maxStaleMs } = options
     const refusal = requireReadOptions(options, this.#leaseReads)
     if (refusal !== null) return Promise.reject(refusal)
-    if (consistency === 'stale') return this.#readStale(query, maxStaleMs ?? Infinity)
+    if (consistency === 'stale') return this.#driver.reads.addStale(options, () => this.#readStale(query, maxStaleMs ?? Infinity))
     return this.#read(options, () => {
       this.#requireData()
       return { answer: this.#ports.machine.query(query), ageMs: 0 }
     })
   }
 
-  /** Nothing is waited for, no disk and no other member: asynchronous only so that every read looks alike. */
-  async #readStale(query: Query, maxStaleMs: number): Promise<AgedAnswer<Answer>> {
+  /** Nothing is waited for, no disk and no other member. */
+  #readStale(query: Query, maxStaleMs: number): AgedAnswer<Answer> {
     const { ageMs } = this
     if (maxStaleMs < Infinity && !(ageMs <= maxStaleMs)) throw tooStale(ageMs, maxStaleMs)
     return { answer: this.query(query), ageMs }

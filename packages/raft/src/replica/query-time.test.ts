@@ -1,0 +1,105 @@
+/** Costly queries through whole replicas: each takes a millisecond, which passes by nothing else. */
+import { describe, expect, it } from 'vitest'
+import type { BalsaError } from '../errors.js'
+import { QUERY_SLICE_MS } from './query-time.js'
+import type { ReadOptions } from './read-options.js'
+import { TestReplicas } from './replicas.test-support.js'
+import { bytesOf } from './word-list.test-support.js'
+
+const READS = 10 * QUERY_SLICE_MS
+const STALE = { consistency: 'stale' } as const
+
+async function costly(options: Parameters<typeof TestReplicas.open>[1] = {}) {
+  const cluster = await TestReplicas.open(3, options)
+  const { replica, machine } = await cluster.leader()
+  await cluster.run(replica.propose(bytesOf('first')))
+  const { clock } = cluster
+  const [now, step, query] = [clock.now.bind(clock), clock.step.bind(clock), machine.query.bind(machine)]
+  let queries = 0
+  clock.now = () => now() + queries
+  machine.query = (asked) => {
+    queries += 1
+    return query(asked)
+  }
+  const outcomes: (number | string)[] = []
+  const read = (reads: number, how: ReadOptions = {}): void => {
+    for (let at = 0; at < reads; at++) {
+      replica.read('length', how).then(
+        (length) => outcomes.push(Number(length)),
+        (error: BalsaError) => outcomes.push(error.code),
+      )
+    }
+  }
+  /** Until so many reads have ended. Answers the most queries in one turn, the present one included. */
+  const turnsUntil = async (reads: number): Promise<number> => {
+    let [most, before] = [0, 0]
+    do {
+      await new Promise((resolve) => setImmediate(resolve))
+      most = Math.max(most, queries - before)
+      before = queries
+      expect(now()).toBeLessThan(60_000)
+    } while (outcomes.length < reads && step())
+    return most
+  }
+  return { cluster, replica, machine, outcomes, read, turnsUntil }
+}
+
+describe('reads whose queries take long together', () => {
+  it.each(['linearizable', 'stale'] as const)('are answered in several turns: %s', async (consistency) => {
+    const { replica, outcomes, read, turnsUntil } = await costly()
+    read(READS, { consistency })
+    expect(await turnsUntil(READS)).toBe(QUERY_SLICE_MS)
+    expect([outcomes, replica.pendingReads]).toEqual([Array.from({ length: READS }, () => 1), 0])
+  })
+
+  it('do not hold up those of the other kind', async () => {
+    const { machine, outcomes, read, turnsUntil } = await costly()
+    read(READS)
+    await turnsUntil(1)
+    machine.words.push('seen from now on')
+    read(1, STALE)
+    await turnsUntil(QUERY_SLICE_MS + 1)
+    expect(outcomes.slice(QUERY_SLICE_MS)).toEqual([2])
+  })
+
+  it('wait for the end of a batch, unless they are stale', async () => {
+    const { cluster, replica, machine, outcomes, read, turnsUntil } = await costly()
+    let open = (): void => undefined
+    machine.gate = new Promise((resolve) => (open = resolve))
+    void replica.propose(bytesOf('second'))
+    await cluster.until(() => machine.batches.length === 2)
+    read(READS)
+    read(READS, STALE)
+    await turnsUntil(READS)
+    await cluster.clock.advanceAsync(20)
+    expect(outcomes).toHaveLength(READS)
+    open()
+    await turnsUntil(2 * READS)
+    expect(outcomes.slice(READS - 1, READS + 1)).toEqual([1, 2])
+  })
+
+  it('count as waiting, and can be given up, also when they are stale', async () => {
+    const { outcomes, read, turnsUntil } = await costly({ limits: { maxPendingReads: 2 } })
+    const caller = new AbortController()
+    read(QUERY_SLICE_MS + 1, STALE)
+    read(2, { ...STALE, signal: caller.signal })
+    caller.abort()
+    await turnsUntil(QUERY_SLICE_MS + 3)
+    expect(outcomes.filter((outcome) => outcome !== 1).toSorted((a, b) => String(a).localeCompare(String(b)))).toEqual([
+      'ABORTED',
+      'OVERLOADED',
+    ])
+  })
+
+  it.each([
+    [undefined, 1],
+    [0, 'STOPPED'],
+  ])('end with their replica, which gives them %s ms', async (timeoutMs, last) => {
+    const { cluster, replica, outcomes, read } = await costly()
+    read(READS, STALE)
+    const startMs = cluster.clock.now()
+    await cluster.run(replica.close(timeoutMs === undefined ? {} : { timeoutMs }))
+    expect([outcomes.length, outcomes.at(-1)]).toEqual([READS, last])
+    expect(cluster.clock.now() - startMs).toBeLessThan(2 * READS)
+  })
+})
