@@ -11,7 +11,6 @@ export {
 } from './auth/auth-state.js'
 export type { Authorizer, Principal } from './auth/authorizer.js'
 export type { Guard } from './auth/guard.js'
-export { countedKeys } from './backend/all-of.js'
 export * from './backend/backend.js'
 export { type ByteString, bytesEqual, compareBytes, keyFromString, keyToString } from './backend/byte-string.js'
 export { MemoryBackend } from './backend/memory-backend.js'

@@ -80,7 +80,7 @@ describe.each(Object.entries(LAYERS))('where %s', (_, layer) => {
     ['replaced', SMALL, keys.slice(0, -1)],
   ])('a page passes large values that were %s', async (_, value, expected) => {
     const tables = await changed(value)
-    const { result, values } = metered(() => tables.page('current', EVERYTHING, KEYS, 2 * LARGE.length))
+    const { result, values } = metered(() => tables.page('current', EVERYTHING, KEYS, 1.5 * LARGE.length))
     expect(result.map(({ key }) => key)).toEqual(expected)
     expect(result.at(-1)?.value).toHaveLength(LARGE.length)
     expect(values).toBeLessThanOrEqual(4)

@@ -1,6 +1,5 @@
 import {
   type ByteString,
-  countedKeys,
   type CountedKeys,
   type OrderedMapEntry,
   Page,
@@ -113,14 +112,15 @@ export class LayeredReader implements TableReader {
   }
 
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[] {
-    return this.#fill(new Page(limit), table, range, false).keys
+    return this.#fill(new Page(limit), table, range, false).entries.map(({ key }) => key)
   }
 
   countSome(table: Table, { from, to }: TableRange, most: number): CountedKeys {
     const inFile = this.#view.countSome(table, from, to, most)
-    const changes = this.#changesIn(table, from, inFile.rest ?? to, Math.floor(most / KEYS_PER_CHANGE))
+    const changes = this.#changesIn(table, from, inFile.rest ?? to, Math.floor(inFile.keys / KEYS_PER_CHANGE))
     const more = changes === null ? null : this.#keysAddedBy(table, changes)
-    return more === null ? countedKeys(this.keys(table, { from, to }, most), most) : { keys: inFile.keys + more, rest: inFile.rest }
+    if (more === null) return this.#fill(Page.toCount(most), table, { from, to }, false).counted
+    return { keys: inFile.keys + more, rest: inFile.rest }
   }
 
   /** To those of the file; null = their values there are too large to look. */
@@ -166,7 +166,7 @@ export class LayeredReader implements TableReader {
     // Most of the first piece is wanted, as a rule.
     const inFile: Fetch = (part, most) => {
       if (!withValues || fetches++ === 0) return this.#view.fill(new Page(most, mostBytes), table, part, withValues)
-      const { entries, isFull } = this.#view.fill(new Page(most), table, part, false)
+      const { entries, isFull } = this.#view.fill(new Page(most, mostBytes), table, part, false)
       return { entries: entries.map(({ key }) => ({ key })), isFull }
     }
     const known = this.#overlays[0]?.gaps[table]

@@ -166,10 +166,10 @@ describe('LmdbBackend', () => {
       }
     }
     expect(waits).toBeGreaterThan(0)
-    const before = backend.countSome('current', { from: '', to: null }, 100_000).keys
+    const before = backend.keys('current', { from: '', to: null }, 100_000).length
     const again = await reopen()
     expect(again.appliedIndex).toBe(200)
-    expect(again.countSome('current', { from: '', to: null }, 100_000).keys).toBe(before)
+    expect(again.keys('current', { from: '', to: null }, 100_000).length).toBe(before)
     await dispose()
   })
 
@@ -219,7 +219,7 @@ describe('LmdbBackend', () => {
     const check = (reader: LmdbBackend): void => {
       expect(reader.appliedIndex).toBe(77)
       expect(reader.durableIndex).toBe(77)
-      expect(reader.countSome('current', { from: '', to: null }, 1_000_000).keys).toBe(50_020)
+      expect(reader.keys('current', { from: '', to: null }, 1_000_000).length).toBe(50_020)
       expect(reader.get('current', 'k043210')).toEqual(new Uint8Array(200).fill(43_210))
       expect(reader.get('current', `${long}\u0007`)).toEqual(Uint8Array.of(7))
     }

@@ -1,4 +1,4 @@
-import { behindPrefix, type ByteString, countedKeys, type CountedKeys, Page, type Table, type TableRange } from '@balsa/kv'
+import { behindPrefix, type ByteString, type CountedKeys, Page, type Table, type TableRange } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
 import { checkedValue } from './checksum.js'
 import type { EngineTable, RangeOptions, ReadBuffer, ReadOptions, Transaction } from './engine.js'
@@ -111,9 +111,7 @@ export class LmdbView {
   countSome(table: Table, from: ByteString, to: ByteString | null, most: number): CountedKeys {
     if ((to !== null && from >= to) || this.#file.isUntouched(table)) return { keys: 0, rest: null }
     try {
-      return this.#hasLongKeys()
-        ? countedKeys(this.fill(new Page(most), table, { from, to }, false).keys, most)
-        : this.#skipSome(table, from, to, most)
+      return this.#hasLongKeys() ? this.fill(Page.toCount(most), table, { from, to }, false).counted : this.#skipSome(table, from, to, most)
     } catch (error) {
       throw this.#file.readFailure(error)
     }

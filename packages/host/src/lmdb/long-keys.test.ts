@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import type { LmdbBackend } from './lmdb-backend.js'
+import { newDirectory, open } from './lmdb-backend.test-support.js'
 import { markerOf, placesOf, prefixesOf, TAG_BYTES, WHOLE_KEY_BYTES } from './long-keys.js'
 
 describe('long keys', () => {
@@ -19,5 +21,30 @@ describe('long keys', () => {
     const tags = [placesOf('past', key), placesOf('current', key), placesOf('past', `j${key}`)].map(({ end }) => end.space.tag)
     expect(new Set(tags).size).toBe(3)
     for (const tag of tags) expect(tag).toHaveLength(TAG_BYTES)
+  })
+})
+
+describe('long keys in a data file', () => {
+  const keys = Array.from({ length: 400 }, (_, at) => String(1000 + at).padEnd(4000))
+  const everything = { from: '', to: null }
+
+  async function filled(): Promise<LmdbBackend> {
+    const backend = await open(await newDirectory())
+    backend.write(1, (batch) => keys.forEach((key) => batch.put('current', key, Uint8Array.of(1))))
+    return backend
+  }
+
+  it('are counted few at a time, before they are in it and afterwards', async () => {
+    const backend = await filled()
+    const before = backend.countSome('current', everything, 4096)
+    await backend.flush()
+    expect([before, backend.countSome('current', everything, 4096)]).toEqual([0, 1].map(() => ({ keys: 33, rest: `${keys[32]}\0` })))
+  })
+
+  it('are not counted step by step to nothing when all were deleted', async () => {
+    const backend = await filled()
+    await backend.flush()
+    backend.write(2, (batch) => keys.forEach((key) => batch.delete('current', key)))
+    expect(backend.countSome('current', everything, 4096)).toEqual({ keys: 0, rest: null })
   })
 })

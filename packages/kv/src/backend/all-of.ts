@@ -1,4 +1,4 @@
-import type { CountedKeys, Table, TableEntry, TableRange, TableReader } from './backend.js'
+import type { Table, TableEntry, TableRange, TableReader } from './backend.js'
 import type { ByteString } from './byte-string.js'
 import { PAGE_BYTES } from './page.js'
 
@@ -13,19 +13,22 @@ export function* allOf(tables: TableReader, table: Table, pageEntries: number): 
   }
 }
 
-/** How many keys the range holds, but no more than `limit`: the work is bounded by it. */
-export function countOf(tables: TableReader, table: Table, { from, to }: TableRange, limit: number): number {
+/**
+ * How many keys the range holds, but no more than `limit`: the work is bounded by it. `weightOf`: for how many those of one step count,
+ * by the key at which it has ended.
+ */
+export function countOf(
+  tables: TableReader,
+  table: Table,
+  { from, to }: TableRange,
+  limit: number,
+  weightOf = (_: ByteString) => 1,
+): number {
   let counted = 0
   for (let next: ByteString | null = from; next !== null && counted < limit; ) {
     const { keys, rest } = tables.countSome(table, { from: next, to }, limit - counted)
-    counted += keys
+    counted += rest === null ? keys : keys * weightOf(rest)
     next = rest
   }
   return Math.min(counted, limit)
 }
-
-/** What `TableReader.countSome` answers where the first `most` keys had to be read for it. */
-export const countedKeys = (keys: readonly ByteString[], most: number): CountedKeys => ({
-  keys: keys.length,
-  rest: keys.length < most ? null : `${keys.at(-1)}\0`,
-})

@@ -80,16 +80,16 @@ export interface CountedKeys {
 export interface TableReader {
   get(table: Table, key: ByteString): Uint8Array | undefined
   /**
-   * The first entries of the range: `limit` of them, or up to the one with which their values have `mostBytes` or more (both are at least
-   * 1). A page that reaches neither has all that there are. A next one begins behind the last key: `from` = key + '\0', or in reverse
-   * `to` = key.
+   * The first entries of the range: `limit` of them, or up to the one with which keys and values have `mostBytes` or more (both are at
+   * least 1). A page that reaches neither has all that there are. A next one begins behind the last key: `from` = key + '\0', or in
+   * reverse `to` = key.
    */
   page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[]
   /** As `page`, without reading values. */
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[]
   /**
-   * Counts keys from `from` on, about `most`, or all that there are: for whoever counts very many in steps. The order of the range does not
-   * matter.
+   * Counts keys from `from` on, about `most`, fewer where that takes long, or all that there are: for whoever counts very many in steps.
+   * The order of the range does not matter.
    */
   countSome(table: Table, range: TableRange, most: number): CountedKeys
 }

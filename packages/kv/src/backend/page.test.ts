@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { Page } from './page.js'
 
-const entries = [0, 4, 4, 100, 0].map((bytes, at) => ({ key: String(at), value: new Uint8Array(bytes) }))
+const entries = [0, 3, 2, 99, 0].map((bytes, at) => ({ key: String(at), value: new Uint8Array(bytes) }))
 
 describe('a page', () => {
   it.each([
@@ -10,9 +10,16 @@ describe('a page', () => {
     { limit: 2, mostBytes: 9, taken: 2, isFull: true },
     { limit: 9, mostBytes: 8, taken: 3, isFull: true },
     { limit: 9, mostBytes: 9, taken: 4, isFull: true },
-    { limit: 9, mostBytes: 109, taken: 5, isFull: false },
+    { limit: 9, mostBytes: 110, taken: 5, isFull: false },
   ])('of $limit entries and $mostBytes bytes takes $taken', ({ limit, mostBytes, taken, isFull }) => {
     const page = new Page(limit, mostBytes).addAll(entries)
     expect([page.entries, page.isFull]).toEqual([entries.slice(0, taken), isFull])
+  })
+
+  it('that is counted tells where the rest begins, and has fewer of long keys', () => {
+    const long = Array.from({ length: 100 }, (_, at) => ({ key: String(at).padStart(8192), value: new Uint8Array(0) }))
+    expect(Page.toCount(5).addAll(entries).counted).toEqual({ keys: 5, rest: '4\0' })
+    expect(Page.toCount(6).addAll(entries).counted).toEqual({ keys: 5, rest: null })
+    expect(Page.toCount(4096).addAll(long).counted).toEqual({ keys: 16, rest: `${long[15]?.key}\0` })
   })
 })

@@ -1,8 +1,10 @@
-import type { TableEntry } from './backend.js'
-import type { ByteString } from './byte-string.js'
+import type { CountedKeys, TableEntry } from './backend.js'
 
-/** Values of a page for whoever reads in steps: to read 64 of a MiB each takes longer than others should wait. */
+/** Of a page for whoever reads in steps: to read 64 values of a MiB each takes longer than others should wait. */
 export const PAGE_BYTES: number = 256 * 1024
+
+/** Of keys that are listed in order to count them: on disk a key of some KiB takes as long as a hundred usual ones. */
+const COUNTED_BYTES = 128 * 1024
 
 /** What `TableReader.page` answers, while it is gathered. */
 export class Page {
@@ -16,8 +18,14 @@ export class Page {
     this.#bytesLeft = mostBytes
   }
 
-  get keys(): readonly ByteString[] {
-    return this.entries.map(({ key }) => key)
+  /** For `TableReader.countSome`, where keys have to be listed for that. */
+  static toCount(most: number): Page {
+    return new Page(most, COUNTED_BYTES)
+  }
+
+  /** When it is finished. */
+  get counted(): CountedKeys {
+    return { keys: this.entries.length, rest: this.isFull ? `${this.entries.at(-1)?.key}\0` : null }
   }
 
   get entriesLeft(): number {
@@ -36,7 +44,7 @@ export class Page {
   /** To one that is not full. Answers whether there is room for another. */
   add(entry: TableEntry): boolean {
     this.entries.push(entry)
-    this.#bytesLeft -= entry.value.length
+    this.#bytesLeft -= entry.key.length + entry.value.length
     return !this.isFull
   }
 

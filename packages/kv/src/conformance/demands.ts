@@ -35,7 +35,7 @@ export function entriesOf(reader: TableReader, table: Table, reverse = false, li
     let bytes = 0
     for (const entry of page) {
       demand(bytes < mostBytes, 'a page ends with the entry that brings it to its bytes')
-      bytes += entry.value.length
+      bytes += entry.key.length + entry.value.length
       found.push([entry.key, textOf(entry.value) ?? ''])
     }
     if (page.length < limit && bytes < mostBytes) return found

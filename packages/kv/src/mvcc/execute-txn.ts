@@ -15,6 +15,7 @@ import type { AppendOperation, Compare, DeleteOperation, PutOperation, Txn, TxnO
 import { isRanged } from './txn-weight.js'
 import type { VersionWriter } from './writer.js'
 import { type ByteString, compareBytes, keyToString } from '../backend/byte-string.js'
+import { PAGE_BYTES } from '../backend/page.js'
 import {
   COUNTED_KEY_BYTES,
   MAX_DELETED_KEYS,
@@ -114,11 +115,12 @@ function* pagesOf(reader: VersionReader, range: KeyRange, pageKeys: number): Gen
   const { from, to } = boundsOf(range)
   // To look for the first keys of a range costs much more than to read one.
   if (range.rangeEnd.length === 0) return yield reader.current(from) === undefined ? [] : [from]
-  for (let next = from; ; ) {
-    const keys = reader.tables.keys('current', { from: next, to }, pageKeys)
+  for (let [next, limit] = [from, pageKeys]; ; ) {
+    const keys = reader.tables.keys('current', { from: next, to }, limit)
     yield keys
-    if (keys.length < pageKeys) return
+    if (keys.length < limit) return
     next = `${keys.at(-1)}\0`
+    limit = Math.min(pageKeys, Math.ceil(PAGE_BYTES / next.length))
   }
 }
 

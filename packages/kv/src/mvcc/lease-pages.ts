@@ -15,11 +15,8 @@ export function pageOfLeaseKeys(
   id: bigint,
   from: ByteString,
 ): { readonly keys: readonly ByteString[]; readonly more: boolean } {
-  const found = keysOfLease(tables, id, from, MAX_LEASE_PAGE + 1)
-  let bytes = 0
-  let taken = 0
-  while (taken < Math.min(found.length, MAX_LEASE_PAGE) && bytes < MAX_PAGE_BYTES) bytes += (found[taken++] ?? '').length
-  return { keys: found.slice(0, taken), more: taken < found.length }
+  const keys = keysOfLease(tables, id, from, MAX_LEASE_PAGE, MAX_PAGE_BYTES)
+  return { keys, more: keys.length > 0 && keysOfLease(tables, id, behindKey(keys), 1).length > 0 }
 }
 
 /** Where the page behind these begins. */

@@ -65,9 +65,11 @@ export const leasesFrom = (tables: TableReader, from: bigint, limit: number): bi
   tables.keys('leases', { from: leaseKey(from), to: null }, limit).map((key) => leaseAt(key, 0))
 
 /** The first keys attached to the lease from this one on, in their order. */
-export function keysOfLease(tables: TableReader, id: bigint, from: ByteString, limit: number): string[] {
+export function keysOfLease(tables: TableReader, id: bigint, from: ByteString, limit: number, mostBytes?: number): string[] {
   const prefix = leaseKey(id)
-  return tables.keys('leaseKeys', { from: prefix + from, to: behindPrefix(prefix) }, limit).map((key) => key.slice(LEASE_BYTES))
+  return tables
+    .page('leaseKeys', { from: prefix + from, to: behindPrefix(prefix) }, limit, mostBytes)
+    .map(({ key }) => key.slice(LEASE_BYTES))
 }
 
 /** Deadline of the lease that ends first; null = there is none. */

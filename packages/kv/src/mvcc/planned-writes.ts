@@ -1,5 +1,4 @@
 import type { CountedKeys, TableEntry, TableRange, TableReader, Table } from '../backend/backend.js'
-import { countedKeys } from '../backend/all-of.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { Page } from '../backend/page.js'
 import { type Bounds, boundsOf, ENTRY_BYTES, isIn, type KeyRange, type RangeRequest } from './range.js'
@@ -66,7 +65,8 @@ class Untouched implements TableReader {
   }
 
   countSome(table: Table, { from, to }: TableRange, most: number): CountedKeys {
-    return countedKeys(this.keys(table, { from, to }, most), most)
+    const keys = this.keys(table, { from, to }, most)
+    return { keys: keys.length, rest: keys.length < most ? null : `${keys.at(-1)}\0` }
   }
 
   /** In the order in which the range is read. */

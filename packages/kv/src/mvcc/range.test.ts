@@ -143,6 +143,22 @@ it('few large values are looked at in one step', () => {
   }
 })
 
+it('few long keys are looked at in one step', () => {
+  const store = new MvccStore(new MemoryBackend())
+  for (let index = 1; index <= 200; index++) {
+    const command = { type: 'put', stamp: null, key: bytes(String(index).padEnd(8000)), value: bytes('') } as const
+    store.batch(
+      index,
+      (writes) => writes.execute(command, index, index),
+      () => undefined,
+    )
+  }
+  const scan = new RangeScan(store.reader, { ...PLAIN_RANGE, ...EVERYTHING }, null)
+  scan.step(512)
+  expect(scan.takeFound().length).toBeLessThan(50)
+  expect(scan.run().count).toBe(200)
+})
+
 describe('a range at an old revision', () => {
   it('reads a block of the history once for keys that were changed together again and again', () => {
     const backend = new MemoryBackend()

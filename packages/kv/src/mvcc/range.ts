@@ -202,7 +202,8 @@ export class RangeScan {
     const counted = this.#walk.count(Math.max(most, COUNT_STEP))
     this.#count += counted ?? 0
     if (counted === null) this.#finished = true
-    return Math.max(PAGE_KEYS, counted ?? 0)
+    // Fewer were as much work.
+    return most
   }
 
   #takeSome(): number {

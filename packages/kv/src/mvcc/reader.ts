@@ -9,6 +9,8 @@ import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32
 
 /** Values after which work in steps lets others have their turn, however few keys they were: about a millisecond on disk. */
 export const STEP_BYTES: number = 512 * 1024
+/** A byte of a key counts as so many of a value: on disk, long keys are stored in pieces, which are found by hashes. */
+const KEY_BYTE_WEIGHT = 16
 
 /**
  * Reads versions of keys from the live tables, from a batch, or from a snapshot. Knows no limits: whoever asks has checked the revision.
@@ -31,20 +33,20 @@ export class VersionReader {
   current(key: ByteString): StoredRecord | undefined {
     const bytes = this.tables.get('current', key)
     if (bytes === undefined) return undefined
-    this.noteRead(bytes.length)
+    this.noteRead(bytes.length, key)
     return decodeRecord(bytes)
   }
 
   /** The first living keys of the range: `limit` at most, fewer of large values; none = it has none. */
   page(range: TableRange, limit: number): readonly TableEntry[] {
     const page = this.tables.page('current', range, limit, PAGE_BYTES)
-    for (const { value } of page) this.noteRead(value.length)
+    for (const { key, value } of page) this.noteRead(value.length, key)
     return page
   }
 
   /** Of records that somebody has read from the tables himself. */
-  noteRead(bytes: number): void {
-    this.#stepBytes += bytes
+  noteRead(bytes: number, key: ByteString): void {
+    this.#stepBytes += bytes + KEY_BYTE_WEIGHT * key.length
   }
 
   /**
@@ -87,7 +89,7 @@ export class VersionReader {
       invariant(event?.isOf(key) === true, 'a retained version has its event', { revision, at, place })
       const { superseded } = event
       if (superseded === undefined) return undefined
-      this.noteRead(superseded.length)
+      this.noteRead(superseded.length, key)
       const record = decodeRecord(superseded)
       if (record.modRevision <= revision) return record
       if (record.createRevision > revision) return undefined
@@ -121,7 +123,7 @@ export class VersionReader {
     const link = this.tables.get('chains', pastKey(key, record.chain))
     const held = link === undefined ? this.tables.get('current', key) : this.#supersededBy(keyToString(link))
     invariant(held !== undefined, 'a run of appends ends with a version that holds its bytes')
-    this.noteRead(held.length)
+    this.noteRead(held.length, key)
     const holder = decodeRecord(held)
     invariant(holder.chain === record.chain && holder.valueBytes >= record.valueBytes, 'the holder belongs to the same run')
     return { ...record, value: holder.value.subarray(0, record.valueBytes) }

@@ -81,3 +81,20 @@ describe('entries sorted in steps', () => {
     expect(most / value.length).toBeLessThan(2 * 100 + 32 + 2)
   })
 })
+
+it('compares few large entries at a time', () => {
+  const value = new Uint8Array(500_000)
+  const keys = Array.from({ length: 300 }, (_, at) => String(1000 + ((at * 7) % 300)))
+  const compared: number[] = [0]
+  const sorted = new SortedEntries((a, b) => {
+    compared.push((compared.pop() ?? 0) + 1)
+    return a.key < b.key ? -1 : 1
+  }, Number.POSITIVE_INFINITY)
+  for (const key of keys) {
+    sorted.add({ key, value, createRevision: 1, modRevision: 1, version: 1, lease: 0n })
+    compared.push(0)
+  }
+  while (sorted.order(512) > 0) compared.push(0)
+  expect(sorted.entries.map(({ key }) => key)).toEqual(keys.toSorted())
+  expect(Math.max(...compared)).toBeLessThanOrEqual(2)
+})

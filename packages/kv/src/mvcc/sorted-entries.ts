@@ -2,6 +2,10 @@ import type { KeyEntry } from './record.js'
 
 /** Entries that are sorted at once: some ten microseconds. */
 const RUN_ENTRIES = 256
+/** Or so many bytes: to compare two large values that begin alike takes milliseconds. */
+const RUN_BYTES = 256 * 1024
+/** For that reason an entry counts as one more for every so many bytes when it is moved. */
+const BYTES_OF_MOVE = 1024
 /** Beyond a limit, twice as many entries are kept, and so many more, before they are sorted. */
 const SLACK_ENTRIES = 4096
 /** The same in bytes of memory: some thousand large values would take gigabytes. */
@@ -82,11 +86,11 @@ export class SortedEntries {
     this.#newest.bytes += bytes
     this.#kept += 1
     this.#heldBytes += bytes
-    if (this.#newest.entries.length === RUN_ENTRIES) this.#endRun()
+    if (this.#newest.entries.length === RUN_ENTRIES || this.#newest.bytes >= RUN_BYTES) this.#endRun()
     this.#isFull = this.#kept >= 2 * this.#limit + SLACK_ENTRIES || this.#heldBytes >= this.#fullBytes
   }
 
-  /** Moves so many entries at most. Answers how many it were: 0 = all are in order. */
+  /** Moves about so many entries, fewer of large ones. Answers for how many they count: 0 = all are in order. */
   order(most: number): number {
     if (this.#newest.entries.length > 0) this.#endRun()
     let moved = 0
@@ -134,14 +138,15 @@ export class SortedEntries {
     const { a, b, into } = merge
     const all = a.entries.length + b.entries.length
     const wanted = Math.min(all, this.#limit)
-    const until = Math.min(wanted, into.entries.length + most)
-    const moved = until - into.entries.length
-    while (into.entries.length < until) {
+    let moved = 0
+    while (into.entries.length < wanted && moved < most) {
       const entry = this.#next(merge)
+      const bytes = bytesOf(entry)
       into.entries.push(entry)
-      into.bytes += bytesOf(entry)
+      into.bytes += bytes
+      moved += Math.ceil(bytes / BYTES_OF_MOVE)
     }
-    if (until < wanted) return moved
+    if (into.entries.length < wanted) return moved
     this.#merge = null
     this.#kept -= all - wanted
     this.#heldBytes -= a.bytes + b.bytes - into.bytes

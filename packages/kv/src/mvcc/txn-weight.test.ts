@@ -3,7 +3,7 @@ import { keyToString } from '../backend/byte-string.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { PLAIN_RANGE, type RangeRequest } from './range.js'
 import type { Txn, TxnOperation } from './txn.js'
-import { isHeavy, mayBeHeavy } from './txn-weight.js'
+import { isHeavy, keysInRanges, mayBeHeavy } from './txn-weight.js'
 
 const MOST_KEYS = 1024
 const KEYS = 128
@@ -40,6 +40,20 @@ describe('the weight of a transaction', () => {
           ),
         ),
       ).toEqual([false, true])
+  })
+
+  it('is greater where keys are long', () => {
+    const weightWith = (keyBytes: number): number => {
+      const backend = new MemoryBackend()
+      backend.write(1, (batch) => {
+        for (let at = 0; at <= MOST_KEYS / 8; at++) batch.put('current', `\u0001${at}`.padEnd(keyBytes), NO_END)
+      })
+      // As a backend on disk does it.
+      const countSome = backend.countSome.bind(backend)
+      backend.countSome = (table, part) => countSome(table, part, 32)
+      return keysInRanges(backend, range({}), MOST_KEYS)
+    }
+    expect([200, 4000].map(weightWith)).toEqual([MOST_KEYS / 8 + 1, MOST_KEYS + 1])
   })
 
   it.each([2, 3, 4, 5])('is noticed when one value in %i is large, whichever', (period) => {

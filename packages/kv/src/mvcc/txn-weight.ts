@@ -7,6 +7,8 @@ import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } fro
 
 /** So many bytes of values are as much work as a key. */
 const BYTES_OF_KEY = 4096
+/** So many bytes of a key are as much work as another key. */
+const KEY_BYTES_OF_KEY = 256
 /** Of so many keys one is read to learn how large their values are: to read all would be much of what the transaction costs. */
 const KEYS_PER_SAMPLE = 8
 /** Its multiples spread evenly behind the point, and never repeat: no pattern of small and large values stays unseen. */
@@ -70,11 +72,13 @@ const readAtMost = (request: RangeRequest, most: number): number =>
  */
 export const keysInRanges = (tables: TableReader, txn: Txn, most: number): number => most - leftOf(tables, txn, most)
 
+const weightOf = (key: ByteString): number => Math.ceil(key.length / KEY_BYTES_OF_KEY)
+
 /** What is left of so many keys. */
 function leftOf(tables: TableReader, { compares, success, failure }: Txn, most: number): number {
   let left = most
   const take = (range: KeyRange): void => {
-    if (left >= 0 && range.rangeEnd.length > 0) left -= countOf(tables, 'current', boundsOf(range), left + 1)
+    if (left >= 0 && range.rangeEnd.length > 0) left -= countOf(tables, 'current', boundsOf(range), left + 1, weightOf)
   }
   for (const compare of compares) take(compare)
   for (const operation of [...success, ...failure]) {

@@ -79,7 +79,7 @@ export class VersionWriter {
   append(key: ByteString, more: Uint8Array): Written {
     const stored = this.#batch.get('current', key)
     if (stored === undefined) return this.put(key, more, 0n)
-    this.reader.noteRead(stored.length)
+    this.reader.noteRead(stored.length, key)
     const previous = decodeRecord(stored)
     const chain = previous.chain === 0 ? previous.modRevision : previous.chain
     const head = this.#head(previous, previous.lease, chain)
@@ -154,7 +154,7 @@ export class VersionWriter {
   }
 
   #event(key: ByteString, revision: number, flags: number, superseded: Uint8Array | undefined): void {
-    if (superseded !== undefined) this.reader.noteRead(superseded.length)
+    this.reader.noteRead(superseded?.length ?? 0, key)
     if ((flags & EventFlag.inPast) !== 0) this.#batch.put('past', pastKey(key, revision), keyFromString(u32Key(this.#place)))
     this.#counters.historyBytes += this.#history.add(this.#batch, revision, this.#place, flags, key, superseded)
     this.#place += 1

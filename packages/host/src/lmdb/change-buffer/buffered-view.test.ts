@@ -63,8 +63,8 @@ function compare(reader: TableReader, content: Content, { from, to, limit }: Pro
     const page = reader.page('current', { from, to, reverse }, limit)
     expect(page.map(({ value }) => textOf(value))).toEqual(first.map((key) => content.get(key)))
     const half = page.slice(0, Math.ceil(page.length / 2))
-    const halfBytes = half.reduce((sum, { value }) => sum + value.length, 0)
-    if (half.at(-1)?.value.length) expect(reader.page('current', { from, to, reverse }, limit, halfBytes)).toHaveLength(half.length)
+    const halfBytes = half.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
+    if (half.length > 0) expect(reader.page('current', { from, to, reverse }, limit, halfBytes)).toHaveLength(half.length)
   }
   let counted = 0
   for (let next: string | null = from; next !== null; ) {

@@ -1,4 +1,4 @@
-import { type ByteString, countedKeys, type CountedKeys, Page, type Table, type TableRange } from '@balsa/kv'
+import { type ByteString, type CountedKeys, Page, type Table, type TableRange } from '@balsa/kv'
 import { invariant } from '@balsa/raft'
 import { copyOf } from '../copy-of.js'
 import type { LmdbView } from '../lmdb-view.js'
@@ -89,7 +89,7 @@ export class BufferedView {
         if (changesLeft-- === 0) return { keys: this.#tables.countSome(table, from, key, most).keys + more, rest: key }
         const bytes = this.#tables.lengthOf(table, key)
         readBytes += bytes ?? 0
-        if (readBytes > MOST_COUNTING_BYTES) return countedKeys(this.fill(new Page(most), table, { from, to }, false).keys, most)
+        if (readBytes > MOST_COUNTING_BYTES) return this.fill(Page.toCount(most), table, { from, to }, false).counted
         more += Number(value !== null) - Number(bytes !== undefined)
       }
     } catch (error) {
