@@ -102,7 +102,12 @@ export class ClusterBackend implements StoreBackend {
     // Not before the request was handed over: that itself counts as progress when nothing else was under way.
     const beganMs = this.#options.clock.now()
     const leaving = { own: commandBytes(request), all: connection.commandBytes }
-    return { cancel: () => sent.cancel(), silent: () => (isChange ? NEVER_AGAIN_MS : this.#silent(connection, beganMs, leaving)) }
+    const silent = (): number | null => {
+      if (isChange) return NEVER_AGAIN_MS
+      const isWorkedOn = this.#options.clock.now() - sent.workingMs() < this.#options.attemptTimeoutMs
+      return isWorkedOn ? null : this.#silent(connection, Math.max(beganMs, sent.workingMs()), leaving)
+    }
+    return { cancel: () => sent.cancel(), silent }
   }
 
   /** What a member says of the others: a client outlives the members that it was told of. */

@@ -45,6 +45,8 @@ export interface RequestHandlers {
 export interface SentRequest {
   /** True = it has not left and never will. */
   cancel(): boolean
+  /** When the member has last said that it is at work on it; -Infinity = never. */
+  workingMs(): number
 }
 
 export interface ServerConnectionOptions {
@@ -88,6 +90,7 @@ interface Pending {
   /** Its bytes may have left: what came of it is unknown if the connection ends. */
   sent: boolean
   cancelled: boolean
+  workingMs: number
 }
 
 /** Ids start again at 1 on the next connection long before they would run out. */
@@ -199,7 +202,7 @@ export class ServerConnection {
 
   /** At most one of the handlers is called, once; never before this returns. */
   request(request: Unnumbered, handlers: RequestHandlers): SentRequest {
-    const pending: Pending = { request, handlers, sent: false, cancelled: false }
+    const pending: Pending = { request, handlers, sent: false, cancelled: false, workingMs: -Infinity }
     if (!this.usable || this.#bufferedBytes > this.#options.maxBufferedBytes) {
       const error = this.#closed
         ? new BalsaError('UNAVAILABLE', `${this.endpoint}: the connection is closed`)
@@ -210,7 +213,7 @@ export class ServerConnection {
       this.#waiting.add(pending)
       this.#sendWaiting()
     }
-    return { cancel: () => this.#cancel(pending) }
+    return { cancel: () => this.#cancel(pending), workingMs: () => pending.workingMs }
   }
 
   /** The handlers are never called before this returns; an error ends it. `credit`: bytes of events that may come. */
@@ -342,6 +345,7 @@ export class ServerConnection {
     if (watch !== undefined) return this.#watched(watch, response)
     const pending = this.#pending.get(response.id)
     if (pending === undefined) throw this.#malformed(`an answer to request ${response.id}, which is not under way`)
+    if (response.type === 'working') return this.#working(pending)
     if (
       response.type === 'events' ||
       response.type === 'login' ||
@@ -356,6 +360,11 @@ export class ServerConnection {
     if (pending.cancelled) return
     pending.cancelled = true
     pending.handlers.onAnswer(response.type === 'value' ? ownValue(response) : response)
+  }
+
+  #working(pending: Pending): void {
+    if (pending.request.type !== 'query') throw this.#malformed(`a working as the answer to a ${pending.request.type}`)
+    this.#lastProgressMs = pending.workingMs = this.#options.clock.now()
   }
 
   #watched(watch: Watch, response: ServerResponse): void {

@@ -20,6 +20,8 @@ export interface StatsQuery {
 export interface QueryCaller {
   /** Set as soon as he waits no more: an answer in slices is given up then (ABORTED, refused). */
   readonly cancelled: object | null
+  /** Told before each further slice of his answer. */
+  working?(): void
 }
 
 export interface RangeQuery {

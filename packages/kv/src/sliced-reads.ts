@@ -33,6 +33,7 @@ export async function readInSlices<Result>(
       if (pausing === null) continue
       await pausing
       if (caller !== undefined && caller.cancelled !== null) throw new BalsaError('ABORTED', 'nobody waits for the answer any more')
+      caller?.working?.()
     }
   } finally {
     snapshot.close()

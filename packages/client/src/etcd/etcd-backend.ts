@@ -18,11 +18,16 @@ import { type Ask, EtcdTask } from './task.js'
 import { EtcdWatch } from './watching.js'
 import { write } from './writes.js'
 
+/** Of one query at a time, however many servers there are. */
+const MOST_ATTEMPTS = 3
+
 /** A cluster of etcd as something that takes attempts. */
 export class EtcdBackend implements StoreBackend {
   readonly #client: EtcdClient
   readonly #channel: GrpcChannel
   readonly #clock: Clock
+  /** The attempts of each query, by the object that they repeat. */
+  readonly #queries = new WeakMap<StoreRequest, readonly EtcdTask[]>()
 
   /** Closes the client with itself. */
   constructor(client: EtcdClient, clock: Clock) {
@@ -34,7 +39,24 @@ export class EtcdBackend implements StoreBackend {
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
     const command = request.type === 'write' ? decodeCommand(request.command) : null
     const kind = { isLocal: 'consistency' in request && isStale(request), isWrite: command !== null && command.type !== 'leaseKeepAlive' }
-    return new EtcdTask(this.#channel, kind, (ask) => answer(ask, request, command), handlers)
+    const task = new EtcdTask(this.#channel, kind, (ask) => answer(ask, request, command), handlers)
+    return request.type === 'query' ? this.#ofQuery(request, task) : task
+  }
+
+  /**
+   * A query may be about millions of keys, and etcd does not say that it is at work. Repeated again and again it would be in its own way,
+   * and never end. So no more attempts are open than there are servers; one that is dead is found out by pings, which ends its attempt.
+   */
+  #ofQuery(request: StoreRequest, task: EtcdTask): Attempt {
+    const tasks = [...(this.#queries.get(request) ?? []).filter(({ isOpen }) => isOpen), task]
+    this.#queries.set(request, tasks)
+    const silent = (): number | null => {
+      const open = tasks.filter(({ isOpen }) => isOpen)
+      if (open.length < Math.min(MOST_ATTEMPTS, this.#channel.endpoints.length)) return task.silent()
+      for (const each of open) each.probe()
+      return null
+    }
+    return { cancel: () => task.cancel(), silent }
   }
 
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {

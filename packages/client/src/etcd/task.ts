@@ -34,6 +34,7 @@ export class EtcdTask implements Attempt {
   /** One has been made, or may have been. */
   #touched = false
   #cancelled = false
+  #ended = false
   #retryAfterMs: number | null = null
 
   constructor(channel: GrpcChannel, { isLocal, isWrite }: TaskKind, work: (ask: Ask) => Promise<StoreAnswer>, handlers: AttemptHandlers) {
@@ -42,12 +43,23 @@ export class EtcdTask implements Attempt {
     this.#isWrite = isWrite
     work((method, request, changes = false) => this.#ask(method, request, changes)).then(
       (answer) => {
+        this.#ended = true
         if (!this.#cancelled) handlers.onAnswer(answer)
       },
       (error: unknown) => {
+        this.#ended = true
         if (!this.#cancelled) handlers.onError(asBalsaError(error, this.#touched), this.#retryAfterMs)
       },
     )
+  }
+
+  get isOpen(): boolean {
+    return !this.#ended && !this.#cancelled
+  }
+
+  /** See ChannelCall. */
+  probe(): void {
+    this.#current?.probe()
   }
 
   cancel(): boolean {

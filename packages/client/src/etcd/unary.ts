@@ -25,6 +25,7 @@ export interface UnaryAttempt {
   cancel(): boolean
   /** See ChannelCall. */
   silent(): number | null
+  probe(): void
 }
 
 /** Node.js may drop what nobody has read yet when a connection ends: then its loss is all that is known, and a read is asked again. */
@@ -61,7 +62,7 @@ export function attemptUnary<Request extends object, Response extends object>(
     },
   })
   sent.call.send(request, true)
-  return { endpoint: sent.endpoint, cancel: () => sent.call.cancel(), silent: () => sent.silent() }
+  return { endpoint: sent.endpoint, cancel: () => sent.call.cancel(), silent: () => sent.silent(), probe: () => sent.probe() }
 }
 
 /** Ms after which another attempt makes sense; null = never. */

@@ -33,6 +33,8 @@ export interface ChannelCall {
    * valid.
    */
   silent(): number | null
+  /** For who waits on: the call ends if its server gives no sign of life. */
+  probe(): void
 }
 
 /**
@@ -75,7 +77,7 @@ export class GrpcChannel {
     })
     // Not before the call has begun: that itself counts as progress when nothing else was under way.
     const beganMs = this.#options.clock.now()
-    return { call, endpoint, silent: () => this.#silent(connection, call, beganMs) }
+    return { call, endpoint, silent: () => this.#silent(connection, call, beganMs), probe: () => connection.probe() }
   }
 
   /** What a server does that serves. */

@@ -46,7 +46,7 @@ export interface Attempt {
   cancel(): boolean
   /**
    * Nothing was heard for the attempt time-out. The attempt stays valid; answers the ms after which another may begin. Null = the question
-   * or its answer is large and still on its way: it is asked for again after another time-out.
+   * or its answer is large and still on its way, or the member is at work on it: this is asked again after another time-out.
    */
   silent(): number | null
 }

@@ -254,7 +254,7 @@ describe('client protocol', () => {
       fc.property(response, (given) => {
         expect(decodeResponse(responseBody(given))).toEqual(given)
       }),
-      { numRuns: 2000, examples: [[smallestEvents]] },
+      { numRuns: 2000, examples: [[smallestEvents], [{ type: 'working', id: 1 }]] },
     )
   })
 

@@ -9,6 +9,7 @@
  *     answer   u8 70 | u32 id | age | answer (queries.ts)
  *     events   u8 71 | u32 id of the watch | events (watching.ts)
  *     login    u8 72 | u32 id | string token: proves the same again, on other connections and to other members; empty while there are no users
+ *     working  u8 73 | u32 id of a query that is being answered in slices: now and then, before its answer
  *     admin    u8 96 | u32 id | admin answer (admin.ts)
  */
 import {
@@ -40,6 +41,7 @@ export const ResponseType = {
   answer: 70,
   events: 71,
   login: 72,
+  working: 73,
   admin: 96,
 } as const
 
@@ -85,6 +87,7 @@ export type ServerResponse =
   | { readonly type: 'events'; readonly id: number; readonly watched: WatchedEvents }
   | { readonly type: 'answer'; readonly id: number; readonly ageMs: number | null; readonly answer: ClientQueryAnswer }
   | { readonly type: 'login'; readonly id: number; readonly token: string }
+  | { readonly type: 'working'; readonly id: number }
   | { readonly type: 'admin'; readonly id: number; readonly admin: AdminAnswer }
 
 const FAMILIES: readonly ErrorFamily[] = ['refused', 'unknown', 'fatal']
@@ -133,7 +136,7 @@ export function writeResponse(writer: ByteWriter, response: ServerResponse, crc3
     else if (response.type === 'answer') {
       writeAge(writer, response.ageMs)
       writeQueryAnswer(writer, response.answer)
-    } else {
+    } else if (response.type === 'value') {
       writer.varint(response.revision)
       writeAge(writer, response.ageMs)
       writer.boolean(response.record !== null)
@@ -207,6 +210,8 @@ function readAnswer(reader: ByteReader, type: number): ServerResponse {
       return { type: 'events', id: readId(reader), watched: readWatchedEvents(reader) }
     case ResponseType.login:
       return { type: 'login', id: readId(reader), token: reader.string('token') }
+    case ResponseType.working:
+      return { type: 'working', id: readId(reader) }
     case ResponseType.admin:
       return { type: 'admin', id: readId(reader), admin: readAdminAnswer(reader) }
     case ResponseType.error:

@@ -1,12 +1,13 @@
 import type { Server } from 'node:http'
 import { crc32 } from '@balsa/host'
-import { type Credentials, encodeCommand, type KeyMetadata, KvStateMachine, wireError } from '@balsa/kv'
+import { type Credentials, encodeCommand, type KeyMetadata, KvStateMachine, type QueryCaller, wireError } from '@balsa/kv'
 import { BalsaError, CLIENT_MAGIC, ManualClock } from '@balsa/raft'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from './client-limits.js'
 import { ClientPort } from './client-port.js'
 import type { Admission, MemberAnswer, MemberRequest, RequestHandler } from './client-session.js'
 import { createGrpcServer, type GrpcServer } from '../grpc/grpc-server.js'
+import { WORKING_EVERY_MS } from './waiting-client.js'
 import { createHttpServer } from './http.js'
 import { SILENT_LOGGER } from '../logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../metrics/member-metrics.js'
@@ -30,6 +31,8 @@ class ScriptedHandler implements RequestHandler {
   readonly watching = { watches: this.machine.watches, barrier: async () => undefined, hasLeader: () => this.leader }
   value: Uint8Array | null = null
   seen = 0
+  /** Of the last request. */
+  caller: QueryCaller | undefined
   /** Whoever logged in slowly. */
   gone = false
 
@@ -53,7 +56,8 @@ class ScriptedHandler implements RequestHandler {
     return token === 'a token'
   }
 
-  handle(request: MemberRequest, answer: (answer: MemberAnswer) => void): void {
+  handle(request: MemberRequest, answer: (answer: MemberAnswer) => void, caller?: QueryCaller): void {
+    this.caller = caller
     this.seen++
     if (this.held) this.waiting.push({ request, answer })
     else answer(this.answerTo(request))
@@ -159,6 +163,30 @@ describe('the Balsa protocol', () => {
     ).toEqual(Array.from({ length: 100 }, (_, at) => `key ${at + 1}`))
     expect(metrics.requests.get({ type: 'get', outcome: 'ok' })).toBe(100)
     expect(metrics.requestDuration.count).toBe(100)
+  })
+
+  it('says now and then that a query is being worked on, but not after its answer', async () => {
+    const made = await client(await open(), 'balsa')
+    handler.held = true
+    made.send(frames({ type: 'query', id: 5, query: { type: 'leases', from: 0n }, consistency: 'stale' }))
+    await vi.waitUntil(() => handler.seen === 1)
+    const { caller } = handler
+    const work = (): void => {
+      for (let slice = 0; slice < 5; slice++) {
+        clock.advance(WORKING_EVERY_MS / 2)
+        caller?.working?.()
+      }
+    }
+    work()
+    handler.releaseAll()
+    work()
+    handler.held = false
+    made.send(frames(get(6)))
+    await made.until(() => made.responses.at(-1)?.type === 'value')
+    expect(made.responses.slice(1, -2)).toEqual([0, 1].map(() => ({ type: 'working', id: 5 })))
+    expect([made.responses.at(-2)?.type, caller?.cancelled]).toEqual(['result', null])
+    made.socket.destroy()
+    await vi.waitUntil(() => caller?.cancelled !== null)
   })
 
   it('reads a request that arrives byte by byte, behind the hello without waiting for the welcome', async () => {

@@ -21,11 +21,12 @@ import { Intake } from '../intake.js'
 import type { ClientLimits } from './client-limits.js'
 import type { CutReason, MemberMetrics, Outcome, RequestKind } from '../metrics/member-metrics.js'
 import { addressOf } from './remote.js'
+import { WaitingClient } from './waiting-client.js'
 
 /** A request as the member answers it: everything but the handshake. */
 export type MemberRequest = Exclude<DecodedRequest, { readonly type: 'hello' | 'login' | WatchFrame }>
 type WatchFrame = 'watch' | 'credit' | 'cancel'
-export type MemberAnswer = Exclude<ServerResponse, { readonly type: 'welcome' | 'events' | 'login' }>
+export type MemberAnswer = Exclude<ServerResponse, { readonly type: 'welcome' | 'events' | 'login' | 'working' }>
 
 export interface MemberWatches extends WatchService {
   /** Without a leader for long, the state of this member goes on getting older, and nobody who watches it would notice. */
@@ -312,8 +313,12 @@ export class ClientSession implements QueryCaller {
       if (this.#ending && this.#inFlight === 0) this.end()
     }
     const refusal = this.#refusal()
-    if (refusal === null) this.#handler.handle(request, answer, this)
-    else answer({ type: 'error', id: request.id, error: wireError(refusal) })
+    if (refusal !== null) return answer({ type: 'error', id: request.id, error: wireError(refusal) })
+    if (request.type !== 'query') return this.#handler.handle(request, answer, this)
+    const tell = (): void => {
+      if (!answered) this.#send({ type: 'working', id: request.id })
+    }
+    this.#handler.handle(request, answer, new WaitingClient(this, host.clock, tell))
   }
 
   #refusal(): BalsaError | null {

@@ -1,0 +1,75 @@
+/** A query that takes the member many attempt time-outs, while its client asks nothing else. */
+import { encodeRangeResponse } from '@balsa/proto/etcdserverpb'
+import { describe, expect, it } from 'vitest'
+import { HEADER, ScriptedEtcd } from './etcd/scripted-etcd.test-support.js'
+import { ScriptedCluster } from './scripted-cluster.test-support.js'
+
+const TAKES_MS = 20_000
+const PATIENT = { deadlineMs: 60_000 }
+const ALL = { prefix: '' }
+
+/** The leader says for so long that it is at work on the first request of this type. */
+function slow(worksForMs: number, type: 'query' | 'get' = 'query') {
+  const cluster = new ScriptedCluster()
+  const leader = cluster.member('a:1')
+  leader.script = (request) => {
+    if (request.type !== type) return 'serve'
+    leader.script = () => 'serve'
+    const [connection] = leader.connections
+    for (let atMs = 100; atMs < worksForMs; atMs += 100)
+      cluster.clock.setTimer(atMs, () => connection && leader.reply(connection, { type: 'working', id: request.id }))
+    return { answerAfterMs: TAKES_MS }
+  }
+  const asked = () => [...cluster.members.values()].map(({ requests }) => requests.filter((request) => request.type === type).length)
+  return { cluster, leader, client: cluster.client(), asked }
+}
+
+describe('a slow query', () => {
+  it('is asked once, as long as the member says that it is at work', async () => {
+    const { cluster, leader, client, asked } = slow(TAKES_MS)
+    expect(await cluster.settle(client.range(ALL, PATIENT))).toMatchObject({ count: 0 })
+    expect([asked(), leader.connectionsSeen]).toEqual([[1, 0, 0], 1])
+  })
+
+  it('is asked again soon after the member has fallen silent', async () => {
+    const { cluster, client, asked } = slow(8000)
+    await cluster.settle(client.range(ALL, PATIENT))
+    expect(asked()[0]).toBe(2)
+    expect(cluster.clock.now()).toBeGreaterThan(8000)
+    expect(cluster.clock.now()).toBeLessThan(9500)
+  })
+
+  it('is the only thing that a member may be at work on', async () => {
+    const { cluster, leader, client } = slow(200, 'get')
+    await cluster.settle(client.get('k'))
+    expect([leader.connectionsSeen, cluster.clock.now() < 500]).toEqual([2, true])
+  })
+})
+
+describe('a slow query to etcd', () => {
+  const ANSWER = encodeRangeResponse({ header: HEADER(2) })
+
+  function slowEtcd(): ScriptedEtcd {
+    const etcd = new ScriptedEtcd()
+    etcd.react = (stream) => void etcd.clock.setTimer(TAKES_MS, () => stream.answer(ANSWER))
+    return etcd
+  }
+
+  it('is asked once of each server', async () => {
+    const etcd = slowEtcd()
+    await etcd.settle(etcd.store().range(ALL, PATIENT))
+    expect(etcd.log).toEqual(['a:1 Range', 'b:1 Range'])
+    expect(etcd.clock.now()).toBeLessThan(TAKES_MS + 100)
+  })
+
+  it('is asked again when a server that it waits for gives no sign of life', async () => {
+    const etcd = slowEtcd()
+    etcd.react = () => undefined
+    const page = etcd.store().range(ALL, PATIENT)
+    await etcd.clock.advanceAsync(TAKES_MS)
+    etcd.mute.add('a:1')
+    etcd.react = (stream) => stream.answer(ANSWER)
+    await etcd.settle(page)
+    expect(etcd.log.at(-1)).toBe('b:1 Range')
+  })
+})
