@@ -2,7 +2,8 @@
 /**
  * How long one turn of the event loop takes while something large goes on: CPU time of this thread between two looks at the loop, so that
  * other programs on the machine do not count (Linux; elsewhere time on the wall). A million keys or old revisions on both backends, driven
- * as a member with little else to do drives them: a batch, then the loop's turn. Before that, few keys with large values, on disk.
+ * as a member with little else to do drives them: a batch, then the loop's turn. Before that, on disk: few keys with large values,
+ * and long keys.
  */
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -19,6 +20,8 @@ const LARGE_VALUES = [50_000, 1_000_000]
 /** Of all large values together. */
 const LARGE_BYTES = 400_000_000
 const REPLACED_BYTES = 50_000_000
+const LONG_KEYS = 6000
+const LONG_KEY_BYTES = 4000
 const DELIVERY_BYTES = 1024 * 1024
 const LEASE = 7n
 /** As many as there may be, and as many answers. */
@@ -74,10 +77,12 @@ class Store {
   index = 0
   timeMs = 1000
   machine
+  #backend
 
   /** @param {import('@balsa/kv').Backend} backend */
   constructor(backend) {
     this.machine = new KvStateMachine({ clock: new NodeClock(), backend })
+    this.#backend = backend
   }
 
   /** @param {readonly import('@balsa/kv').Command[]} commands */
@@ -109,6 +114,21 @@ class Store {
       }))
       await this.apply([{ type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } }])
     }
+  }
+
+  /** Of all keys. @param {Partial<import('@balsa/kv').RangeRequest>} parts */
+  async scan(parts) {
+    const request = { ...PLAIN_RANGE, ...ALL, ...parts }
+    const { refusal } = await this.machine.scan({ type: 'scan', request, maxBytes: Number.POSITIVE_INFINITY })
+    if (refusal !== null) throw new Error(`a range was refused: ${refusal}`)
+  }
+
+  /** With its way to the disk. @param {string} what @param {() => Promise<unknown>} work */
+  async probed(what, work) {
+    const probe = new Probe()
+    await work()
+    while (this.#backend.durableIndex < this.index) await this.#backend.flush()
+    await probe.report(what)
   }
 
   /** To the newest revision, which a command that has superseded very much has done by itself. */
@@ -244,48 +264,50 @@ async function measureLarge(valueBytes, backend) {
   const fill = async (lease = 0n) => {
     for (let at = 0; at < count; at++) await store.apply([txnOf({ success: [put(at, lease)] })])
   }
-  const scan = async (/** @type {Partial<import('@balsa/kv').RangeRequest>} */ parts) => {
-    const { refusal } = await machine.scan({
-      type: 'scan',
-      request: { ...PLAIN_RANGE, ...ALL, ...parts },
-      maxBytes: Number.POSITIVE_INFINITY,
-    })
-    if (refusal !== null) throw new Error(`a range was refused: ${refusal}`)
-  }
-  /** With its way to the disk. @param {string} what @param {() => Promise<unknown>} work */
-  const probed = async (what, work) => {
-    const probe = new Probe()
-    await work()
-    while (backend.durableIndex < store.index) await backend.flush()
-    await probe.report(what)
-  }
   const exists = /** @type {const} */ ({ ...ALL, target: 'version', result: 'greater', operand: 0 })
-  await probed('puts, one by one', fill)
-  await probed('all keys without their values', () => scan({ keysOnly: true }))
-  await probed('the newest of them', () => scan({ sortTarget: 'modRevision', descending: true, limit: 1 }))
-  await probed('a snapshot, as for a backup', async () => {
+  await store.probed('puts, one by one', fill)
+  await store.probed('all keys without their values', () => store.scan({ keysOnly: true }))
+  await store.probed('the newest of them', () => store.scan({ sortTarget: 'modRevision', descending: true, limit: 1 }))
+  await store.probed('the lowest of these equal values', () => store.scan({ sortTarget: 'value', keysOnly: true, limit: 1 }))
+  await store.probed('a snapshot, as for a backup', async () => {
     for await (const _ of machine.snapshot()) continue
   })
-  await probed('a watch from the first revision', () => watchAll(store, 2, count))
-  await probed('a condition on all of them', () => store.apply([txnOf({ compares: [exists], success: [put(0)] })]))
+  await store.probed('a watch from the first revision', () => watchAll(store, 2, count))
+  await store.probed('a condition on all of them', () => store.apply([txnOf({ compares: [exists], success: [put(0)] })]))
   // No more than the history keeps.
   const some = Array.from({ length: Math.min(BATCH, Math.floor(REPLACED_BYTES / valueBytes)) }, (_, at) => put(at, 0n, VALUE))
   const whole = machine.revision
-  await probed(`a transaction that replaces ${some.length} with small ones`, () => store.apply([txnOf({ success: some })]))
-  await probed('a count of the revision before', () => scan({ revision: whole, countOnly: true }))
+  await store.probed(`a transaction that replaces ${some.length} with small ones`, () => store.apply([txnOf({ success: some })]))
+  await store.probed('a count of the revision before', () => store.scan({ revision: whole, countOnly: true }))
   await store.compact()
   const before = machine.revision
-  await probed('a range of all keys deleted by one command', () =>
+  await store.probed('a range of all keys deleted by one command', () =>
     store.apply([txnOf({ success: [{ type: 'delete', ...ALL, previous: false }] })]),
   )
-  await probed('a watch of that', () => watchAll(store, before + 1, count))
-  await probed('compaction of that', () => store.compact())
+  await store.probed('a watch of that', () => watchAll(store, before + 1, count))
+  await store.probed('compaction of that', () => store.compact())
   await store.apply([{ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: 1000 }])
   await fill(LEASE)
   await backend.flush()
   store.timeMs += 2000
-  await probed('the end of a lease with all keys', () => store.apply([{ type: 'advance' }]).then(() => store.upkeep()))
+  await store.probed('the end of a lease with all keys', () => store.apply([{ type: 'advance' }]).then(() => store.upkeep()))
   console.log(`  left: ${machine.query({ type: 'stats' }).keys} keys`)
+}
+
+/** @param {import('@balsa/kv').Backend} backend */
+async function measureLong(backend) {
+  console.log(`LMDB, ${LONG_KEYS} keys of ${LONG_KEY_BYTES} bytes`)
+  const store = new Store(backend)
+  await store.probed('puts, one by one', async () => {
+    for (let at = 0; at < LONG_KEYS; at++)
+      await store.apply([{ type: 'put', stamp: null, key: text.encode(`key/${at}`.padEnd(LONG_KEY_BYTES)), value: VALUE }])
+  })
+  await store.probed('a count of them', () => store.scan({ countOnly: true }))
+  await store.probed('the newest of them', () => store.scan({ sortTarget: 'modRevision', descending: true, limit: 1 }))
+  await store.probed('a range of all keys deleted by one command', () =>
+    store.apply([txnOf({ success: [{ type: 'delete', ...ALL, previous: false }] })]),
+  )
+  await store.probed('compaction of that', () => store.compact())
 }
 
 /** @param {(backend: LmdbBackend) => Promise<void>} run */
@@ -299,5 +321,6 @@ async function withLmdb(run) {
 
 // First: every 64 MiB of buffers make V8 go through the whole heap, and with it through what the others have left there.
 for (const valueBytes of LARGE_VALUES) await withLmdb((lmdb) => measureLarge(valueBytes, lmdb))
+await withLmdb(measureLong)
 await measure('memory', new MemoryBackend())
 await withLmdb((lmdb) => measure('LMDB', lmdb))
