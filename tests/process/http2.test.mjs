@@ -76,6 +76,10 @@ test('curl with prior knowledge: content both ways, trailers, errors of HTTP', {
   assert.match(echo.stdout, /grpc-status: 0/)
   assert.match((await run('curl', [...curl, '-d', 'x', `${url}/Echo`])).stdout, /^HTTP\/2 415/)
   assert.match((await run('curl', [...curl, `${url}/Echo`])).stdout, /^HTTP\/2 405/)
+  // More than a window: curl is certainly still sending when the head of its request is refused.
+  const large = ['--data-binary', `@${join(folder, 'large')}`]
+  assert.match((await run('curl', [...curl, ...large, `${url}/Echo`])).stdout, /^HTTP\/2 415/)
+  assert.match((await run('curl', [...curl, ...GRPC, ...large, `${url}/Nothing`])).stdout, /grpc-status: 12/)
 })
 
 test('nghttp: no complaint about any frame, also of a padded request', { skip: without('nghttp') }, async () => {

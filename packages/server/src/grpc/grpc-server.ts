@@ -12,6 +12,7 @@ import { GrpcCall } from './call.js'
 import { CallHost } from './call-host.js'
 import { DEFAULT_GRPC_LIMITS, type GrpcLimits } from './limits.js'
 import type { MethodTable } from './method.js'
+import { refuse } from './refusal.js'
 import { readRequest, type RequestInfo, trailersOnly } from './request-info.js'
 import { GrpcCode, type GrpcError } from './status.js'
 
@@ -91,7 +92,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
 
   onRequest(stream: Http2Stream, head: HeaderBlock, last: boolean): void {
     const info = this.#read(head)
-    if (info.method === null) return stream.respond(info.refusal ?? TOO_MANY_CALLS, false, true)
+    if (info.method === null) return refuse(stream, info.refusal ?? TOO_MANY_CALLS, this.#clock.now())
     if (!this.#host.hasRoomFor(stream.remote.address)) return stream.respond(TOO_MANY_CALLS, true, true)
     const call = new GrpcCall(this.#host, stream, info, info.method)
     stream.consumer = call

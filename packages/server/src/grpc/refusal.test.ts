@@ -1,0 +1,43 @@
+import { describe, expect, it } from 'vitest'
+import { Flag, FrameType } from '../http2/frames.js'
+import { frame, Peer, REQUEST } from '../http2/peer.test-support.js'
+import { REFUSAL_PATIENCE_MS, refuse } from './refusal.js'
+
+const BEGIN_MS = 70_000
+
+function refused(fields: readonly string[], end = false): Peer {
+  const peer = Peer.greeted({ streamWindowBytes: 20_000 }).tick(BEGIN_MS)
+  peer.send(peer.headers(1, { end, fields: [...REQUEST, ...fields] }))
+  for (const { stream } of peer.seen) refuse(stream, [':status', '415'], peer.nowMs)
+  return peer
+}
+const data = (bytes: number, flags = 0): Buffer => frame(FrameType.DATA, flags, 1, Buffer.alloc(bytes))
+const said = (peer: Peer): number[] => peer.take().map(({ type }) => type)
+
+describe('the refusal of a request', () => {
+  it('follows the content that was announced, gives window for it, and resets nothing', () => {
+    const peer = refused(['content-length', '32000'])
+    expect(said(peer)).toEqual([])
+    expect(said(peer.send(data(16_000)))).toEqual([FrameType.WINDOW_UPDATE])
+    expect(said(peer.send(data(16_000, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])
+    expect(peer.connection.openStreams).toBe(0)
+  })
+
+  it.each([0, 3])('waits for an end that comes in a frame of its own, after %i bytes', (bytes) => {
+    const peer = refused(['content-length', String(bytes)])
+    expect(said(peer.send(data(bytes)))).toEqual([])
+    expect(said(peer.send(data(0, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])
+  })
+
+  it('comes at once when no length was announced, or nothing follows', () => {
+    expect(said(refused([]))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
+    expect(said(refused(['content-length', '0'], true))).toEqual([FrameType.HEADERS])
+  })
+
+  it('does not wait for ever, although content trickles in', () => {
+    const peer = refused(['content-length', '100'])
+    expect(said(peer.tick(BEGIN_MS + REFUSAL_PATIENCE_MS - 1).send(data(1)))).toEqual([])
+    expect(said(peer.tick(BEGIN_MS + REFUSAL_PATIENCE_MS))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
+    expect(peer.connection.openStreams).toBe(0)
+  })
+})
