@@ -114,6 +114,9 @@ export function countVitest(report, exitCode, output, mayBeEmpty) {
   return { passed, failed, skipped, output }
 }
 
+/** The tests trust authorities of their own making. Where a machine names more, every Node.js reads them first: 80 ms each. */
+const NO_FURTHER_AUTHORITIES = { NODE_EXTRA_CA_CERTS: '' }
+
 /**
  * The `*.test.mjs` of a folder under node:test, one file after the other: they start processes and would disturb each other.
  * @param {string} folder
@@ -125,7 +128,7 @@ export function nodeTest(folder, options = {}) {
     const files = listTests(folder)
     if (files.length === 0) return { passed: 0, failed: mayBeEmpty ? 0 : 1, output: `no *.test.mjs in ${folder}\n` }
     const command = [process.execPath, '--test', '--test-concurrency=1', '--test-reporter=tap', ...files]
-    const { exitCode, output } = await run(command, { deadlineMs })
+    const { exitCode, output } = await run(command, { deadlineMs, env: NO_FURTHER_AUTHORITIES })
     return countTap(output, exitCode)
   }
 }
