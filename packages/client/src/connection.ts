@@ -345,7 +345,7 @@ export class ServerConnection {
     if (watch !== undefined) return this.#watched(watch, response)
     const pending = this.#pending.get(response.id)
     if (pending === undefined) throw this.#malformed(`an answer to request ${response.id}, which is not under way`)
-    if (response.type === 'working') return this.#working(pending)
+    if (response.type === 'working') return this.#working(response.id, pending)
     if (
       response.type === 'events' ||
       response.type === 'login' ||
@@ -362,9 +362,11 @@ export class ServerConnection {
     pending.handlers.onAnswer(response.type === 'value' ? ownValue(response) : response)
   }
 
-  #working(pending: Pending): void {
+  #working(id: number, pending: Pending): void {
     if (pending.request.type !== 'query') throw this.#malformed(`a working as the answer to a ${pending.request.type}`)
     this.#lastProgressMs = pending.workingMs = this.#options.clock.now()
+    // Who asks again after his deadline would else share the member with all that he has given up.
+    if (pending.cancelled) this.#sendNow({ type: 'cancel', id })
   }
 
   #watched(watch: Watch, response: ServerResponse): void {

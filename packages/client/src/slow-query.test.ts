@@ -39,6 +39,17 @@ describe('a slow query', () => {
     expect(cluster.clock.now()).toBeLessThan(9500)
   })
 
+  it('is cancelled at the member when its caller has given up, and not before', async () => {
+    const { cluster, leader, client } = slow(1500)
+    const ids = (type: 'query' | 'cancel') => leader.requests.flatMap((request) => (request.type === type ? [request.id] : []))
+    await expect(cluster.settle(client.range(ALL, { deadlineMs: 1050 }))).rejects.toMatchObject({ code: 'DEADLINE' })
+    expect([ids('query').length, ids('cancel')]).toEqual([1, []])
+    await cluster.clock.advanceAsync(100)
+    expect(ids('cancel')).toEqual(ids('query'))
+    await cluster.settle(client.get('k'))
+    expect(leader.connectionsSeen).toBe(1)
+  })
+
   it('is the only thing that a member may be at work on', async () => {
     const { cluster, leader, client } = slow(200, 'get')
     await cluster.settle(client.get('k'))

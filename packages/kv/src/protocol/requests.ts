@@ -9,7 +9,7 @@
  *     query   u8 5 | u32 id | read mode | query (queries.ts)
  *     watch   u8 6 | u32 id | u32 credit | watch (watching.ts); answered by `events` frames until an error ends it
  *     credit  u8 7 | u32 id of the watch | u32 bytes
- *     cancel  u8 8 | u32 id of the watch; ends it with ABORTED, unless it has ended
+ *     cancel  u8 8 | u32 id of a watch, or of a query after a `working`; ends it with ABORTED, unless it has ended
  *     login   u8 9 | u32 id | string user | string password | string token: one of the last two; whatever is asked after its answer is asked by that user
  *     admin   u8 32 | u32 id | admin request (admin.ts)
  *

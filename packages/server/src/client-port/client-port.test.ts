@@ -189,6 +189,27 @@ describe('the Balsa protocol', () => {
     await vi.waitUntil(() => caller?.cancelled !== null)
   })
 
+  it('gives up the long query that is cancelled, no other one, and none that has been answered', async () => {
+    const made = await client(await open(), 'balsa')
+    handler.held = true
+    const callers: (QueryCaller | undefined)[] = []
+    const query = async (id: number): Promise<void> => {
+      made.send(frames({ type: 'query', id, query: { type: 'leases', from: 0n }, consistency: 'stale' }))
+      await vi.waitUntil(() => handler.seen > callers.length)
+      callers.push(handler.caller)
+      clock.advance(WORKING_EVERY_MS)
+      handler.caller?.working?.()
+    }
+    await query(5)
+    handler.releaseAll()
+    await query(6)
+    await query(7)
+    made.send(frames({ type: 'cancel', id: 5 }, { type: 'cancel', id: 6 }, get(8)))
+    await vi.waitUntil(() => handler.seen === 4)
+    expect(callers.map((caller) => caller?.cancelled !== null)).toEqual([false, true, false])
+    handler.releaseAll()
+  })
+
   it('reads a request that arrives byte by byte, behind the hello without waiting for the welcome', async () => {
     const made = await client(await open())
     const all = Buffer.concat([CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 1, max: 9 } }, get(5))])

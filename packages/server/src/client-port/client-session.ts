@@ -115,6 +115,8 @@ export class ClientSession implements QueryCaller {
   readonly #writer = new ByteWriter(1024)
   readonly #openedMs: number
   readonly #streams: WatchStreams
+  /** Queries of which the client was told that they go on, by id: those he may cancel. */
+  readonly #longQueries = new Map<number, WaitingClient>()
   /** Answers whoever has proved to be on the other side. */
   #handler: RequestHandler
   #token: string
@@ -214,7 +216,7 @@ export class ClientSession implements QueryCaller {
     else if (!this.#welcomed) throw new BalsaError('MALFORMED', 'the first frame must be a hello')
     else if (request.type === 'watch') this.#watch(request)
     else if (request.type === 'credit') this.#streams.credit(request.id, request.bytes)
-    else if (request.type === 'cancel') this.#streams.cancel(request.id)
+    else if (request.type === 'cancel') this.#cancel(request.id)
     else if (request.type === 'login') this.#login(request)
     else this.#request(request)
   }
@@ -290,6 +292,11 @@ export class ClientSession implements QueryCaller {
     this.#send({ type: 'error', id, error })
   }
 
+  #cancel(id: number): void {
+    this.#streams.cancel(id)
+    this.#longQueries.get(id)?.giveUp()
+  }
+
   #request(request: MemberRequest): void {
     const host = this.#host
     const kind = requestKind(request)
@@ -304,6 +311,7 @@ export class ClientSession implements QueryCaller {
       const response =
         this.#dismissed && isUnproved(given) ? ({ type: 'error', id: request.id, error: wireError(DISMISSED) } as const) : given
       answered = true
+      if (request.type === 'query') this.#longQueries.delete(request.id)
       this.#inFlight--
       host.inFlight--
       host.metrics.requests.increment({ type: kind, outcome: outcomeOf(response) })
@@ -315,10 +323,12 @@ export class ClientSession implements QueryCaller {
     const refusal = this.#refusal()
     if (refusal !== null) return answer({ type: 'error', id: request.id, error: wireError(refusal) })
     if (request.type !== 'query') return this.#handler.handle(request, answer, this)
-    const tell = (): void => {
-      if (!answered) this.#send({ type: 'working', id: request.id })
-    }
-    this.#handler.handle(request, answer, new WaitingClient(this, host.clock, tell))
+    const caller: WaitingClient = new WaitingClient(this, host.clock, () => {
+      if (answered) return
+      this.#longQueries.set(request.id, caller)
+      this.#send({ type: 'working', id: request.id })
+    })
+    this.#handler.handle(request, answer, caller)
   }
 
   #refusal(): BalsaError | null {

@@ -13,6 +13,7 @@ export class WaitingClient implements QueryCaller {
   readonly #clock: Pick<Clock, 'now'>
   readonly #tell: () => void
   #toldMs: number
+  #gaveUp = false
 
   constructor(connection: QueryCaller, clock: Pick<Clock, 'now'>, tell: () => void) {
     this.#connection = connection
@@ -22,7 +23,12 @@ export class WaitingClient implements QueryCaller {
   }
 
   get cancelled(): object | null {
-    return this.#connection.cancelled
+    return this.#gaveUp ? this : this.#connection.cancelled
+  }
+
+  /** He waits no more, although his connection goes on. */
+  giveUp(): void {
+    this.#gaveUp = true
   }
 
   working(): void {
