@@ -346,9 +346,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     const known = this.#pageCounts.find(at, request)
     const steps = (reader: VersionReader) => toItsEnd(this.#scanOf(reader, request, maxBytes, known), visit)
     const scan = await readInSlices(this.#backend, this.#pacing, steps, caller)
-    const answer = rangeAnswer(revision, scan)
-    if (answer.result !== null) this.#pageCounts.note(at, request, answer.result)
-    return answer
+    if (!scan.isTooLarge) this.#pageCounts.note(at, request, scan)
+    return rangeAnswer(revision, scan)
   }
 
   async #readTxn({ txn, found, caller }: TxnQuery): Promise<TxnReading> {

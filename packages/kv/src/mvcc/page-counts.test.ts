@@ -1,28 +1,18 @@
 import { asIndex, asTerm } from '@balsa/raft'
-import { describe, expect, it } from 'vitest'
-import type { CountedKeys, Table, TableRange } from '../backend/backend.js'
-import { MemoryBackend } from '../backend/memory-backend.js'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { encodeCommand } from '../command.js'
+import type { ScanQuery } from '../kv-queries.js'
 import { KvStateMachine } from '../kv-state-machine.js'
 import { PLAIN_RANGE, type RangeRequest } from './range.js'
+import { VersionReader } from './reader.js'
+import type { KeyEntry } from './record.js'
 
 const KEYS = 1000
 const PAGE = 100
 const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
 
-class Counting extends MemoryBackend {
-  counted = 0
-
-  override countSome(table: Table, range: TableRange, most: number): CountedKeys {
-    const some = super.countSome(table, range, most)
-    this.counted += some.keys
-    return some
-  }
-}
-
 class Store {
-  readonly backend = new Counting()
-  readonly #machine = new KvStateMachine({ backend: this.backend })
+  readonly #machine = new KvStateMachine()
 
   put(name: string): void {
     const index = asIndex(this.#machine.appliedIndex + 1)
@@ -30,34 +20,42 @@ class Store {
     this.#machine.applyAtOnce([{ index, term: asTerm(1), timeMs: 1, command }])
   }
 
-  async read(request: Partial<RangeRequest>) {
+  async read(request: Partial<RangeRequest>, visit?: ScanQuery['visit']) {
     const { result, revision } = await this.#machine.scan({
       type: 'scan',
       request: { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l'), ...request },
       maxBytes: Number.POSITIVE_INFINITY,
+      ...(visit === undefined ? {} : { visit }),
     })
     if (result === null) throw new Error('refused')
     return { ...result, revision }
   }
 }
 
+afterEach(() => void vi.restoreAllMocks())
+
 describe('a range that is read page by page', () => {
-  it('is counted once for all pages, though others write meanwhile', async () => {
+  it.each(['returned', 'visited'])('is counted once for all pages, whose keys are %s, though others write meanwhile', async (way) => {
     const store = new Store()
     for (let at = 0; at < KEYS; at++) store.put(`k${String(at).padStart(4, '0')}`)
+    // At an old revision keys are counted by reading them.
+    const pages = vi.spyOn(VersionReader.prototype, 'page')
     const counts: (number | null)[] = []
     let key = bytes('k')
     let revision = 0
     for (let isLast = false; !isLast; ) {
-      const page = await store.read({ key, revision, limit: PAGE })
+      const visited: KeyEntry[] = []
+      const page = await store.read({ key, revision, limit: PAGE }, way === 'visited' ? (found) => visited.push(...found) : undefined)
       counts.push(page.count)
       revision ||= page.revision
-      key = bytes(`${page.entries.at(-1)?.key}\0`)
+      key = bytes(`${[...page.entries, ...visited].at(-1)?.key}\0`)
       isLast = !page.more
       store.put(`k0000-${counts.length}`)
     }
     expect(counts).toEqual(Array.from({ length: KEYS / PAGE }, (_, at) => KEYS - at * PAGE))
-    expect(store.backend.counted).toBeLessThan(KEYS)
+    const read = pages.mock.results.flatMap(({ value }): unknown => value).length
+    expect(read).toBeGreaterThanOrEqual(KEYS)
+    expect(read).toBeLessThan(2 * KEYS)
     // Now there are more, and whoever asks for something else is told of that.
     expect((await store.read({ limit: PAGE })).count).toBe(KEYS + KEYS / PAGE)
     expect((await store.read({ revision, countOnly: true })).count).toBe(KEYS)

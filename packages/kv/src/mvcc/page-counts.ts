@@ -1,4 +1,4 @@
-import { boundsOf, type RangeRequest, type RangeResult } from './range.js'
+import { boundsOf, type RangeRequest, type RangeScan } from './range.js'
 
 /** Long keys are rare in ranges, and would take much room here. */
 const LONGEST_KEY = 512
@@ -23,13 +23,14 @@ export class PageCounts {
     return this.#counts.get(nameOf(revision, from, to)) ?? null
   }
 
-  /** `result` has been found at `revision`. */
-  note(revision: number, request: RangeRequest, { entries, more, count }: RangeResult): void {
+  /** `scan` has come to its result at `revision`. */
+  note(revision: number, request: RangeRequest, scan: RangeScan): void {
+    const { more, count } = scan.result()
     if (count === null || request.rangeEnd.length === 0) return
     const { from, to } = boundsOf(request)
     this.#set(revision, from, to, count)
-    const last = entries.at(-1)
-    if (more && last !== undefined && isPlain(request)) this.#set(revision, `${last.key}\0`, to, count - entries.length)
+    const { keys, lastKey } = scan.extent
+    if (more && lastKey !== null && isPlain(request)) this.#set(revision, `${lastKey}\0`, to, count - keys)
   }
 
   #set(revision: number, from: string, to: string | null, count: number): void {

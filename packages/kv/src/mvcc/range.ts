@@ -102,6 +102,7 @@ export class RangeScan {
   readonly #entries: KeyEntry[] = []
   /** Also those that were taken away. */
   #found = 0
+  #lastKey: ByteString | null = null
   #bytes = 0
   #seenBytes = 0
   /** What all that pass would take in an answer. */
@@ -158,6 +159,11 @@ export class RangeScan {
   /** What the entries of the answer take. */
   get bytes(): number {
     return this.#bytes
+  }
+
+  /** How many entries the answer has, and the key of its last one; also of those that `takeFound` has taken out of the result. */
+  get extent(): { readonly keys: number; readonly lastKey: ByteString | null } {
+    return { keys: this.#found, lastKey: this.#lastKey }
   }
 
   /** Values that were looked at, and SEEN_KEY_BYTES for each of them. Does not depend on the steps, nor on what is only counted. */
@@ -232,6 +238,7 @@ export class RangeScan {
     const { keysOnly } = this.#request
     this.#entries.push(keysOnly ? withoutValue(entry) : entry)
     this.#found += 1
+    this.#lastKey = entry.key
     this.#bytes += answerBytes(entry, keysOnly)
   }
 
