@@ -2,14 +2,14 @@
 /**
  * What a call costs a server that holds very many of something, beside etcd: its CPU time for each call (Linux), which says more than the
  * clock on a machine that is shared. One member each, the same client through etcd's own API, one after the other. `--keys 100000`,
- * `--leases 20000`.
+ * `--leases 20000`. At last, by the clock: how late the keys of so many leases vanish when these end together.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { connect } from '../packages/balsa/dist/index.js'
-import { LocalCluster } from '../scripts/local-cluster.mjs'
+import { LocalCluster, sleep } from '../scripts/local-cluster.mjs'
 import { forEach, PUTS_PER_TRANSACTION, putAll } from './load/put-all.mjs'
 import { cpuMsOf, startEtcd } from './load/servers.mjs'
 
@@ -90,6 +90,25 @@ const WORKS = [
   },
 ]
 
+/** Leases with a key each, which all end within the same second: etcd knows whole ones only. @param {Store} store */
+async function endTogether(store) {
+  const endMs = performance.now() + 5000 + LEASES
+  await forEach(LEASES, AT_ONCE, async (at) => {
+    const { id } = await store.grantLease(1000 * Math.floor((endMs - performance.now()) / 1000))
+    await store.put(`ending/${at}`, '', { lease: id })
+  })
+  await sleep(endMs - 1000 - performance.now())
+  let slowestPutMs = 0
+  while ((await store.range({ prefix: 'ending/' }, { countOnly: true })).count > 0) {
+    // Seldom: each command ends some leases on its way.
+    await sleep(100)
+    const startMs = performance.now()
+    await store.put('other', '')
+    slowestPutMs = Math.max(slowestPutMs, performance.now() - startMs)
+  }
+  return [performance.now() - endMs, slowestPutMs]
+}
+
 /** @param {string} directory @returns {Promise<Server>} */
 async function startBalsa(directory) {
   const cluster = await LocalCluster.start({ directory, size: 1, flags: ['--log-level', 'error'] })
@@ -104,7 +123,7 @@ async function startOther(directory) {
   return etcd === null ? null : { name: etcd.name, pid: etcd.pids[0] ?? 0, endpoint: await etcd.leader(), close: etcd.close }
 }
 
-/** CPU time for each call of each work, in ms. @param {Server} server */
+/** CPU time for each call of each work, and the times of `endTogether`, in ms. @param {Server} server */
 async function measure({ pid, endpoint }) {
   const store = await connect({ endpoints: [endpoint], protocol: 'etcd', deadlineMs: 60_000 })
   const costs = []
@@ -114,26 +133,30 @@ async function measure({ pid, endpoint }) {
     const calls = await run(store)
     costs.push((cpuMsOf(pid) - before) / calls)
   }
+  const ending = await endTogether(store)
   await store.close()
-  return costs
+  return { costs, ending }
 }
 
 const directory = await mkdtemp(join(tmpdir(), 'balsa-bench-many-'))
 try {
   console.log('CPU time of the server for each call, in ms')
-  /** @type {{ name: string, costs: readonly number[] }[]} */
+  /** @type {{ name: string, costs: readonly number[], ending: readonly number[] }[]} */
   const all = []
   for (const start of [startBalsa, startOther]) {
     const server = await start(join(directory, start.name))
     if (server === null) continue
     try {
-      all.push({ name: server.name, costs: await measure(server) })
+      all.push({ name: server.name, ...(await measure(server)) })
     } finally {
       await server.close()
     }
   }
   for (const [at, { what }] of WORKS.entries())
     console.log(`${what.padEnd(48)} ${all.map(({ name, costs }) => `${name} ${costs[at]?.toFixed(3).padStart(9)}`).join('   ')}`)
+  console.log(`By the clock, when ${LEASES.toLocaleString('en')} leases end together, in ms`)
+  for (const [at, what] of ['until the last of their keys is gone', 'the slowest put meanwhile'].entries())
+    console.log(`${what.padEnd(48)} ${all.map(({ name, ending }) => `${name} ${ending[at]?.toFixed(0).padStart(9)}`).join('   ')}`)
 } finally {
   await rm(directory, { recursive: true, force: true })
 }

@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import { type Command, decodeCommand, encodeCommand } from './command.js'
 import type { TxnOperation } from './mvcc/txn.js'
 import { KvStateMachine } from './kv-state-machine.js'
+import { LEASES_ENDED_PER_COMMAND } from './limits.js'
 import { Upkeep } from './upkeep.js'
 
 const key = new Uint8Array([107])
@@ -89,13 +90,41 @@ describe('Upkeep', () => {
     expect(keys()).toBe(0)
   })
 
-  it('ends very many leases without a pause: one command ends a few of them', async () => {
-    for (let lease = 1n; lease <= 5000n; lease++) execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 5000 })
-    await clock.advanceAsync(5000)
-    expect(machine.query({ type: 'leases', from: 0n }).leases.length).toBeGreaterThan(4000)
-    await clock.advanceAsync(5000)
-    expect(machine.query({ type: 'leases', from: 0n }).leases).toEqual([])
-    expect(machine.advanceAtMs).toBe(null)
+  /** Each round takes `wayMs`, and `eachMs` for each of its commands. Answers how many the rounds had. */
+  async function roundsOfEnding(leases: number, wayMs: (round: number) => number, eachMs: number): Promise<number[]> {
+    upkeep.stop()
+    const rounds = new Map<number, number>()
+    const propose = async (command: Uint8Array): Promise<void> => {
+      const place = (rounds.get(clock.now()) ?? 0) + 1
+      rounds.set(clock.now(), place)
+      await new Promise<void>((resolve) => clock.setTimer(wayMs(rounds.size) + place * eachMs, resolve))
+      apply(command)
+    }
+    const other = Upkeep.begin(clock, machine, { propose, role: 'leader' })
+    for (let lease = 1n; lease <= leases; lease++) execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 5000 })
+    await clock.advanceAsync(30_000)
+    other.stop()
+    expect([machine.query({ type: 'leases', from: 0n }).leases, machine.advanceAtMs]).toEqual([[], null])
+    return [...rounds.values()]
+  }
+
+  it.each([1, 200])('ends very many leases in rounds that grow, when a round trip takes %i ms', async (wayMs) => {
+    const rounds = await roundsOfEnding(127 * LEASES_ENDED_PER_COMMAND, () => wayMs, 0.1)
+    expect(rounds).toEqual([1, 2, 4, 8, 16, 32, 32, 32])
+  })
+
+  it('keeps rounds of costly commands small, also when the first one was held up', async () => {
+    const rounds = await roundsOfEnding(21 * LEASES_ENDED_PER_COMMAND, (round) => (round === 1 ? 500 : 1), 6)
+    expect(rounds).toEqual([1, 2, 4, 2, 4, 2, 4, 2])
+  })
+
+  it('begins with one command again when all was done', async () => {
+    for (let lease = 100n; lease < 1100n; lease++) execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 1000 })
+    grantAndPut(5000)
+    await clock.advanceAsync(4000)
+    proposed = 0
+    await clock.advanceAsync(4000)
+    expect([keys(), proposed]).toEqual([0, 1])
   })
 
   it('goes on with compaction until nothing is left', async () => {

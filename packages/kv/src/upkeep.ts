@@ -39,6 +39,31 @@ const BUSY_TICK_MS = 100
 const FREE_SHARE = 0.95
 const SHORTEST_WAIT_MS = 5
 const TIMEOUT_MS = 2000
+/** Of one round. */
+const MOST_COMMANDS = 32
+/** So much longer than the quickest a round of several may take: writes of clients wait behind it. */
+const ROUND_GROWS_BY_MS = 10
+
+/** Commands that are proposed together. */
+interface Round {
+  readonly commands: number
+  /** Of the rounds since there is work: about the way through network and disks, which many commands take as fast as one. */
+  readonly quickestMs: number
+}
+
+const FIRST_ROUND: Round = { commands: 1, quickestMs: Number.POSITIVE_INFINITY }
+
+/**
+ * One command does little, so that none takes long. One by one they would need half a minute for the leases of a fleet that has died, and
+ * a lock whose lease ended after those would wait as long. So rounds grow while work is left and they stay short.
+ */
+function roundAfter({ commands, quickestMs }: Round, tookMs: number): Round {
+  const isShort = tookMs <= quickestMs + ROUND_GROWS_BY_MS
+  return {
+    commands: isShort ? Math.min(MOST_COMMANDS, 2 * commands) : Math.ceil(commands / 2),
+    quickestMs: Math.min(quickestMs, tookMs),
+  }
+}
 
 /**
  * What has to happen although no client writes: leases and sessions end, compacted versions go, and the quota is watched. Commands do that
@@ -85,29 +110,29 @@ export class Upkeep {
     this.#timer?.cancel()
   }
 
-  #again(delayMs: number): void {
-    if (!this.#stopped) this.#timer = this.#clock.setTimer(delayMs, () => this.#tick())
+  #again(delayMs: number, round = FIRST_ROUND): void {
+    if (!this.#stopped) this.#timer = this.#clock.setTimer(delayMs, () => this.#tick(round))
   }
 
-  #tick(): void {
+  #tick(round: Round): void {
     try {
-      this.#look()
+      this.#look(round)
     } catch {
       // The store cannot be read any more: whoever owns it ends the member, and says why.
       this.stop()
     }
   }
 
-  #look(): void {
+  #look(round: Round): void {
     const leads = this.#replica.role === 'leader'
     const { noSpace } = this.#machine
     const full = leads ? this.#isOver(noSpace) : noSpace
-    if (full !== noSpace) return this.#propose({ type: 'space', full })
+    if (full !== noSpace) return this.#propose({ type: 'space', full }, FIRST_ROUND)
     const alarm = this.#alarmDue(leads)
     if (alarm !== null) return this.#execute(alarm)
     const waitMs = leads ? this.#waitMs() : TICK_MS
     if (waitMs > 0) return this.#again(waitMs)
-    this.#propose({ type: 'advance' })
+    this.#propose({ type: 'advance' }, round)
   }
 
   /** Once over, it is until some of it is free again. */
@@ -134,11 +159,16 @@ export class Upkeep {
     this.#cluster?.execute(alarm).then(again, again)
   }
 
-  #propose(command: AdvanceCommand | SpaceCommand): void {
+  #propose(command: AdvanceCommand | SpaceCommand, round: Round): void {
     const startMs = this.#clock.now()
-    this.#replica.propose(encodeCommand(command), { timeoutMs: TIMEOUT_MS }).then(
-      // When there is more to compact or to end, half of the time is left to others.
-      () => this.#again(this.#waitMs() === 0 ? Math.max(SHORTEST_WAIT_MS, this.#clock.now() - startMs) : BUSY_TICK_MS),
+    const propose = (): Promise<unknown> => this.#replica.propose(encodeCommand(command), { timeoutMs: TIMEOUT_MS })
+    Promise.all(Array.from({ length: round.commands }, propose)).then(
+      () => {
+        const tookMs = this.#clock.now() - startMs
+        // When there is more to compact or to end, half of the time is left to others.
+        if (this.#waitMs() === 0) this.#again(Math.max(SHORTEST_WAIT_MS, tookMs), roundAfter(round, tookMs))
+        else this.#again(BUSY_TICK_MS)
+      },
       (error: unknown) => {
         if (!(error instanceof BalsaError && error.code === 'STOPPED')) this.#again(TICK_MS)
       },
