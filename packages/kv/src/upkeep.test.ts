@@ -90,6 +90,15 @@ describe('Upkeep', () => {
     expect(keys()).toBe(0)
   })
 
+  it('ends very many leases without a pause: one command ends a few of them', async () => {
+    for (let lease = 1n; lease <= 5000n; lease++) execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 5000 })
+    await clock.advanceAsync(5000)
+    expect(machine.query({ type: 'leases', from: 0n }).leases.length).toBeGreaterThan(4000)
+    await clock.advanceAsync(5000)
+    expect(machine.query({ type: 'leases', from: 0n }).leases).toEqual([])
+    expect(machine.advanceAtMs).toBe(null)
+  })
+
   /** Each round takes `wayMs`, and `eachMs` for each of its commands. Answers how many the rounds had. */
   async function roundsOfEnding(leases: number, wayMs: (round: number) => number, eachMs: number): Promise<number[]> {
     upkeep.stop()

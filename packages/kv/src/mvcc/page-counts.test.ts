@@ -1,5 +1,7 @@
 import { asIndex, asTerm } from '@balsa/raft'
 import { afterEach, describe, expect, it, vi } from 'vitest'
+import type { CountedKeys, Table, TableRange } from '../backend/backend.js'
+import { MemoryBackend } from '../backend/memory-backend.js'
 import { encodeCommand } from '../command.js'
 import type { ScanQuery } from '../kv-queries.js'
 import { KvStateMachine } from '../kv-state-machine.js'
@@ -11,8 +13,19 @@ const KEYS = 1000
 const PAGE = 100
 const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
 
+class Counting extends MemoryBackend {
+  counted = 0
+
+  override countSome(table: Table, range: TableRange, most: number): CountedKeys {
+    const some = super.countSome(table, range, most)
+    this.counted += some.keys
+    return some
+  }
+}
+
 class Store {
-  readonly #machine = new KvStateMachine()
+  readonly backend = new Counting()
+  readonly #machine = new KvStateMachine({ backend: this.backend })
 
   put(name: string): void {
     const index = asIndex(this.#machine.appliedIndex + 1)
@@ -53,6 +66,7 @@ describe('a range that is read page by page', () => {
       store.put(`k0000-${counts.length}`)
     }
     expect(counts).toEqual(Array.from({ length: KEYS / PAGE }, (_, at) => KEYS - at * PAGE))
+    expect(store.backend.counted).toBeLessThan(KEYS)
     const read = pages.mock.results.flatMap(({ value }): unknown => value).length
     expect(read).toBeGreaterThanOrEqual(KEYS)
     expect(read).toBeLessThan(2 * KEYS)
