@@ -195,7 +195,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   get advanceAtMs(): number | null {
     if (this.#held !== null) return null
     const [store, sessions] = [this.#store.advanceAtMs, this.#sessions.sweepAtMs]
-    return store === null || sessions === null ? (store ?? sessions) : Math.min(store, sessions)
+    const atMs = store === null || sessions === null ? (store ?? sessions) : Math.min(store, sessions)
+    return atMs !== null && atMs <= this.timeMs ? 0 : atMs
   }
 
   /**

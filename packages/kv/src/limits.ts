@@ -69,7 +69,10 @@ export const MIN_LEASE_TTL_MS = 1000
 export const MAX_LEASE_TTL_MS = 9_000_000_000_000
 /** Overdue leases that one command ends at most, before its own effect. */
 export const LEASES_ENDED_PER_COMMAND = 16
-/** Keys that vanish with leases in one command at most. Those of a lease with more go with the commands that follow. */
+/**
+ * Keys of one lease that vanish in one command at most; the others go with the commands that follow. A command that has deleted so many
+ * begins with no further lease.
+ */
 export const LEASE_KEYS_ENDED_PER_COMMAND = 256
 /** So do those behind the key with which so many bytes of keys and values have vanished. */
 export const LEASE_BYTES_ENDED_PER_COMMAND: number = 4 * 1024 * 1024

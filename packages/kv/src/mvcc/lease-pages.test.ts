@@ -2,11 +2,16 @@ import { describe, expect, it } from 'vitest'
 import { asIndex, asTerm, ManualClock } from '@balsa/raft'
 import { encodeCommand, type Command } from '../command.js'
 import { KvStateMachine } from '../kv-state-machine.js'
-import { LEASE_KEYS_ENDED_PER_COMMAND, MAX_LEASE_PAGE } from '../limits.js'
+import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_KEYS_ENDED_PER_COMMAND, MAX_LEASE_PAGE } from '../limits.js'
 import { behindKey, behindLease } from './lease-pages.js'
 
 const OPERATIONS = 128
 const LEASE = 7n
+
+interface Sizes {
+  readonly keyBytes?: number
+  readonly valueBytes?: number
+}
 
 class Machine {
   readonly machine = new KvStateMachine({ clock: new ManualClock(0) })
@@ -18,17 +23,28 @@ class Machine {
   }
 
   /** Keys with the lease, in transactions. */
-  attach(count: number, keyBytes = 0): void {
-    for (let at = 0; at < count; at += OPERATIONS) {
-      const success = Array.from({ length: Math.min(OPERATIONS, count - at) }, (_, step) => ({
+  attach(lease: bigint, count: number, { keyBytes = 0, valueBytes = 1 }: Sizes): void {
+    const operations = valueBytes > 1 ? 1 : OPERATIONS
+    for (let at = 0; at < count; at += operations) {
+      const success = Array.from({ length: Math.min(operations, count - at) }, (_, step) => ({
         type: 'put' as const,
-        key: new TextEncoder().encode(`${String(at + step).padStart(9, '0')}${'x'.repeat(keyBytes)}`),
-        value: new Uint8Array(1),
-        lease: LEASE,
+        key: new TextEncoder().encode(`${lease === LEASE ? '' : lease}${String(at + step).padStart(9, '0')}${'x'.repeat(keyBytes)}`),
+        value: new Uint8Array(valueBytes),
+        lease,
         previous: false,
       }))
       this.execute({ type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } })
     }
+  }
+
+  grant(lease: bigint, ttlMs: number, keys: number, sizes: Sizes = {}): void {
+    this.execute({ type: 'leaseGrant', stamp: null, lease, ttlMs })
+    this.attach(lease, keys, sizes)
+  }
+
+  /** Those whose keys have not all gone. */
+  get leases(): readonly bigint[] {
+    return this.machine.query({ type: 'leases', from: 0n }).leases
   }
 
   lease(keysFrom = '') {
@@ -42,8 +58,7 @@ class Machine {
 
 function machineWith(count: number, keyBytes = 0): Machine {
   const machine = new Machine()
-  machine.execute({ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: 1000 })
-  machine.attach(count, keyBytes)
+  machine.grant(LEASE, 1000, count, { keyBytes })
   return machine
 }
 
@@ -113,11 +128,44 @@ describe('a lease with very many keys', () => {
     expect(machine.lease()?.keys).toEqual([])
   })
 
+  it.each([
+    ['a lock', 1, 2],
+    ['another one with many', 2 * MOST + 1, 6],
+  ])('does not hold up %s that ends after it', (_, keys, commands) => {
+    const machine = machineWith(20 * MOST)
+    machine.grant(LEASE + 1n, 1001, keys)
+    machine.timeMs += 1001
+    machine.execute(advance)
+    for (let at = 0; at < commands; at++) {
+      machine.timeMs += 5
+      machine.execute(advance)
+    }
+    expect(machine.leases).toEqual([LEASE])
+  })
+
   it('that has just so many goes in one revision', () => {
     const machine = machineWith(MOST)
     const before = machine.machine.revision
     expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ deleted: MOST, revision: before + 1 })
     expect([machine.keys, machine.machine.advanceAtMs]).toEqual([0, null])
     expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ code: 'LEASE_NOT_FOUND' })
+  })
+})
+
+describe('leases that end together', () => {
+  it.each([
+    ['many keys', LEASE_KEYS_ENDED_PER_COMMAND - 1, 1],
+    ['many bytes', 3, LEASE_BYTES_ENDED_PER_COMMAND / 4],
+  ])('lose their keys in one revision each, although they have %s between them', (_, keys, valueBytes) => {
+    const machine = new Machine()
+    const LEASES = 5
+    for (let id = 1; id <= LEASES; id++) machine.grant(BigInt(id), 1000, keys, { valueBytes })
+    expect(machine.keys).toBe(LEASES * keys)
+    const before = machine.machine.revision
+    machine.timeMs += 1001
+    for (const left of [3, 1, 0]) {
+      machine.execute({ type: 'advance' })
+      expect([machine.keys, machine.machine.revision]).toEqual([left * keys, before + LEASES - left])
+    }
   })
 })

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { TableReader } from '../backend/backend.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { EndingRoom, endLease, LeaseClock, leaseOf, overdueLeases, setLease } from './leases.js'
+import { endLease, LeaseClock, leaseOf, overdueLeases, setLease } from './leases.js'
 import type { VersionWriter } from './writer.js'
 
 /** Leases without keys, so nothing is written beside them. */
@@ -20,7 +20,7 @@ class Leases {
   end(id: bigint): void {
     this.backend.write(++this.#index, (batch) => {
       const lease = leaseOf(batch, id)
-      if (lease !== undefined) endLease(batch, noVersions, lease, new EndingRoom())
+      if (lease !== undefined) endLease(batch, noVersions, lease, lease.deadlineMs + 1)
     })
     this.clock.changed()
   }

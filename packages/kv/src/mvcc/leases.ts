@@ -127,36 +127,37 @@ export function setLease(batch: WriteBatch, id: bigint, ttlMs: number, timeMs: n
   return lease
 }
 
-/** What one command may still delete with leases. */
-export class EndingRoom {
-  keys: number = LEASE_KEYS_ENDED_PER_COMMAND
-  bytes: number = LEASE_BYTES_ENDED_PER_COMMAND
-
-  get isLeft(): boolean {
-    return this.keys > 0 && this.bytes > 0
-  }
+/** What has vanished with leases. */
+export interface Vanished {
+  keys: number
+  /** Of keys and values. */
+  bytes: number
 }
 
+/** Of one lease no more goes at a time; and a command that has deleted so much begins with no other. */
+export const isEnough = ({ keys, bytes }: Vanished): boolean =>
+  keys >= LEASE_KEYS_ENDED_PER_COMMAND || bytes >= LEASE_BYTES_ENDED_PER_COMMAND
+
 /**
- * Ends a lease and deletes its keys, in their order, as long as room is left. Answers how many there were; the caller finishes the
- * revision. A lease that has more stays, as one whose time is over, until commands that come later have deleted the rest: so no command
- * takes long.
+ * Ends a lease and deletes its keys, in their order, until that {@link isEnough}; the caller finishes the revision. What other leases have
+ * lost in this command does not count: the keys of a small one must vanish together. A lease that has more stays, as one whose time is
+ * over, until commands that come later have deleted the rest: so no command takes long.
  */
-export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, room: EndingRoom): number {
-  const keys = keysOfLease(batch, lease.id, '', room.keys + 1)
-  let deleted = 0
+export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, timeMs: number): Vanished {
+  const keys = keysOfLease(batch, lease.id, '', LEASE_KEYS_ENDED_PER_COMMAND + 1)
+  const vanished = { keys: 0, bytes: 0 }
   for (const key of keys) {
-    if (!room.isLeft) break
-    room.bytes -= key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
-    room.keys -= 1
-    deleted += 1
+    if (isEnough(vanished)) break
+    vanished.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
+    vanished.keys += 1
   }
   batch.delete('leaseDeadlines', deadlineKey(lease))
-  if (deleted === keys.length) batch.delete('leases', leaseKey(lease.id))
+  if (vanished.keys === keys.length) batch.delete('leases', leaseKey(lease.id))
   else {
-    const over = { ...lease, deadlineMs: 0 }
+    // To the end of the line of those that are over: a lock must not wait until a million keys have gone.
+    const over = { ...lease, deadlineMs: Math.max(0, timeMs - 1) }
     batch.put('leases', leaseKey(lease.id), encodeLease(over))
     batch.put('leaseDeadlines', deadlineKey(over), EMPTY)
   }
-  return deleted
+  return vanished
 }

@@ -21,7 +21,7 @@ import { type Counters, readCounters, writeCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
 import { type Steps, toEnd } from '../steps.js'
 import { HistoryEnd } from './history.js'
-import { EndingRoom, endLease, keysOfLease, LeaseClock, leaseOf, livingLease, overdueLeases, setLease } from './leases.js'
+import { endLease, isEnough, keysOfLease, LeaseClock, leaseOf, livingLease, overdueLeases, setLease, type Vanished } from './leases.js'
 import { VersionReader } from './reader.js'
 import type { StoredHead, StoredRecord } from './record.js'
 import type { Txn } from './txn.js'
@@ -88,8 +88,7 @@ export class MvccStore {
   get advanceAtMs(): number | null {
     if (this.#counters.sweepFrom !== null) return 0
     const deadline = this.#leases.earliestMs(this.backend)
-    // 0 is of a lease whose last keys are on their way.
-    return deadline === null || deadline === 0 ? deadline : deadline + 1
+    return deadline === null ? null : deadline + 1
   }
 
   get(key: Uint8Array): StoredRecord | undefined {
@@ -187,10 +186,7 @@ export class StoreWrites {
 
   /** What comes before every command: leases that have ended, and a little of the compaction under way. */
   prepare(timeMs: number): void {
-    if (this.#leases.hasEnded(this.#batch, timeMs)) {
-      const room = new EndingRoom()
-      for (const id of overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)) if (room.isLeft) this.#endLease(id, room)
-    }
+    if (this.#leases.hasEnded(this.#batch, timeMs)) this.#endOverdueLeases(timeMs)
     sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
   }
 
@@ -232,7 +228,7 @@ export class StoreWrites {
       case 'leaseGrant':
         return this.#grant(command.lease, command.ttlMs, index, timeMs)
       case 'leaseRevoke':
-        return this.#revoke(command.lease)
+        return this.#revoke(command.lease, timeMs)
       case 'leaseKeepAlive':
         return this.#keepAlive(command.lease, timeMs)
       case 'space':
@@ -323,16 +319,16 @@ export class StoreWrites {
     let id = wanted
     if (id === 0n) for (id = BigInt(index); leaseOf(this.#batch, id) !== undefined; ) id += 1n
     // An overdue lease is gone for everybody but the tables.
-    if (leaseOf(this.#batch, id) !== undefined && livingLease(this.#batch, id, timeMs) === undefined) this.#endLease(id)
+    if (leaseOf(this.#batch, id) !== undefined && livingLease(this.#batch, id, timeMs) === undefined) this.#endLease(id, timeMs)
     if (leaseOf(this.#batch, id) !== undefined) return refused('LEASE_EXISTS')
     const granted = Math.min(MAX_LEASE_TTL_MS, Math.max(MIN_LEASE_TTL_MS, ttlMs))
     this.#leases.set(setLease(this.#batch, id, granted, timeMs).deadlineMs)
     return { type: 'leaseGranted', lease: id, ttlMs: granted, revision: this.#counters.revision }
   }
 
-  #revoke(id: bigint): CommandResult {
-    const deleted = this.#endLease(id)
-    return deleted === null ? refused('LEASE_NOT_FOUND') : { type: 'leaseRevoked', revision: this.#counters.revision, deleted }
+  #revoke(id: bigint, timeMs: number): CommandResult {
+    const deleted = this.#endLease(id, timeMs)?.keys
+    return deleted === undefined ? refused('LEASE_NOT_FOUND') : { type: 'leaseRevoked', revision: this.#counters.revision, deleted }
   }
 
   #keepAlive(id: bigint, timeMs: number): CommandResult {
@@ -341,14 +337,25 @@ export class StoreWrites {
     return { type: 'leaseKept', lease: id, ttlMs: lease?.ttlMs ?? 0, revision: this.#counters.revision }
   }
 
-  /** The keys of a lease vanish in one revision, unless there are more. Answers how many it were; null = there is no such lease. */
-  #endLease(id: bigint, room = new EndingRoom()): number | null {
+  #endOverdueLeases(timeMs: number): void {
+    const all = { keys: 0, bytes: 0 }
+    for (const id of overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)) {
+      const vanished = this.#endLease(id, timeMs)
+      all.keys += vanished?.keys ?? 0
+      all.bytes += vanished?.bytes ?? 0
+      if (isEnough(all)) return
+    }
+  }
+
+  /** The keys of a lease vanish in one revision, unless there are more. Null = there is no such lease. */
+  #endLease(id: bigint, timeMs: number): Vanished | null {
     const lease = leaseOf(this.#batch, id)
     if (lease === undefined) return null
-    const deleted = endLease(this.#batch, this.#versions, lease, room)
+    const vanished = endLease(this.#batch, this.#versions, lease, timeMs)
     this.#leases.changed()
+    const { keys } = vanished
     const before = this.#counters.revision
-    invariant(this.#versions.finish() === before + (deleted > 0 ? 1 : 0), 'a lease takes a revision with its keys', { deleted })
-    return deleted
+    invariant(this.#versions.finish() === before + (keys > 0 ? 1 : 0), 'a lease takes a revision with its keys', { keys })
+    return vanished
   }
 }
