@@ -1,5 +1,6 @@
 import { BalsaError, type ErrorCode } from '@balsa/raft'
 import { KeyValue, type KeyValueStore, type Selection, type WatchEvent, type WatchOptions } from '../key-value-store.js'
+import { MAX_KEY_BYTES } from '../limits.js'
 
 /** One requirement on every KeyValueStore, as an executable check on an empty one. A case fails by rejecting. */
 export interface StoreConformanceCase {
@@ -64,6 +65,17 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       equal([counted.entries, counted.count, counted.more], [[], 3, false], 'count')
       await refuses(store.range({ from: 'c', to: 'b' }), 'INVALID', 'an empty range')
       await refuses(store.range(''), 'INVALID', 'an empty key')
+    },
+  ],
+  [
+    'goes on behind a page that ends with a key of the greatest length',
+    async (store) => {
+      const keys = ['a', 'b', 'c'].map((letter) => letter.repeat(MAX_KEY_BYTES))
+      for (const key of keys) await store.put(key, new Uint8Array(600_000))
+      equal((await all(store.entries({ prefix: '' }))).length, 3, 'entries')
+      equal((await store.range({ from: `${keys[0]}\0`, to: `${keys[1]}\0` }, { countOnly: true })).count, 1, 'bounds behind keys')
+      await refuses(store.range({ from: `${keys[0]}\0\0`, to: null }), 'TOO_LARGE', 'a longer bound')
+      await refuses(store.range(`${keys[0]}\0`), 'TOO_LARGE', 'a longer key')
     },
   ],
   [

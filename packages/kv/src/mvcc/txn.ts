@@ -75,8 +75,11 @@ export function keyRefusal(key: Uint8Array): Refusal | null {
   return null
 }
 
-export const rangeRefusal = ({ key, rangeEnd }: KeyRange): Refusal | null =>
-  keyRefusal(key) ?? (rangeEnd.length > MAX_KEY_BYTES ? { code: 'TOO_LARGE', message: 'the end of the range is too long' } : null)
+/** The bounds of a range may have a byte more than keys: who reads in pages goes on at the last key and a zero. */
+export function rangeRefusal({ key, rangeEnd }: KeyRange): Refusal | null {
+  if (rangeEnd.length > MAX_KEY_BYTES + 1) return { code: 'TOO_LARGE', message: 'the end of the range is too long' }
+  return rangeEnd.length > 0 && key.length === MAX_KEY_BYTES + 1 ? null : keyRefusal(key)
+}
 
 /**
  * Why whoever takes so many in each list refuses it. A nested transaction gets what the largest list of its parent has left, as in etcd.
