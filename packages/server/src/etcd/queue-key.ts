@@ -22,9 +22,9 @@ import { resultOf } from './range.js'
 export interface Place {
   readonly key: Uint8Array
   readonly createRevision: number
+  /** At which this call wrote the key. Later than it was created = this lease had a place already. */
+  readonly modRevision: number
   readonly lease: bigint
-  /** False = this lease had a place already. */
-  readonly isNew: boolean
 }
 
 /** What the server grants when the caller brings no lease. Nobody keeps it alive. */
@@ -64,11 +64,11 @@ export async function takePlace(
     },
     'txn',
   )
-  if (succeeded) return { key, createRevision: revision, lease, isNew: true }
+  if (succeeded) return { key, createRevision: revision, modRevision: revision, lease }
   const [found] = responses ?? []
   const entry = found?.type === 'range' ? found.entries[0] : undefined
   if (entry === undefined) throw statusOfCode('OUTCOME_UNKNOWN', 'an answer that does not fit')
-  return { key, createRevision: entry.createRevision, lease, isNew: false }
+  return { key, createRevision: entry.createRevision, modRevision: revision, lease }
 }
 
 /**
@@ -96,11 +96,12 @@ export async function awaitTurn(member: EtcdMember, name: Uint8Array, place: Pla
  * be his already, by another call: then it stays.
  */
 async function leave(member: EtcdMember, name: Uint8Array, place: Place): Promise<void> {
-  const { key, createRevision } = place
+  const { key, createRevision, modRevision } = place
   // Written again: by a later call, which answers for it now. This one may have slept, or been cut off, until that one had its turn.
-  if (place.isNew) return void (await giveUp(member, place, [isStill(key, 'modRevision', createRevision)]))
+  const isMine = isStill(key, 'modRevision', modRevision)
+  if (modRevision === createRevision) return void (await giveUp(member, place, [isMine]))
   const { before } = await lastBefore(member, name, place)
-  if (before !== null) await giveUp(member, place, [isStill(keyFromString(before.key), 'createRevision', before.createRevision)])
+  if (before !== null) await giveUp(member, place, [isMine, isStill(keyFromString(before.key), 'createRevision', before.createRevision)])
 }
 
 export const isStill = (key: Uint8Array, target: 'createRevision' | 'modRevision', operand: number): Compare => ({

@@ -97,6 +97,16 @@ describe('locks', () => {
     expect(t((await again).key)).toBe('l/2')
   })
 
+  it('stay with whoever asked a third time, whatever becomes of the second call', async () => {
+    const first = await lock(1n)
+    const [one, two] = [caller(), caller()]
+    const [asked, again, third] = [lock(2n, one), lock(2n, two), lock(2n)]
+    await leaves(one, asked, new GrpcError(GrpcCode.CANCELLED, 'gone'))
+    await leaves(two, again, new GrpcError(GrpcCode.CANCELLED, 'gone'))
+    await unlock(first.key)
+    expect(t((await third).key)).toBe('l/2')
+  })
+
   it('are taken and given back also when the leader dies before he says so', async () => {
     const execute = store.execute.bind(store)
     const losing = vi.spyOn(store, 'execute')
