@@ -53,6 +53,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/kv/src/calls/session-keeper.ts', 'embedded-store.test.ts beside its folder; @balsa/client: client-sessions.test.ts'],
   ['packages/kv/src/calls/session-store.ts', 'embedded-store.test.ts beside its folder; @balsa/client: client.test.ts'],
   ['packages/kv/src/calls/ranges.ts', 'conformance/key-value-store.ts, over the embedded store and the client'],
+  ['packages/kv/src/calls/results.ts', 'conformance/key-value-store.ts, over the embedded store and the client'],
   ['packages/kv/src/calls/transactions.ts', 'conformance/key-value-store.ts, over the embedded store and the client'],
   ['packages/kv/src/calls/watch-call.ts', '@balsa/client: watching.test.ts; conformance/key-value-store.ts, over the embedded store too'],
   ['packages/kv/src/protocol/watching.ts', 'protocol.test.ts beside it, through the requests and responses'],

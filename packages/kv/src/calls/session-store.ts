@@ -13,6 +13,7 @@ import type {
   GetOptions,
   GrantedLease,
   GrantOptions,
+  KeyValue,
   KeyValueStore,
   LeaseInfo,
   LeaseInfoOptions,
@@ -30,7 +31,6 @@ import type {
   WatchOptions,
   WriteOptions,
 } from '../key-value-store.js'
-import { KeyValue } from '../key-value-store.js'
 import { Coordinator } from '../coordination/coordinator.js'
 import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../coordination/types.js'
 import { MAX_SESSION_RESULTS } from '../limits.js'
@@ -44,7 +44,17 @@ import { type CallName, checkCall } from './call-options.js'
 import type { ClientSession } from './client-session.js'
 import { allLeases, leaseInfo } from './leases.js'
 import { entriesOf, pageOf, rangeQuery } from './ranges.js'
-import { refusalError } from './refusal.js'
+import {
+  appendResult,
+  compactResult,
+  compareAndPutResult,
+  deleteResult,
+  leaseResult,
+  putResult,
+  resultOf,
+  revokeResult,
+  valueOf,
+} from './results.js'
 import { isSingle, toBytes, toKey, toKeyRange, toLease, toNumber, toReadMode, toWatchRequest } from './selection.js'
 import { SessionKeeper } from './session-keeper.js'
 import {
@@ -126,7 +136,7 @@ export class SessionStore implements KeyValueStore {
   #bytes = 0
   #state: 'open' | 'closing' | 'closed' = 'open'
   #closing: Promise<void> | null = null
-  #onIdle = (): void => undefined
+  #onFinished = (): void => undefined
 
   constructor(backend: StoreBackend, options: SessionStoreOptions) {
     this.#environment = {
@@ -372,7 +382,9 @@ export class SessionStore implements KeyValueStore {
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(CLOSING_MS, resolve)
       void this.#coordinator
-        .close(() => this.#idle())
+        // A slow read must not keep others from a lock: only writes can need a lease.
+        .close(() => this.#idle(() => this.#waitingWrites.size + this.#writes.size))
+        .then(() => this.#idle(() => this.#calls))
         .then(() => {
           timer.cancel()
           resolve()
@@ -385,13 +397,13 @@ export class SessionStore implements KeyValueStore {
     await backend.close()
   }
 
-  /** Resolves when no call is under way, and nobody who waited for one has made another. */
-  async #idle(): Promise<void> {
+  /** Resolves when no such call is under way, and nobody who waited for one has made another. */
+  async #idle(calls: () => number): Promise<void> {
     for (;;) {
       await new Promise<void>((resolve) => this.#environment.clock.defer(resolve))
-      if (this.#calls === 0) return
+      if (calls() === 0) return
       await new Promise<void>((resolve) => {
-        this.#onIdle = resolve
+        this.#onFinished = () => calls() === 0 && resolve()
       })
     }
   }
@@ -499,7 +511,7 @@ export class SessionStore implements KeyValueStore {
     if (this.#waitingWrites.size === 0) this.#keeper.needNone()
     if (inVain) this.#environment.clock.defer(() => this.#pump())
     else this.#pump()
-    if (this.#calls === 0) this.#onIdle()
+    this.#onFinished()
   }
 
   #sessionExpired(call: Call, session: ClientSession, again: boolean): void {
@@ -550,51 +562,4 @@ function mapped<Result>(resolve: (result: Result) => void, reject: Reject, map: 
       reject(error instanceof BalsaError ? error : new BalsaError('INVARIANT', 'an answer could not be read', { cause: error }))
     }
   }
-}
-
-function resultOf(answer: StoreAnswer): CommandResult {
-  if (answer.type === 'result') return answer.result
-  throw unfitting(answer.type)
-}
-
-function valueOf(answer: StoreAnswer, key: Uint8Array): KeyValue | null {
-  if (answer.type !== 'value') throw unfitting(answer.type)
-  return answer.record === null ? null : new KeyValue(key, answer.record.value, answer.record, answer.revision, answer.ageMs)
-}
-
-function putResult(result: CommandResult): PutResult {
-  if (result.type !== 'written') throw unfitting(result.type)
-  return { revision: result.metadata.modRevision, ...result.metadata, previous: result.previous }
-}
-
-function appendResult(result: CommandResult): AppendResult {
-  if (result.type !== 'written') throw unfitting(result.type)
-  return { ...putResult(result), valueBytes: result.valueBytes }
-}
-
-function deleteResult(result: CommandResult): DeleteResult {
-  if (result.type !== 'deleted') throw unfitting(result.type)
-  const deleted = result.previous !== null
-  return { deleted, count: deleted ? 1 : 0, revision: result.revision, previous: result.previous, entries: [] }
-}
-
-function compareAndPutResult(result: CommandResult): CompareAndPutResult {
-  if (result.type === 'compareFailed') return { succeeded: false, revision: result.revision, actual: result.actual }
-  return { succeeded: true, ...putResult(result) }
-}
-
-function compactResult(result: CommandResult): CompactResult {
-  if (result.type !== 'compacted') throw unfitting(result.type)
-  return { revision: result.revision }
-}
-
-function leaseResult(result: CommandResult): GrantedLease {
-  if (result.type !== 'leaseGranted' && result.type !== 'leaseKept') throw unfitting(result.type)
-  if (result.ttlMs === 0) throw refusalError('LEASE_NOT_FOUND')
-  return { id: result.lease, ttlMs: result.ttlMs, revision: result.revision }
-}
-
-function revokeResult(result: CommandResult): RevokedLease {
-  if (result.type !== 'leaseRevoked') throw unfitting(result.type)
-  return { count: result.deleted, revision: result.revision }
 }

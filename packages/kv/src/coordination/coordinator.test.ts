@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { refusalError } from '../calls/refusal.js'
 import { encodeCommand } from '../command.js'
 import { OneLog, Process } from './contenders.test-support.js'
@@ -24,6 +24,10 @@ function pair(contenders: readonly Contender[]): readonly [Contender, Contender]
   const [first, second] = contenders
   if (first === undefined || second === undefined) throw new Error('two are needed')
   return [first, second]
+}
+
+function refuseOnce({ store }: Contender, call: 'range' | 'revokeLease'): void {
+  vi.spyOn(store, call).mockRejectedValueOnce(new BalsaError('OVERLOADED', 'too many calls'))
 }
 
 describe('a lock', () => {
@@ -168,6 +172,24 @@ describe('a lock', () => {
     await log.run(second.coordinator.lock('jobs'), 500)
   })
 
+  it('is free soon when it was released while its client took no more calls', async () => {
+    const { log, contenders } = setup(2)
+    const [first, second] = pair(contenders)
+    const held = await log.run(first.coordinator.lock('jobs'))
+    refuseOnce(first, 'revokeLease')
+    await log.run(held.release())
+    await log.run(second.coordinator.lock('jobs'), 500)
+  })
+
+  it('is known to be broken although its client took no more calls just then', async () => {
+    const { log, contenders } = setup(2)
+    const [first, second] = pair(contenders)
+    const held = await log.run(first.coordinator.lock('jobs'))
+    refuseOnce(first, 'range')
+    await log.run(second.store.delete(held.key))
+    await log.until(() => held.signal.aborted, 500)
+  })
+
   it('is broken by whoever deletes its key, and its holder hears of it', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
@@ -281,6 +303,17 @@ describe('an election', () => {
     expect(await log.run(first.coordinator.election('boss').leader())).toBeNull()
   })
 
+  it('shows its leader however large the values of all candidates are', async () => {
+    const { log, contenders } = setup(2)
+    const [first, second] = pair(contenders)
+    const large = new Uint8Array(1_100_000)
+    const { fencingToken } = await log.run(first.coordinator.election('boss').campaign(large))
+    void second.coordinator.election('boss').campaign(large)
+    await log.until(() => log.machine.query({ type: 'stats' }).keys === 2)
+    const leader = await log.run(second.coordinator.election('boss').leader())
+    expect([leader?.createRevision, leader?.value.length]).toEqual([fencingToken, large.length])
+  })
+
   it('is observed as soon as the cluster answers, however long that takes', async () => {
     const { log, contenders } = setup(1)
     const [observer] = contenders as [Contender]
@@ -389,6 +422,26 @@ describe('lead', () => {
     expect(await log.run(second.coordinator.lead('boss', async () => 7, { signal: controller.signal }))).toBeUndefined()
   })
 
+  it('runs again when a write of the body is the first to find that its key was deleted', async () => {
+    const { log, contenders } = setup(2)
+    const [first, second] = pair(contenders)
+    Object.assign(first.store, { watch: () => second.store.watch('nothing') })
+    let runs = 0
+    const leading = first.coordinator.lead('boss', async ({ key, fence }) => {
+      if (++runs === 1) await second.store.delete(key)
+      await first.store.put('work', 'done', { fence })
+      return runs
+    })
+    expect(await log.run(leading)).toBe(2)
+  })
+
+  it('hands FENCED to its caller when the fence was of another lock', async () => {
+    const { log, contenders } = setup(1)
+    const [{ store, coordinator }] = contenders as [Contender]
+    const fence = { key: Uint8Array.of(1), createRevision: 1 }
+    expect(await log.run(rejected(coordinator.lead('boss', () => store.put('work', 'done', { fence }))))).toBe('FENCED')
+  })
+
   it('keeps the leadership until a body that was asked to end has ended', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
@@ -487,6 +540,20 @@ describe('a store that closes', () => {
     await log.run(store.close(), 200)
     expect(log.keys('job/')).toEqual([])
     expect(await log.run(waiting)).toBe('STOPPED')
+  })
+
+  it('gives back its leases although a read takes too long, and waits for reads that do not', async () => {
+    const { log, contenders } = setup(1)
+    const [first] = contenders as [Contender]
+    const lease = await log.run(first.store.lease(60_000))
+    await log.run(first.store.put('here', 'me', { lease: lease.id }))
+    const read = first.readWithAge.bind(first)
+    const reads = [2000, 5000].map((delayMs) => {
+      first.readWithAge = (query) => new Promise((resolve) => log.clock.setTimer(delayMs, () => resolve(read(query))))
+      return rejected(first.store.get('other'))
+    })
+    await log.run(first.store.close())
+    expect([log.keys('here'), await Promise.all(reads)]).toEqual([[], ['resolved', 'STOPPED']])
   })
 
   it('does not wait for ever for a cluster that is silent', async () => {

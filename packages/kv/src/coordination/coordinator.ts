@@ -2,13 +2,14 @@ import { BalsaError } from '@balsa/raft'
 import { checkCall } from '../calls/call-options.js'
 import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../key-value-store.js'
 import type { CoordinationEnvironment } from './environment.js'
-import { KeptLease } from './kept-lease.js'
+import { KeptLease, PASSING } from './kept-lease.js'
 import { isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQueue } from './queue.js'
 import type { CampaignOptions, Coordination, Election, Held, Lead, Leadership, LeadOptions, Lease, LockOptions } from './types.js'
 import { Waiting } from './waiting.js'
 
 /** Somebody else's errors may be each other's cause. */
 const MOST_CAUSES = 10
+const WATCH_AGAIN_MS = 200
 
 /** Leases, locks and elections over any store. */
 export class Coordinator implements Coordination {
@@ -19,7 +20,7 @@ export class Coordinator implements Coordination {
     this.#environment = { store, clock, random, leases: new Set(), isClosing: false }
   }
 
-  /** The store is about to close: resolves when it has given back what it holds. `idle` resolves when no call is under way. */
+  /** The store is about to close: resolves when it has given back what it holds. `idle` resolves when no write is under way. */
   async close(idle: () => Promise<void>): Promise<void> {
     const { leases } = this.#environment
     this.#environment.isClosing = true
@@ -50,14 +51,11 @@ export class Coordinator implements Coordination {
     const { signal, value = '', ttlMs } = options
     const environment = this.#environment
     requireOpen(environment)
-    const election = this.election(name)
+    const prefix = queuePrefix(name)
     for (;;) {
-      let leadership: Leadership
+      let leadership: HeldPlace
       try {
-        leadership = await election.campaign(value, {
-          ...(signal === undefined ? {} : { signal }),
-          ...(ttlMs === undefined ? {} : { ttlMs }),
-        })
+        leadership = new HeldPlace(environment, await waitInQueue(environment, prefix, { value, signal, ttlMs }))
       } catch (error) {
         if (isWantedEnd(environment, signal, error)) return undefined
         throw error
@@ -68,6 +66,8 @@ export class Coordinator implements Coordination {
         const result = await body(leadOf(leadership, waiting.signal))
         if (leadership.isHeld || signal?.aborted === true || environment.isClosing) return result
       } catch (error) {
+        // The body may hear before the watch does that its key was deleted. Or the fence was of another lock.
+        if (error instanceof BalsaError && error.code === 'FENCED') await leadership.lookAtKey(waiting.signal).catch(() => undefined)
         if (leadership.isHeld && !isAbort(error, waiting.signal)) throw error
         // It was stopped because its time was over; or it failed, and the time was over, too.
       } finally {
@@ -156,22 +156,35 @@ class HeldPlace implements Leadership {
     await this.#environment.store.put(this.key, value, { ...options, lease: this.#lease.id, fence: this.fence })
   }
 
+  /** It is lost when its key has gone. Answers the revision at which it looked. */
+  async lookAtKey(signal: AbortSignal): Promise<number> {
+    const now = await this.#environment.store.range(this.key, { signal, keysOnly: true, deadlineMs: Number.POSITIVE_INFINITY })
+    if (now.entries[0]?.createRevision !== this.fencingToken) this.#lease.lose('the key was deleted')
+    return now.revision
+  }
+
   /** An operator may break a lock by deleting its key: then the holder should know soon. */
   async #watchOwnKey(): Promise<void> {
     const { signal } = this
-    try {
-      // Whoever has waited for long begins behind what the history has forgotten.
-      for (let revision = this.fencingToken; ; ) {
+    const waiting = new Waiting(this.#environment.clock, 'holding', { signal })
+    // Whoever has waited for long begins behind what the history has forgotten.
+    for (let revision = this.fencingToken; !signal.aborted; ) {
+      try {
         await untilDeleted(this.#environment, this, revision, signal)
-        if (signal.aborted) return
-        const now = await this.#environment.store.range(this.key, { signal, deadlineMs: Number.POSITIVE_INFINITY })
-        if (now.entries[0]?.createRevision !== this.fencingToken) return this.#lease.lose('the key was deleted')
-        revision = now.revision
+        if (!signal.aborted) revision = await this.lookAtKey(signal)
+      } catch (error) {
+        // Otherwise the keep-alives decide alone.
+        if (!(error instanceof BalsaError && PASSING.has(error.code))) break
+        await waiting.pause(WATCH_AGAIN_MS)
       }
-    } catch {
-      // Then the keep-alives decide alone.
     }
+    waiting.close()
   }
+}
+
+interface First {
+  readonly leader: KeyValue | null
+  readonly revision: number
 }
 
 class QueueElection implements Election {
@@ -223,7 +236,24 @@ class QueueElection implements Election {
     }
   }
 
-  async #first(options: ReadOptions): Promise<{ readonly leader: KeyValue | null; readonly revision: number }> {
+  async #first(options: ReadOptions): Promise<First> {
+    try {
+      return await this.#search(options)
+    } catch (error) {
+      if (!(error instanceof BalsaError && error.code === 'TOO_LARGE')) throw error
+    }
+    // The values of several keys are more than a sorted range has room for.
+    for (;;) {
+      const found = await this.#search({ ...options, keysOnly: true })
+      if (found.leader === null) return found
+      const { entries, revision } = await this.#environment.store.range(found.leader.key, options)
+      const [leader] = entries
+      // Nobody can have come before him meanwhile.
+      if (leader?.createRevision === found.leader.createRevision) return { leader, revision }
+    }
+  }
+
+  async #search(options: ReadOptions & { readonly keysOnly?: true }): Promise<First> {
     for (let bound = 0; ; ) {
       const { entries, more, revision } = await this.#environment.store.range(
         { prefix: this.#prefix },

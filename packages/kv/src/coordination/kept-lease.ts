@@ -23,6 +23,8 @@ const REVOKE_AGAIN_MS = 200
 
 /** After these errors no keep-alive will succeed. */
 const FINAL: ReadonlySet<string> = new Set(['LEASE_NOT_FOUND', 'STOPPED', 'INVALID'])
+/** After these the same call may succeed a little later. */
+export const PASSING: ReadonlySet<string> = new Set(['DEADLINE', 'OVERLOADED'])
 
 /** See {@link Lease}. */
 export class KeptLease implements Lease {
@@ -93,7 +95,7 @@ export class KeptLease implements Lease {
   }
 
   /**
-   * The store closes: it is lost now, and ends when the calls under way, which may need it, have ended. The holder of a lock may be at
+   * The store closes: it is lost now, and ends when the writes under way, which may need it, have ended. The holder of a lock may be at
    * work: it ends when he releases it, or when he has had the time for stopping that he always has; if that is too long, with its own time.
    */
   async close(idle: Promise<void>): Promise<void> {
@@ -131,7 +133,7 @@ export class KeptLease implements Lease {
         return
       } catch (error) {
         // To revoke it twice does no harm. After any other error it has ended, or does so by itself.
-        if (!(error instanceof BalsaError && (error.family === 'unknown' || error.code === 'DEADLINE'))) return
+        if (!(error instanceof BalsaError && (error.family === 'unknown' || PASSING.has(error.code)))) return
       }
       await new Promise<void>((resolve) => void this.#clock.setTimer(REVOKE_AGAIN_MS, resolve))
     }

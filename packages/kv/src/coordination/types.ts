@@ -41,7 +41,10 @@ export interface LockOptions {
 
 /** A lock that is held. */
 export interface Held extends AsyncDisposable {
-  /** The holder's key: the name, a slash, and the lease in hexadecimal digits, as etcd's clients have it. */
+  /**
+   * The holder's key: the name, a slash, and the lease in hexadecimal digits, as etcd's clients have it. Put it only with `keepLease`: a
+   * key without its lease holds nobody up, and the holder is not told.
+   */
   readonly key: Uint8Array
   /** Grows with every holder. Whatever the lock protects should refuse lower tokens than the highest it has seen. */
   readonly fencingToken: number
@@ -49,7 +52,7 @@ export interface Held extends AsyncDisposable {
   readonly fence: Fence
   /**
    * Fires before anybody else can hold the lock: stop what it protects. See {@link Lease.signal}. A store that is closed leaves a tenth of
-   * the time to live for that, unless the lock is released earlier.
+   * the time to live for that, unless the lock is released earlier; if that is more than two seconds, the lock ends with its own time.
    */
   readonly signal: AbortSignal
   /** Asks the clock, too: see {@link Lease.remainingMs}. */
