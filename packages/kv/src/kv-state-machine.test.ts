@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { type Command, encodeCommand, isWrite } from './command.js'
 import { bytesEqual } from './backend/byte-string.js'
 import { KvStateMachine } from './kv-state-machine.js'
-import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from './limits.js'
+import { MAX_KEPT_ANSWER_BYTES, MAX_REQUEST_BYTES, MAX_SESSION_RESULTS, MAX_VALUE_BYTES } from './limits.js'
 import { PLAIN_RANGE } from './mvcc/range.js'
 import type { KeyEntry } from './mvcc/record.js'
 import { NaiveStore } from './naive-store.test-support.js'
@@ -409,4 +409,20 @@ describe('against the naive store', () => {
       { numRuns: 150, endOnFailure: true, interruptAfterTimeLimit: 90_000, markInterruptAsFailure: true },
     )
   }, 120_000)
+})
+
+it('a snapshot can be read when a session keeps as many and as long answers as it may', async () => {
+  const machine = new KvStateMachine()
+  const apply = (command: Command) => machine.applyAtOnce([entry(machine.appliedIndex + 1, command)])[0]
+  apply(open(1))
+  apply(put('k', 'v'.repeat(MAX_KEPT_ANSWER_BYTES - 200)))
+  const read = { type: 'range', request: { ...PLAIN_RANGE, key: text('k'), rangeEnd: text('') } } as const
+  const txn = { compares: [], success: [read], failure: [] }
+  const asked = (sequence: number): Command => ({ type: 'txn', stamp: { session: 1, sequence, firstUnanswered: 1 }, txn })
+  for (let sequence = 1; sequence <= MAX_SESSION_RESULTS; sequence++) apply(asked(sequence))
+  const chunks = await collect(machine.snapshot())
+  expect(chunks.reduce((sum, { length }) => sum + length, 0)).toBeGreaterThan(0.98 * MAX_SESSION_RESULTS * MAX_KEPT_ANSWER_BYTES)
+  const copy = new KvStateMachine()
+  await copy.restore(pieces(chunks))
+  expect(copy.query({ type: 'stats' })).toEqual(machine.query({ type: 'stats' }))
 })

@@ -27,7 +27,7 @@ import {
   type Table,
 } from './backend/backend.js'
 import { keyFromString, keyToString } from './backend/byte-string.js'
-import { CLIENT_NONCE_BYTES } from './limits.js'
+import { CLIENT_NONCE_BYTES, MAX_KEPT_ANSWER_BYTES, MAX_SESSION_RESULTS } from './limits.js'
 import { loadMachine, type MachineState, saveAll } from './machine-tables.js'
 import { checkEntry } from './mvcc/check-entry.js'
 import { decodeCounters, loadCounters, readCounters, writeCounterBytes } from './mvcc/counters.js'
@@ -57,7 +57,9 @@ const CHUNK_BYTES = 64 * 1024
  */
 const FULL_BLOCK_BYTES = 60 * 1024
 const SMALLEST_BLOCK_ROOM = 1024 * 1024
-const MAX_BLOCK_BYTES = CHUNK_BYTES + MAX_TABLE_KEY_BYTES + MAX_TABLE_VALUE_BYTES + SMALLEST_BLOCK_ROOM
+/** No entry is divided between blocks, nor is a session with its answers. */
+const LARGEST_RECORD_BYTES = Math.max(MAX_TABLE_KEY_BYTES + MAX_TABLE_VALUE_BYTES, MAX_SESSION_RESULTS * MAX_KEPT_ANSWER_BYTES)
+const MAX_BLOCK_BYTES = CHUNK_BYTES + LARGEST_RECORD_BYTES + SMALLEST_BLOCK_ROOM
 
 /** The whole state at one moment; nothing in it changes any more. */
 export interface StateCut {
