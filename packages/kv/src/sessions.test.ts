@@ -83,6 +83,20 @@ describe('SessionTable', () => {
     expect(table.open(12, TTL, 'a')).toEqual({ type: 'sessionOpened', session: 12, ttlMs: TTL })
   })
 
+  it('keeps the nonces of users apart, also when it was loaded, whoever was active last', () => {
+    const table = new SessionTable()
+    const users = ['', 'alice', 'bob']
+    for (const [at, user] of users.entries()) table.open(at + 1, TTL, 'a', user)
+    table.keepAlive(2)
+    const { sessions } = table.cut()
+    const [fromSnapshot, fromDisk] = [new SessionTable(), new SessionTable()]
+    for (const session of sessions) fromSnapshot.load({ ...session, user: '' })
+    for (const { id, user } of sessions) if (user !== '') fromSnapshot.loadUser(id, user)
+    for (const session of sessions) fromDisk.load(session)
+    for (const each of [table, fromSnapshot, fromDisk])
+      expect(users.map((user, at) => each.open(10 + at, TTL, 'a', user))).toMatchObject([{ session: 1 }, { session: 2 }, { session: 3 }])
+  })
+
   it('grants a ttl within the limits', () => {
     const table = new SessionTable()
     expect(table.open(1, 0, 'a')).toMatchObject({ ttlMs: 1000 })

@@ -62,6 +62,9 @@ export type WriteCheck = { readonly answer: CommandResult } | { readonly refused
 
 const isExpired = ({ lastActiveMs, ttlMs }: SessionState, timeMs: number): boolean => timeMs - lastActiveMs > ttlMs
 
+/** Users may choose the same nonce. Which of their sessions it meant then would depend on whether a member was restarted. */
+const nameOf = ({ nonce, user }: Pick<SessionState, 'nonce' | 'user'>): string => nonce + user
+
 const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
 
 export class SessionTable {
@@ -69,7 +72,8 @@ export class SessionTable {
   #owner: object = {}
   /** In the order of last activity, so that the first is the longest idle. */
   readonly #sessions = new Map<number, OwnedSession>()
-  readonly #byNonce = new Map<string, number>()
+  /** By {@link nameOf}. Made when the first one is opened: whose a loaded session is, is told later. */
+  #byName: Map<string, number> | null = null
   #newest: OwnedSession | null = null
   #results = 0
   #place = 0
@@ -162,10 +166,12 @@ export class SessionTable {
     return session === undefined || session.user === user
   }
 
-  /** Answers the living session with this nonce, or a new one whose id is `index`. When the table is full the longest idle one ends. */
+  /** Answers this user's living session with this nonce, or a new one whose id is `index`. In a full table the longest idle one ends. */
   open(index: number, ttlMs: number, nonce: string, user = ''): CommandResult {
-    const known = this.#byNonce.get(nonce)
-    const existing = known === undefined || !this.isOf(known, user) ? null : this.#use(known)
+    // Of two with one name the earlier has expired, so it comes first.
+    this.#byName ??= new Map([...this.#sessions.values()].map((session) => [nameOf(session), session.id]))
+    const known = this.#byName.get(nameOf({ nonce, user }))
+    const existing = known === undefined ? null : this.#use(known)
     if (existing !== null) return { type: 'sessionOpened', session: existing.id, ttlMs: existing.ttlMs }
     if (this.#sessions.size >= this.#limits.sessions) {
       const [longestIdle] = this.#sessions.values()
@@ -293,7 +299,7 @@ export class SessionTable {
     session.place = this.#place
     this.#changedSessions.set(session.id, session)
     this.#sessions.set(session.id, session)
-    this.#byNonce.set(session.nonce, session.id)
+    this.#byName?.set(nameOf(session), session.id)
     this.#newest = session
   }
 
@@ -306,7 +312,7 @@ export class SessionTable {
   #drop(session: OwnedSession): void {
     this.#sessions.delete(session.id)
     this.#changedSessions.set(session.id, null)
-    if (this.#byNonce.get(session.nonce) === session.id) this.#byNonce.delete(session.nonce)
+    if (this.#byName?.get(nameOf(session)) === session.id) this.#byName.delete(nameOf(session))
     this.#results -= session.results.size
     if (this.#newest?.id === session.id) this.#newest = null
   }
