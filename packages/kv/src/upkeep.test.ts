@@ -1,5 +1,5 @@
 import { type AppliedCommand, asIndex, asTerm, BalsaError, ManualClock } from '@balsa/raft'
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { type Command, decodeCommand, encodeCommand } from './command.js'
 import type { TxnOperation } from './mvcc/txn.js'
 import { KvStateMachine } from './kv-state-machine.js'
@@ -254,6 +254,19 @@ describe('Upkeep', () => {
     }
     upkeep.stop()
     Upkeep.begin(clock, broken, { propose: async () => undefined, role: 'leader' })
+    await clock.advanceAsync(10_000)
+    expect(clock.pending).toBe(0)
+  })
+
+  it('ends as quietly when that happens while its command is under way', async () => {
+    const propose = async (): Promise<void> => {
+      vi.spyOn(machine, 'advanceAtMs', 'get').mockImplementation(() => {
+        throw new BalsaError('DISK_FULL', 'no space left')
+      })
+    }
+    upkeep.stop()
+    grantAndPut(1000)
+    Upkeep.begin(clock, machine, { propose, role: 'leader' })
     await clock.advanceAsync(10_000)
     expect(clock.pending).toBe(0)
   })

@@ -111,12 +111,12 @@ export class Upkeep {
   }
 
   #again(delayMs: number, round = FIRST_ROUND): void {
-    if (!this.#stopped) this.#timer = this.#clock.setTimer(delayMs, () => this.#tick(round))
+    if (!this.#stopped) this.#timer = this.#clock.setTimer(delayMs, () => this.#orStop(() => this.#look(round)))
   }
 
-  #tick(round: Round): void {
+  #orStop(look: () => void): void {
     try {
-      this.#look(round)
+      look()
     } catch {
       // The store cannot be read any more: whoever owns it ends the member, and says why.
       this.stop()
@@ -163,16 +163,17 @@ export class Upkeep {
     const startMs = this.#clock.now()
     const propose = (): Promise<unknown> => this.#replica.propose(encodeCommand(command), { timeoutMs: TIMEOUT_MS })
     Promise.all(Array.from({ length: round.commands }, propose)).then(
-      () => {
-        const tookMs = this.#clock.now() - startMs
-        // When there is more to compact or to end, half of the time is left to others.
-        if (this.#waitMs() === 0) this.#again(Math.max(SHORTEST_WAIT_MS, tookMs), roundAfter(round, tookMs))
-        else this.#again(BUSY_TICK_MS)
-      },
+      () => this.#orStop(() => this.#goOn(round, this.#clock.now() - startMs)),
       (error: unknown) => {
         if (!(error instanceof BalsaError && error.code === 'STOPPED')) this.#again(TICK_MS)
       },
     )
+  }
+
+  /** When there is more to compact or to end, half of the time is left to others. */
+  #goOn(round: Round, tookMs: number): void {
+    if (this.#waitMs() === 0) this.#again(Math.max(SHORTEST_WAIT_MS, tookMs), roundAfter(round, tookMs))
+    else this.#again(BUSY_TICK_MS)
   }
 
   /** Until an advance is worth while, as far as this member can tell; 0 = it is. */
