@@ -86,7 +86,7 @@ export const MAX_LEASE_PAGE = 4096
 /** Compacted blocks of the history that one command removes at most, and one `advance`; a block has up to 32 events. */
 export const SWEPT_BLOCKS_PER_COMMAND = 16
 export const SWEPT_BLOCKS_PER_ADVANCE = 128
-/** A block of one event may have a large value, which may have to be read. More than a put can add, or the history would outgrow it. */
+/** A block of one event may have a large value, which may have to be read. */
 export const SWEPT_BYTES_AT_ONCE: number = 2 * 1024 * 1024
 
 /**
@@ -95,3 +95,5 @@ export const SWEPT_BYTES_AT_ONCE: number = 2 * 1024 * 1024
  */
 export const MAX_HISTORY_REVISIONS = 100_000
 export const MAX_HISTORY_BYTES = 64 * 1024 * 1024
+/** Beyond this the usual sweeps have fallen behind, and no command may let the history grow. */
+export const OVERRUN_HISTORY_BYTES: number = 1.25 * MAX_HISTORY_BYTES

@@ -1,10 +1,11 @@
-import { asIndex, asTerm, SeededRandom } from '@balsa/raft'
+import { asIndex, asTerm, ManualClock, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { countOf } from '../backend/all-of.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { TABLES } from '../backend/backend.js'
 import { type Command, encodeCommand, type KeyWriteCommand, type ModelCommand } from '../command.js'
 import { KvStateMachine } from '../kv-state-machine.js'
+import { MAX_HISTORY_BYTES } from '../limits.js'
 import { MvccStore, type StoreWrites } from './mvcc-store.js'
 import { PLAIN_RANGE } from './range.js'
 
@@ -12,12 +13,11 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 class Machine {
   machine = new KvStateMachine()
+  timeMs = 1
 
   execute(command: Command): unknown {
-    const { machine } = this
-    return machine.applyAtOnce([
-      { index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: 1, command: encodeCommand(command) },
-    ])[0]
+    const { machine, timeMs } = this
+    return machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs, command: encodeCommand(command) }])[0]
   }
 
   put(key: string, value: string): void {
@@ -92,6 +92,37 @@ describe('compaction to the newest revision', () => {
     store.put('end', '')
     store.compact()
     expect(store.historyBytes).toBeLessThan(20_000)
+  })
+})
+
+describe('the history does not outgrow its compaction', () => {
+  const value = new Uint8Array(8000)
+  const puts = (prefix: string, lease = 0n): Command => {
+    const put = (at: number) => ({ type: 'put', key: bytes(`${prefix}/${at}`), value, lease, previous: false }) as const
+    return { type: 'txn', stamp: null, txn: { compares: [], success: Array.from({ length: 128 }, (_, at) => put(at)), failure: [] } }
+  }
+  const ROUNDS = 105
+
+  it('under transactions that supersede much, in steps as at once', async () => {
+    const store = new Machine()
+    const stepping = new KvStateMachine({ clock: new ManualClock(), longCommands: { keys: 0, stepKeys: 10, isTurnOver: () => false } })
+    for (let round = 1; round <= ROUNDS; round++) {
+      const command = puts('k')
+      store.execute(command)
+      await stepping.apply([{ index: asIndex(round), term: asTerm(1), timeMs: 1, command: encodeCommand(command) }])
+      expect(store.historyBytes).toBeLessThan(1.3 * MAX_HISTORY_BYTES)
+    }
+    expect(stepping.query({ type: 'stats' })).toEqual(store.machine.query({ type: 'stats' }))
+  })
+
+  it('under leases that end with many keys', () => {
+    const store = new Machine()
+    for (let lease = 1n; lease <= ROUNDS; lease++) {
+      store.timeMs += 2000
+      store.execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 1000 })
+      store.execute(puts(`${lease}`, lease))
+      expect(store.historyBytes).toBeLessThan(1.3 * MAX_HISTORY_BYTES)
+    }
   })
 })
 

@@ -8,7 +8,8 @@
  * need not write something else first.
  */
 import type { WriteBatch } from '../backend/backend.js'
-import { SWEPT_BYTES_AT_ONCE } from '../limits.js'
+import { OVERRUN_HISTORY_BYTES, SWEPT_BLOCKS_PER_COMMAND, SWEPT_BYTES_AT_ONCE } from '../limits.js'
+import type { Steps } from '../steps.js'
 import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
 import { HISTORY_KEY_BYTES, revisionOf } from './table-keys.js'
@@ -28,5 +29,17 @@ export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd
       history.notes.remove(batch, block)
     } else counters.historyBytes -= history.notes.shorten(batch, block, counters.compactedRevision)
     counters.sweepFrom = `${block.key}\0`
+  }
+}
+
+/**
+ * A command may add more to the history than every command sweeps. Once that has let it overrun its limit, each takes away as much as it
+ * has added to the `bytesBefore`, as far as that is compacted: writes become slower, instead of filling the disk.
+ */
+export function* keepUp(batch: WriteBatch, counters: Counters, history: HistoryEnd, bytesBefore: number): Steps<void> {
+  if (bytesBefore <= OVERRUN_HISTORY_BYTES) return
+  while (counters.historyBytes > bytesBefore && counters.sweepFrom !== null) {
+    sweep(batch, counters, history, SWEPT_BLOCKS_PER_COMMAND)
+    yield
   }
 }

@@ -11,12 +11,13 @@ import {
   MAX_LEASE_TTL_MS,
   MAX_VALUE_BYTES,
   MIN_LEASE_TTL_MS,
+  OVERRUN_HISTORY_BYTES,
   SWEPT_BLOCKS_PER_ADVANCE,
   SWEPT_BLOCKS_PER_COMMAND,
 } from '../limits.js'
 import type { CommandResult, KeyMetadata, RefusalCode } from '../result.js'
 import { type AlarmKind, alarmsWith, saysFull } from './alarms.js'
-import { sweep } from './compaction.js'
+import { keepUp, sweep } from './compaction.js'
 import { type Counters, readCounters, writeCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
 import { type Steps, toEnd } from '../steps.js'
@@ -196,6 +197,7 @@ export class StoreWrites {
     const result = this.#execute(command, index, timeMs)
     this.#versions.finish()
     this.#limitHistory(historyBytes)
+    this.#keepUp(historyBytes)
     return result
   }
 
@@ -206,7 +208,13 @@ export class StoreWrites {
     const result = refusal === null ? yield* this.#txn(txn, timeMs, stepKeys) : refused(refusal)
     this.#versions.finish()
     this.#limitHistory(historyBytes)
+    yield* keepUp(this.#batch, this.#counters, this.#history, historyBytes)
     return result
+  }
+
+  #keepUp(bytesBefore: number): void {
+    // Every put comes here: no generator is made in vain.
+    if (bytesBefore > OVERRUN_HISTORY_BYTES) toEnd(keepUp(this.#batch, this.#counters, this.#history, bytesBefore))
   }
 
   #execute(command: KeyWriteCommand | ModelCommand, index: number, timeMs: number): CommandResult {
@@ -338,13 +346,15 @@ export class StoreWrites {
   }
 
   #endOverdueLeases(timeMs: number): void {
+    const { historyBytes } = this.#counters
     const all = { keys: 0, bytes: 0 }
     for (const id of overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)) {
       const vanished = this.#endLease(id, timeMs)
       all.keys += vanished?.keys ?? 0
       all.bytes += vanished?.bytes ?? 0
-      if (isEnough(all)) return
+      if (isEnough(all)) break
     }
+    this.#keepUp(historyBytes)
   }
 
   /** The keys of a lease vanish in one revision, unless there are more. Null = there is no such lease. */
