@@ -55,7 +55,6 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/kv/src/calls/ranges.ts', 'conformance/key-value-store.ts, over the embedded store and the client'],
   ['packages/kv/src/calls/results.ts', 'conformance/key-value-store.ts, over the embedded store and the client'],
   ['packages/kv/src/calls/transactions.ts', 'conformance/key-value-store.ts, over the embedded store and the client'],
-  ['packages/kv/src/calls/watch-call.ts', '@balsa/client: watching.test.ts; conformance/key-value-store.ts, over the embedded store too'],
   ['packages/kv/src/protocol/watching.ts', 'protocol.test.ts beside it, through the requests and responses'],
   ['packages/kv/src/protocol/status.ts', 'protocol.test.ts beside it, through the responses'],
   ['packages/kv/src/snapshot-codec.ts', 'kv-state-machine.test.ts beside it, through every snapshot'],

@@ -172,7 +172,9 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
       if (!continues) this.#passed(event.revision)
     })
     if (!more) this.#passed(position)
-    if (events.length === 0 && this.#options.progress) this.#push({ event: null, revision: position, more: false, bytes: 0 })
+    const isBetweenRevisions = this.#seen === 0
+    if (events.length === 0 && isBetweenRevisions && this.#options.progress)
+      this.#push({ event: null, revision: position, more: false, bytes: 0 })
     this.#giveCredit()
   }
 

@@ -134,3 +134,15 @@ it('a history that cannot be read ends the watch with an error, and nothing else
   await microtasks()
   expect(client.errors).toEqual(['IO_ERROR'])
 })
+
+it('a watch that is cancelled before it has begun leaves nothing behind, also when its id is used again', async () => {
+  const { streams } = new Client()
+  for (let at = 0; at < 3; at++) {
+    streams.cancel(1)
+    streams.open(1, { ...EVERYTHING, startRevision: 0 }, KIB)
+  }
+  await microtasks()
+  expect(machine.watches.size).toBe(1)
+  streams.close()
+  expect(machine.watches.size).toBe(0)
+})

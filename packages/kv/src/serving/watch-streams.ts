@@ -127,7 +127,7 @@ export class WatchStreams {
   }
 
   #begin(stream: Stream, request: WatchRequest): void {
-    if (!this.#streams.has(stream.id)) return
+    if (this.#streams.get(stream.id) !== stream) return
     try {
       stream.watcher = this.#service.watches.open(request, () => this.#wake(stream))
     } catch (error) {

@@ -149,7 +149,7 @@ export class EventReader {
   readonly #maxBytes: number
   readonly #kept = new Map<number, KeptRevision>()
   #bytes = 0
-  /** Of the values that were read with the events that have superseded them, wanted or not; only grows. */
+  /** Of the values that were read with the events that have superseded them, wanted or not, and of like work; only grows. */
   passedBytes = 0
 
   constructor(reader: VersionReader, compactedRevision: () => number, maxBytes: number) {

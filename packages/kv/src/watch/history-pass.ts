@@ -122,12 +122,16 @@ export class HistoryPass {
     state.standing = 'behind'
     this.#members.add(state)
     this.#index.add(state.bounds, state)
+    // What it brings along is held back until the pass has gone by, and may not be met again.
+    if (state.pending.length > 0) this.#touched.add(state)
   }
 
   #skipCompacted(compactedRevision: number, ready: WatcherState[]): void {
     for (const state of [...this.#members]) {
       if (state.nextRevision >= compactedRevision) continue
       this.remove(state)
+      // Only a part of this one has been matched, which would look like all of it.
+      if (state.nextRevision <= this.#revision) state.forgetRevision(this.#revision)
       state.standing = 'compacted'
       ready.push(state)
     }

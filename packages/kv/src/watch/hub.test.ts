@@ -1,4 +1,4 @@
-import { asIndex, asTerm } from '@balsa/raft'
+import { asIndex, asTerm, ManualClock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { type Command, encodeCommand } from '../command.js'
 import { KvStateMachine } from '../kv-state-machine.js'
@@ -269,4 +269,67 @@ it('takes only so many watchers at a time', () => {
   expect(open).toThrow(expect.objectContaining({ code: 'OVERLOADED', family: 'refused' }))
   first.close()
   expect(open).not.toThrow()
+})
+
+describe('a revision that is searched in several slices', () => {
+  const write = (key: string): TxnOperation => ({ type: 'put', key: bytes(key), value: bytes('v'), lease: 0n, previous: false })
+  const writes = (of: string, count: number): TxnOperation[] => Array.from({ length: count }, (_, at) => write(`${of}${at}`))
+  const removal = (of: string): TxnOperation => ({ type: 'delete', ...prefix(of), previous: false })
+
+  function sliced() {
+    const clock = new ManualClock()
+    const longCommands = { keys: 0, isTurnOver: () => false }
+    const { machine, watch } = bound(new Fixture(new KvStateMachine({ clock, longCommands, watch: { sliceEvents: 5 } })))
+    const entryOf = (command: Command) => ({
+      index: asIndex(machine.appliedIndex + 1),
+      term: asTerm(1),
+      timeMs: 0,
+      command: encodeCommand(command),
+    })
+    return {
+      clock,
+      watch,
+      apply: (command: Command) => machine.applyAtOnce([entryOf(command)]),
+      applyLong: (command: Command) => machine.apply([entryOf(command)]),
+    }
+  }
+
+  it('is not given in part when it is compacted meanwhile, although somebody else has it in memory', () => {
+    const { clock, watch, apply } = sliced()
+    watch({})
+    apply(all(writes('a', 10)))
+    apply(put('b', '1'))
+    const { watcher } = watch({ ...prefix('a'), startRevision: 2 })
+    clock.step()
+    apply({ type: 'compact', stamp: null, revision: 3 })
+    clock.advance(0)
+    expect(drain(watcher)).toEqual(['compacted 3'])
+  })
+
+  it('is told to whoever had it already, and has joined the search for a later one', async () => {
+    const { clock, watch, apply, applyLong } = sliced()
+    const { watcher, calls } = watch(prefix('b'))
+    apply(all([write('b'), ...writes('a', 10), write('c')]))
+    watch({ ...prefix('other'), startRevision: 2 })
+    clock.step()
+    await applyLong(all([removal('a'), removal('c')]))
+    expect([drain(watcher), calls()]).toEqual([[], 1])
+    clock.advance(0)
+    expect([calls(), drain(watcher)]).toEqual([2, ['2 b=v']])
+  })
+
+  it('is gone through in several turns when much lies between the events that are wanted', async () => {
+    const { clock, watch, apply, applyLong } = sliced()
+    for (let at = 0; at < 10; at++) apply(all(writes(`a${at}/`, 1000)))
+    const { watcher, calls } = watch(prefix('b'))
+    await applyLong(all([write('b1'), removal('a'), write('b2')]))
+    clock.advance(0)
+    const seen = drain(watcher)
+    expect(seen).toEqual(['12 b1=v', '...'])
+    for (let told = calls(); clock.pending > 0; told = calls()) {
+      clock.advance(0)
+      if (calls() > told) seen.push(...drain(watcher))
+    }
+    expect(seen).toEqual(['12 b1=v', '...', '12 b2=v'])
+  })
 })

@@ -45,6 +45,8 @@ const TOLD_AT_ONCE = 16
 const TOLD_BYTES = 256 * 1024
 /** A delivery of several revisions ends when it has this much: as much waits for each client that reads slowly. */
 const ENOUGH_BYTES = 64 * 1024
+/** To pass an event that is for others is as much work as to read so many bytes. */
+const PASSED_EVENT_BYTES = 256
 
 interface Taken {
   readonly events: StoreEvent[]
@@ -106,9 +108,9 @@ export class WatchHub {
     return this.#live.size
   }
 
-  /** Also of what was found for them, all have been told. */
+  /** Also of what was found for them, all have been told. Not while the state is replaced: then a pull finds nothing, whatever waits. */
   get areCaughtUp(): boolean {
-    return this.#live.size === this.#watchers.size && this.#ready.length === 0
+    return !this.#paused && this.#live.size === this.#watchers.size && this.#ready.length === 0
   }
 
   /**
@@ -378,6 +380,11 @@ export class WatchHub {
     while (state.standing !== 'closed' && !this.#paused) {
       if (this.#failure !== null) throw this.#failure
       const delivery = this.#take(state, maxBytes)
+      if (delivery === 'later') {
+        if (this.#defer === null) continue
+        this.#deferReady(state)
+        break
+      }
       if (delivery !== null) return delivery
       if (state.standing === 'compacted') {
         this.#close(state)
@@ -390,7 +397,8 @@ export class WatchHub {
     return null
   }
 
-  #take(state: WatcherState, maxBytes: number): WatchDelivery | null {
+  /** Later: there is more of a revision, but very much that is for others lies before it. */
+  #take(state: WatcherState, maxBytes: number): WatchDelivery | 'later' | null {
     const below = this.#history.completeBelow(state)
     let events: StoreEvent[] = []
     let bytes = 0
@@ -417,22 +425,25 @@ export class WatchHub {
       state.shift()
       if (events.length > 0 && hasPassedMuch()) break
     }
-    if (events.length === 0) return null
+    if (events.length === 0) return more ? 'later' : null
     return { type: 'events', revision: this.#revision, events, bytes, passedBytes: this.#events.passedBytes - passedBefore, more }
   }
 
-  /** What the watcher wants of a revision, up to `room` bytes or until `isEnough`, but at least one event. Null = it has been compacted. */
+  /** What the watcher wants of a revision, up to `room` bytes but at least one event; or until `isEnough`. Null = it has been compacted. */
   #collect(state: WatcherState, { revision, first, last }: PendingRevision, room: number, isEnough: () => boolean): Taken | null {
     const events: StoreEvent[] = []
     let bytes = 0
     for (let place = first; place <= last; ) {
       // More does follow: the event at the last place is one that it wants.
-      if (events.length > 0 && isEnough()) return { events, bytes, nextPlace: place }
+      if (place > first && isEnough()) return { events, bytes, nextPlace: place }
       const page = this.#events.page(revision, place, last)
       if (page === null) return null
       for (const event of page) {
         place = event.place + 1
-        if (!state.wants(event.isDelete) || !state.covers(event.name)) continue
+        if (!state.wants(event.isDelete) || !state.covers(event.name)) {
+          this.#events.passedBytes += PASSED_EVENT_BYTES
+          continue
+        }
         const view = event.view(state.previous)
         const size = deliveredBytes(view)
         if (bytes + size > room && events.length > 0) return { events, bytes, nextPlace: event.place }

@@ -36,7 +36,7 @@ export type WatchDelivery =
       readonly events: readonly StoreEvent[]
       /** What they were reckoned with. */
       readonly bytes: number
-      /** Of old values that had to be read to find them: work, though nothing of it is delivered. */
+      /** Of old values, and for events of others, that had to be read to find them: work, though nothing of it is delivered. */
       readonly passedBytes: number
       /** The last revision here continues in the next delivery. */
       readonly more: boolean

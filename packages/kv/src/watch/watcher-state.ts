@@ -93,6 +93,13 @@ export class WatcherState {
     if (this.pending.shift() !== undefined) this.#budget.left += 1
   }
 
+  /** If it is the last pending one. */
+  forgetRevision(revision: number): void {
+    if (this.pending.at(-1)?.revision !== revision) return
+    this.pending.pop()
+    this.#budget.left += 1
+  }
+
   clear(): void {
     this.#budget.left += this.pending.length
     this.pending.length = 0

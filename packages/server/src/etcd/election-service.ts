@@ -33,7 +33,7 @@ export class ElectionService {
       unary(methods.Campaign, (request, caller) => this.campaign(request, caller)),
       unary(methods.Proclaim, (request) => this.proclaim(request)),
       unary(methods.Leader, (request) => this.leader(request)),
-      serverStream(methods.Observe, (request, sink) => untilEnd(this.#member, sink, this.observe(request, sink))),
+      serverStream(methods.Observe, (request, sink) => this.#observeUntilEnd(request, sink)),
       unary(methods.Resign, (request) => this.resign(request)),
     ]
   }
@@ -61,11 +61,10 @@ export class ElectionService {
    * first of thousands of candidates takes a look at all of them: so it is asked when the leader has gone, not whenever one of them comes
    * or goes.
    */
-  async observe({ name }: LeaderRequest, sink: Sink<LeaderResponseInit>): Promise<void> {
+  async observe({ name }: LeaderRequest, sink: Sink<LeaderResponseInit>, end = sink.signal): Promise<void> {
     let wake = (): void => {}
-    sink.onCancelled(() => wake())
-    const forget = this.#member.onStop(() => wake())
-    const isOver = (): boolean => sink.cancelled !== null || this.#member.stopped
+    end.addEventListener('abort', () => wake())
+    const isOver = (): boolean => end.aborted
     const change = async (watcher: GuardedWatcher): Promise<Change | null> => {
       for (let delivery = watcher.pull(PULL_BYTES); !isOver(); delivery = watcher.pull(PULL_BYTES)) {
         if (delivery !== null) return delivery.type === 'events' ? delivery : null
@@ -73,24 +72,26 @@ export class ElectionService {
       }
       return null
     }
-    try {
-      while (!isOver()) {
-        const { first, revision } = await firstOf(this.#member, name)
-        const watcher = this.#member.store.watches.open(first === null ? anyUnder(name, revision) : leaderAt(first, revision), () => wake())
-        try {
-          let shown = first === null ? null : { revision, kv: pairOfEntry(first) }
-          while (shown !== null) {
-            if (!sink.send({ header: this.#member.header(shown.revision), kv: shown.kv })) await sink.writable()
-            shown = proclaimed(await change(watcher))
-          }
-          if (first === null) await change(watcher)
-        } finally {
-          watcher.close()
+    while (!isOver()) {
+      const { first, revision } = await firstOf(this.#member, name)
+      const watcher = this.#member.store.watches.open(first === null ? anyUnder(name, revision) : leaderAt(first, revision), () => wake())
+      try {
+        let shown = first === null ? null : { revision, kv: pairOfEntry(first) }
+        while (shown !== null) {
+          if (!sink.send({ header: this.#member.header(shown.revision), kv: shown.kv })) await sink.writable()
+          shown = proclaimed(await change(watcher))
         }
+        if (first === null) await change(watcher)
+      } finally {
+        watcher.close()
       }
-    } finally {
-      forget()
     }
+  }
+
+  /** A stream that ends for want of a leader is not cancelled: nothing else would tell the observer. */
+  async #observeUntilEnd(request: LeaderRequest, sink: Sink<LeaderResponseInit>): Promise<void> {
+    const end = new AbortController()
+    await untilEnd(this.#member, sink, this.observe(request, sink, end.signal)).finally(() => end.abort())
   }
 
   /** Not being the leader (any more) is no error. */

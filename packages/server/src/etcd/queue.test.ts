@@ -1,8 +1,9 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, type ManualClock } from '@balsa/raft'
 import { GrpcCode, GrpcError } from '../grpc/status.js'
 import type { LeaderResponseInit } from '@balsa/proto/v3electionpb'
 import { ElectionService } from './election-service.js'
+import type { ServerStreamEndpoint } from './endpoint.js'
 import { ETCD_ERRORS } from './errors.js'
 import { etcdMember, LocalStore } from './local-store.test-support.js'
 import { LockService } from './lock-service.js'
@@ -232,6 +233,20 @@ describe('elections', () => {
     sink.cancel(new GrpcError(GrpcCode.CANCELLED, 'gone'))
     await observed
     expect(sink.messages.map(({ kv }) => t(kv?.value))).toEqual(['one', 'uno'])
+    expect(store.watches.size).toBe(0)
+  })
+
+  it('are not observed any more for a client that wanted a leader of the cluster, and was told that there is none', async () => {
+    await campaign(1n, 'one')
+    const endpoint = election()
+      .endpoints()
+      .find(({ kind }) => kind === 'serverStreaming') as ServerStreamEndpoint
+    const sink = new TestSink<object>({ hasleader: 'true' })
+    const ended = endpoint.handle({ name: b('e') }, sink).catch((error: unknown) => error)
+    await sink.count(1)
+    vi.spyOn(store, 'status').mockReturnValue({ ...store.status(), leaderId: null })
+    await (member.clock as ManualClock).advanceAsync(10_000)
+    expect(await ended).toMatchObject({ message: ETCD_ERRORS.noLeader[1] })
     expect(store.watches.size).toBe(0)
   })
 

@@ -4,7 +4,7 @@ import type { EtcdMember } from './member.js'
 
 /**
  * Does the work of a stream that has no end of its own, until its client goes away, the member stops, or, when the client wants that, no
- * leader is known any more. What is still running then must end by itself when the caller is cancelled.
+ * leader is known any more. Whoever calls must end what is still running then.
  */
 export async function untilEnd(member: EtcdMember, caller: Caller, work: Promise<void>): Promise<void> {
   const forget: (() => void)[] = []

@@ -325,6 +325,23 @@ describe('a revision that is larger than a message', () => {
 })
 
 describe('progress', () => {
+  it('does not overtake events that are held back while the state is replaced', async () => {
+    const one = client().create(ALL)
+    await one.sink.count(1)
+    one.sink.stuck = true
+    for (const key of ['a', 'b']) {
+      await put(key, '1')
+      await haveTurns()
+    }
+    store.watches.replacing()
+    await readAgain(one)
+    one.progress()
+    await haveTurns()
+    store.watches.restored()
+    await haveTurns()
+    expect(await seen(one, 4)).toEqual(['0 r1 created', '0 r2 a=1', '0 r3 b=1', '-1 r3'])
+  })
+
   it('is told for the whole stream when asked, once every watch is where the store is', async () => {
     await put('a', '1')
     const one = client()
@@ -477,6 +494,16 @@ describe('the end of a stream', () => {
     member = etcdMember({ ...bound(store), watches: broken })
     const one = client().create(ALL)
     expect(await one.ended).toMatchObject({ code: GrpcCode.UNAVAILABLE, message: 'etcdserver: server stopped' })
+  })
+
+  it('leaves no watcher behind, although requests for more were still waiting', async () => {
+    const one = client()
+    for (let at = 0; at < 300; at++) one.create(ALL)
+    await one.sink.count(1)
+    member.stop()
+    await one.ended
+    await haveTurns()
+    expect(store.watches.size).toBe(0)
   })
 
   it('comes when the member stops', async () => {

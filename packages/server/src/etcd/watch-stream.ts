@@ -86,6 +86,8 @@ export class WatchStream {
    * clients put together what follows on a part, and lose what belongs to another watch. And who does not read is not answered on and on.
    */
   async inTurn(act: () => void): Promise<void> {
+    // Requests may have been waiting when the stream ended: nobody would close their watchers.
+    if (this.#closed) return
     if (this.#divided === null && !this.#isStuck) return act()
     await new Promise<void>((resolve, reject) => {
       this.#asked = () => {
