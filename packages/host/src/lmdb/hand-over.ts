@@ -10,7 +10,7 @@ import { endOfPiece } from './staged-changes.js'
 
 /**
  * In one transaction of the thread. LMDB holds up to 131,072 changed pages of one in memory: with random keys every change has a page of
- * its own, and a few more lead there.
+ * its own, and a few more lead there. One that changes more is done twice (thread-job.ts).
  */
 const MOST_TRANSACTION_CHANGES = 65_536
 

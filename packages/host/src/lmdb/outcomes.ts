@@ -59,13 +59,16 @@ async function causeOf(error: unknown): Promise<unknown> {
   }
 }
 
-/** The same for a transaction that is made in one turn. The writer thread runs this from its text: it knows nothing but its arguments. */
-export function untilKept(write: () => void): void {
+/**
+ * The same for a transaction that is made in one turn. LMDB also gives up one that has changed more pages than it holds in memory, if that
+ * was in nested ones (thread-job.ts). The writer thread runs this from its text: it knows nothing but its arguments.
+ */
+export function untilKept(write: (mayNest: boolean) => void): void {
   const givenUp = -30782
   try {
-    write()
+    write(true)
   } catch (error) {
     if (!(error instanceof Error && 'code' in error && error.code === givenUp)) throw error
-    write()
+    write(false)
   }
 }

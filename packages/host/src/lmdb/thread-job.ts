@@ -59,9 +59,16 @@ interface JobTools {
   readonly pressing: typeof pressing
 }
 
+/**
+ * Of one transaction. LMDB holds 131,070 changed pages in memory, and a change may take three or more when full pages are divided. Beyond
+ * that it writes some to the file early, but only those of the innermost transaction: so what has failed is done again without nested
+ * ones, which takes longer.
+ */
+export type Work = (mayNest: boolean) => void
+
 interface TableWriter extends PlannedTable {
   /** `order`: which of them. */
-  write(changes: PackedTable, order: Uint32Array): void
+  write(changes: PackedTable, order: Uint32Array, mayNest: boolean): void
 }
 
 export function tableWriter(root: ThreadRoot, table: ThreadTable, point: typeof pointTo): TableWriter {
@@ -69,6 +76,15 @@ export function tableWriter(root: ThreadRoot, table: ThreadTable, point: typeof 
   const nestedChanges = 1024
   /** One for all: the library has read it when it returns. */
   const key: Place = { piece: new Uint8Array(0), start: 0, end: 0 }
+  const writer = {
+    plainly(changes: PackedTable, order: Uint32Array): void {
+      for (const change of order) {
+        const value = point(key, changes, change)
+        if (value === null) table.remove(key)
+        else table.put(key, value)
+      }
+    },
+  }
   return {
     keys() {
       return table.getStats().entryCount
@@ -76,16 +92,10 @@ export function tableWriter(root: ThreadRoot, table: ThreadTable, point: typeof 
     hasMoreKeys(start, end, than) {
       return [...table.getKeys({ start, end, offset: than, limit: 1 })].length > 0
     },
-    write(changes, order) {
-      for (let from = 0; from < order.length; from += nestedChanges) {
-        root.transactionSync(() => {
-          for (const change of order.subarray(from, from + nestedChanges)) {
-            const value = point(key, changes, change)
-            if (value === null) table.remove(key)
-            else table.put(key, value)
-          }
-        })
-      }
+    write(changes, order, mayNest) {
+      if (!mayNest) return writer.plainly(changes, order)
+      for (let from = 0; from < order.length; from += nestedChanges)
+        root.transactionSync(() => writer.plainly(changes, order.subarray(from, from + nestedChanges)))
     },
   }
 }
@@ -95,7 +105,7 @@ export interface JobWriter {
    * The work of each transaction, in their order. The last one has all changes of the job. Those before it merge partitions of the change
    * buffer, which changes nothing that anybody reads: the process may end behind any of them.
    */
-  transactionsOf(job: Job): (() => void)[]
+  transactionsOf(job: Job): Work[]
 }
 
 export function jobWriter({ root, buffered, records, format, states, stateKey, ...file }: ThreadFile, tools: JobTools): JobWriter {
@@ -104,13 +114,13 @@ export function jobWriter({ root, buffered, records, format, states, stateKey, .
   // One for all jobs: the engine throws compiled code away with the last function that has it.
   const buffer = tools.bufferWriter(records, format)
   const writer = {
-    merge(partitions: readonly Partition[]): void {
+    merge(partitions: readonly Partition[], mayNest: boolean): void {
       for (const piece of buffer.take(partitions)) {
         const changes = tools.unpackChanges([piece], tables.length)[buffered] as PackedTable
-        table.write(changes, tools.inOrder(changes, tools.radixOrder))
+        table.write(changes, tools.inOrder(changes, tools.radixOrder), mayNest)
       }
     },
-    transactionsOf({ pieces, state, number, course, limits }: Job): (() => void)[] {
+    transactionsOf({ pieces, state, number, course, limits }: Job): Work[] {
       const before = states.getEntry(stateKey)?.version ?? 0
       if (before !== number - 1) throw new Error(`what was to be written before has failed (${before} is followed by ${number})`)
       const plan = tools.bufferPlan(limits, table, tools)
@@ -121,12 +131,14 @@ export function jobWriter({ root, buffered, records, format, states, stateKey, .
       const order = tools.inOrder(own, tools.radixOrder)
       const sorted = tools.sortedChanges(own, order)
       return [
-        ...plan.merges(buffer.directory().partitions, sorted, course).map((partitions) => () => writer.merge(partitions)),
-        () => {
+        ...plan
+          .merges(buffer.directory().partitions, sorted, course)
+          .map((partitions) => (mayNest: boolean) => writer.merge(partitions, mayNest)),
+        (mayNest) => {
           const others = buffer.add(sorted, (partitions) => plan.routes(partitions, sorted, course), limits.blockBytes)
           const direct = others.flatMap(({ from, to }) => Array.from(order.subarray(from, to)))
           for (const [at, changes] of all.entries()) {
-            tables[at]?.write(changes, at === buffered ? Uint32Array.from(direct) : tools.inOrder(changes, tools.radixOrder))
+            tables[at]?.write(changes, at === buffered ? Uint32Array.from(direct) : tools.inOrder(changes, tools.radixOrder), mayNest)
           }
           states.put(stateKey, state, number)
         },

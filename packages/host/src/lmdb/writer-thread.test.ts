@@ -132,6 +132,32 @@ describe('the thread that writes', () => {
     await again.close()
   })
 
+  it('writes a transaction that changes more pages than LMDB holds in memory', async () => {
+    const path = await newPath()
+    // Each value has a page of its own, and these are small.
+    const options = { path, noSubdir: true, maxDbs: 16, pageSize: 512 }
+    const inTables = { encoding: 'binary', cache: false }
+    const thread = new WriterThread({ options, inTables, stateName: 'state', stateKey: 'applied', bufferName: 'changeBuffer' })
+    const changes = Array.from(
+      { length: 170_000 },
+      (_, at): Change => ({ table: 'current', key: `${1e6 + at}`, value: new Uint8Array(300).fill(at) }),
+    )
+    await thread.write(
+      {
+        pieces: piecesOf(changes, 5000),
+        state: withChecksum('applied', new Uint8Array(16)),
+        number: 1,
+        course: 'empty',
+        limits: BUFFER_LIMITS,
+      },
+      { onCommit: () => undefined, isPressing: () => false },
+    )
+    await thread.close()
+    const file = LmdbFile.open({ path })
+    expect(changes.filter(({ key, value }) => file.view.peek('current', key)?.[299] !== value?.[0])).toEqual([])
+    await file.close()
+  })
+
   it('writes again what LMDB gave up without a reason', async () => {
     const path = await newPath()
     const engine = `${path}.cjs`

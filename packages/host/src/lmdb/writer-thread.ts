@@ -22,7 +22,7 @@ import { readKey, writeKey } from './key-encoder.js'
 import { untilKept } from './outcomes.js'
 import { completeChecksums, inOrder, type Place, pointTo, unpackChanges } from './packed-changes.js'
 import { radixOrder } from './radix-order.js'
-import { type Job, jobWriter, type ThreadRoot, tableWriter } from './thread-job.js'
+import { type Job, jobWriter, type ThreadRoot, tableWriter, type Work } from './thread-job.js'
 import { endTurn, inTurn, newTurn } from './thread-turn.js'
 
 /** What LMDB is opened with, and the names of its databases. */
@@ -113,15 +113,15 @@ function runThread(load: ThreadModules, tools: typeof TOOLS): void {
   const format = tools.bufferFormat(load('node:zlib').crc32, tools.hashKey)
   const writer = tools.jobWriter({ ...workerData, root, tables, states, records, format }, tools)
   const steps = {
-    run(transaction: () => void): void {
+    run(transaction: Work, mayNest: boolean): void {
       root.transactionSync(() => {
-        transaction()
+        transaction(mayNest)
         // Pages go to the file only now, all of them.
         parentPort.postMessage('commits')
       })
     },
-    commit(transaction: () => void): void {
-      inTurn(workerData.turn, () => tools.untilKept(() => steps.run(transaction)))
+    commit(transaction: Work): void {
+      inTurn(workerData.turn, () => tools.untilKept((mayNest) => steps.run(transaction, mayNest)))
       parentPort.postMessage('committed')
     },
   }
@@ -132,7 +132,7 @@ function runThread(load: ThreadModules, tools: typeof TOOLS): void {
       return
     }
     try {
-      let transactions: readonly (() => void)[] = []
+      let transactions: readonly Work[] = []
       // It only reads. A read transaction could be of an earlier moment, and would keep pages from coming free.
       inTurn(workerData.turn, () => root.transactionSync(() => void (transactions = writer.transactionsOf(job))))
       for (const transaction of transactions) steps.commit(transaction)

@@ -21,7 +21,7 @@ export interface BufferLimits {
   readonly mostDeletions: number
   /** Of a change, on average in a run. Larger ones fill much of a page anyway. */
   readonly meanBytes: number
-  /** In a partition, and in all that one transaction merges: LMDB refuses one of more than 131,070 changed pages. */
+  /** In a partition, and in all that one transaction merges: one that changes more than 131,070 pages is done twice (thread-job.ts). */
   readonly mergedChanges: number
   /** With LMDB's header and the checksum a block is one page, which fits wherever one is free. */
   readonly blockBytes: number
