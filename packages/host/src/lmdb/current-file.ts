@@ -79,6 +79,8 @@ export class CurrentFile {
   /** From here on this data file is found again after a restart, in place of one that was staged before. It must be durable. */
   async stage(name: string, index: number): Promise<void> {
     const before = this.#staged
+    // Whoever drops that one meanwhile would remove the line that names this one.
+    this.#staged = null
     await this.#replace(STAGED, `${name} ${index}\n`)
     this.#staged = { name, index }
     if (before !== null) await this.remove(before.name)

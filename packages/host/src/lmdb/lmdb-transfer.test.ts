@@ -2,7 +2,7 @@ import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { BackendTransfer } from '@balsa/kv'
 import { BalsaError, type FileSystem, type SharedState } from '@balsa/raft'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { EndingFileSystem } from '../ending-file-system.test-support.js'
 import { NodeFileSystem } from '../node-file-system.js'
 import type { LmdbBackend } from './lmdb-backend.js'
@@ -228,6 +228,24 @@ describe('what was received', () => {
     await target.flush()
     await target.close()
     expect((await readdir(directory)).filter((name) => name.endsWith('.mdb') || name === 'STAGED')).toHaveLength(1)
+  })
+
+  it('can be adopted although the log has overtaken an earlier one just when it was finished', async () => {
+    const fileSystem = new NodeFileSystem()
+    const { source, target } = await pair(fileSystem)
+    const first = await source.transfer.share()
+    await send(first, target.transfer)
+    write(source, 20, 0, 2000, 2)
+    write(target, 12, 0, 10, 3)
+    vi.spyOn(fileSystem, 'rename').mockImplementationOnce(async (from, to) => {
+      await real.rename(from, to)
+      await target.flush()
+    })
+    const second = await source.transfer.share()
+    expect(await send(second, target.transfer)).toBe(true)
+    for (const shared of [first, second]) shared.close()
+    expect(await target.transfer.adopt(20)).toBe(true)
+    expect(contentOf(target)).toBe('20: 2000 of 2')
   })
 })
 
