@@ -87,7 +87,7 @@ export class LmdbFile {
   readonly longKeys: EngineTable
   readonly changeBuffer: EngineTable
   readonly #state: EngineTable
-  readonly #staged: EngineTable
+  readonly staged: EngineTable
   readonly #options: WriterFile['options']
   readonly #outcomes: Outcomes
   readonly #pages: SinglePages
@@ -117,7 +117,7 @@ export class LmdbFile {
     this.#tables = perTable((name) => root.openDB({ ...inTables, name }))
     this.longKeys = root.openDB({ ...inTables, name: LONG_KEYS })
     this.#state = root.openDB({ ...inTables, name: STATE, useVersions: true })
-    this.#staged = root.openDB({ ...inTables, name: STAGED })
+    this.staged = root.openDB({ ...inTables, name: STAGED })
     this.changeBuffer = root.openDB({ ...inTables, name: CHANGE_BUFFER })
     const tables = new LmdbView(this, null)
     this.view = new BufferedView(tables)
@@ -281,7 +281,7 @@ export class LmdbFile {
       const to = endOfPiece(changes, from)
       const parts = partsOf(pieces.length, encodeChanges(changes, from, to))
       const putAside = (): void => {
-        for (const { key, value } of parts) this.#staged.put(key, withChecksum(key, value))
+        for (const { key, value } of parts) this.staged.put(key, withChecksum(key, value))
       }
       if (!(await work.next(() => this.#step(before, false, putAside)))) return false
       pieces.push({ from, to, keys: parts.map(({ key }) => key) })
@@ -293,7 +293,7 @@ export class LmdbFile {
     for (const [at, { from, to, keys }] of pieces.entries()) {
       const carryOut = (): void => {
         this.#put(changes, false, from, to)
-        for (const key of keys) this.#staged.remove(key)
+        for (const key of keys) this.staged.remove(key)
       }
       if (!(await work.next(() => this.#step(appliedIndex, at < pieces.length - 1, carryOut)))) return false
     }
@@ -304,7 +304,7 @@ export class LmdbFile {
   /** Comes before anything else is read or written: ends what a large unit had begun. */
   async recover(): Promise<void> {
     const pieces = new Map<string, string[]>()
-    for (const key of this.#staged.getKeys({ start: undefined, end: undefined }))
+    for (const key of this.staged.getKeys({ start: undefined, end: undefined }))
       pieces.set(pieceOf(key), [...(pieces.get(pieceOf(key)) ?? []), key])
     if (pieces.size === 0 && !this.#isStaged) return
     const work = new Steps(() => true)
@@ -313,7 +313,7 @@ export class LmdbFile {
       const changes = this.#isStaged ? this.#readStaged(keys) : null
       const carryOut = (): void => {
         if (changes !== null) this.#put(changes)
-        for (const key of keys) this.#staged.remove(key)
+        for (const key of keys) this.staged.remove(key)
       }
       left -= 1
       const isStaged = this.#isStaged && left > 0
@@ -334,7 +334,7 @@ export class LmdbFile {
 
   #readStaged(keys: readonly string[]): Changes {
     try {
-      return decodeChanges(joined(keys.map((key) => this.#readOwn(this.#staged, key) ?? NOTHING)))
+      return decodeChanges(joined(keys.map((key) => this.#readOwn(this.staged, key) ?? NOTHING)))
     } catch (cause) {
       throw new BalsaError('CORRUPT', `what was put aside in ${this.path} cannot be read`, { cause })
     }
@@ -430,7 +430,7 @@ export class LmdbFile {
   /** Bytes of the pages that hold something. */
   get usedBytes(): number {
     let bytes = 0
-    for (const database of [...Object.values(this.#tables), this.longKeys, this.changeBuffer, this.#state, this.#staged]) {
+    for (const database of [...Object.values(this.#tables), this.longKeys, this.changeBuffer, this.#state, this.staged]) {
       const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = database.getStats()
       bytes += pageSize * (treeBranchPageCount + treeLeafPageCount + overflowPages)
     }

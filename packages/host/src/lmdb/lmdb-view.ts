@@ -16,6 +16,7 @@ interface ViewedFile {
   databaseOf(space: KeySpace): EngineTable
   readonly longKeys: EngineTable
   readonly changeBuffer: EngineTable
+  readonly staged: EngineTable
   readFailure(cause: unknown): BalsaError
 }
 
@@ -111,15 +112,18 @@ export class LmdbView {
   countSome(table: Table, from: ByteString, to: ByteString | null, most: number): CountedKeys {
     if ((to !== null && from >= to) || this.#file.isUntouched(table)) return { keys: 0, rest: null }
     try {
-      return this.#hasLongKeys() ? this.fill(Page.toCount(most), table, { from, to }, false).counted : this.#skipSome(table, from, to, most)
+      return this.#mayHaveMarkers()
+        ? this.fill(Page.toCount(most), table, { from, to }, false).counted
+        : this.#skipSome(table, from, to, most)
     } catch (error) {
       throw this.#file.readFailure(error)
     }
   }
 
-  /** Behind a marker there may be any number of keys. */
-  #hasLongKeys(): boolean {
-    for (const _ of this.#file.longKeys.getKeys({ start: undefined, end: undefined, limit: 1, ...this.#options })) return true
+  /** Behind one there may be any number of keys; or none, while a large unit is carried out that takes away the last of them. */
+  #mayHaveMarkers(): boolean {
+    for (const database of [this.#file.longKeys, this.#file.staged])
+      for (const _ of database.getKeys({ start: undefined, end: undefined, limit: 1, ...this.#options })) return true
     return false
   }
 

@@ -41,6 +41,22 @@ describe('long keys in a data file', () => {
     expect([before, backend.countSome('current', everything, 4096)]).toEqual([0, 1].map(() => ({ keys: 33, rest: `${keys[32]}\0` })))
   })
 
+  it('are not counted while a large batch goes to the disk that has put and deleted the last one', async () => {
+    const backend = await open(await newDirectory())
+    const [long, value] = ['a'.repeat(2000), Uint8Array.of(1)]
+    backend.write(1, (batch) => [long, ...Array.from({ length: 100 }, (_, at) => `a${at}`)].forEach((key) => batch.put('current', key, value)))
+    await backend.flush()
+    backend.write(2, (batch) => {
+      batch.put('current', long, value)
+      for (let at = 0; at < 20_000; at++) batch.put('current', `b${at}`, value)
+      batch.delete('current', long)
+    })
+    const counts = new Set<number>()
+    for (void backend.flush(); backend.durableIndex < 2; await new Promise((resolve) => setImmediate(resolve)))
+      counts.add(backend.countSome('current', { from: 'a', to: 'az' }, 1000).keys)
+    expect([...counts]).toEqual([100])
+  })
+
   it('are not counted step by step to nothing when all were deleted', async () => {
     const backend = await filled()
     await backend.flush()
