@@ -109,6 +109,16 @@ describe('a lock', () => {
     expect(log.keys('jobs/')).toEqual([])
   })
 
+  it('is waited for no longer than was asked, also when the place in the queue is lost meanwhile', async () => {
+    const { log, contenders } = setup(2)
+    const [first, second] = pair(contenders)
+    await log.run(first.coordinator.lock('jobs'))
+    const waiting = rejected(second.coordinator.lock('jobs', { ttlMs: 1000, waitMs: 5000 }))
+    await log.pass(500)
+    log.fault = 'away'
+    expect(await log.run(waiting, 5500)).toBe('DEADLINE')
+  })
+
   it('is waited for through faults of the cluster, and by a waiter that lost its place', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)

@@ -2,7 +2,7 @@
  * The queue behind locks and elections, as etcd's clients have it: everybody puts a key of its own, `name/lease`, and whoever has the
  * smallest create revision is first. The others watch the key before their own alone, so an end wakes one of them and not all.
  */
-import { BalsaError, type Timer } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
 import { bytesEqual } from '../backend/byte-string.js'
 import { toBytes } from '../calls/selection.js'
 import type { BytesLike, KeyValue } from '../key-value-store.js'
@@ -117,20 +117,16 @@ async function untilFirst(
 ): Promise<void> {
   const waiting = new Waiting(environment.clock, 'waiting in the queue', { signal: outer.signal })
   waiting.endWith(place.lease.signal)
-  const impatient = (): void => outer.giveUp(new BalsaError('DEADLINE', `it was not free within ${waitMs} ms`))
-  let timer: Timer | null = null
   try {
     for (;;) {
       const { before, revision } = await answered(() => lookBefore(environment, prefix, place, waiting.signal))
       if (before === null) return
       outer.what = 'waiting behind others'
-      if (waitMs <= 0) impatient()
-      else if (Number.isFinite(waitMs)) timer ??= environment.clock.setTimer(waitMs, impatient)
+      outer.giveUpAfter(waitMs, `it was not free within ${waitMs} ms`)
       await untilDeleted(environment, before, revision, waiting.signal)
       if (waiting.signal.aborted) throw waiting.error
     }
   } finally {
-    timer?.cancel()
     waiting.close()
   }
 }

@@ -12,6 +12,7 @@ export class Waiting {
   readonly #controller = new AbortController()
   readonly #sources: (readonly [AbortSignal, () => void])[] = []
   readonly #timer: Timer | null
+  #patience: Timer | null = null
   /** What is going on, for whoever is told that it took too long. */
   what: string
 
@@ -43,9 +44,11 @@ export class Waiting {
     this.#sources.push([signal, end])
   }
 
-  /** Over at once, with this error. */
-  giveUp(error: BalsaError): void {
-    this.#controller.abort(error)
+  /** Over with DEADLINE so many ms after this was first called: a place that is lost and taken anew gives no more time. */
+  giveUpAfter(ms: number, why: string): void {
+    const giveUp = (): void => this.#controller.abort(new BalsaError('DEADLINE', why))
+    if (ms <= 0) giveUp()
+    else if (Number.isFinite(ms)) this.#patience ??= this.#clock.setTimer(ms, giveUp)
   }
 
   /** Resolves after so many ms, or when it is over. */
@@ -64,6 +67,7 @@ export class Waiting {
 
   close(): void {
     this.#timer?.cancel()
+    this.#patience?.cancel()
     for (const [signal, end] of this.#sources) offAbort(signal, end)
   }
 }
