@@ -44,7 +44,9 @@ describe('long keys in a data file', () => {
   it('are not counted while a large batch goes to the disk that has put and deleted the last one', async () => {
     const backend = await open(await newDirectory())
     const [long, value] = ['a'.repeat(2000), Uint8Array.of(1)]
-    backend.write(1, (batch) => [long, ...Array.from({ length: 100 }, (_, at) => `a${at}`)].forEach((key) => batch.put('current', key, value)))
+    backend.write(1, (batch) =>
+      [long, ...Array.from({ length: 100 }, (_, at) => `a${at}`)].forEach((key) => batch.put('current', key, value)),
+    )
     await backend.flush()
     backend.write(2, (batch) => {
       batch.put('current', long, value)
