@@ -60,6 +60,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/kv/src/snapshot-codec.ts', 'kv-state-machine.test.ts beside it, through every snapshot'],
   ['packages/kv/src/state-hash.ts', 'kv-state-machine.test.ts beside it'],
   ['packages/kv/src/mvcc/', 'mvcc-store.test.ts beside it, against a naive store; kv-state-machine.test.ts for what snapshots refuse'],
+  ['packages/balsa/src/cli/process-family.ts', 'guarded-process.test.ts beside it, with real processes'],
   ['packages/host/src/require-here.ts', 'crc32.test.ts, and tests/process/bundled.test.mjs in a bundle'],
   ['packages/host/src/lmdb/', 'lmdb-backend.test.ts and lmdb-crash.test.ts in it, through the backend'],
   ['packages/console/src/view/', 'scripts/compat/console.mjs: `npm run compat -- console` drives the page in a browser'],

@@ -1,8 +1,8 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
-import { type GuardedOptions, runGuarded, Signals } from './guarded-process.js'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { exitCodeOfSignal, type GuardedOptions, runGuarded, Signals } from './guarded-process.js'
 
 const guarded = async (
   options: Omit<GuardedOptions, 'signals' | 'complain' | 'atTerminal'>,
@@ -84,6 +84,43 @@ describe('a guarded process', () => {
     expect(await second).toBe(128 + 9)
     const pid = Number(readFileSync(join(directory, 'child'), 'utf8'))
     await expect.poll(() => hasEnded(pid), { timeout: 20_000 }).toBe(true)
+    rmSync(directory, { recursive: true })
+  })
+
+  it.each([
+    ['SIGTERM', false],
+    ['SIGTERM', true],
+    ['SIGQUIT', false],
+    ['SIGUSR2', false],
+  ] as const)('that gets %s has not ended before what it has started has; at a terminal: %s', async (name, atTerminal) => {
+    const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
+    // Which also ends the worker when the test has failed.
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    const has = (file: string) => expect.poll(() => existsSync(join(directory, file)), { timeout: 20_000 }).toBe(true)
+    const tidyUp = 'touch told; while test -e up; do sleep 0.05; done; sleep 0.2; touch done; exit'
+    const worker = `trap '${tidyUp}' ${name.slice(3)}; touch up; while test -e up; do sleep 0.05; done`
+    const environment = { PATH: process.env['PATH'], WORKER: worker }
+    const command = ['sh', '-c', `ulimit -c 0; cd ${directory}; sh -c "$WORKER" 2>/dev/null; true`]
+    const ended = guarded({ command, environment, signal: new AbortController().signal, killAfterMs: 1 }, [], atTerminal)
+    const wasDone = ended.then(() => existsSync(join(directory, 'done')))
+    await has('up')
+    process.emit(name, name)
+    await has('told')
+    rmSync(join(directory, 'up'))
+    expect([await ended, await wasDone]).toEqual([exitCodeOfSignal(name), true])
+  })
+
+  it.each([false, true])('is ended with a child that has a session of its own, also without ps; at a terminal: %s', async (atTerminal) => {
+    const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
+    const file = join(directory, 'pid')
+    const controller = new AbortController()
+    const start = 'child_process.spawn(process.execPath, ["-e", "setTimeout(() => 0, 60000)"], { detached: true })'
+    const ended = run(`fs.writeFileSync(${JSON.stringify(file)}, String(${start}.pid))`, controller, 100, atTerminal)
+    await expect.poll(() => existsSync(file) && readFileSync(file, 'utf8') !== '', { timeout: 20_000 }).toBe(true)
+    if (process.platform === 'linux') vi.stubEnv('PATH', directory)
+    controller.abort()
+    await ended.finally(() => vi.unstubAllEnvs())
+    await expect.poll(() => hasEnded(Number(readFileSync(file, 'utf8'))), { timeout: 20_000 }).toBe(true)
     rmSync(directory, { recursive: true })
   })
 

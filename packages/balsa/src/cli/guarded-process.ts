@@ -1,7 +1,14 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
+import { Family } from './process-family.js'
 
-const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+/** Each would end this process alone, and the command would go on without the lock. */
+const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGALRM'] as const
+/** Keys send them to everybody at the terminal. */
+const OF_KEYS: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT'])
+/** How often it looks what a command at a terminal has started; and whether that has ended, when the command has. */
+const LOOK_MS = 500
+const ENDED_LOOK_MS = 50
 
 export interface GuardedOptions {
   readonly command: readonly string[]
@@ -59,21 +66,22 @@ export function notStarted(program = '', error: NodeJS.ErrnoException): { readon
 
 /**
  * Runs a command with the standard streams of this process until it ends, and answers its exit code: 128 + n when signal n ended it.
- * Signals that this process gets go to the command, and what it makes of them is the outcome. What it starts ends with it when `signal`
- * fires. Without a command: holds until such a signal comes, and answers 0.
+ * Signals that this process gets go to the command, and what it makes of them is the outcome; then what it has started is waited for, too.
+ * That ends with it when `signal` fires. Without a command: holds until such a signal comes, and answers 0.
  */
 export function runGuarded({ command, atTerminal, environment, signal, killAfterMs, signals, complain }: GuardedOptions): Promise<number> {
   const [program, ...args] = command
   return new Promise((resolve) => {
     const options = { stdio: 'inherit', detached: !atTerminal, env: { ...environment } } as const
     const child = program === undefined ? null : spawn(program, args, options)
-    const family = new Family(child?.pid, atTerminal)
+    const family = new Family(child?.pid, !atTerminal)
+    let lookTimer = child !== null && atTerminal ? setInterval(() => family.look(), LOOK_MS) : undefined
     let killTimer: NodeJS.Timeout | null = null
     let hasBegun = false
     const onSignal = (name: NodeJS.Signals): void => {
       if (child === null) end(0)
-      // Ctrl-C goes to everybody at the terminal. Twice means to many programs that they are to drop everything.
-      else if (!(atTerminal && hasBegun && name === 'SIGINT')) family.send(name)
+      else if (atTerminal && hasBegun && OF_KEYS.has(name)) family.look()
+      else family.send(name)
     }
     const onAbort = (): void => {
       if (child === null) return end(0)
@@ -87,6 +95,7 @@ export function runGuarded({ command, atTerminal, environment, signal, killAfter
       process.removeListener('SIGTSTP', goOn)
       if (child !== null && signal.aborted) family.send('SIGKILL')
       if (killTimer !== null) clearTimeout(killTimer)
+      clearInterval(lookTimer)
       signal.removeEventListener('abort', onAbort)
       resolve(code)
     }
@@ -96,44 +105,16 @@ export function runGuarded({ command, atTerminal, environment, signal, killAfter
       complain(text)
       end(code)
     })
-    child?.once('exit', (code, name) => end(code ?? (name === null ? 1 : exitCodeOfSignal(name))))
+    // A script ends by the signal at once, while the program that it runs may still be putting things in order.
+    const endWithFamily = (code: number): void => {
+      if (signals.received === null || signal.aborted || family.look().length === 0) return end(code)
+      clearInterval(lookTimer)
+      lookTimer = setTimeout(() => endWithFamily(code), ENDED_LOOK_MS)
+    }
+    // Behind a signal that has come at the same moment as that of the command.
+    child?.once('exit', (code, name) => setImmediate(endWithFamily, code ?? (name === null ? 1 : exitCodeOfSignal(name))))
     signals.handle(onSignal)
     hasBegun = true
     if (signal.aborted) onAbort()
   })
-}
-
-/**
- * A command and what it has started. As a rule it is a process group of its own; but such a group has no terminal, so that programs could
- * not ask for a password there. At a terminal its descendants are looked for.
- */
-class Family {
-  readonly #first: number | undefined
-  readonly #atTerminal: boolean
-  /** Also those whose parents have ended since. */
-  readonly #known = new Set<number>()
-
-  constructor(first: number | undefined, atTerminal: boolean) {
-    this.#first = first
-    this.#atTerminal = atTerminal
-  }
-
-  send(name: NodeJS.Signals): void {
-    if (this.#first === undefined) return
-    if (!this.#atTerminal) return send(-this.#first, name)
-    this.#known.add(this.#first)
-    const { stdout } = spawnSync('ps', ['-o', 'pid,ppid'], { encoding: 'utf8' })
-    const found = [...(stdout ?? '').matchAll(/^ *(\d+) +(\d+) *$/gm)].map(([, pid, parent]) => [Number(pid), Number(parent)] as const)
-    // A set goes on to what is added meanwhile.
-    for (const known of this.#known) for (const [pid, parent] of found) if (parent === known) this.#known.add(pid)
-    for (const pid of this.#known) send(pid, name)
-  }
-}
-
-function send(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name)
-  } catch {
-    // They have ended already.
-  }
 }
