@@ -2,6 +2,15 @@ import { describe, expect, it } from 'vitest'
 import { parseTransaction } from './transaction-text.js'
 
 describe('transactions as text', () => {
+  it('takes # within a word, and options in quotes, as they stand', () => {
+    const text = ['if', 'version "--prefix" = 1', 'then', 'del --prefix cfg/#1/ #2', `put '--prev' "---"`, '#'].join('\n')
+    expect(parseTransaction(text)).toMatchObject({
+      compare: [{ key: '--prefix', version: 1 }],
+      success: [{ key: { prefix: 'cfg/#1/' } }, { key: '--prev', value: '---', previous: false }],
+    })
+    expect(() => parseTransaction('del --prefix "cfg/"#1/')).toThrow('the operation is')
+  })
+
   it('has conditions and two branches, comments and quotes', () => {
     const text = `
       # move it

@@ -11,7 +11,8 @@
  *       get app/config                # [--prefix] [--keys-only] [--count] [--limit N] [--rev N]
  *       append log "too late"
  *
- * Words are divided by blanks; a word in double quotes is read as JSON has it, one in single quotes as it stands. `#` begins a comment.
+ * Words are divided by blanks; a word in double quotes is read as JSON has it, one in single quotes as it stands; neither is an option.
+ * `#` at the beginning of a word begins a comment.
  */
 import { type Condition, type Operation, type RangeSelection, type Selection, toTxn, type Transaction } from '@balsa/kv'
 import { BalsaError, messageOf } from '@balsa/raft'
@@ -43,7 +44,7 @@ function parseLines(text: string): Transaction {
     const words = wordsOf(line, at + 1)
     const [first] = words
     if (first === undefined) return
-    if (words.length === 1 && isSection(first)) section = first
+    if (words.length === 1 && isSection(first.text)) section = first.text
     else
       inLine(at + 1, () => {
         if (section === 'if') compare.push(conditionOf(words))
@@ -61,18 +62,24 @@ function inLine(line: number, work: () => void): void {
   }
 }
 
-const WORD = /\s*(?:#.*|"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\s"'#]+))/y
+interface Word {
+  readonly text: string
+  readonly isOption: boolean
+}
 
-function wordsOf(line: string, number: number): string[] {
-  const words: string[] = []
+const WORD = /(?:^|\s+)#.*|\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\s"']+))/y
+const textsOf = (words: readonly Word[]): string[] => words.map(({ text }) => text)
+
+function wordsOf(line: string, number: number): Word[] {
+  const words: Word[] = []
   WORD.lastIndex = 0
   while (line.slice(WORD.lastIndex).trim() !== '') {
     const at = WORD.lastIndex
     const match = WORD.exec(line)
     if (match === null) throw new UsageError(`line ${number}: what is ${JSON.stringify(line.slice(at).trim())}?`)
     const [, quoted, plain, bare] = match
-    if (quoted !== undefined) words.push(unquoted(quoted, number))
-    else if (plain !== undefined || bare !== undefined) words.push(plain ?? bare ?? '')
+    const text = quoted === undefined ? (plain ?? bare) : unquoted(quoted, number)
+    if (text !== undefined) words.push({ text, isOption: bare?.startsWith('--') ?? false })
   }
   return words
 }
@@ -87,9 +94,9 @@ function unquoted(text: string, line: number): string {
 
 const OPERATORS = ['=', '!=', '<', '>'] as const
 
-function conditionOf(words: readonly string[]): Condition {
-  const [what = '', ...rest] = words
-  const isPrefix = rest[0] === '--prefix'
+function conditionOf(words: readonly Word[]): Condition {
+  const [what = '', ...rest] = textsOf(words)
+  const isPrefix = words[1]?.isOption === true && rest[0] === '--prefix'
   const [name, operator, operand, ...more] = isPrefix ? rest.slice(1) : rest
   const is = OPERATORS.find((one) => one === operator)
   if (name === undefined || is === undefined || operand === undefined || more.length > 0)
@@ -118,16 +125,16 @@ interface Parts {
   readonly words: readonly string[]
 }
 
-function partsOf(words: readonly string[], flagNames: readonly string[], valueNames: readonly string[]): Parts {
+function partsOf(words: readonly Word[], flagNames: readonly string[], valueNames: readonly string[]): Parts {
   const flags = new Set<string>()
   const values = new Map<string, string>()
   const plain: string[] = []
   for (let at = 0; at < words.length; at++) {
-    const word = words[at] ?? ''
-    if (flagNames.includes(word)) flags.add(word)
-    else if (valueNames.includes(word)) values.set(word, words[++at] ?? '')
-    else if (word.startsWith('--')) throw new UsageError(`${word} is not known here`)
-    else plain.push(word)
+    const { text, isOption } = words[at] as Word
+    if (!isOption) plain.push(text)
+    else if (flagNames.includes(text)) flags.add(text)
+    else if (valueNames.includes(text)) values.set(text, words[++at]?.text ?? '')
+    else throw new UsageError(`${text} is not known here; in quotes it is a key or a value`)
   }
   return { flags, values, words: plain }
 }
@@ -137,12 +144,13 @@ function demand(words: readonly string[], count: number, usage: string): readonl
   return words
 }
 
-function operationOf([what = '', ...rest]: readonly string[]): Operation {
+function operationOf([first, ...rest]: readonly Word[]): Operation {
+  const what = first?.text
   switch (what) {
     case 'put':
       return putOf(rest)
     case 'append': {
-      const [key = '', value = ''] = demand(rest, 2, 'append KEY VALUE')
+      const [key = '', value = ''] = demand(textsOf(rest), 2, 'append KEY VALUE')
       return { type: 'append', key, value }
     }
     case 'del': {
@@ -157,7 +165,7 @@ function operationOf([what = '', ...rest]: readonly string[]): Operation {
   }
 }
 
-function putOf(rest: readonly string[]): Operation {
+function putOf(rest: readonly Word[]): Operation {
   const { flags, values, words } = partsOf(rest, ['--keep-lease', '--prev'], ['--lease'])
   const [key = '', value = ''] = demand(words, 2, 'put [--lease LEASE | --keep-lease] [--prev] KEY VALUE')
   const lease = values.get('--lease')
@@ -169,7 +177,7 @@ function putOf(rest: readonly string[]): Operation {
   return { type: 'put', key, value, previous: flags.has('--prev'), ...attached }
 }
 
-function getOf(rest: readonly string[]): Operation {
+function getOf(rest: readonly Word[]): Operation {
   const { flags, values, words } = partsOf(rest, ['--prefix', '--keys-only', '--count'], ['--limit', '--rev'])
   const [name = ''] = demand(words, 1, 'get [--prefix] [--keys-only] [--count] [--limit N] [--rev N] KEY')
   const key: Selection = flags.has('--prefix') ? { prefix: name } : name

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { readFile } from 'node:fs/promises'
 import type { OperationResult } from '@balsa/kv'
 import { messageOf } from '@balsa/raft'
@@ -14,8 +15,9 @@ import { parseTransaction } from '../transaction-text.js'
 /** Reads a transaction from a file or standard input. The exit code says which branch was taken. */
 export async function txn(file: string, flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
-  const text = Buffer.from(file === '-' ? await readValue('-', 'text', io) : await read(file)).toString('utf8')
-  const transaction = parseTransaction(text)
+  const bytes = file === '-' ? await readValue('-', 'text', io) : await read(file)
+  if (!isUtf8(bytes)) throw new UsageError('the transaction is not UTF-8: convert it, or write such a value with balsactl put')
+  const transaction = parseTransaction(Buffer.from(bytes).toString('utf8'))
   const { succeeded, revision, results } = await withStore(options, (store) => store.transaction(transaction))
   if (options.output === 'json') await io.out(json({ succeeded, revision, results: results.map(resultJson) }))
   else {
