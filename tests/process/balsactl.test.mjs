@@ -310,6 +310,28 @@ test('a reader that leaves ends every command quietly', async () => {
   assert.deepEqual({ code: await watching.exited, err: watching.err }, { code: 0, err: '' })
 })
 
+test('a reader that has left makes no success of what has failed', async () => {
+  const { code } = await finish(['txn'], { stdin: 'if\nversion nothing = 1\nthen\nget nothing', shell: '| true' })
+  assert.equal(code, 3)
+})
+
+test('SIGTERM ends a watch, and the command that it runs', async () => {
+  const { revision } = JSON.parse(await output('put', 'slow', 'x', '-o', 'json'))
+  const watching = start(['watch', 'slow', '--rev', String(revision), '--', 'sh', '-c', 'echo ready; exec sleep 1000'])
+  await says(watching, /^ready\n/)
+  watching.child.kill('SIGTERM')
+  await until(() => !running.has(watching.child), { what: 'the end of the watch' })
+  assert.equal(await watching.exited, 0)
+})
+
+test('lease keep-alive renews a lease of months seldom', async () => {
+  const keeping = start(['lease', 'keep-alive', (await output('lease', 'grant', '2000h')).trim()])
+  await says(keeping, /^kept alive/)
+  await output('put', 'after', 'a while')
+  keeping.child.kill('SIGTERM')
+  assert.deepEqual([await keeping.exited, keeping.out.split('\n').length, keeping.err], [0, 2, ''])
+})
+
 test('Ctrl-Z does not part a command from its lock', async () => {
   const holder = start(['lock', 'unstopped', '--', 'sh', '-c', 'echo ready; exec sleep 1000'])
   await says(holder, /^ready\n/)

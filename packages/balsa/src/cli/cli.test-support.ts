@@ -22,6 +22,7 @@ export async function run(args: readonly string[], options: RunOptions = {}): Pr
     environment: options.environment ?? {},
     stdin: Readable.from([Buffer.from(options.stdin ?? '')]),
     stdoutIsTerminal: options.terminal ?? false,
+    hasReader: () => true,
     out: async (bytes) => void out.push(Buffer.from(bytes)),
     err: (text) => {
       err += text

@@ -8,6 +8,8 @@ export interface Io {
   readonly stdoutIsTerminal: boolean
   /** Resolves when more may be written. */
   out(bytes: string | Uint8Array): Promise<void>
+  /** False: what is written goes nowhere any more. A command that would print on and on ends then. */
+  hasReader(): boolean
   err(text: string): void
 }
 

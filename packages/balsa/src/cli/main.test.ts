@@ -1,5 +1,6 @@
 import { createServer, type Server } from 'node:net'
 import { LmdbBackend } from '@balsa/host'
+import { type KeyValue, SessionStore } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../connect.js'
@@ -73,6 +74,16 @@ describe('put, get, append, del', () => {
     expect(await balsactl('del', '--prefix', '--in-pieces', 'many/')).toMatchObject({ code: 3, out: '0\n' })
     expect(await balsactl('del', '--in-pieces', 'manx')).toMatchObject({ code: 0, out: '1\n' })
     expect(await balsactl('del', '--prefix', '--in-pieces', '--prev', 'many/')).toMatchObject({ code: 2 })
+  })
+
+  it('del --in-pieces says what is gone when it fails half-way', async () => {
+    await balsactl('put', 'half/1', 'x')
+    const page = { entries: [{ key: Buffer.from('half/1') } as unknown as KeyValue], more: true, count: 2, revision: 2 }
+    const range = vi.spyOn(SessionStore.prototype, 'range').mockResolvedValueOnce(page)
+    range.mockRejectedValueOnce(new BalsaError('DEADLINE', 'nobody answers'))
+    onTestFinished(() => range.mockRestore())
+    const ran = await balsactl('del', '--prefix', '--in-pieces', 'half/')
+    expect(ran).toMatchObject({ code: 6, err: expect.stringContaining('1 keys are deleted') })
   })
 
   it('table: aligned columns with a head', async () => {

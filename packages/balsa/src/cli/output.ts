@@ -13,7 +13,7 @@ export interface Column {
 /** Columns without borders, wide enough for their content: easy for the eye, and for awk. The last column is not padded. */
 export function table(columns: readonly Column[], rows: readonly (readonly string[])[]): string {
   const safe = rows.map((row) => row.map((cell) => (cell === '' ? '-' : escapeControl(cell))))
-  const widths = columns.map(({ title }, at) => Math.max(title.length, ...safe.map((row) => row[at]?.length ?? 0)))
+  const widths = columns.map(({ title }, at) => safe.reduce((most, row) => Math.max(most, row[at]?.length ?? 0), title.length))
   const line = (cells: readonly string[]): string =>
     cells
       .map((cell, at) => (columns[at]?.right === true ? cell.padStart(widths[at] ?? 0) : cell.padEnd(widths[at] ?? 0)))

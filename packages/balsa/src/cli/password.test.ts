@@ -11,6 +11,7 @@ function terminal(typed: string, environment: Io['environment'] = {}) {
     environment,
     stdin,
     stdoutIsTerminal: true,
+    hasReader: () => true,
     out: async () => undefined,
     err: (text) => void shown.push(text === '\n' || hidden ? text : `${text} (typed for all to see)`),
   }

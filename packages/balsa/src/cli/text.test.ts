@@ -88,6 +88,7 @@ describe('commonOptions', () => {
     environment: endpoints === undefined ? {} : { BALSA_ENDPOINTS: endpoints },
     stdin: process.stdin,
     stdoutIsTerminal: terminal,
+    hasReader: () => true,
     out: async () => undefined,
     err: () => undefined,
   })
@@ -123,4 +124,8 @@ it('JSON has nothing that a terminal would obey, and means what was given', () =
     expect(text).not.toMatch(/[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202e]/)
     expect(JSON.parse(text)).toEqual(given)
   }
+})
+
+it('a table has any number of rows', () => {
+  expect(table([{ title: 'K' }], new Array(600_000).fill(['k']))).toHaveLength(2 * 600_001)
 })

@@ -108,6 +108,11 @@ describe('a revision that cannot be read', () => {
 })
 
 describe('txn', () => {
+  it('stores nothing of a text that is not UTF-8', async () => {
+    const ran = await ctl(['txn'], { stdin: Buffer.from('put latin caf\u00e9', 'latin1') })
+    expect(ran).toMatchObject({ code: 2, err: expect.stringContaining('not UTF-8') })
+  })
+
   it('reads lines or JSON from a file or standard input; the exit code tells the branch', async () => {
     const text = 'if\ncreated t = 0\nthen\nput t 1\nget --prefix t\nelse\nget t\ndel t'
     expect(await ctl(['txn'], { stdin: text })).toMatchObject({ code: 0, out: 'SUCCESS\nOK\nt\t1\n' })
@@ -157,6 +162,14 @@ describe('watch', () => {
     expect(await readFile(file, 'utf8')).toBe(`one put x one ${first}\ntwo put x two ${first + 1}\n`)
     const none = await ctl(['watch', 'x', '--rev', String(first), '--', '/no/such/program'], { environment })
     expect(none).toMatchObject({ code: 127, err: 'balsactl watch: /no/such/program: no such program\n' })
+  })
+
+  it('gives a command a value that is too large for its environment as its input alone', async () => {
+    const { revision } = JSON.parse((await ctl(['put', 'large', '-', '-o', 'json'], { stdin: new Uint8Array(200_000) })).out)
+    const script = 'test -z "$BALSA_WATCH_VALUE" && test $(wc -c) = 200000'
+    const environment = { PATH: process.env['PATH'] ?? '', BALSA_WATCH_VALUE: 'of an outer watch' }
+    const ran = await ctl(['watch', 'large', '--rev', String(revision), '--limit', '1', '--', 'sh', '-c', script], { environment })
+    expect(ran).toMatchObject({ code: 0, err: '' })
   })
 })
 

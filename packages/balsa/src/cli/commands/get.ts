@@ -74,7 +74,10 @@ async function printCount(
 
 /** Key and value on a line, with a tab between; page by page, so that any number of keys may be printed. */
 async function printLines(store: KeyValueStore, selection: Selection, cut: EntriesOptions, encoding: Encoding, io: Io): Promise<ExitCode> {
-  for await (const entry of store.entries(selection, cut)) await io.out(entryLines([entry], encoding, cut.keysOnly))
+  for await (const entry of store.entries(selection, cut)) {
+    await io.out(entryLines([entry], encoding, cut.keysOnly))
+    if (!io.hasReader()) break
+  }
   return EXIT.ok
 }
 

@@ -133,8 +133,10 @@ async function listen(name: string, flags: ElectFlags, io: Io): Promise<number> 
   try {
     return await withStore(common, async (store) => {
       await demandAnswer(store, name, controller.signal)
-      for await (const leader of store.election(name).observe({ signal: controller.signal }))
+      for await (const leader of store.election(name).observe({ signal: controller.signal })) {
         await io.out(`${leader === null ? '' : escapeControl(leader.text())}\n`)
+        if (!io.hasReader()) break
+      }
       return EXIT.ok
     })
   } finally {

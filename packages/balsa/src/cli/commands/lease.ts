@@ -42,6 +42,8 @@ export async function revoke(leaseText: string, flags: CommonFlags, io: Io): Pro
 }
 
 const RETRY_MS = 500
+/** A timer of Node.js fires at once when it is set to more. */
+const LONGEST_PAUSE_MS = 2 ** 31 - 1
 
 /** Renews three times in its time to live, through faults of the cluster too, until interrupted or until the lease is no more. */
 export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io): Promise<ExitCode> {
@@ -55,14 +57,14 @@ export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io
           const { ttlMs } = await store.keepLeaseAlive(id, { signal })
           await io.out(options.output === 'json' ? jsonLine({ lease: formatLease(id), ttlMs }) : `kept alive for ${seconds(ttlMs)}\n`)
           isKept = true
-          nextMs = ttlMs / 3
+          nextMs = Math.min(ttlMs / 3, LONGEST_PAUSE_MS)
         } catch (error) {
           if (signal.aborted) return EXIT.ok
           // One that never answers is said to.
           if (!isKept || !mayPass(error)) throw error
           io.err(`balsactl lease keep-alive: ${escapeControl(messageOf(error))}; trying again\n`)
         }
-        if (flags.once === true || !(await pause(nextMs, signal))) return EXIT.ok
+        if (flags.once === true || !io.hasReader() || !(await pause(nextMs, signal))) return EXIT.ok
       }
     }),
   )

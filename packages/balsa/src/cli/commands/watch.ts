@@ -20,6 +20,9 @@ export interface WatchFlags extends CommonFlags, EncodingFlags, SelectionFlags {
   readonly limit?: string
 }
 
+/** Linux starts no program with a variable of 128 KiB. */
+const MOST_VARIABLE_BYTES = 64 * 1024
+
 type Change = Exclude<WatchEvent, { readonly type: 'progress' }>
 
 /** Prints every change, or runs the command for it, one after the other; ends with SIGINT, or after `--limit` events. */
@@ -40,11 +43,11 @@ export async function watch(keyText: string, command: readonly string[], flags: 
           if (event.type === 'progress') continue
           if (command.length === 0) await io.out(shown(event, encoding, options))
           else {
-            const code = await run(command, event, encoding, io)
+            const code = await run(command, event, encoding, io, signal)
             if (code !== null) return code
           }
           seen += 1
-          if (seen >= limit) break
+          if (seen >= limit || !io.hasReader()) break
         }
       } catch (error) {
         if (!(signal.aborted && error instanceof BalsaError && error.code === 'ABORTED')) throw error
@@ -82,16 +85,27 @@ function shown(event: Change, encoding: Encoding, { output }: CommonOptions): st
  * The command sees the event in its environment, and the new value as its standard input. What it fails with is said, and the next event
  * goes on; a program that cannot be started never can: answers the exit code to end with.
  */
-async function run([program = '', ...args]: readonly string[], event: Change, encoding: Encoding, io: Io): Promise<number | null> {
+async function run(
+  [program = '', ...args]: readonly string[],
+  event: Change,
+  encoding: Encoding,
+  io: Io,
+  stop: AbortSignal,
+): Promise<number | null> {
   const value = event.type === 'put' ? event.entry.value : new Uint8Array(0)
+  const shownValue = displayBytes(value, encoding)
   const environment = {
     BALSA_WATCH_TYPE: event.type,
     BALSA_WATCH_KEY: displayBytes(event.key, encoding),
-    BALSA_WATCH_VALUE: displayBytes(value, encoding),
+    BALSA_WATCH_VALUE: Buffer.byteLength(shownValue) > MOST_VARIABLE_BYTES ? undefined : shownValue,
     BALSA_WATCH_REVISION: String(event.revision),
   }
   const { text, code } = await new Promise<{ readonly text: string | null; readonly code: number | null }>((resolve) => {
     const child = spawn(program, args, { stdio: ['pipe', 'inherit', 'inherit'], env: { ...io.environment, ...environment } })
+    // Ctrl-C has gone to everybody at the terminal.
+    const passOn = (): boolean => stop.reason === 'SIGTERM' && child.kill('SIGTERM')
+    stop.addEventListener('abort', passOn)
+    child.once('close', () => stop.removeEventListener('abort', passOn))
     // A command that does not read its input is no failure.
     child.stdin.on('error', () => undefined)
     child.stdin.end(value)

@@ -8,7 +8,7 @@ import {
   type PutResult,
   type Selection,
 } from '@balsa/kv'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, messageOf } from '@balsa/raft'
 import { escapeControl } from '@balsa/server'
 import { type Encoding, type EncodingFlags, encodingOf, readValue } from '../bytes.js'
 import { entryJson, entryLines } from '../entries.js'
@@ -114,14 +114,25 @@ const KEYS_OF_PIECE = 10_000
  */
 async function deletePieces(store: KeyValueStore, selection: Selection): Promise<DeleteResult> {
   for (let count = 0; ; ) {
-    const { entries, more } = await store.range(selection, { keysOnly: true, limit: KEYS_OF_PIECE })
-    const [first] = entries
-    const last = entries.at(-1)
-    const isLast = !more || first === undefined || last === undefined
-    const result = await store.delete(isLast ? selection : { from: first.key, to: Buffer.concat([last.key, Buffer.alloc(1)]) })
+    const { isLast, result } = await deletePiece(store, selection).catch((cause: unknown) => {
+      if (count === 0) throw cause
+      // Its own code would say that nothing was changed.
+      throw new BalsaError('OUTCOME_UNKNOWN', `${count} keys are deleted; run it again for the rest: ${messageOf(cause)}`, { cause })
+    })
     count += result.count
     if (isLast) return { ...result, deleted: count > 0, count }
   }
+}
+
+async function deletePiece(
+  store: KeyValueStore,
+  selection: Selection,
+): Promise<{ readonly isLast: boolean; readonly result: DeleteResult }> {
+  const { entries, more } = await store.range(selection, { keysOnly: true, limit: KEYS_OF_PIECE })
+  const [first] = entries
+  const last = entries.at(-1)
+  const isLast = !more || first === undefined || last === undefined
+  return { isLast, result: await store.delete(isLast ? selection : { from: first.key, to: Buffer.concat([last.key, Buffer.alloc(1)]) }) }
 }
 
 interface Written {
