@@ -1,3 +1,4 @@
+import { NodeClock } from '@balsa/host'
 import type { LeaseInfo } from '@balsa/kv'
 import { messageOf } from '@balsa/raft'
 import { escapeControl } from '@balsa/server'
@@ -42,8 +43,6 @@ export async function revoke(leaseText: string, flags: CommonFlags, io: Io): Pro
 }
 
 const RETRY_MS = 500
-/** A timer of Node.js fires at once when it is set to more. */
-const LONGEST_PAUSE_MS = 2 ** 31 - 1
 
 /** Renews three times in its time to live, through faults of the cluster too, until interrupted or until the lease is no more. */
 export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io): Promise<ExitCode> {
@@ -57,7 +56,7 @@ export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io
           const { ttlMs } = await store.keepLeaseAlive(id, { signal })
           await io.out(options.output === 'json' ? jsonLine({ lease: formatLease(id), ttlMs }) : `kept alive for ${seconds(ttlMs)}\n`)
           isKept = true
-          nextMs = Math.min(ttlMs / 3, LONGEST_PAUSE_MS)
+          nextMs = ttlMs / 3
         } catch (error) {
           if (signal.aborted) return EXIT.ok
           // One that never answers is said to.
@@ -76,17 +75,17 @@ function mayPass(error: unknown): boolean {
   return code === EXIT.unreachable || code === EXIT.unknown
 }
 
-/** False = interrupted. */
+/** False = interrupted. Not by setTimeout, which fires at once when it is set to more than 24 days. */
 function pause(ms: number, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve) => {
     const onAbort = (): void => {
-      clearTimeout(timer)
+      timer.cancel()
       resolve(false)
     }
-    const timer = setTimeout(() => {
+    const timer = new NodeClock().setTimer(ms, () => {
       signal.removeEventListener('abort', onAbort)
       resolve(true)
-    }, ms)
+    })
     signal.addEventListener('abort', onAbort, { once: true })
     if (signal.aborted) onAbort()
   })
