@@ -33,6 +33,12 @@ export const clients = [
     swarm: ['default', 'elections'],
   },
   {
+    key: 'G3b',
+    title: 'cluster time keeps that of an entry that was cut off',
+    patches: [['raft/core/follower', 'state.timeMs = entry.timeMs;', 'state.timeMs = Math.max(state.timeMs, entry.timeMs);']],
+    swarm: ['deposed', 'elections', 'default'],
+  },
+  {
     key: 'G4',
     title: 'a write of an unknown session begins that session anew',
     patches: [

@@ -1,6 +1,7 @@
 /** One test per section of docs/divergence.md that concerns the core: what the text promises there happens here. */
 import { describe, expect, it } from 'vitest'
 import { asIndex, asMemberId, asTerm } from '../types.js'
+import { appendFrom, command, heartbeatFrom, LoneCore, snapshotOf } from './lone-core.test-support.js'
 import type { AppendEntries, AppendEntriesResponse, Message } from './messages.js'
 import { TestCluster } from './test-cluster.test-support.js'
 
@@ -182,5 +183,17 @@ describe('entries carry cluster time', () => {
     expect(times).toEqual([...times].sort((a, b) => a - b))
     expect(times[5]).toBe(200)
     expect(times[6]).toBeGreaterThanOrEqual(200)
+  })
+
+  it.each(['entries', 'a snapshot'])('that does not jump to the time of an entry which %s replaced', (by) => {
+    const lone = new LoneCore({ log: [1] })
+    lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [{ ...command(2, 1), timeMs: 60_000 }] }))
+    if (by === 'entries') lone.receive(appendFrom(3, 2, { prev: [1, 1], entries: [{ ...command(2, 2), timeMs: 7 }] }))
+    else {
+      lone.receive(heartbeatFrom(3, 2))
+      lone.step({ type: 'snapshotReceived', meta: { ...snapshotOf(2, 2), timeMs: 7 } })
+    }
+    lone.lead()
+    expect(lone.disk.entries.at(-1)).toMatchObject({ index: 3, timeMs: 7 })
   })
 })

@@ -164,7 +164,7 @@ export interface RecoveredState {
   readonly configurations: readonly { readonly index: LogIndex; readonly configuration: Configuration }[]
   /** The configuration that holds below all of those: the snapshot's or the initial one. */
   readonly baseConfiguration: Configuration
-  /** Highest cluster time seen in the log or the snapshot. */
+  /** Cluster time of the last entry of the log, or of the snapshot if the log is empty. */
   readonly timeMs: number
   /** First entry in the log that a witness holds in place of a command; null or missing when there is none. */
   readonly strippedFrom?: LogIndex | null

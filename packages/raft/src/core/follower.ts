@@ -84,7 +84,7 @@ function replaceFrom(state: CoreState, entries: readonly Entry[]): void {
   }
   state.log.append(entries)
   for (const entry of entries) {
-    state.timeMs = Math.max(state.timeMs, entry.timeMs)
+    state.timeMs = entry.timeMs
     if (entry.type === EntryType.configuration) adoptConfiguration(state, entry)
     if (entry.type === EntryType.stripped) state.strippedFrom ??= entry.index
   }

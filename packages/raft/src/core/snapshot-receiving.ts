@@ -68,7 +68,7 @@ export function handleSnapshotReceived(state: CoreState, meta: SnapshotMeta): vo
     state.membership.reset(meta.index, meta.configuration)
     state.snapshotMeta = meta
     state.strippedFrom = null
-    state.timeMs = Math.max(state.timeMs, meta.timeMs)
+    state.timeMs = meta.timeMs
     state.commitTo(meta.index)
     state.installSnapshot(meta)
     configurationChanged(state)

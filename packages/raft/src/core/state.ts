@@ -89,7 +89,10 @@ export class CoreState {
   keepFrom: LogIndex = ZERO_INDEX
   /** The log is too long to be kept for them. */
   isLogCostly = false
-  /** Highest cluster time seen in any entry. */
+  /**
+   * Cluster time of the last entry. It goes back with a log that is cut: the time of an entry that was never committed may be far ahead of
+   * the log that others went on with, and a leader that began there would end leases early.
+   */
   timeMs: number
 
   /** What the driver has measured of the own disk and event loop. */

@@ -65,6 +65,19 @@ describe('DurableStorage', () => {
     expect(await allEntries(again, 1, 5)).toHaveLength(5)
   })
 
+  it.each([0, 200])('knows the time of its last entry, not of one that was replaced (%i changes of term later)', async (terms) => {
+    const disk = new MemoryFileSystem()
+    const storage = await openStorage(disk)
+    await storage.persist(effectOf({ hardState: hardStateOf(1), entries: [entryOf(1, 1), { ...entryOf(2, 1), timeMs: 60_000 }] }))
+    await storage.persist(effectOf({ hardState: hardStateOf(2), entries: [entryOf(2, 2)] }))
+    // They fill segments, whose heads say what came before.
+    for (let term = 3; term < 3 + terms; term++) await storage.persist(effectOf({ hardState: hardStateOf(term) }))
+    await storage.snapshots.write(describeSnapshot(2, 2), chunksOf())
+    await storage.persist(effectOf({ compactBelow: asIndex(3) }))
+    await storage.close()
+    expect((await openStorage(disk)).recovered.timeMs).toBe(20)
+  })
+
   it('an entry voids everything from its index on, also what was read from disk before', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, { cacheBytes: 0 })

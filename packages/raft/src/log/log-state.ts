@@ -12,6 +12,7 @@ export interface TermRun {
 
 export class LogState {
   hardState: HardState
+  /** Cluster time of the last entry; never that of one which was replaced. */
   timeMs: number
   #firstIndex: number
   #lastIndex: number
@@ -80,7 +81,7 @@ export class LogState {
     const newest = this.#runs.at(-1)
     if (newest === undefined || newest.term !== entry.term) this.#runs.push({ term: entry.term, firstIndex: entry.index })
     this.#lastIndex = entry.index
-    if (entry.timeMs > this.timeMs) this.timeMs = entry.timeMs
+    this.timeMs = entry.timeMs
     this.cache.push(entry, entryRecordBytes(entry))
   }
 

@@ -181,7 +181,7 @@ export class SegmentWriter {
     this.positions.note(index, segment, offset)
     this.#tail.lastIndex = index
     this.#tail.lastTerm = term
-    if (timeMs > this.#tail.timeMs) this.#tail.timeMs = timeMs
+    this.#tail.timeMs = timeMs
   }
 
   async addHardState(hardState: HardState): Promise<void> {

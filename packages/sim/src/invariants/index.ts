@@ -1,5 +1,6 @@
 import type { Observer } from '../world/observer.js'
 import { BoundedMemory, type MemoryBounds } from './bounded-memory.js'
+import { ClusterTime } from './cluster-time.js'
 import { CompactionCovered } from './compaction-covered.js'
 import { ConfigurationRules } from './configuration-rules.js'
 import { DurableCommit } from './durable-commit.js'
@@ -39,6 +40,7 @@ export function invariantsOf(bounds: MemoryBounds): Invariants {
     new OneVotePerTerm(),
     new TermMonotonic(),
     new LogMatching(ledger),
+    new ClusterTime(),
     new LeaderCompleteness(ledger),
     new DurableCommit(ledger),
     new DurablePromises(),
