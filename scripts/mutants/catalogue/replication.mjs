@@ -262,8 +262,8 @@ export const replication = [
     patches: [
       [
         'raft/core/replication',
-        'progress.freeOldest();\n        replicate(state, progress, stalled);',
-        'void 0;\n        replicate(state, progress, false);',
+        'askBehindWindow(state, progress);\n        else\n            replicate(state, progress, stalled);',
+        'void 0;\n        else\n            replicate(state, progress, false);',
       ],
     ],
     swarm: ['network', 'default'],

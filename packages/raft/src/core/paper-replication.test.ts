@@ -233,7 +233,24 @@ describe('5.3 leaders', () => {
     lone.tick(60)
     lone.outbox()
     lone.receive(heartbeatAnswer(2, 1))
+    expect(appends(lone)).toMatchObject([{ to: 2, prevLogIndex: 2, entries: [] }])
+    lone.outbox()
+    lone.receive(refusalFrom(2, 1, 2, { from: 2, last: 1 }))
+    expect(appends(lone)).toMatchObject([{ to: 2, prevLogIndex: 1, entries: [{ index: 2 }] }])
+    lone.outbox()
+    lone.receive(ackFrom(2, 1, 2))
     expect(appends(lone)).toMatchObject([{ to: 2, prevLogIndex: 2, entries: [{ index: 3 }] }])
+  })
+
+  it('send no more than the window holds to a peer whose disk hangs, however many heart-beats it answers', () => {
+    const lone = new LoneCore({ ...plain, maxInflightMessages: 2, maxEntriesPerMessage: 1 }).lead()
+    lone.receive(ackFrom(2, 1, 1))
+    for (let beat = 0; beat < 20; beat++) {
+      lone.propose('a')
+      lone.tick(60)
+      lone.receive(heartbeatAnswer(2, 1))
+    }
+    expect(appends(lone).flatMap(({ to, entries }) => (to === 2 ? entries : []))).toMatchObject([{ index: 2 }, { index: 3 }])
   })
 
   it('one peer in trouble stops nobody else [B19]', () => {

@@ -39,17 +39,6 @@ describe('Progress', () => {
     expect([progress.state, progress.nextIndex, progress.inflightCount]).toEqual(['probe', 6, 0])
   })
 
-  it('makes room for one message when all may be lost', () => {
-    const progress = replicating()
-    progress.sent(asIndex(1), 7)
-    progress.sent(asIndex(2), 7)
-    progress.freeOldest()
-    expect([progress.inflightCount, progress.windowFull(2, 14)]).toEqual([1, false])
-    progress.freeOldest()
-    progress.freeOldest()
-    expect([progress.inflightCount, progress.windowFull(1, 1)]).toEqual([0, false])
-  })
-
   it('pipelines forwards only', () => {
     const progress = replicating()
     progress.sent(asIndex(3), 1)

@@ -178,10 +178,4 @@ export class Progress {
     if (this.matchIndex === lastIndex) return true
     return this.#lastRoundMs <= limitMs && (this.#roundTarget === 0 || nowMs - this.#roundBeganMs <= limitMs)
   }
-
-  /** A heart-beat was answered though the window is full: appends may have been lost, and room for one more finds out. */
-  freeOldest(): void {
-    const oldest = this.#inflight.shift()
-    if (oldest !== undefined) this.#inflightBytes -= oldest.bytes
-  }
 }

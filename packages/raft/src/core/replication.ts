@@ -255,8 +255,17 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
     // Heart-beats get through, yet something is unanswered. An append that is long under way may be lost: an empty one behind it is
     // refused then, which shows where to go on.
     const stalled = state.nowMs - progress.lastAppendMs >= state.options.heartbeatIntervalMs
-    if (stalled && progress.windowFull(state.options.maxInflightMessages, state.options.maxInflightBytes)) progress.freeOldest()
-    replicate(state, progress, stalled)
+    const isFull = progress.windowFull(state.options.maxInflightMessages, state.options.maxInflightBytes)
+    if (stalled && isFull) askBehindWindow(state, progress)
+    else replicate(state, progress, stalled)
   }
   advanceTransfer(state, leadership)
+}
+
+/** Without entries: a peer whose disk hangs answers heart-beats all the same, and holds in memory whatever it is sent. */
+function askBehindWindow(state: CoreState, progress: Progress): void {
+  const prevLogIndex = asIndex(progress.nextIndex - 1)
+  const prevLogTerm = state.log.termAt(prevLogIndex)
+  if (prevLogTerm === null) beginSnapshot(state, progress)
+  else sendAppend(state, progress, prevLogIndex, prevLogTerm, [])
 }
