@@ -250,6 +250,15 @@ describe('thesis 4.2.2 removing the leader', () => {
     expect(lone.core.role).toBe('leader')
   })
 
+  it('also after a restart that forgets that it was ever committed as a voter: the other one needs its log', () => {
+    const lone = new LoneCore({ ...plain, configuration: configurationOf([2], [1]) })
+    const steps = [joint([1, 2], [2]), configurationOf([1, 2]), joint([2], [1, 2]), configurationOf([2])]
+    lone.receive(appendFrom(2, 1, { entries: steps.map((step, at) => configurationEntry(at + 1, 1, step)), commit: 3 }))
+    lone.crash()
+    lone.tick(1000)
+    expect([lone.core.commitIndex, lone.core.role]).toEqual([0, 'candidate'])
+  })
+
   it('one that a committed configuration leaves out does not', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3]), log: [1] })
     lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, configurationOf([2, 3]))], commit: 2 }))

@@ -207,7 +207,8 @@ export class CoreState {
     if (this.isWitness) return false
     if (isVoter(this.configuration, this.id)) return true
     const { membership, commitIndex } = this
-    return membership.activeIndex > commitIndex && isVoter(membership.at(commitIndex), this.id)
+    // The configuration before the active one is committed, also where the commit index, forgotten in a restart, is far below it.
+    return membership.activeIndex > commitIndex && isVoter(membership.at(asIndex(membership.activeIndex - 1)), this.id)
   }
 
   setTerm(term: Term, votedFor: MemberId | null): void {
