@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { asIndex } from '../types.js'
+import { asIndex, asMemberId, asTerm } from '../types.js'
 import { ackFrom, heartbeatAnswer, heartbeatFrom, LoneCore, snapshotOf } from './lone-core.test-support.js'
+import { DEFAULT_ELECTION_TIMEOUT_MS } from './options.js'
 
 /** The log holds 1 to 5, peer 2 has all of it, 3 has what `third` says. */
 function leading(third: number | null): LoneCore {
@@ -41,6 +42,26 @@ describe('7 what a peer lacks of the log is kept behind a snapshot [C15]', () =>
   it('not when the log costs more than the state', () => {
     const lone = leading(2)
     lone.step(taken(true))
+    expect(lone.core.firstIndex).toBe(6)
+  })
+
+  it('for one that is being sent a snapshot, as long as that moves', () => {
+    const lone = leading(null)
+    lone.step({ ...taken(true), meta: snapshotOf(3, 2), firstIndexToKeep: asIndex(4) })
+    lone.receive(heartbeatAnswer(3, 2))
+    const answerHeartbeats = (timeouts: number): void => {
+      for (let count = 0; count < timeouts; count++) {
+        lone.tick(DEFAULT_ELECTION_TIMEOUT_MS)
+        lone.receive(heartbeatAnswer(3, 2))
+      }
+    }
+    lone.step(taken(true))
+    answerHeartbeats(900)
+    const ends = { from: asMemberId(3), to: asMemberId(1), term: asTerm(2) }
+    lone.receive({ type: 'installSnapshotResponse', ...ends, snapshotIndex: asIndex(3), nextOffset: 4, installed: false })
+    answerHeartbeats(900)
+    expect(lone.core.firstIndex).toBe(4)
+    answerHeartbeats(200)
     expect(lone.core.firstIndex).toBe(6)
   })
 

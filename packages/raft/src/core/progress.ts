@@ -18,6 +18,8 @@ export interface SnapshotSending {
   wanted: number | null
   /** When something last left for it. */
   sentMs: number
+  /** When the peer last said that it has more. */
+  movedMs: number
   /** When it was last gone back. */
   rewoundMs: number
   /** Later when the peer was away meanwhile. */
@@ -112,7 +114,7 @@ export class Progress {
   becomeSnapshot(meta: SnapshotMeta, nowMs: number): void {
     this.state = 'snapshot'
     this.#reset()
-    this.sending = { meta, offset: 0, stored: 0, wanted: null, sentMs: nowMs, rewoundMs: -Infinity, beganMs: nowMs }
+    this.sending = { meta, offset: 0, stored: 0, wanted: null, sentMs: nowMs, movedMs: nowMs, rewoundMs: -Infinity, beganMs: nowMs }
   }
 
   #reset(): void {

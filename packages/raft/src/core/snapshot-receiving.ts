@@ -104,13 +104,19 @@ export function compactLog(state: CoreState): void {
   state.compactBelow(asIndex(keepFrom))
 }
 
+/**
+ * Election time-outs after which a snapshot that does not move holds the log no longer: a peer whose disk hangs answers heart-beats all the
+ * same, and would fill the leader's. Generous, for the receiver checks and syncs all of a large state before it says that it has it.
+ */
+const STUCK_TIMEOUTS = 1000
+
 /** Whether the log is kept that this peer lacks. */
 function needsLog(state: CoreState, progress: Progress): boolean {
   const { nowMs, options } = state
   // A live peer that is being sent a snapshot must find the log behind it, and that as long as it may take to go through it, or it would
   // need another one for ever.
   if (!isLongGone(state, progress)) {
-    if (progress.sending !== null) return true
+    if (progress.sending !== null) return nowMs - progress.sending.movedMs < STUCK_TIMEOUTS * options.electionTimeoutMs
     if (nowMs < progress.catchesUpUntilMs) return true
   }
   // A new leader has heard nobody yet: one of its peers may have led before, and be restarting.

@@ -140,6 +140,7 @@ function storedUpTo(state: CoreState, progress: Progress, sending: SnapshotSendi
   if (nextOffset > sending.meta.sizeBytes) return
   if (nextOffset > sending.stored) {
     sending.stored = nextOffset
+    sending.movedMs = state.nowMs
     sending.offset = Math.max(sending.offset, nextOffset)
     sending.wanted = null
     requestChunks(state, progress)
