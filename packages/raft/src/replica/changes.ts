@@ -1,7 +1,8 @@
 import type { ChangeOutcome } from '../core/effects.js'
+import type { MembershipChange } from '../core/membership-change.js'
 import type { ErrorCode } from '../errors.js'
 import { BalsaError } from '../errors.js'
-import type { Configuration, LogIndex, MemberId } from '../types.js'
+import type { Configuration, LogIndex, Member, MemberId } from '../types.js'
 import { CallTable } from './call-table.js'
 import type { CallGuards, CallOptions } from './calls.js'
 import { refusalError } from './proposals.js'
@@ -22,6 +23,34 @@ const HINTS: { readonly [Code in ErrorCode]?: string } = {
   QUORUM_AT_RISK: 'Repair or replace those members first, or force the change.',
   MEMBER_REMOVED: 'Give the member a new id, and an empty data directory.',
   LEADERSHIP_LOST: 'Look at the configuration on the new leader before trying again.',
+}
+
+const isText = (value: unknown): boolean => typeof value === 'string' && !/\p{Surrogate}/u.test(value)
+const isMember = (member: Member | undefined): boolean =>
+  typeof member?.id === 'number' && [member.address, member.clientAddress, member.name].every(isText)
+
+function isChange(change: MembershipChange | undefined): boolean {
+  switch (change?.type) {
+    case 'add':
+    case 'update':
+      return isMember(change.member)
+    case 'replace':
+      return typeof change.id === 'number' && isMember(change.member)
+    case 'promote':
+    case 'demote':
+    case 'remove':
+      return typeof change.id === 'number'
+    default:
+      return false
+  }
+}
+
+/** Null for what the core can look at. Whatever throws inside of the core stops the member, so a caller's slip must not get there. */
+export function malformedChanges(changes: readonly MembershipChange[]): BalsaError | null {
+  if (Array.isArray(changes) && [...changes].every(isChange)) return null
+  return new BalsaError('INVALID', 'not a list of changes of membership', {
+    hint: 'Each has a type and an id or a member; a member has an id, and address, clientAddress and name as well-formed text.',
+  })
 }
 
 /** Who waits for a change of membership to be committed. */

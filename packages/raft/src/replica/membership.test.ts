@@ -32,6 +32,14 @@ it('adds a member, which becomes a voter by itself and holds the data', async ()
   await cluster.until(() => joiner.replica.query('words') instanceof Array && joiner.machine.words.includes('before'))
 })
 
+it('refuses what is no list of changes, and leads on', async () => {
+  const leader = await settledLeader()
+  const halfPair = { ...add(false), member: { ...memberOf(4), name: '\ud800' } }
+  for (const changes of [[halfPair], [{ type: 'delete', id: 2 }], [{ type: 'update' }], [null], add(false)])
+    await expect(cluster.run(leader.replica.changeMembership(changes as MembershipChange[]))).rejects.toMatchObject({ code: 'INVALID' })
+  await change(leader, add(false))
+})
+
 it('adds a witness, which votes and refuses queries', async () => {
   const leader = await settledLeader()
   const witness = await cluster.join(four)

@@ -11,7 +11,7 @@ import { ZERO_INDEX } from '../types.js'
 import type { Place } from './apply-loop.js'
 import type { CallOptions, CancelReason } from './calls.js'
 import { stopped } from './calls.js'
-import type { MembershipChanged } from './changes.js'
+import { malformedChanges, type MembershipChanged } from './changes.js'
 import type { ConsensusCore, PeerProgress } from './consensus-core.js'
 import { Driver } from './driver.js'
 import type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './events.js'
@@ -251,6 +251,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    */
   changeMembership(changes: readonly MembershipChange[], options: ChangeOptions = {}): Promise<MembershipChanged> {
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
+    const malformed = malformedChanges(changes)
+    if (malformed !== null) return Promise.reject(malformed)
     const { force = false, ...call } = options
     return this.#driver.changes.add(call, (ref) => this.#driver.request({ type: 'change', ref, changes, force }))
   }
