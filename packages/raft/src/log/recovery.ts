@@ -76,8 +76,8 @@ class Recovery {
   /** The segment that is being read. */
   #segment: SegmentHeader | null = null
   /**
-   * The first segment begins behind what the snapshot covers. No loss when a snapshot replaced the log later on: then it waits for its
-   * removal, and those before it are gone already.
+   * The first segment begins behind what the snapshot covers. No loss when a later one does not, because a snapshot replaced the log or
+   * its end was cut: then it waits for its removal, and those before it are gone already.
    */
   #missing: BalsaError | null = null
   /** The newest batch, with what the log was before it. */
@@ -234,7 +234,8 @@ class Recovery {
     const info = this.#segments.at(-1)
     if (info?.number === segment) throw new BalsaError('CORRUPT', `a second head in batch ${batch} in ${where}`)
     const before = this.#state
-    if (before !== null && head.origin === HeadOrigin.continued) {
+    const goesOn = before !== null && head.origin === HeadOrigin.continued
+    if (goesOn) {
       const agrees =
         head.lastIndex === before.lastIndex &&
         (before.lastTerm === null || head.lastTerm === before.lastTerm) &&
@@ -246,9 +247,11 @@ class Recovery {
           `the head says that the log ends at ${head.lastIndex} of term ${head.lastTerm}, the segments before end at ${before.lastIndex} of term ${before.lastTerm}; in ${where}`,
         )
       }
-    } else {
+    }
+    const isCovered = head.lastIndex <= (this.#options.snapshot?.index ?? 0)
+    if (!goesOn || (this.#missing !== null && isCovered)) {
       if (before !== null) this.#applyHardState(head.hardState, where)
-      this.#missing = head.lastIndex > (this.#options.snapshot?.index ?? 0) ? this.#missingBefore(segment, head, where) : null
+      this.#missing = isCovered ? null : this.#missingBefore(segment, head, where)
       this.#state = new LogState(head)
       this.#configurations = []
       this.#strippedFrom = null
