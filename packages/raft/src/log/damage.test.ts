@@ -4,8 +4,10 @@ import { BalsaError } from '../errors.js'
 import { MemoryFileSystem } from '../memory/memory-file-system.js'
 import { SeededRandom } from '../memory/seeded-random.js'
 import { asIndex } from '../types.js'
+import { crc32 } from './crc32.js'
 import { dumpLog } from './dump-log.js'
 import { LogModel, type ModelState, recoveredState, textOf } from './log-model.test-support.js'
+import { BatchKind, encodeMark } from './record.js'
 import {
   chunksOf,
   describeSnapshot,
@@ -237,6 +239,39 @@ describe('missing files', () => {
     expect(again.recovered.lastIndex).toBe(80)
     expect((await recoveredState(again)).entries).toEqual(entriesOf(79, 80, 1, 200))
     expect(await disk.list(DIRECTORY)).not.toContain('wal-0000000000000001.log')
+  })
+
+  it('a compaction that was killed may leave a segment that begins behind the snapshot, with entries that were cut', async () => {
+    const disk = new MemoryFileSystem()
+    const storage = await openStorage(disk, OPTIONS)
+    await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 20, 1, 200) }))
+    await storage.persist(effectOf({ hardState: hardStateOf(2), entries: entriesOf(2, 3, 2, 10) }))
+    await storage.persist(effectOf({ entries: entriesOf(4, 5, 2, 1400) }))
+    await storage.snapshots.write(describeSnapshot(4, 2), chunksOf())
+    await storage.close()
+    await disk.remove(`${DIRECTORY}/wal-0000000000000001.log`)
+    expect((await recoveredState(await openStorage(disk, OPTIONS))).entries).toEqual(entriesOf(5, 5, 2, 1400))
+  })
+
+  it('a value that imitates a mark, left behind the end of the log in a recycled segment, is no damage', async () => {
+    const disk = new MemoryFileSystem()
+    const options = { ...OPTIONS, incarnation: 0x1234_5678 }
+    const storage = await openStorage(disk, options)
+    const FIRST_PAYLOAD_AT = 1024 + 56 + 32 + 41
+    const payload = new Uint8Array(2400)
+    // One guess of the segment that this file will be in each sector.
+    for (const [guess, offset] of [2048, 2560, 3072].entries()) {
+      const mark = encodeMark(crc32, BatchKind.synced, { segment: 3 + guess, salt: 0, number: 1e9, offset, nextSequence: 1 })
+      payload.set(mark.subarray(0, 56), offset - FIRST_PAYLOAD_AT)
+    }
+    await storage.persist(effectOf({ hardState: hardStateOf(1), entries: [{ ...entryOf(1, 1), payload }] }))
+    await storage.persist(effectOf({ entries: [entryOf(2, 1)] }))
+    await storage.snapshots.write(describeSnapshot(2, 1), chunksOf())
+    await storage.persist(effectOf({ compactBelow: asIndex(3) }))
+    for (let index = 3; index < 25; index++) {
+      await storage.persist(effectOf({ entries: [entryOf(index, 1)] }))
+      expect((await openStorage(disk.fork(), options)).recovered.lastIndex).toBe(index)
+    }
   })
 
   it('a file under the name of another segment is refused', async () => {

@@ -24,7 +24,10 @@ export interface DurableStorageOptions {
   /** Written when the directory is new; otherwise ignored. All founding members give the same; a member that joins gives an empty one. */
   readonly initialConfiguration: Configuration
   readonly crc32: Crc32
-  /** Drawn at random by the caller, for a directory that is new: peers know this directory by it. Default 0: peers are told nothing. */
+  /**
+   * Drawn at random by the caller, for a directory that is new, and kept from clients: peers know this directory by it, and it salts the
+   * log. Default 0: peers are told nothing, and whoever may propose commands could imitate the log's framing in them.
+   */
   readonly incarnation?: number
   /** Length of a segment file. Default 16 MiB, at least 4 KiB. May differ from run to run. */
   readonly segmentBytes?: number
@@ -78,7 +81,7 @@ export class DurableStorage implements Storage {
     const spares = new SparePool(fileSystem, directory, segmentBytes)
     let base: Configuration = options.initialConfiguration
     const baseConfiguration = (): Configuration => snapshots.latest?.configuration ?? base
-    const writerOptions: WriterOptions = { fileSystem, directory, identity, crc32, segmentBytes, spares, baseConfiguration }
+    const writerOptions: WriterOptions = { fileSystem, directory, identity, incarnation, crc32, segmentBytes, spares, baseConfiguration }
     const log = await recoverLog({ fileSystem, directory, identity, crc32, cacheBytes, snapshot: snapshots.latest }, names)
     await spares.adopt(names)
     if (log !== null) base = log.headConfiguration

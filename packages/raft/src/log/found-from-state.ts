@@ -56,6 +56,7 @@ export async function foundFromState(options: FoundOptions): Promise<void> {
       fileSystem,
       directory: home,
       identity,
+      incarnation,
       crc32,
       segmentBytes,
       spares: new SparePool(fileSystem, home, segmentBytes),

@@ -51,7 +51,7 @@ function encode(records: readonly LogRecord[], firstSequence: number): Uint8Arra
     else if (item.type === 'hardState') encoder.addHardState(item.hardState)
     else encoder.addHead(item.head)
   }
-  return encoder.finish(7, 9, 1024)
+  return encoder.finish({ segment: 7, salt: 5, number: 9, offset: 1024 })
 }
 
 function decode(batch: Uint8Array): { records: LogRecord[]; sequences: number[]; lasts: boolean[] } | null {
@@ -139,10 +139,11 @@ describe('batches and records', () => {
   })
 
   it('marks carry their place and no records', () => {
-    const mark = encodeMark(crc32, BatchKind.closed, { segment: 3, number: 12, offset: 4096, nextSequence: 77 })
+    const mark = encodeMark(crc32, BatchKind.closed, { segment: 3, salt: 5, number: 12, offset: 4096, nextSequence: 77 })
     expect(mark.length).toBe(SECTOR_BYTES)
     expect(decodeBatchHeader(mark, 0, crc32)).toEqual({
       segment: 3,
+      salt: 5,
       number: 12,
       offset: 4096,
       kind: BatchKind.closed,

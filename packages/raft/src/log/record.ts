@@ -15,7 +15,7 @@
  *    36  u32 records        how many (0 for a mark)
  *    40  u64 firstSequence  of its first record (for a mark: of the record to come)
  *    48  u32 bodyCrc        over all records: a mixture of two attempts at the same place is not valid
- *    52  u32 zero
+ *    52  u32 salt           of the segment: a value that imitates a batch header lacks it
  *   records, one behind the other, then zeros up to the sector's end
  *     0  u32 crc            over bytes 4..end of the record
  *     4  u32 bodyBytes      behind these 16 bytes
@@ -65,10 +65,15 @@ export type BatchKind = (typeof BatchKind)[keyof typeof BatchKind]
 export const HeadOrigin = { initial: 1, continued: 2, installed: 3 } as const
 export type HeadOrigin = (typeof HeadOrigin)[keyof typeof HeadOrigin]
 
-export interface BatchHeader {
+/** Where a batch stands: it is valid nowhere else. */
+export interface BatchPlace {
   readonly segment: number
+  readonly salt: number
   readonly number: number
   readonly offset: number
+}
+
+export interface BatchHeader extends BatchPlace {
   /** Kept as a number: a newer format may know more kinds than {@link BatchKind}. */
   readonly kind: number
   readonly bodyBytes: number
@@ -231,13 +236,14 @@ export class BatchEncoder {
   }
 
   /** The whole batch, filled up to a sector. */
-  finish(segment: number, number: number, offset: number): Uint8Array {
+  finish({ segment, salt, number, offset }: BatchPlace): Uint8Array {
     invariant(this.#records > 0, 'a batch has a record')
     this.#sealNewest(true)
     const total = alignToSector(this.#end)
     this.#bytes.fill(0, this.#end, total)
     writeBatchHeader(this.#bytes, this.#crc32, {
       segment,
+      salt,
       number,
       offset,
       kind: BatchKind.data,
@@ -261,7 +267,7 @@ function writeBatchHeader(bytes: Uint8Array, crc32: Crc32, header: BatchHeader):
   view.setUint32(36, header.records, true)
   setU64(view, 40, header.firstSequence)
   view.setUint32(48, header.bodyCrc, true)
-  view.setUint32(52, 0, true)
+  view.setUint32(52, header.salt, true)
   view.setUint32(0, crc32(bytes.subarray(4, BATCH_HEADER_BYTES)), true)
 }
 
@@ -269,13 +275,9 @@ function writeBatchHeader(bytes: Uint8Array, crc32: Crc32, header: BatchHeader):
 const markSector = new Uint8Array(SECTOR_BYTES)
 
 /** A mark: one sector that says what is known to be durable when it is written. The bytes are valid until the next call. */
-export function encodeMark(
-  crc32: Crc32,
-  kind: BatchKind,
-  place: { readonly segment: number; readonly number: number; readonly offset: number; readonly nextSequence: number },
-): Uint8Array {
-  const { segment, number, offset, nextSequence } = place
-  const header = { segment, number, offset, kind, bodyBytes: 0, records: 0, firstSequence: nextSequence, bodyCrc: 0 }
+export function encodeMark(crc32: Crc32, kind: BatchKind, place: BatchPlace & { readonly nextSequence: number }): Uint8Array {
+  const { segment, salt, number, offset, nextSequence } = place
+  const header = { segment, salt, number, offset, kind, bodyBytes: 0, records: 0, firstSequence: nextSequence, bodyCrc: 0 }
   writeBatchHeader(markSector, crc32, header)
   return markSector
 }
@@ -288,6 +290,7 @@ export function decodeBatchHeader(bytes: Uint8Array, at: number, crc32: Crc32): 
   if (view.getUint32(at, true) !== crc32(bytes.subarray(at + 4, at + BATCH_HEADER_BYTES))) return null
   return {
     segment: getU64(view, at + 8),
+    salt: view.getUint32(at + 52, true),
     number: getU64(view, at + 16),
     offset: view.getUint32(at + 24, true),
     kind: view.getUint32(at + 28, true),

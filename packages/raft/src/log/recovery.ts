@@ -258,7 +258,8 @@ class Recovery {
       this.#positions.clear()
       this.#headConfiguration = head.configuration
     }
-    this.#segments.push({ number: segment, capacity: this.#segment?.capacity ?? 0, headLastIndex: head.lastIndex, readers: 0 })
+    const { salt = 0, capacity = 0 } = this.#segment ?? {}
+    this.#segments.push({ number: segment, salt, capacity, headLastIndex: head.lastIndex, readers: 0 })
   }
 
   /** Throws when it is a snapshot that is missing. */

@@ -85,11 +85,11 @@ function headOf(old: ReadStore, configuration: Configuration): LogHead {
 }
 
 async function copyLog(options: RefoundOptions, old: ReadStore, home: string): Promise<void> {
-  const { fileSystem, crc32, identity, configuration, segmentBytes = DEFAULT_SEGMENT_BYTES } = options
+  const { fileSystem, crc32, identity, incarnation, configuration, segmentBytes = DEFAULT_SEGMENT_BYTES } = options
   const head = headOf(old, configuration)
   const spares = new SparePool(fileSystem, home, segmentBytes)
   const writer = await SegmentWriter.create(
-    { fileSystem, directory: home, identity, crc32, segmentBytes, spares, baseConfiguration: () => configuration },
+    { fileSystem, directory: home, identity, incarnation, crc32, segmentBytes, spares, baseConfiguration: () => configuration },
     head,
   )
   try {

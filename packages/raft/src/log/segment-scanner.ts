@@ -20,6 +20,9 @@ export interface ScannedBatch {
 /** Where the batches end: at a mark, at bytes that are no batch (torn, damaged or never used), or at the end of the file. */
 export type ScanEnd = 'synced' | 'closed' | 'invalid' | 'end'
 
+const belongs = (header: BatchHeader, { segment, salt }: SegmentHeader, offset: number): boolean =>
+  header.segment === segment && header.salt === salt && header.offset === offset
+
 export class SegmentScanner {
   readonly #handle: FileHandle
   readonly #segment: SegmentHeader
@@ -52,8 +55,7 @@ export class SegmentScanner {
     if (this.nextBatch >= this.#endBatch || offset + SECTOR_BYTES > this.#segment.capacity) return this.#stop('end')
     let at = await this.#load(offset, SECTOR_BYTES)
     const header = decodeBatchHeader(this.#window, at, this.#crc32)
-    if (header === null || header.segment !== this.#segment.segment || header.number !== this.nextBatch || header.offset !== offset)
-      return this.#stop('invalid')
+    if (header === null || !belongs(header, this.#segment, offset) || header.number !== this.nextBatch) return this.#stop('invalid')
     if (header.kind === BatchKind.synced) return this.#stop('synced')
     if (header.kind === BatchKind.closed) return this.#stop('closed')
     const total = alignToSector(BATCH_HEADER_BYTES + header.bodyBytes)
@@ -106,7 +108,7 @@ export async function findLaterBatch(
     const window = await handle.read(position, WINDOW_BYTES)
     for (let at = 0; at + SECTOR_BYTES <= window.length; at += SECTOR_BYTES) {
       const header = decodeBatchHeader(window, at, crc32)
-      if (header !== null && header.segment === segment.segment && header.number >= number && header.offset === position + at) return header
+      if (header !== null && belongs(header, segment, position + at) && header.number >= number) return header
     }
   }
   return null

@@ -8,6 +8,7 @@ import {
   alignToSector,
   BatchEncoder,
   BatchKind,
+  type BatchPlace,
   encodeMark,
   entryRecordBytes,
   HeadOrigin,
@@ -27,6 +28,7 @@ const HARD_STATE_RECORD_BYTES = 32
 
 export interface SegmentInfo {
   readonly number: number
+  readonly salt: number
   readonly capacity: number
   /** The last index of the log when this segment was started: everything at or below stands in older segments (or a snapshot). */
   readonly headLastIndex: number
@@ -62,6 +64,8 @@ export interface WriterOptions {
   readonly fileSystem: FileSystem
   readonly directory: string
   readonly identity: Identity
+  /** Of the directory. It is drawn at random and told to peers only, so the salt of new segments is taken from it. */
+  readonly incarnation: number
   readonly crc32: Crc32
   readonly segmentBytes: number
   readonly spares: SparePool
@@ -208,7 +212,8 @@ export class SegmentWriter {
   flush(): Promise<void> | null {
     if (this.#encoder.records === 0) return null
     const active = this.#requireActive()
-    const batch = this.#encoder.finish(active.info.number, this.#nextBatch, active.offset)
+    const { number: segment, salt } = active.info
+    const batch = this.#encoder.finish({ segment, salt, number: this.#nextBatch, offset: active.offset })
     active.handle.write(active.offset, batch)
     return syncOrFail(active.handle, () => {
       active.offset += batch.length
@@ -226,7 +231,7 @@ export class SegmentWriter {
 
   #writeMark(kind: BatchKind): void {
     const { info, handle, offset } = this.#requireActive()
-    const place = { segment: info.number, number: this.#nextBatch, offset, nextSequence: this.#nextSequence }
+    const place = { segment: info.number, salt: info.salt, number: this.#nextBatch, offset, nextSequence: this.#nextSequence }
     handle.write(offset, encodeMark(this.#options.crc32, kind, place))
   }
 
@@ -235,19 +240,20 @@ export class SegmentWriter {
     invariant(this.#encoder.records === 0, 'everything collected is written before the next segment starts')
     const { crc32, identity, segmentBytes, spares, fileSystem, directory } = this.#options
     const segment = (this.#segments.at(-1)?.number ?? 0) + 1
+    const salt = this.#options.incarnation >>> 0
     const firstBatch = redo?.batch ?? this.#nextBatch
     const firstSequence = redo?.sequence ?? this.#nextSequence
     const encoder = new BatchEncoder(crc32, SECTOR_BYTES)
     encoder.begin(firstSequence)
     encoder.addHead(head)
-    const batch = encoder.finish(segment, firstBatch, FIRST_BATCH_OFFSET)
+    const batch = encoder.finish({ segment, salt, number: firstBatch, offset: FIRST_BATCH_OFFSET })
     const end = FIRST_BATCH_OFFSET + batch.length
-    const again =
-      redo === null ? null : encodeAgain(crc32, redo, { segment, number: firstBatch + 1, offset: end, firstSequence: encoder.nextSequence })
+    const second = { segment, salt, number: firstBatch + 1, offset: end, firstSequence: encoder.nextSequence }
+    const again = redo === null ? null : encodeAgain(crc32, redo, second)
     const needed = end + (again?.bytes.length ?? alignToSector(bytes)) + SECTOR_BYTES
     invariant(needed <= MAX_SEGMENT_BYTES, 'a record fits into a segment', { bytes })
     const { handle, path, capacity } = await spares.take(Math.max(segmentBytes, needed))
-    handle.write(0, encodeSegmentHeader({ identity, segment, firstBatch, firstSequence, capacity }, crc32))
+    handle.write(0, encodeSegmentHeader({ identity, segment, salt, firstBatch, firstSequence, capacity }, crc32))
     handle.write(FIRST_BATCH_OFFSET, batch)
     if (again !== null) handle.write(end, again.bytes)
     await syncOrFail(handle)
@@ -255,7 +261,7 @@ export class SegmentWriter {
     await fileSystem.rename(path, this.#path(segment))
     await fileSystem.syncDirectory(directory)
     await this.#closeActive()
-    const info = { number: segment, capacity, headLastIndex: head.lastIndex, readers: 0 }
+    const info = { number: segment, salt, capacity, headLastIndex: head.lastIndex, readers: 0 }
     this.#segments.push(info)
     this.#tail = { lastIndex: head.lastIndex, lastTerm: head.lastTerm, timeMs: head.timeMs, hardState: head.hardState }
     if (head.origin === HeadOrigin.installed) this.positions.clear()
@@ -320,11 +326,7 @@ interface EncodedAgain {
   readonly places: readonly { readonly record: LogRecord; readonly offset: number }[]
 }
 
-function encodeAgain(
-  crc32: Crc32,
-  redo: Redo,
-  place: { readonly segment: number; readonly number: number; readonly offset: number; readonly firstSequence: number },
-): EncodedAgain {
+function encodeAgain(crc32: Crc32, redo: Redo, place: BatchPlace & { readonly firstSequence: number }): EncodedAgain {
   const encoder = new BatchEncoder(crc32, SECTOR_BYTES)
   encoder.begin(place.firstSequence)
   const places = redo.records.map((record) => {
@@ -334,5 +336,5 @@ function encodeAgain(
     else encoder.addHardState(record.hardState)
     return { record, offset }
   })
-  return { bytes: encoder.finish(place.segment, place.number, place.offset), nextSequence: encoder.nextSequence, places }
+  return { bytes: encoder.finish(place), nextSequence: encoder.nextSequence, places }
 }

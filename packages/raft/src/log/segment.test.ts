@@ -20,6 +20,7 @@ import { entriesOf } from './storage-support.test-support.js'
 const HEADER: SegmentHeader = {
   identity: { clusterId: 5, memberId: asMemberId(6) },
   segment: 3,
+  salt: 0xfeed,
   firstBatch: 10,
   firstSequence: 100,
   capacity: 8192,
@@ -31,6 +32,7 @@ describe('segment names and headers', () => {
     const header = fc.record({
       identity: fc.record({ clusterId: number, memberId: number.map(asMemberId) }),
       segment: number,
+      salt: fc.integer({ min: 0, max: 0xffff_ffff }),
       firstBatch: number,
       firstSequence: number,
       capacity: number,
@@ -78,7 +80,7 @@ async function segmentWith(count: number) {
   for (let batch = 0; batch < count; batch++) {
     encoder.begin(sequence)
     for (const entry of entriesOf(batch * 3 + 1, batch * 3 + 3, 1, 150)) encoder.addEntry(entry)
-    const bytes = encoder.finish(HEADER.segment, HEADER.firstBatch + batch, offset)
+    const bytes = encoder.finish({ ...HEADER, number: HEADER.firstBatch + batch, offset })
     handle.write(offset, bytes)
     offsets.push(offset)
     offset += bytes.length
@@ -103,7 +105,7 @@ describe('SegmentScanner', () => {
       [BatchKind.synced, 'synced'],
       [BatchKind.closed, 'closed'],
     ] as const) {
-      handle.write(end, encodeMark(crc32, kind, { segment: 3, number: 14, offset: end, nextSequence: sequence }))
+      handle.write(end, encodeMark(crc32, kind, { ...HEADER, number: 14, offset: end, nextSequence: sequence }))
       const scanner = new SegmentScanner(handle, HEADER, crc32)
       await scanAll(scanner)
       expect(scanner.stoppedAt).toBe(reason)
@@ -120,6 +122,7 @@ describe('SegmentScanner', () => {
     const batch = await handle.read(first, second - first)
     for (const header of [
       { ...HEADER, segment: 4 },
+      { ...HEADER, salt: 0 },
       { ...HEADER, firstBatch: 9 },
     ]) {
       expect(await scanAll(new SegmentScanner(handle, header, crc32))).toEqual([])

@@ -4,7 +4,7 @@
  *    0  u32 crc            over bytes 4..63
  *    4  u32 magic          "BALW"
  *    8  u32 version        of the format (1)
- *   12  u32 zero
+ *   12  u32 salt           that each of its batches repeats
  *   16  u64 clusterId
  *   24  u64 memberId
  *   32  u64 segment        must be the number in the name
@@ -14,6 +14,9 @@
  *
  * A file gets its name only after this sector and the head behind it are durable. So a named segment always has a valid beginning,
  * and a bad one is corruption, never a torn write.
+ *
+ * Behind the end of the log a recycled file holds what clients once wrote, and recovery looks for batches there. All else in the header of
+ * a batch can be foreseen: without the salt, which no client knows, a value could pass for one, and stop every member at its next start.
  */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -30,6 +33,7 @@ export const FIRST_BATCH_OFFSET = SECTOR_BYTES
 export interface SegmentHeader {
   readonly identity: Identity
   readonly segment: number
+  readonly salt: number
   readonly firstBatch: number
   readonly firstSequence: number
   readonly capacity: number
@@ -58,6 +62,7 @@ export function encodeSegmentHeader(header: SegmentHeader, crc32: Crc32): Uint8A
   const view = viewOf(bytes)
   view.setUint32(4, SEGMENT_MAGIC, true)
   view.setUint32(8, FORMAT_VERSION, true)
+  view.setUint32(12, header.salt, true)
   setU64(view, 16, header.identity.clusterId)
   setU64(view, 24, header.identity.memberId)
   setU64(view, 32, header.segment)
@@ -79,6 +84,7 @@ export function decodeSegmentHeader(bytes: Uint8Array, path: string, crc32: Crc3
   return {
     identity: { clusterId: getU64(view, 16), memberId: asMemberId(getU64(view, 24)) },
     segment: getU64(view, 32),
+    salt: view.getUint32(12, true),
     firstBatch: getU64(view, 40),
     firstSequence: getU64(view, 48),
     capacity: getU64(view, 56),

@@ -21,7 +21,7 @@ const HEAD: LogHead = {
 }
 
 function writerOptions(fileSystem: MemoryFileSystem): WriterOptions {
-  const common = { fileSystem, directory: '/d', identity: IDENTITY, crc32, segmentBytes: 4096 }
+  const common = { fileSystem, directory: '/d', identity: IDENTITY, incarnation: 1, crc32, segmentBytes: 4096 }
   return { ...common, spares: new SparePool(fileSystem, '/d', 4096), baseConfiguration: () => configurationOf(1) }
 }
 

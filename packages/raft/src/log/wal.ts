@@ -17,7 +17,8 @@
  *  2. After a write, before its sync (or after a sync that failed): the batch is whole or it is case 1. If whole and no
  *     mark stands behind it, recovery begins a new segment with it before it counts. A segment is read up to the first batch of the
  *     next one.
- *  3. Stale bytes behind the end: an old segment's carry another segment number; those of a lost batch lack a matching bodyCrc.
+ *  3. Stale bytes behind the end: an old segment's carry another segment number; those of a lost batch lack a matching bodyCrc;
+ *     what a client has made to look like a batch lacks the salt.
  *  4. While the next segment is made: it is a spare file until header and head are durable, then gets its name, then the directory
  *     is synced. Until then nothing was written to it and the older segment is still the last one.
  *  5. While old segments are retired: any subset of the names may come back. Segments are needed from the newest backwards without
