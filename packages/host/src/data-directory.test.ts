@@ -135,6 +135,23 @@ describe('openDataDirectory', () => {
     }
   })
 
+  it('sees the claim of a process with a longer id, where the own one just fits into a socket', async () => {
+    const own = process.pid
+    const become = (value: number) => Object.defineProperty(process, 'pid', { value, configurable: true })
+    try {
+      for (let length = 70; length <= 76; length++) {
+        const path = join(root, 'x').padEnd(length, 'x')
+        become(1_234_567)
+        const directory = await openDataDirectory(path)
+        become(1)
+        await expect(openDataDirectory(path, noPause)).rejects.toMatchObject({ code: 'LOCKED' })
+        await directory.close()
+      }
+    } finally {
+      become(own)
+    }
+  })
+
   it('works with a path that is too long for a socket', async () => {
     const path = join(root, 'x'.repeat(100), 'y'.repeat(100))
     const directory = await openDataDirectory(path)

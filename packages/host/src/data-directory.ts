@@ -28,6 +28,7 @@ const ATTEMPTS = 4
 const LONGEST_PAUSE_MS = 40
 /** What fits into sockaddr_un on every system that Node runs on (macOS 104, Linux 108, with the final zero). */
 const MAX_SOCKET_PATH_BYTES = 103
+const MAX_PID_DIGITS = 10
 const WRITABLE_BY_OTHERS = 0o022
 
 export interface DataDirectory {
@@ -115,7 +116,8 @@ class Claim {
 
   static async make(directory: string): Promise<Claim> {
     const name = `lock-${process.pid}-${randomBytes(8).toString('hex')}.sock`
-    const needsHandle = Buffer.byteLength(join(directory, name)) > MAX_SOCKET_PATH_BYTES
+    // The claims of others must be reached too, and their process ids may be longer: a path that is cut short looks like a dead owner.
+    const needsHandle = Buffer.byteLength(join(directory, name)) + MAX_PID_DIGITS > MAX_SOCKET_PATH_BYTES
     const handle = needsHandle ? await fs.open(directory, 'r') : null
     const server = createServer((socket) => socket.destroy())
     // A lock must not keep the process alive.
