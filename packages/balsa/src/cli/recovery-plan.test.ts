@@ -51,6 +51,19 @@ describe('which survivor to keep', () => {
     expect(planRecovery([survivor(1, 3, 90, four), survivor(2, 3, 80, four)], false).loss).toMatch(/^no acknowledged write/)
   })
 
+  it('does not take a witness that is ahead for a part of a majority: it would never give its vote', () => {
+    const configuration = { ...of(1, 2, 3), witnesses: [asMemberId(3)] }
+    const withWitnessAt = (index: number) => [
+      survivor(1, 3, 90, { configuration }),
+      survivor(3, 3, index, { configuration, holdsData: false }),
+    ]
+    expect(planRecovery(withWitnessAt(91), false)).toMatchObject({
+      reason: expect.stringMatching(/^no voter with data has a log that goes further/),
+      loss: expect.stringMatching(/index 91: what lies between is lost/),
+    })
+    expect(() => planRecovery(withWitnessAt(90), false)).toThrow(/nothing is lost/)
+  })
+
   it('counts a witness, and believes what it has seen', () => {
     const configuration = { ...of(1, 2, 3, 4, 5), witnesses: [asMemberId(5)] }
     const plan = planRecovery([survivor(1, 3, 90, { configuration }), survivor(5, 4, 95, { configuration, holdsData: false })], false)

@@ -53,7 +53,9 @@ export function planRecovery(survivors: readonly Survivor[], force: boolean): Re
   requireOneCluster(survivors)
   const kept = choose(survivors, force)
   const { configuration, identity } = kept.survey
-  requireLostQuorum(survivors, configuration, force)
+  // A witness whose log goes further votes for none of those with data.
+  const electors = survivors.filter(({ survey }) => compare(survey, kept.survey) <= 0)
+  requireLostQuorum(electors, configuration, force)
   const own = configuration.members.find(({ id }) => id === identity.memberId)
   const others = configuration.members.map(({ id }) => id).filter((id) => id !== identity.memberId)
   return {
@@ -146,6 +148,7 @@ function reasonFor({ survey, directory }: Survivor, survivors: readonly Survivor
       : `; up to index ${survey.snapshotIndex}, where its snapshot ends, it is certain that the cluster committed it`
   const log = `its newest entry is of term ${survey.lastTerm} at index ${survey.lastIndex}${sure}`
   if (survivors.length === 1) return log
+  if (survivors.some((other) => compare(other.survey, survey) > 0)) return `no voter with data has a log that goes further: ${log}`
   const data = survivors.filter((other) => other.directory !== directory && other.survey.holdsData)
   const equals = data.some((other) => compare(other.survey, survey) === 0)
   return `${equals ? 'no other log goes further' : 'its log goes furthest'}: ${log}`
