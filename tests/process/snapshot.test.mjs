@@ -2,7 +2,7 @@
 /** `balsactl snapshot`: saved from a running cluster, looked at, and restored as a new cluster of real processes. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -53,6 +53,15 @@ test('takes the place of files only: not of a socket, pipe or device', async () 
   server.close()
 })
 
+test('nor of a link to a file, as /dev/stdout is one when it is redirected', async () => {
+  const link = join(directory, 'link')
+  writeFileSync(join(directory, 'linked'), '')
+  symlinkSync('linked', link)
+  const { code } = await balsactl(['--endpoints', source.endpoints.join(','), 'snapshot', 'save', link])
+  assert.equal(code, 2)
+  assert.ok(lstatSync(link).isSymbolicLink())
+})
+
 test('saved, looked at, restored as a new cluster of three, with revisions, history and leases', async () => {
   const store = await connect({ endpoints: source.endpoints })
   for (let at = 0; at < 300; at++) await store.put(`k/${at % 100}`, `${at}`)
@@ -89,6 +98,7 @@ test('saved, looked at, restored as a new cluster of three, with revisions, hist
     // What is left of a restore that found no space, or was killed, does not stand in the way.
     mkdirSync(join(member.dataDir, 'store-1'), { recursive: true, mode: 0o700 })
     writeFileSync(join(member.dataDir, 'store-1', 'snapshot-local.tmp'), 'half')
+    writeFileSync(join(member.dataDir, 'identity.tmp'), 'half')
     const restored = await balsactl(['snapshot', 'restore', file, ...args])
     assert.equal(restored.code, 0, restored.err)
     assert.match(restored.out, /of the new cluster [0-9a-f]+ \(n1, n2, n3\)/)

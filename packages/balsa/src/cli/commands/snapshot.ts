@@ -1,4 +1,4 @@
-import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
+import { lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { snapshotBytes } from '@balsa/client'
 import { crc32, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
@@ -33,6 +33,7 @@ export async function save(path: string, flags: CommonFlags, io: Io): Promise<Ex
     await untilInterrupted((signal) => fetchFromAny(partial, options, io, signal))
     const saved = await readSaved(partial)
     await rename(partial, path)
+    await new NodeFileSystem().syncDirectory(dirname(path))
     await io.out(output === 'json' ? json(describe(path, saved)) : `saved ${textOf(path, saved)}`)
     return EXIT.ok
   } finally {
@@ -80,7 +81,7 @@ const fetchFrom = (path: string, options: CommonOptions, signal: AbortSignal): P
 
 /** The rename puts the file in the place of whatever is there: for root that was /dev/stdout, gone for every process of the machine. */
 async function requireReplaceable(path: string): Promise<void> {
-  const present = await stat(path).catch(() => null)
+  const present = await lstat(path).catch(() => null)
   if (present !== null && !present.isFile()) throw new UsageError(`${path} is there already, and no file that a backup could replace`)
 }
 
@@ -95,7 +96,7 @@ export async function status(path: string, flags: CommonFlags, io: Io): Promise<
  * What one leaves that was interrupted: the next begins anew in the same place. With the file `identity` it is done, and the directory a
  * member's.
  */
-const LEFT_BY_A_RESTORE = /^(?:store-1|lock-.*\.sock)$/
+const LEFT_BY_A_RESTORE = /^(?:store-1|identity\.tmp|lock-.*\.sock)$/
 
 /** Makes the data directory of one member of a new cluster that begins with what the snapshot holds. */
 export async function restore(path: string, flags: RestoreFlags, io: Io): Promise<ExitCode> {
@@ -183,6 +184,7 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
   return (
     `${escapeControl(dataDir)} is member ${name} of the new cluster ${formatId(clusterId)} (${members.map((one) => one.name).join(', ')}), with ${textOf(path, saved)}` +
     `${members.length > 1 ? 'Restore the same file for each of the others, with the same --initial-cluster. ' : ''}Then start it with its addresses:\n` +
-    `  ${startCommand(member, { secure, dataDir, ...others })}\n`
+    `  ${startCommand(member, { secure, dataDir, ...others })}\n` +
+    'Restart all clients of the old cluster first: one that goes on with its session can lose writes if the cluster id is the same as before.\n'
   )
 }
