@@ -105,7 +105,9 @@ export class GuardedStore implements MemberStore {
     if (!this.#guard.authorizer.enabled) return this.#store.execute(command, options)
     const refusal = this.#standing.refusalBy((authorizer, principal) => authorizer.ofUser(principal))
     if (this.#principal === null || refusal !== null) return Promise.reject(refusalError(refusal ?? 'UNAUTHENTICATED'))
-    return this.#store.execute({ ...command, user: this.#principal }, options)
+    // What a member asks for somebody stays that one's: under the members' own name it would have every right.
+    const user = this.#principal === '' ? (command.user ?? '') : this.#principal
+    return this.#store.execute({ ...command, user }, options)
   }
 
   #demand(rule: (authorizer: Authorizer, principal: Principal) => RefusalCode | null): void {

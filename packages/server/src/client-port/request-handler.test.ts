@@ -31,6 +31,7 @@ let metrics: MemberMetrics
 let status: MemberStatus
 let said: object[]
 let requests: MemberRequests
+let ofMembers: MemberRequests
 let clock: ManualClock
 
 const writes: MemberRequestsOptions['writes'] = {
@@ -84,6 +85,7 @@ beforeEach(() => {
     logger,
   }
   requests = new MemberRequests(options)
+  ofMembers = new MemberRequests({ ...options, principal: '' })
 })
 
 const ask = (request: MemberRequest): Promise<MemberAnswer> => new Promise((resolve) => requests.handle(request, resolve))
@@ -177,6 +179,17 @@ describe('MemberRequests', () => {
     expect(await from(client)).toBe('result')
     clock.advance(1)
     expect(await from(client), 'and so may this one now').toBe('NOT_LEADER')
+  })
+
+  it('hands on nothing that a member has handed on', async () => {
+    fails = new BalsaError('NOT_LEADER', 'member 1234567 is the leader', { leaderId: 1234567 })
+    status = { ...STATUS, leaderAddress: '127.0.0.1:9' }
+    const member = { cancelled: null }
+    for (let attempt = 0; attempt < 3; attempt++) {
+      const answer = await new Promise<MemberAnswer>((resolve) => ofMembers.handle(write(), resolve, member))
+      expect(answer).toMatchObject({ error: { code: 'NOT_LEADER' } })
+      clock.advance(250)
+    }
   })
 
   it('shows no text of errors that are not its own', async () => {

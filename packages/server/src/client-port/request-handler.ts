@@ -240,7 +240,8 @@ export class MemberRequests implements RequestHandler {
       (error: unknown) => {
         countProposal(metrics, error instanceof BalsaError ? error.family : 'unknown', clock.now() - startMs)
         const known = withLeaderAddress(error, this.#options.status)
-        const isBack = caller !== undefined && this.#isBack(caller, known, startMs)
+        // A member that asks hears by itself who leads, and its write must not go round.
+        const isBack = caller !== undefined && this.#principal !== '' && this.#isBack(caller, known, startMs)
         if (!isBack || parsed.type === 'advance') return answer(this.#failed(id, known))
         this.#store.execute(parsed, { untilMs }).then(done, (failure: unknown) => answer(this.#failed(id, failure)))
       },
