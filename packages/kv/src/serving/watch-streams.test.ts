@@ -146,3 +146,11 @@ it('a watch that is cancelled before it has begun leaves nothing behind, also wh
   streams.close()
   expect(machine.watches.size).toBe(0)
 })
+
+it('a watch that is refused ends at once, also one without credit', async () => {
+  const refused = { refusal: 'UNAUTHENTICATED', position: 0, pull: () => null, close: () => undefined } as const
+  const client = new Client({ revision: 1, areCaughtUp: true, open: () => refused })
+  client.streams.open(1, { ...EVERYTHING, startRevision: 1 }, 0)
+  await microtasks()
+  expect([client.errors, client.streams.size]).toEqual([['UNAUTHENTICATED'], 0])
+})

@@ -133,11 +133,13 @@ export class WatchStreams {
     } catch (error) {
       return this.#fail(stream, error)
     }
-    this.#sendPosition(stream, stream.watcher)
+    if (!stream.watcher.refusal) this.#sendPosition(stream, stream.watcher)
     this.#wake(stream)
   }
 
   #wake(stream: Stream): void {
+    // Whatever its credit: who gives none must not keep a watch that he has no right to.
+    if (stream.watcher?.refusal) return this.#fail(stream, refusalError(stream.watcher.refusal))
     if (this.#stopped.has(stream)) return
     this.#pump(stream, TURN_BYTES)
     this.resume()

@@ -63,7 +63,7 @@ export interface Watcher {
 
 /** As {@link Watcher}, for somebody who may not watch everything, or for as long as he likes. */
 export interface GuardedWatcher extends Omit<Watcher, 'pull'> {
-  /** Why nothing can be pulled; null or absent: nothing is refused so far. */
+  /** Why nothing can be pulled; null or absent: nothing is refused so far. From then on it is closed, and its position is 0. */
   readonly refusal?: RefusalCode | null
   /** Refused: the last delivery, the watcher is closed. */
   pull(maxBytes: number): WatchDelivery | { readonly type: 'refused'; readonly code: RefusalCode } | null

@@ -60,3 +60,23 @@ it('a right that was granted at another member holds here, too, for whoever does
   await change({ type: 'revoke', role: 'keys', range: grant.permission })
   await expect(get('linearizable')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
 })
+
+it('what a member asks for somebody has that one’s rights, and only a member says for whom it asks', async () => {
+  const members = new GuardedStore({ store, guard: store.machine.guard, principal: '' })
+  const put = { type: 'put', stamp: null, key: Buffer.from('secret'), value: NONE } as const
+  expect(await members.execute({ ...put, user: 'ann' }, call)).toMatchObject({ code: 'PERMISSION_DENIED' })
+  expect(await annsStore().execute({ ...put, user: ROOT }, call)).toMatchObject({ code: 'PERMISSION_DENIED' })
+  expect(await members.execute(put, call)).toMatchObject({ type: 'written' })
+})
+
+it('a watch that is refused looks at nothing: its position would tell when keys were written', async () => {
+  const stranger = new GuardedStore({ store, guard: store.machine.guard, principal: null })
+  const [never, noLonger] = [watchOf(stranger), watchOf(annsStore())]
+  await change({ type: 'revoke', role: 'keys', range: KEYS })
+  expect(store.machine.watches.isAwaited).toBe(false)
+  await store.execute({ type: 'put', stamp: null, key: Buffer.from('other'), value: NONE, user: ROOT })
+  expect([never, noLonger].map(({ position, refusal }) => [position, refusal])).toEqual([
+    [0, 'UNAUTHENTICATED'],
+    [0, 'PERMISSION_DENIED'],
+  ])
+})

@@ -139,29 +139,35 @@ class GuardedWatches implements Watches {
   open(request: WatchRequest, onReady: () => void): GuardedWatcher {
     const refusalNow = (): RefusalCode | null => this.#standing.refusalBy((authorizer, principal) => authorizer.ofWatch(principal, request))
     let refusal = refusalNow()
+    // Even without events, the position of a watcher tells when keys of its range were written.
+    if (refusal !== null) return refusedWatcher(refusal)
     const inner = this.#watches.open(request, onReady)
-    const forget = this.#guard.onChange(() => {
-      if (refusal !== null) return
-      refusal = refusalNow()
-      if (refusal !== null) onReady()
-    })
     const close = (): void => {
       forget()
       inner.close()
     }
+    const forget = this.#guard.onChange(() => {
+      refusal = refusalNow()
+      if (refusal === null) return
+      close()
+      onReady()
+    })
     return {
       get refusal() {
         return refusal
       },
       get position() {
-        return inner.position
+        return refusal === null ? inner.position : 0
       },
-      pull: (maxBytes) => {
-        if (refusal === null) return inner.pull(maxBytes)
-        close()
-        return { type: 'refused', code: refusal }
-      },
+      pull: (maxBytes) => (refusal === null ? inner.pull(maxBytes) : { type: 'refused', code: refusal }),
       close,
     }
   }
 }
+
+const refusedWatcher = (code: RefusalCode): GuardedWatcher => ({
+  refusal: code,
+  position: 0,
+  pull: () => ({ type: 'refused', code }),
+  close: () => undefined,
+})
