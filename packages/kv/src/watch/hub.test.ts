@@ -271,6 +271,17 @@ it('takes only so many watchers at a time', () => {
   expect(open).not.toThrow()
 })
 
+it('counts a watcher with long bounds as several, and gives that back once', () => {
+  const { machine } = new Fixture(new KvStateMachine({ watch: { maxWatchers: 20 } }))
+  const open = () => machine.watches.open({ ...PLAIN, ...EVERYTHING, key: new Uint8Array(8000) }, () => undefined)
+  const first = open()
+  expect(open).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
+  first.close()
+  first.close()
+  expect(open).not.toThrow()
+  expect(open).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
+})
+
 describe('a revision that is searched in several slices', () => {
   const write = (key: string): TxnOperation => ({ type: 'put', key: bytes(key), value: bytes('v'), lease: 0n, previous: false })
   const writes = (of: string, count: number): TxnOperation[] => Array.from({ length: count }, (_, at) => write(`${of}${at}`))

@@ -25,7 +25,7 @@ export interface WatchLimits {
    * reads the others from the history later. Default 262,144.
    */
   readonly maxPendingRevisions?: number
-  /** Watchers that are open; each takes up to 3 KiB with what stands before it. Default 500,000. */
+  /** Watchers that are open; each takes up to 3 KiB with what stands before it; long bounds count as several. Default 500,000. */
   readonly maxWatchers?: number
 }
 
@@ -40,6 +40,9 @@ const DEFAULT_RECENT_BYTES = 8 * 1024 * 1024
 const DEFAULT_SLICE_EVENTS = 1000
 const DEFAULT_PENDING_REVISIONS = 262_144
 const DEFAULT_WATCHERS = 500_000
+
+/** For how many watchers one counts: its bounds are kept several times. */
+const weightOf = ({ key, rangeEnd }: WatchRequest): number => 1 + Math.floor((key.length + rangeEnd.length) / 512)
 /** Watchers that are told in one go, and what they are told of in bytes: each may write a whole value to its client then. */
 const TOLD_AT_ONCE = 16
 const TOLD_BYTES = 256 * 1024
@@ -68,6 +71,8 @@ export class WatchHub {
   readonly #events: EventReader
   readonly #sliceEvents: number
   readonly #maxWatchers: number
+  /** Of all that are open. */
+  #weight = 0
   readonly #budget: PendingBudget
   readonly #watchers = new Set<WatcherState>()
   readonly #live = new RangeIndex<WatcherState>()
@@ -121,18 +126,23 @@ export class WatchHub {
     const { startRevision, previous, noPut, noDelete } = request
     if (!Number.isSafeInteger(startRevision) || startRevision < 0)
       throw new BalsaError('INVALID', `a watch cannot start at revision ${startRevision}`)
-    if (this.#watchers.size >= this.#maxWatchers)
+    const weight = weightOf(request)
+    if (this.#weight + weight > this.#maxWatchers)
       throw new BalsaError('OVERLOADED', `more than ${this.#maxWatchers} watches at this member`, { hint: 'Watch another member.' })
     const next = startRevision === 0 ? this.#revision + 1 : startRevision
     const state = new WatcherState(boundsOf(request), next, { previous, noPut, noDelete, onReady }, this.#budget)
     this.#watchers.add(state)
+    this.#weight += weight
     this.#enlist(state)
     if (state.standing === 'compacted' && this.#defer !== null) this.#deferReady(state)
     return new HubWatcher(
       state,
       (maxBytes) => this.#pull(state, maxBytes),
       () => this.#positionOf(state),
-      () => this.#close(state),
+      () => {
+        if (this.#watchers.has(state)) this.#weight -= weight
+        this.#close(state)
+      },
     )
   }
 
