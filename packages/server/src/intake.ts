@@ -22,11 +22,17 @@ export class Intake {
   took(bytes: number): void {
     if (this.#waitsForTurn) return
     this.#bytes += bytes
-    if (this.#bytes < TURN_BYTES) return
+    if (this.#bytes >= TURN_BYTES) this.rest()
+  }
+
+  /** Nothing is read before its next turn. `first`: what is left of that which was read already; it may rest again. */
+  rest(first?: () => void): void {
+    this.#bytes = TURN_BYTES
     this.#socket.pause()
     void this.#turns.next().then(() => {
       this.#bytes = 0
-      if (!this.#isHeld) this.#socket.resume()
+      first?.()
+      if (!this.#isHeld && !this.#waitsForTurn) this.#socket.resume()
     })
   }
 

@@ -35,6 +35,7 @@ class ScriptedHandler implements RequestHandler {
   caller: QueryCaller | undefined
   /** Whoever logged in slowly. */
   gone = false
+  hasUsers = false
 
   greeting() {
     return { clusterId: 7, memberId: 8, leaderAddress: '127.0.0.1:9' }
@@ -53,7 +54,7 @@ class ScriptedHandler implements RequestHandler {
   }
 
   stillHolds(token: string): boolean {
-    return token === 'a token'
+    return !this.hasUsers || token === 'a token'
   }
 
   handle(request: MemberRequest, answer: (answer: MemberAnswer) => void, caller?: QueryCaller): void {
@@ -512,6 +513,24 @@ describe('a login', () => {
     while (!handler.gone) await new Promise((resolve) => setImmediate(resolve))
   })
 
+  it('is one at a time on a connection', async () => {
+    const made = await client(await open(), 'balsa')
+    made.send(frames(login(1, 'slow'), login(2, 'right')))
+    await made.until(() => made.responses.length === 2)
+    expect(made.responses[1]).toMatchObject({ id: 2, type: 'error', error: { code: 'OVERLOADED' } })
+  })
+
+  it('comes before a fair share of the member: a stranger gets a few answers in each turn, and all in the end', async () => {
+    handler.hasUsers = true
+    const made = await client(await open(), 'balsa')
+    made.send(frames(...Array.from({ length: 100 }, (_, at) => get(at + 1))))
+    await made.until(() => made.responses.length > 1)
+    expect(handler.seen).toBe(16)
+    while (handler.seen < 100) await clock.advanceAsync(0)
+    made.send(frames(get(101)))
+    await made.until(() => made.responses.length === 102)
+  })
+
   it('lasts as long as it holds; others have to connect anew, and what is under way is answered', async () => {
     const address = await open()
     const [known, unknown] = [await client(address, 'balsa'), await client(address, 'balsa')]
@@ -520,6 +539,7 @@ describe('a login', () => {
     handler.held = true
     unknown.send(frames(get(1)))
     while (handler.waiting.length === 0) await new Promise((resolve) => setImmediate(resolve))
+    handler.hasUsers = true
     port.recheck()
     unknown.send(frames(get(2)))
     await unknown.until(() => unknown.responses.length === 2)
@@ -533,6 +553,7 @@ describe('a login', () => {
 })
 
 it('whoever was not asked who he is when he sent something may say so, and send it again', async () => {
+  handler.hasUsers = true
   const unknown = await client(await open(), 'balsa')
   handler.held = true
   unknown.send(frames(get(1), write(2)))

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import {
   CLIENT_PROTOCOL,
@@ -82,6 +81,10 @@ const MAX_HELLO_BYTES = 256
 /** Above this a buffer is given away with its content instead of being kept for the next answers. */
 const KEPT_BUFFER_BYTES = 64 * 1024
 
+/** Where users have to log in. A turn's worth of bytes is thousands of small frames, and each refusal costs more than an answer. */
+const STRANGER_FRAMES_PER_TURN = 16
+const NOTHING = new Uint8Array(0)
+
 /** No more events are given to a connection while so much waits for its client: they are in the history. */
 const UNREAD_EVENTS_BYTES = 128 * 1024
 
@@ -121,7 +124,8 @@ export class ClientSession implements QueryCaller {
   #handler: RequestHandler
   #token: string
   readonly #challenge = randomBytes(16).toString('base64url')
-  #here: AbortController | null = null
+  /** Of the login that is under way: aborted when the connection has gone. */
+  #loggingIn: AbortController | null = null
   /** Whoever is on the other side is not who he was. */
   #dismissed = false
   #welcomed = false
@@ -181,14 +185,25 @@ export class ClientSession implements QueryCaller {
   receive(data: Uint8Array): void {
     if (this.#closed) return
     this.#host.metrics.clientBytesReceived.increment({}, data.length)
+    this.#read(data)
+  }
+
+  #read(data: Uint8Array): void {
+    const isStranger = this.#token === '' && !this.#host.handler.stillHolds('')
+    let left = isStranger ? STRANGER_FRAMES_PER_TURN : Infinity
     try {
       this.#decoder.push(data)
-      for (let body = this.#decoder.next(); body !== null && !this.#closed; body = this.#decoder.next()) this.#frame(body)
+      for (; left > 0 && !this.#closed; left--) {
+        const body = this.#decoder.next()
+        if (body === null) break
+        this.#frame(body)
+      }
     } catch (error) {
       this.#protocolError(error, 0)
     }
     if (this.#closed) return
-    this.#intake.took(data.length)
+    if (left === 0) this.#intake.rest(() => this.#read(NOTHING))
+    else this.#intake.took(data.length)
     this.#countPartial(data.length)
   }
 
@@ -251,26 +266,21 @@ export class ClientSession implements QueryCaller {
 
   #login({ id, ...credentials }: Credentials & { readonly id: number }): void {
     this.#lastRequestMs = this.#host.clock.now()
-    this.#host.handler.login(credentials, this.#challenge, addressOf(this.socket), this.#whileHere()).then(
+    if (this.#loggingIn !== null)
+      return this.#send({ type: 'error', id, error: wireError(new BalsaError('OVERLOADED', 'a login is under way on this connection')) })
+    this.#loggingIn = new AbortController()
+    this.#host.handler.login(credentials, this.#challenge, addressOf(this.socket), this.#loggingIn.signal).then(
       ({ handler, token }) => {
+        this.#loggingIn = null
         this.#handler = handler
         this.#token = token
         if (!this.#closed) this.#send({ type: 'login', id, token })
       },
       (error: unknown) => {
+        this.#loggingIn = null
         if (!this.#closed) this.#send({ type: 'error', id, error: wireError(error) })
       },
     )
-  }
-
-  /** Aborted when the connection has gone. */
-  #whileHere(): AbortSignal {
-    if (this.#here === null) {
-      this.#here = new AbortController()
-      // A client may ask for as many as it wants.
-      setMaxListeners(0, this.#here.signal)
-    }
-    return this.#here.signal
   }
 
   /** After a change of users: whoever is not who he was has to say so anew. What is under way is still answered. */
@@ -436,7 +446,7 @@ export class ClientSession implements QueryCaller {
 
   #gone(): void {
     this.#closed = true
-    this.#here?.abort()
+    this.#loggingIn?.abort()
     this.#streams.close()
     this.#host.partialBytes -= this.#partialBytes
     this.#partialBytes = 0
