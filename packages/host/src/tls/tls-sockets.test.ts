@@ -1,4 +1,6 @@
 /** Members that prove who they are: over real sockets. */
+import { once } from 'node:events'
+import { connect } from 'node:tls'
 import { afterEach, describe, expect, it } from 'vitest'
 import { member, type Node, one, openSockets, RawClient, TestBench, two, until } from '../tcp.test-support.js'
 import { pem, socketsAs } from './tls.test-support.js'
@@ -76,6 +78,21 @@ describe('a member with TLS lets nobody in', () => {
     // Who it was has to be found, among members that all look alike.
     const remotes = a.events.flatMap((event) => (event.type === 'rejected' ? [event.remote] : []))
     expect(remotes[0]).toMatch(/^127\.0\.0\.1:\d+$/)
+  })
+
+  it('by a session of before: a certificate may have ended since', async () => {
+    const before = openSockets()
+    const a = await bench.start(one, {}, { sockets: socketsAs('server') })
+    const port = Number(a.address.split(':')[1])
+    const options = { host: '127.0.0.1', port, ca: pem('ca.pem'), cert: pem('client.pem'), key: pem('client.key') }
+    const first = connect(options).resume()
+    const [session] = await once(first, 'session')
+    const second = connect({ ...options, session })
+    await once(second, 'secureConnect')
+    expect(second.isSessionReused()).toBe(false)
+    for (const socket of [first, second]) socket.destroy()
+    await a.transport.close()
+    await until(() => openSockets() <= before, 'all sockets to be gone')
   })
 
   it('beyond its number of connections, and costs those no handshake; when it closes nothing is left', async () => {

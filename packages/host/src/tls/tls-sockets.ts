@@ -1,3 +1,4 @@
+import { constants } from 'node:crypto'
 import { isIP, type Server, type Socket } from 'node:net'
 import { checkServerIdentity, connect, createServer, TLSSocket } from 'node:tls'
 import type { Clock } from '@balsa/raft'
@@ -34,7 +35,9 @@ export interface TlsServerOptions {
 /** A server that is not listening yet. Follows changes of `source`. */
 export function createTlsServer(source: TlsSource, options: TlsServerOptions, onConnection: (socket: TLSSocket) => void): Server {
   const { demandCertificate, protocols } = options
-  const context = () => ({ ...secureContextOptions(source.current) })
+  // A session that is resumed shows no certificate: one that has ended would get in for hours more.
+  const secureOptions = demandCertificate ? constants.SSL_OP_NO_TICKET : 0
+  const context = () => ({ ...secureContextOptions(source.current), secureOptions })
   const server = createServer(
     {
       ...context(),
