@@ -17,6 +17,10 @@ describe('grpc-message', () => {
     [' x ', '%20x%20'],
     ['', ''],
   ])('%j', (message, encoded) => expect(encodeGrpcMessage(message)).toBe(encoded))
+  it('with a million spaces in its midst is no work for an hour', () => {
+    const message = `a${' '.repeat(1_000_000)}b`
+    expect(encodeGrpcMessage(message) === message).toBe(true)
+  })
   it('comes back as it was', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (message) => {

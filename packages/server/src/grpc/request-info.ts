@@ -53,17 +53,20 @@ export function readRequest(fields: FlatFields, verb: string, path: string, meth
 }
 
 function refusalOf(metadata: RequestMetadata, verb: string, path: string, methods: MethodTable, badTimeout: boolean): FlatFields | null {
-  if (verb !== 'POST') return httpError('405', `${verb}: only POST`, ['allow', 'POST'])
+  if (verb !== 'POST') return httpError('405', `${cited(verb)}: only POST`, ['allow', 'POST'])
   const contentType = metadata.get('content-type') ?? ''
   if (!/^application\/grpc(?:$|[+;])/.test(contentType))
-    return httpError('415', `content-type ${JSON.stringify(contentType)} is not ${CONTENT_TYPE}`)
+    return httpError('415', `content-type ${JSON.stringify(cited(contentType))} is not ${CONTENT_TYPE}`)
   if (badTimeout) return trailersOnly(GrpcCode.INTERNAL, 'malformed grpc-timeout')
-  if (!methods.has(path)) return trailersOnly(GrpcCode.UNIMPLEMENTED, whatIsUnknown(path, methods))
+  if (!methods.has(path)) return trailersOnly(GrpcCode.UNIMPLEMENTED, whatIsUnknown(cited(path), methods))
   const encoding = metadata.get('grpc-encoding') ?? 'identity'
   if (encoding === 'identity') return null
-  const message = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`
+  const message = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(cited(encoding))}`
   return trailersOnly(GrpcCode.UNIMPLEMENTED, message, ['grpc-accept-encoding', 'identity'])
 }
+
+/** A few bytes of a request may stand for a field of kilobytes that came before (HPACK): the answer must not repeat them all. */
+const cited = (value: string): string => value.slice(0, 200)
 
 /** In the words of gRPC for Go: by them clients tell an older server from a wrong address. */
 function whatIsUnknown(path: string, methods: MethodTable): string {

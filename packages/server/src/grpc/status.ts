@@ -28,5 +28,5 @@ export function encodeGrpcMessage(message: string): string {
   return trimmed(encoded)
 }
 
-/** A field value neither begins nor ends with a space (RFC 9113 8.2.1). */
-const trimmed = (text: string): string => text.replace(/^ +| +$/g, (spaces) => '%20'.repeat(spaces.length))
+/** A field value neither begins nor ends with a space (RFC 9113 8.2.1). The outermost alone: ` +$` is quadratic in a run of spaces. */
+const trimmed = (text: string): string => text.replace(/^ | $/g, '%20')
