@@ -96,6 +96,5 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/server/src/http2/hpack/dynamic-table.ts', 'hpack.test.ts beside it'],
   ['packages/server/src/http2/hpack/static-table.ts', 'hpack.test.ts beside it'],
   ['packages/server/src/http2/open-block.ts', 'connection.test.ts beside it, sections 6.2 and 6.10'],
-  ['packages/server/src/http2/sender.ts', 'connection.test.ts beside it, flow control'],
   ['packages/server/src/http2/transport.ts', 'grpc-conformance.test.ts in ../grpc, and tests/process/http2.test.mjs'],
 ])

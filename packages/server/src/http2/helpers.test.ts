@@ -3,6 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { ByteOutput, copyOf } from './byte-output.js'
 import { ClosedStreams } from './closed-streams.js'
 import { KeepAlive } from './keep-alive.js'
+import { Sender } from './sender.js'
+import type { Http2Stream } from './stream.js'
 import { TokenBucket } from './token-bucket.js'
 
 describe('output', () => {
@@ -51,4 +53,14 @@ it('closed streams: remembered up to a bound, beyond it with the benefit of the 
   expect([closed.wasSkipped(3), closed.wasSkipped(7), closed.wasSkipped(9)]).toEqual([true, true, false])
   for (let id = 11; id < 11 + 4000; id += 2) closed.addReset(id)
   expect([closed.wasReset(11), closed.wasReset(4009), closed.wasReset(4011)]).toEqual([true, true, false])
+})
+
+it('a stream that is reset leaves the line of those that wait to send', () => {
+  const sender = new Sender(1000, { ended: () => undefined, paid: () => undefined })
+  const stream = { id: 1, queuedBytes: 0, sendWindow: 100, inLine: false } as Http2Stream
+  sender.blocked = true
+  sender.data(stream, new Uint8Array(5), new Uint8Array(5))
+  expect(sender.hasMore).toBe(true)
+  sender.reset(stream, 8)
+  expect(sender.hasMore).toBe(false)
 })

@@ -150,6 +150,9 @@ export class Sender {
     stream.queue?.clear()
     stream.offset = 0
     stream.ending = null
+    // The line moves only while the client gives a window: one that never does would leave every stream in it.
+    if (stream.inLine) this.#line.splice(this.#line.indexOf(stream), 1)
+    stream.inLine = false
   }
 
   /** False: a window above 2^31-1 (RFC 9113 6.9.1). */
