@@ -153,17 +153,23 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   #sweep(): void {
     const nowMs = this.#clock.now()
     let queued = 0
-    let slowest: Http2Transport | null = null
     for (const transport of this.#transports) {
       transport.tick(nowMs)
-      const { queuedBytes } = transport.connection
-      queued += queuedBytes
-      if (queuedBytes > (slowest?.connection.queuedBytes ?? 0)) slowest = transport
+      queued += transport.connection.queuedBytes
     }
-    if (queued <= this.#limits.maxAllQueuedBytes || slowest === null) return
-    const isOneAnswer = slowest.connection.queuedBytes === queued && slowest.connection.openStreams === 1
-    if (isOneAnswer) return
-    slowest.connection.close(Http2Code.ENHANCE_YOUR_CALM, 'too many answers wait to be read')
-    slowest.touch()
+    if (queued > this.#limits.maxAllQueuedBytes) this.#endSlowest(queued)
+  }
+
+  /** As many as it takes: hundreds of them can ask for more between two sweeps than one holds. */
+  #endSlowest(queuedBytes: number): void {
+    let queued = queuedBytes
+    for (const transport of [...this.#transports].sort((a, b) => b.connection.queuedBytes - a.connection.queuedBytes)) {
+      const { connection } = transport
+      const isOneAnswer = connection.queuedBytes === queued && connection.openStreams === 1
+      if (queued <= this.#limits.maxAllQueuedBytes || isOneAnswer) return
+      queued -= connection.queuedBytes
+      connection.close(Http2Code.ENHANCE_YOUR_CALM, 'too many answers wait to be read')
+      transport.touch()
+    }
   }
 }
