@@ -137,6 +137,7 @@ function oneAtATime(answers: Answers, handle: RequestListener): RequestListener 
     const { socket } = request
     // What a peer does to its connection is no reason to end the process.
     request.on('error', () => response.destroy())
+    response.on('error', () => response.destroy())
     response.once('close', () => setImmediate(next, socket))
     const begin = (): void => {
       answers.set(socket, response)

@@ -145,3 +145,28 @@ it('holds only so much of all answers that are not read', async () => {
   const next = ask()
   await expect.poll(() => next.status).toBe(200)
 })
+
+it('a stream whose handler has failed writes nothing more, and holds nothing of its requests', async () => {
+  let late: Sink<object> | undefined
+  const watch = bidi(WatchService.methods.Watch, async (requests, sink) => {
+    late = sink
+    const reader = requests[Symbol.asyncIterator]()
+    await reader.next()
+    sink.send({ watchId: 1n })
+    await reader.next()
+    throw new Error('failed, and the reader is left where it is')
+  })
+  const gateway = new Gateway([watch], new ManualClock(), [], 100_000)
+  for (let round = 0; round < 3; round++) {
+    const chunks = [`{}{"x":"${'a'.repeat(60_000)}`, '"}'].map((text) => Buffer.from(text))
+    const request = Object.assign(Readable.from(chunks), { method: 'POST', headers: {}, socket: {} })
+    const written: string[] = []
+    const last = await new Promise<string>((end) => {
+      const response = { headersSent: true, write: (text: string) => written.push(text), end }
+      gateway.handle('/v3/watch', request as never, Object.assign(new EventEmitter(), response) as never)
+    })
+    late?.send({ watchId: 2n })
+    expect([written.length, late?.signal.aborted]).toEqual([1, true])
+    expect(last).not.toContain('too many requests')
+  }
+})

@@ -10,6 +10,7 @@ import { parseGrpcTimeout } from '../grpc/timeout.js'
 import { fromJsonText, toJson, toJsonPieces } from '@balsa/proto'
 import type { MessageType } from '@balsa/proto'
 import { addressOf } from '../client-port/remote.js'
+import { RequestMemory } from '../request-memory.js'
 import { type BidiEndpoint, EncodedAnswer, type Endpoint, type ServerStreamEndpoint, type Sink, type UnaryEndpoint } from './endpoint.js'
 import { etcdError, statusOfError } from './errors.js'
 import { JsonSplitter } from './json-stream.js'
@@ -57,7 +58,7 @@ const errorJson = ({ code, message, trailers }: GrpcError): object => ({
   ...(trailers.length === 0 ? {} : { trailers: Object.fromEntries(trailers) }),
 })
 
-/** What all requests, or their answers, hold together: thousands of connections may each send one by and by. */
+/** What all long answers hold together. */
 class HeldBytes {
   readonly #most: number
   #bytes = 0
@@ -73,9 +74,12 @@ class HeldBytes {
   }
 }
 
+/** Says how many bytes of its body a request keeps now. Throws GrpcError. */
+type Hold = (bytes: number) => void
+
 export class Gateway {
   readonly #endpoints = new Map<string, Endpoint>()
-  readonly #held: HeldBytes
+  readonly #requests: RequestMemory
   readonly #answers: HeldBytes
   /** Streams and calls under way. */
   inFlight = 0
@@ -95,7 +99,7 @@ export class Gateway {
     maxAnswerBytes = MAX_ANSWER_BYTES,
   ) {
     this.#clock = clock
-    this.#held = new HeldBytes(maxHeldBytes)
+    this.#requests = new RequestMemory(maxHeldBytes, clock)
     this.#answers = new HeldBytes(maxAnswerBytes)
     this.#origins = new Set(origins)
     for (const endpoint of endpoints) for (const path of endpoint.method.http) this.#endpoints.set(path, endpoint)
@@ -128,13 +132,22 @@ export class Gateway {
   async #serve(endpoint: Endpoint, request: IncomingMessage, response: ServerResponse): Promise<void> {
     this.inFlight += 1
     const call = new HttpCall(request, response, endpoint.method.response, this.#clock)
+    const holder = { evict: () => void response.destroy() }
+    const hold: Hold = (bytes) => {
+      if (!this.#requests.hold(holder, bytes)) throw etcdError('tooManyRequests')
+    }
     try {
       call.endAfter(call.header('grpc-timeout'))
-      if (endpoint.kind === 'unary') await this.#answer(endpoint, await wholeBody(request, this.#held), call, response)
-      else await stream(endpoint, request, call, this.#held)
+      if (endpoint.kind === 'unary') await this.#answer(endpoint, await wholeBody(request, hold), call, response)
+      else await stream(endpoint, request, call, hold)
     } catch (error) {
-      fail(response, statusOfRequest(error))
+      const status = statusOfRequest(error)
+      // What its handler has begun may still have something to send, and the answer ends here.
+      if (endpoint.kind !== 'unary') call.cancel(status)
+      fail(response, status)
     } finally {
+      // Whoever reads the requests of a stream may never come back for more.
+      hold(0)
       this.inFlight -= 1
     }
   }
@@ -186,50 +199,42 @@ function isOwnPage(origin: string, { headers, socket }: IncomingMessage): boolea
   return origin === `http://${host}` && (isIP(name.replace(/^\[|\]$/g, '')) !== 0 || /^(?:.+\.)?localhost$/i.test(name))
 }
 
-async function stream(
-  endpoint: ServerStreamEndpoint | BidiEndpoint,
-  request: IncomingMessage,
-  call: HttpCall,
-  held: HeldBytes,
-): Promise<void> {
+async function stream(endpoint: ServerStreamEndpoint | BidiEndpoint, request: IncomingMessage, call: HttpCall, hold: Hold): Promise<void> {
   const type = endpoint.method.request
-  if (endpoint.kind === 'serverStreaming') await endpoint.handle(fromJsonText(type, await wholeBody(request, held)), call)
-  else await endpoint.handle(messagesOf(type, request, held), call)
+  if (endpoint.kind === 'serverStreaming') await endpoint.handle(fromJsonText(type, await wholeBody(request, hold)), call)
+  else await endpoint.handle(messagesOf(type, request, hold), call)
   call.end()
 }
 
-async function wholeBody(request: IncomingMessage, held: HeldBytes): Promise<string> {
+async function wholeBody(request: IncomingMessage, hold: Hold): Promise<string> {
   const chunks: Buffer[] = []
   let bytes = 0
   try {
     for await (const chunk of request as AsyncIterable<Buffer>) {
       bytes += chunk.length
-      held.take(chunk.length)
+      hold(bytes)
       if (bytes > MAX_BODY_BYTES) throw tooLarge()
       chunks.push(chunk)
     }
     return Buffer.concat(chunks).toString('utf8')
   } finally {
-    held.take(-bytes)
+    hold(0)
   }
 }
 
-async function* messagesOf(type: MessageType, request: IncomingMessage, held: HeldBytes): AsyncGenerator<object, void, undefined> {
+async function* messagesOf(type: MessageType, request: IncomingMessage, hold: Hold): AsyncGenerator<object, void, undefined> {
   const splitter = new JsonSplitter()
   const decoder = new TextDecoder()
-  let waiting = 0
   try {
     for await (const chunk of request as AsyncIterable<Buffer>) {
       for (const text of splitter.push(decoder.decode(chunk, { stream: true }))) yield fromJsonText(type, text)
-      const more = splitter.waiting - waiting
-      waiting = splitter.waiting
-      held.take(more)
-      if (waiting > MAX_BODY_BYTES) throw tooLarge()
+      hold(splitter.waiting)
+      if (splitter.waiting > MAX_BODY_BYTES) throw tooLarge()
     }
     const rest = splitter.rest()
     if (rest !== '') yield fromJsonText(type, rest)
   } finally {
-    held.take(-waiting)
+    hold(0)
   }
 }
 
@@ -278,7 +283,7 @@ class HttpCall implements Sink<object> {
     this.address = addressOf(request.socket)
     response.once('close', () => {
       this.#deadline?.cancel()
-      if (!response.writableFinished) this.#cancel(new GrpcError(GrpcCode.CANCELLED, 'context canceled'))
+      if (!response.writableFinished) this.cancel(new GrpcError(GrpcCode.CANCELLED, 'context canceled'))
     })
   }
 
@@ -288,7 +293,7 @@ class HttpCall implements Sink<object> {
     const ms = parseGrpcTimeout(timeout)
     if (ms === null) throw new GrpcError(GrpcCode.INVALID_ARGUMENT, `invalid grpc-timeout: ${timeout}`)
     const late = new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'context deadline exceeded')
-    this.#deadline = this.#clock.setTimer(ms, () => this.#cancel(late))
+    this.#deadline = this.#clock.setTimer(ms, () => this.cancel(late))
   }
 
   get signal(): AbortSignal {
@@ -324,7 +329,7 @@ class HttpCall implements Sink<object> {
   async #write(pieces: Iterable<string>): Promise<void> {
     this.#response.write('{"result":')
     for (const piece of pieces) await this.writePiece(piece)
-    this.#response.write('}\n')
+    if (this.cancelled === null) this.#response.write('}\n')
   }
 
   /**
@@ -332,6 +337,7 @@ class HttpCall implements Sink<object> {
    * one may come. Rejects when the client has gone.
    */
   async writePiece(piece: string): Promise<void> {
+    if (this.cancelled !== null) throw this.cancelled
     this.#response.write(piece)
     await new Promise<void>((resolve) => this.#clock.defer(resolve))
     await this.#drained()
@@ -364,7 +370,8 @@ class HttpCall implements Sink<object> {
     if (!this.#response.headersSent) this.#response.writeHead(200, JSON_TYPE)
   }
 
-  #cancel(reason: GrpcError): void {
+  cancel(reason: GrpcError): void {
+    if (this.cancelled !== null) return
     this.cancelled = reason
     this.#abort.abort(reason)
     for (const listener of this.#listeners) listener(reason)

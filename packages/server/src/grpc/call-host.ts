@@ -1,4 +1,5 @@
 import type { Clock } from '@balsa/raft'
+import { RequestMemory } from '../request-memory.js'
 import type { GrpcLimits } from './limits.js'
 import { GrpcCode, GrpcError } from './status.js'
 
@@ -7,7 +8,7 @@ export class CallHost {
   readonly clock: Clock
   readonly limits: GrpcLimits
   /** Of request messages that are not whole, or not taken by their handlers. */
-  heldBytes = 0
+  readonly requests: RequestMemory
   /** Whose request has not arrived, or whose handler has not settled. */
   openCalls = 0
   readonly #byAddress = new Map<string, number>()
@@ -16,6 +17,7 @@ export class CallHost {
   constructor(clock: Clock, limits: GrpcLimits, onError: (error: unknown, path: string) => GrpcError | undefined) {
     this.clock = clock
     this.limits = limits
+    this.requests = new RequestMemory(limits.maxHeldBytes, clock)
     this.#onError = onError
   }
 

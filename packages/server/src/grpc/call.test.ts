@@ -5,6 +5,7 @@ import type { FlatFields } from '../http2/hpack/decoder.js'
 import { GrpcCall } from './call.js'
 import { CallHost } from './call-host.js'
 import { DEFAULT_GRPC_LIMITS } from './limits.js'
+import type { Method } from './method.js'
 import { readRequest } from './request-info.js'
 
 const MIB = 1024 * 1024
@@ -14,13 +15,18 @@ const IGNORE = { kind: 'bidi', handler: () => new Promise<void>(() => undefined)
 const EMPTY_MESSAGES = Buffer.alloc(5 * 1000)
 
 let host: CallHost
+let clock: ManualClock
 
 beforeEach(() => {
-  host = new CallHost(new ManualClock(), { ...DEFAULT_GRPC_LIMITS, maxHeldBytes: 16 * MIB }, () => undefined)
+  clock = new ManualClock()
+  host = new CallHost(clock, { ...DEFAULT_GRPC_LIMITS, maxHeldBytes: 16 * MIB }, () => undefined)
 })
 
 /** A call whose client sends as much as it may; what it heard in the end. */
-function flooded(chunk: Buffer): { readonly sentBytes: number; readonly refused: boolean; readonly call: GrpcCall } {
+function flooded(
+  chunk: Buffer,
+  method: Method = IGNORE,
+): { readonly sentBytes: number; readonly refused: boolean; readonly call: GrpcCall } {
   let window = DEFAULT_GRPC_LIMITS.streamWindowBytes
   let refused = false
   const end = (): void => void (refused = true)
@@ -33,7 +39,7 @@ function flooded(chunk: Buffer): { readonly sentBytes: number; readonly refused:
     reset: end,
     consumed: (bytes: number) => void (window += bytes),
   }
-  const call = new GrpcCall(host, wire, readRequest(FIELDS, 'POST', '/t.T/Ignore', new Map([['/t.T/Ignore', IGNORE]])), IGNORE)
+  const call = new GrpcCall(host, wire, readRequest(FIELDS, 'POST', '/t.T/Ignore', new Map([['/t.T/Ignore', method]])), method)
   call.begin(false)
   let sentBytes = 0
   for (; !refused && window >= chunk.length && sentBytes < 64 * MIB; window -= chunk.length) {
@@ -48,13 +54,29 @@ it('messages that nobody takes stop their client by the memory that they need, a
   expect(refused).toBe(false)
   expect(sentBytes).toBeLessThan(MIB / 2)
   call.onClosed()
-  expect(host.heldBytes).toBe(0)
+  expect(host.requests.bytes).toBe(0)
 })
 
 it('all calls together hold no more than one server can bear', () => {
   const calls = Array.from({ length: 20 }, () => flooded(Buffer.concat([Buffer.from([0, 0, 0, 0x27, 0x10]), Buffer.alloc(10_000)])))
   expect(calls.map(({ refused }) => refused)).toContain(true)
-  expect(host.heldBytes).toBeLessThanOrEqual(16 * MIB)
+  expect(host.requests.bytes).toBeLessThanOrEqual(16 * MIB)
+})
+
+it('those that hold it for long give way to a new one', () => {
+  const message = Buffer.concat([Buffer.from([0, 0, 0, 0x27, 0x10]), Buffer.alloc(10_000)])
+  const calls = Array.from({ length: 20 }, () => flooded(message))
+  clock.advance(5000)
+  expect(flooded(message).refused).toBe(false)
+  expect(calls[0]?.call.cancelled?.message).toBe('too many unfinished requests')
+  expect(host.requests.bytes).toBeLessThanOrEqual(16 * MIB)
+})
+
+it('a stream whose handler fails is cancelled, for whatever the handler has begun', async () => {
+  const { call } = flooded(EMPTY_MESSAGES, { kind: 'bidi', handler: () => Promise.reject(new Error('failed')) })
+  const { signal } = call
+  await clock.advanceAsync(0)
+  expect(signal.aborted).toBe(true)
 })
 
 it('a single address cannot take all calls, and has its own again when they end', () => {

@@ -2,6 +2,7 @@ import type { Timer } from '@balsa/raft'
 import { Http2Code } from '../http2/errors.js'
 import type { FlatFields } from '../http2/hpack/decoder.js'
 import type { Remote, StreamConsumer } from '../http2/stream.js'
+import type { RequestHolder } from '../request-memory.js'
 import { checkedLength, MESSAGE_PREFIX_BYTES, MessageReader } from './message-reader.js'
 import { MessageQueue } from './message-queue.js'
 import { type MetadataEntry, type RequestMetadata, responseFields } from './metadata.js'
@@ -29,11 +30,12 @@ function prefixOf(length: number): Uint8Array {
 
 /** One for all: a connection may end with ten thousand calls, and each error would write down where it was made. */
 const GONE = new GrpcError(GrpcCode.CANCELLED, 'the client is gone')
+const NO_ROOM = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, 'too many unfinished requests')
 
 const cardinality = (text: string): GrpcError => new GrpcError(GrpcCode.INTERNAL, `grpc: cardinality violation: ${text}`)
 
 /** One call: requests to its handler, responses and the status back, whatever HTTP/2 is below. */
-export class GrpcCall implements StreamingCall, StreamConsumer {
+export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   readonly #host: CallHost
   readonly #wire: CallWire
   readonly #info: RequestInfo
@@ -41,7 +43,8 @@ export class GrpcCall implements StreamingCall, StreamConsumer {
   readonly #startMs: number
   cancelled: GrpcError | null = null
   #reader: MessageReader | null = null
-  #heldBytes = 0
+  /** It counts in the memory of all requests. Most never do. */
+  #holds = false
   /** The only request of unary and serverStreaming calls. */
   #request: Uint8Array | null = null
   #requests: MessageQueue | null = null
@@ -200,6 +203,11 @@ export class GrpcCall implements StreamingCall, StreamConsumer {
     if (!this.#done) this.#cancel(GONE)
   }
 
+  evict(): void {
+    // One whose handler has its request keeps it all the same, and may be waiting for a lock.
+    if (this.#requests !== null || !this.#running) this.#giveUp(NO_ROOM)
+  }
+
   #onMessage(message: Uint8Array): void {
     if (this.#requests !== null) return this.#requests.push(message)
     if (this.#request !== null) throw cardinality('more than one request message')
@@ -209,11 +217,8 @@ export class GrpcCall implements StreamingCall, StreamConsumer {
   /** What this call holds of requests. Throws GrpcError when all of them together hold too much. */
   #countHeld(): void {
     const bytes = (this.#reader?.heldBytes ?? 0) + (this.#request?.length ?? 0) + (this.#requests?.bytes ?? 0)
-    const change = bytes - this.#heldBytes
-    this.#heldBytes = bytes
-    this.#host.heldBytes += change
-    if (change > 0 && this.#host.heldBytes > this.#host.limits.maxHeldBytes)
-      throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, 'too many unfinished requests')
+    this.#holds = bytes > 0
+    if (!this.#host.requests.hold(this, bytes)) throw NO_ROOM
   }
 
   /** Its handler has taken a message. */
@@ -317,7 +322,10 @@ export class GrpcCall implements StreamingCall, StreamConsumer {
 
   #failed(error: unknown): void {
     if (this.#done) return
-    this.#answer(error instanceof GrpcError ? error : this.#host.statusOf(error, this.path))
+    const status = error instanceof GrpcError ? error : this.#host.statusOf(error, this.path)
+    this.#answer(status)
+    // What the handler of a stream has begun beside itself would go on taking requests, counted by no limit.
+    if (this.#method.kind !== 'unary' && this.#method.kind !== 'unaryMessage') this.#cancel(status)
   }
 
   #answer(error: GrpcError): void {
@@ -360,8 +368,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer {
     if (!this.#running) this.#settled()
     this.#deadline?.cancel()
     this.#deadline = null
-    this.#host.heldBytes -= this.#heldBytes
-    this.#heldBytes = 0
+    if (this.#holds) this.#host.requests.hold(this, 0)
     this.#reader = null
   }
 }

@@ -15,7 +15,7 @@ export interface GrpcLimits extends Http2Limits {
   readonly maxAllQueuedBytes: number
   /**
    * Request messages of all connections that are not whole, or that their handlers have not taken; a call that needs more ends with
-   * RESOURCE_EXHAUSTED.
+   * RESOURCE_EXHAUSTED, or those do that have held theirs for seconds.
    */
   readonly maxHeldBytes: number
   /** Calls of all connections whose request has not arrived, or whose handler has not settled; more end with RESOURCE_EXHAUSTED. */

@@ -14,7 +14,10 @@ export interface ServerCall {
   readonly cancelled: GrpcError | null
   /** Aborted when the call is cancelled or its deadline passes. */
   readonly signal: AbortSignal
-  /** Called once when the call is cancelled or its deadline passes, never after its end; at once when that has happened already. */
+  /**
+   * Called once when the call is cancelled, its deadline passes, or the handler of a stream fails; never after any other end. At once when
+   * that has happened already.
+   */
   onCancelled(callback: (reason: GrpcError) => void): void
   /** Sends the response headers now, with these fields. Once, before any message. Throws TypeError on bad fields. */
   sendMetadata(entries: readonly MetadataEntry[]): void
