@@ -105,10 +105,11 @@ describe('command codec', () => {
       }
     }
     expect(code([7, 4])).toBe('VERSION_MISMATCH')
-    expect(code([9, 4])).toBe('VERSION_MISMATCH')
-    expect(code([8, 99])).toBe('VERSION_MISMATCH')
+    expect(code([8, 4])).toBe('VERSION_MISMATCH')
+    expect(code([10, 4])).toBe('VERSION_MISMATCH')
+    expect(code([9, 99])).toBe('VERSION_MISMATCH')
     expect(code([])).toBe('MALFORMED')
-    expect(code([8, 2, 0])).toBe('MALFORMED')
+    expect(code([9, 2, 0])).toBe('MALFORMED')
   })
 
   it('keeps keys that are no UTF-8, and names of Object.prototype, as they are', () => {

@@ -1,7 +1,7 @@
 /**
  * The replicated commands as bytes in the log.
  *
- *     u8 format (8) | u8 kind | body
+ *     u8 format (9) | u8 kind | body
  *     openSession   varint ttlMs | 16 bytes client nonce
  *     closeSession  varint session
  *     keepAlive     varint session
@@ -30,7 +30,7 @@ import { type RaisedAlarm, readAlarm, writeAlarm } from './mvcc/alarms.js'
 import { readLease, readTxn, writeLease, writeTxn } from './mvcc/txn-codec.js'
 import { keyRefusal, type Refusal, type Txn, txnRefusal, txnBytes } from './mvcc/txn.js'
 
-const COMMAND_FORMAT = 8
+const COMMAND_FORMAT = 9
 
 const Kind = {
   openSession: 1,

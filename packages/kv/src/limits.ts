@@ -25,7 +25,7 @@ export const MAX_PAGE_BYTES: number = 1024 * 1024
 export const MAX_SESSIONS = 10_000
 /** Most answers that one session keeps for requests whose answers its client has not confirmed. */
 export const MAX_SESSION_RESULTS = 4096
-/** Most such answers in all sessions together, so that memory stays bounded whatever clients do. */
+/** Most such answers in all sessions together, so that memory stays bounded whatever clients do; one more ends a session with many. */
 export const MAX_RESULTS = 400_000
 /** Sessions end after this much idle cluster time at the earliest and at the latest, whatever their client asks for. */
 export const MIN_SESSION_TTL_MS = 1000

@@ -123,13 +123,34 @@ describe('SessionTable', () => {
     }
     table.open(2, TTL, 'b')
     expect([write(1, 1), write(1, 2), write(1, 3)]).toEqual(['execute', 'execute', { refused: 'SESSION_LIMIT' }])
-    expect([write(2, 1), write(2, 2)]).toEqual(['execute', { refused: 'SESSION_LIMIT' }])
+    expect(write(2, 1)).toBe('execute')
     expect(write(1, 1)).toEqual({ answer: answer(1) })
     expect(write(1, 3, 3)).toBe('execute')
     expect(write(2, 2)).toBe('execute')
     table.close(1)
     table.close(2)
     expect(table.results).toBe(0)
+  })
+
+  it('makes room among all answers by ending the longest idle session that keeps many; it refuses when only the one that asks does', () => {
+    const table = opened({ sessions: 4, sessionResults: 10, results: 8 })
+    const write = (session: number, ...sequences: readonly number[]) =>
+      sequences.map((sequence) => {
+        const check = table.check(stamp(session, sequence, 1))
+        if (check === 'execute') table.record(stamp(session, sequence), answer(sequence))
+        return check
+      })
+    for (const id of [2, 3, 4]) table.open(id, TTL, `${id}`)
+    write(1, 1)
+    write(2, 1, 2, 3)
+    write(3, 1, 2, 3, 4)
+    expect([write(4, 1), table.results]).toEqual([['execute'], 6])
+    expect([write(1, 1), write(2, 1), write(3, 1)].flat()).toEqual([
+      { answer: answer(1) },
+      { refused: 'SESSION_EXPIRED' },
+      { answer: answer(1) },
+    ])
+    expect(write(3, 5, 6, 7)).toEqual(['execute', 'execute', { refused: 'SESSION_LIMIT' }])
   })
 
   it('frees expired sessions without being asked for them', () => {

@@ -211,8 +211,22 @@ export class SessionTable {
     if (stamp.sequence < session.firstUnanswered) return { refused: 'STALE_REQUEST' }
     const answer = session.results.get(stamp.sequence)
     if (answer !== undefined) return { answer }
-    if (session.results.size >= this.#limits.sessionResults || this.#results >= this.#limits.results) return { refused: 'SESSION_LIMIT' }
-    return 'execute'
+    if (session.results.size >= this.#limits.sessionResults) return { refused: 'SESSION_LIMIT' }
+    return this.#results < this.#limits.results || this.#endHoarder(session) ? 'execute' : { refused: 'SESSION_LIMIT' }
+  }
+
+  /**
+   * Of the others that keep their share of all answers or more, the longest idle one ends. Answers are confirmed by the next write alone:
+   * clients that have fallen silent after a burst, or one who never confirms, would keep everybody else from writing.
+   */
+  #endHoarder(asking: OwnedSession): boolean {
+    const share = this.#limits.results / this.#limits.sessions
+    for (const session of this.#sessions.values()) {
+      if (session === asking || session.results.size < share) continue
+      this.#remove(session)
+      return true
+    }
+    return false
   }
 
   /** Keeps the answer of a write that `check` let pass. Refusals too: a repetition must not succeed where the first answer said no. */
