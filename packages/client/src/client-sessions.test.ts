@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 import type { DecodedRequest } from '@balsa/kv'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
 
 const kindOf = (request: DecodedRequest): string => (request.type === 'write' ? request.parsed.type : request.type)
@@ -86,6 +86,22 @@ describe('sessions', () => {
     })
     await cluster.settle(client.append('k', '3'))
     expect(cluster.value('k')).toBe('13')
+  })
+
+  it('do not remember a refusal for want of a right: an attempt before it may have been applied', async () => {
+    const cluster = new ScriptedCluster()
+    const client = cluster.client()
+    await cluster.settle(client.append('k', '1'))
+    let attempts = 0
+    cluster.script((request) => {
+      if (kindOf(request) !== 'append') return 'serve'
+      if (attempts++ === 0) return 'executeAndBreak'
+      vi.spyOn(cluster.machine.guard, 'refusalOf').mockReturnValue('PERMISSION_DENIED')
+      return 'serve'
+    })
+    expect(await cluster.outcome(client.append('k', '2'))).toBe('OUTCOME_UNKNOWN unknown')
+    expect(await cluster.outcome(client.append('k', '3'))).toBe('PERMISSION_DENIED refused')
+    expect(cluster.value('k')).toBe('12')
   })
 
   it('that expired after refusals alone are replaced: nothing can have been applied', async () => {

@@ -28,8 +28,14 @@ export interface CallOwner {
 /** More unanswered attempts of one call than this are not listened to any more, oldest first. */
 const MAX_OPEN_ATTEMPTS = 8
 
-/** What a session says of a write that was not executed, and does not keep as its answer. */
-const ABOUT_SESSIONS: ReadonlySet<string> = new Set(['SESSION_EXPIRED', 'SESSION_LIMIT', 'STALE_REQUEST'])
+/** Said before the session is asked, or by it, and not kept as the answer: an earlier attempt may have been executed all the same. */
+const NOT_REMEMBERED: ReadonlySet<string> = new Set([
+  'SESSION_EXPIRED',
+  'SESSION_LIMIT',
+  'STALE_REQUEST',
+  'PERMISSION_DENIED',
+  'UNAUTHENTICATED',
+])
 
 const SESSION_EXPIRED_HINT =
   'The session ended while this write was being retried, so its first attempt can not be found any more. Read the key to see whether it was applied.'
@@ -171,7 +177,7 @@ export class Call {
     const { code } = result
     const error = refusalError(code)
     // Remembered under the sequence: every other attempt of it gets the same answer.
-    if (this.stamp !== null && !ABOUT_SESSIONS.has(code)) return this.#settle(() => this.#reject(error))
+    if (this.stamp !== null && !NOT_REMEMBERED.has(code)) return this.#settle(() => this.#reject(error))
     this.#undecided -= 1
     if (code === 'SESSION_EXPIRED' && this.stamp !== null) return this.#sessionExpired(this.stamp.session, error)
     this.#giveUp(error, error.message)
