@@ -8,7 +8,7 @@ import {
 import { type Caller, type Endpoint, unary } from './endpoint.js'
 import { etcdError } from './errors.js'
 import type { EtcdMember } from './member.js'
-import { awaitTurn, takePlace } from './queue-key.js'
+import { awaitTurn, giveUp, isStill, takePlace } from './queue-key.js'
 
 /** v3lockpb.Lock. The owner is whoever came first and whose key still lives: with the lease the lock ends. */
 export class LockService {
@@ -20,7 +20,10 @@ export class LockService {
 
   endpoints(): readonly Endpoint[] {
     const { methods } = LockMethods
-    return [unary(methods.Lock, (request, caller) => this.lock(request, caller)), unary(methods.Unlock, (request) => this.unlock(request))]
+    return [
+      unary(methods.Lock, (request, caller) => this.lock(request, caller)),
+      unary(methods.Unlock, (request, caller) => this.unlock(request, caller)),
+    ]
   }
 
   /** Waits as long as its caller does. The same lease again answers at once. */
@@ -31,9 +34,20 @@ export class LockService {
   }
 
   /** Nothing to unlock is no error. */
-  async unlock({ key }: UnlockRequest): Promise<UnlockResponseInit> {
+  async unlock({ key }: UnlockRequest, caller: Caller): Promise<UnlockResponseInit> {
     if (key.length === 0) throw etcdError('emptyKey')
-    const deleted = await this.#member.repeat({ type: 'delete', stamp: null, key }, 'deleted')
-    return { header: this.#member.header(deleted.revision) }
+    const deleted = await this.#member.writeOnce({ type: 'delete', stamp: null, key }, 'deleted')
+    return { header: this.#member.header(deleted?.revision ?? (await this.#unlockAgain(key, caller))) }
+  }
+
+  /**
+   * The first attempt may have been lost with a leader. A caller that has given up may hold the lock anew by now, under the same key: so
+   * only that is deleted which was there while he still waited.
+   */
+  async #unlockAgain(key: Uint8Array, caller: Caller): Promise<number> {
+    const { record, revision } = await this.#member.read({ type: 'get', key }, false)
+    if (caller.cancelled !== null) throw caller.cancelled
+    if (record === null) return revision
+    return giveUp(this.#member, { key, createRevision: record.createRevision }, [isStill(key, 'modRevision', record.modRevision)])
   }
 }

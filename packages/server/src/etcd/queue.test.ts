@@ -33,7 +33,7 @@ beforeEach(async () => {
 
 describe('locks', () => {
   const lock = (lease: bigint, by = caller()) => new LockService(member).lock({ name: b('l'), lease }, by)
-  const unlock = (key: Uint8Array | undefined) => new LockService(member).unlock({ key: key ?? b('') })
+  const unlock = (key: Uint8Array | undefined, by = caller()) => new LockService(member).unlock({ key: key ?? b('') }, by)
 
   it('belong to one at a time, in the order of asking; the key names the lease', async () => {
     const first = await lock(0xabcn)
@@ -123,6 +123,24 @@ describe('locks', () => {
     await unlock(key)
     lose()
     expect(t((await lock(0n)).key)).toMatch(/^l\/[0-9a-f]+$/)
+  })
+
+  it('are given back when the first attempt was lost; but not for a caller who has given up, and holds them anew', async () => {
+    const { key } = await lock(1n)
+    const lost = new BalsaError('LEADERSHIP_LOST', 'he died')
+    const losing = vi.spyOn(store, 'execute').mockRejectedValueOnce(lost)
+    await unlock(key)
+    await unlock((await lock(2n)).key)
+    await lock(1n)
+    const hasty = caller()
+    losing.mockImplementationOnce(async () => {
+      hasty.cancel(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
+      await unlock(key)
+      await lock(1n)
+      throw lost
+    })
+    await unlock(key, hasty).catch(() => undefined)
+    expect(await member.read({ type: 'get', key: key ?? b('') }, false)).toMatchObject({ record: { lease: 1n } })
   })
 
   it('are not left to a caller who goes away just before his turn is found to have come', async () => {
