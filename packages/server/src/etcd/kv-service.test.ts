@@ -146,6 +146,7 @@ describe('very many pairs', () => {
     for (const asked of [
       () => kv.longRange(request),
       () => kv.rangeStream(request, new TestSink()),
+      () => kv.rangeStream({ ...request, keysOnly: true }, new TestSink()),
       () => txn({ success: [opRange(all)] }),
     ]) {
       await expect(clock.settled<unknown>(asked())).rejects.toThrow('too many requests')

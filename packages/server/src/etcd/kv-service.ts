@@ -1,5 +1,5 @@
 import { canWrite, type CommandResult, type KeyEntry, type QueryCaller, type RangeAnswer, type Txn } from '@balsa/kv'
-import { encodeRangeResponse, KVService } from '@balsa/proto/etcdserverpb'
+import { decodeRangeResponse, encodeRangeResponse, KVService } from '@balsa/proto/etcdserverpb'
 import type {
   CompactionRequest,
   CompactionResponseInit,
@@ -101,15 +101,18 @@ export class KvService {
 
   /** The same answer in parts; the last one has header, count and `more`. */
   rangeStream(request: RangeRequest, sink: Sink<{ readonly rangeResponse: RangeResponseInit }>): Promise<void> {
-    const pieces: (readonly KeyEntry[])[] = []
+    // As bytes: as objects they would take many times what they count for, and on the heap, for as long as the client does not read.
+    const pieces: Uint8Array[] = []
     return this.#whileHeld(async (hold) => {
       const visit = (entries: readonly KeyEntry[]): void => {
-        if (entries.length > 0) pieces.push(entries)
-        hold(entries.reduce((sum, { value }) => sum + value.length, 0))
+        if (entries.length === 0) return
+        const piece = encodeRangeResponse({ kvs: entries.map(pairOfEntry) })
+        pieces.push(piece)
+        hold(piece.length)
       }
       const answer = await this.#member.scan(rangeToModel(request), request.serializable, visit, sink)
       for (const piece of pieces) {
-        if (!sink.send({ rangeResponse: { kvs: piece.map(pairOfEntry) } })) await sink.writable()
+        if (!sink.send({ rangeResponse: { kvs: decodeRangeResponse(piece).kvs } })) await sink.writable()
         await this.#member.turns.next()
         if (sink.cancelled !== null) throw sink.cancelled
       }
