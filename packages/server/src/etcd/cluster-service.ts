@@ -107,8 +107,8 @@ export class ClusterService {
       // Of a removal, only who would be left to vote can be wrong.
       throw code === 'INVALID' && change.type === 'remove' ? etcdError('notEnoughStarted') : statusOfError(error)
     })
-    // What this member shows next has the change in it.
-    await this.#member.synchronise()
+    // What this member shows next has the change in it. It is made, even if this one cannot hear of it: it may be the one that was removed.
+    await this.#member.synchronise().catch(() => undefined)
     return answer.type === 'changed' ? answer.ids : []
   }
 

@@ -56,6 +56,8 @@ export class MaintenanceService {
 
   /** Alarms that members raise themselves are not cleared by hand: they last as long as what they tell of. */
   async alarm({ action, memberID, alarm }: AlarmRequest): Promise<AlarmResponseInit> {
+    if (action < AlarmRequest_AlarmAction.GET || action > AlarmRequest_AlarmAction.DEACTIVATE)
+      throw new GrpcError(GrpcCode.INVALID_ARGUMENT, `etcdserver: unknown alarm action ${action}`)
     const before = await this.#member.alarms(false)
     if (action === AlarmRequest_AlarmAction.GET) {
       const alarms = before.filter((entry) => alarm === AlarmType.NONE || entry.alarm === alarm)

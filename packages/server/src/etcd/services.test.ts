@@ -117,6 +117,17 @@ it('the last member that votes cannot be removed', async () => {
   await expect(service.remove({ ID: BigInt(MEMBER) })).rejects.toThrow(ETCD_ERRORS.notEnoughStarted[1])
 })
 
+it('a member that is asked to remove itself says that it is done, although it hears no more', async () => {
+  const service = new ClusterService(etcdMember(store, { admin: async () => ({ type: 'changed', ids: [] }) as never }))
+  vi.spyOn(store, 'readWithAge').mockRejectedValue(new BalsaError('STOPPED', 'this member was removed'))
+  expect(await service.remove({ ID: BigInt(MEMBER) })).toMatchObject({ members: [] })
+})
+
+it('an action on alarms that nobody knows is refused, and clears none', async () => {
+  const asked = new MaintenanceService(etcdMember(store)).alarm({ action: 7, memberID: 0n, alarm: AlarmType.NOSPACE })
+  await expect(asked).rejects.toMatchObject({ code: GrpcCode.INVALID_ARGUMENT })
+})
+
 describe('a snapshot', () => {
   it('is read no further when its client has gone', async () => {
     const sink = new TestSink<object>()
