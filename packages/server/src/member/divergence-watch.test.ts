@@ -79,6 +79,16 @@ describe('the watch over equal states', () => {
     expect(two.watched.current).toMatchObject({ suspect: 'unknown' })
   })
 
+  it('does not count for itself who agreed before the difference, and has been silent since', async () => {
+    const { watched, answers, own } = watch(3, GOOD)
+    await watched.check()
+    own.marks = [mark(9, 'bad')]
+    answers.set('c:2', [mark(9, 'c')])
+    answers.set('c:3', 'silent')
+    await watched.check()
+    expect(watched.current).toMatchObject({ suspect: 'unknown', members: [2] })
+  })
+
   it('believes the newest common place, and forgets what was mended or is gone', async () => {
     const { watched, answers, lines, members, own } = watch(3, GOOD)
     answers.set('c:2', [mark(1, 'bad'), mark(5, 'b')])

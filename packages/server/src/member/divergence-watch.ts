@@ -57,6 +57,8 @@ const ROUNDS_BEFORE_TOLD = 2
 interface Difference {
   readonly name: string
   readonly index: number
+  /** Where it was first seen to differ. */
+  readonly sinceIndex: number
   readonly ours: string
   readonly theirs: string
   toldAtMs: number
@@ -71,7 +73,8 @@ const ADVICE: Readonly<Record<Suspect, string>> = {
 export class DivergenceWatch {
   readonly #options: DivergenceWatchOptions
   readonly #differing = new Map<MemberId, Difference>()
-  readonly #agreeing = new Set<MemberId>()
+  /** With the place where each was last seen to agree. */
+  readonly #agreeing = new Map<MemberId, number>()
   /** Who has not been found at his client address, in how many rounds. */
   readonly #missed = new Map<MemberId, { rounds: number; toldAtMs: number }>()
   #timer: Timer | null = null
@@ -97,7 +100,9 @@ export class DivergenceWatch {
   }
 
   get #suspect(): Suspect {
-    const withUs = 1 + this.#agreeing.size
+    // One that is down or behind has agreed before anything went wrong, and says nothing about who did.
+    const sinceIndex = Math.min(...[...this.#differing.values()].map((difference) => difference.sinceIndex))
+    const withUs = 1 + [...this.#agreeing.values()].filter((index) => index >= sinceIndex).length
     const against = this.#differing.size
     if (against === withUs) return 'unknown'
     return against > withUs ? 'this' : 'other'
@@ -113,7 +118,7 @@ export class DivergenceWatch {
   /** One round. Who does not answer keeps the verdict of the round before. */
   async check(): Promise<void> {
     const others = this.#options.others()
-    for (const id of [...this.#differing.keys(), ...this.#agreeing, ...this.#missed.keys()])
+    for (const id of [...this.#differing.keys(), ...this.#agreeing.keys(), ...this.#missed.keys()])
       if (!others.some((other) => other.id === id)) this.#forget(id)
     for (const other of others) {
       if (this.#stopped) return
@@ -166,12 +171,13 @@ export class DivergenceWatch {
       if (known !== undefined)
         this.#options.logger.info({ peer: formatId(id), name, index: ours.index }, 'the states of the members agree again')
       this.#differing.delete(id)
-      this.#agreeing.add(id)
+      this.#agreeing.set(id, ours.index)
     } else {
       this.#agreeing.delete(id)
       this.#differing.set(id, {
         name,
         index: ours.index,
+        sinceIndex: known?.sinceIndex ?? ours.index,
         ours: ours.hash,
         theirs: hash,
         toldAtMs: known?.toldAtMs ?? Number.NEGATIVE_INFINITY,
