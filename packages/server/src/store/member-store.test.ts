@@ -60,14 +60,17 @@ describe('ReplicaStore over a scripted replica', () => {
     const found: KvAnswer = { type: 'range', revision: 1, refusal: null, result: null }
     return type === 'scan' ? { type, answer: Promise.resolve(found) } : found
   }
-  const store = (): ReplicaStore => {
+  const store = (more: Partial<ReplicaStoreOptions> = {}): ReplicaStore => {
     const replica: ReplicaStoreOptions['replica'] = {
       readWithAge: async (query, options) => ({ answer: await answer(query.type), ageMs: options?.maxStaleMs ?? 0 }),
       waitFor: async (condition) => void asked.push(condition),
     }
     const leader = { write: (address: string) => next(address) }
     return new ReplicaStore({
-      writes: { propose: async () => ({ index: asIndex(1), term: asTerm(1), result: await next('replica') }) },
+      writes: {
+        propose: async () => ({ index: asIndex(1), term: asTerm(1), result: await next('replica') }),
+        isCheap: ({ type }) => type === 'put',
+      },
       clusterId: 7,
       memberId: 1,
       replica,
@@ -79,6 +82,7 @@ describe('ReplicaStore over a scripted replica', () => {
       leaderElsewhere: () => '',
       status: () => status as MemberStatus,
       onProposed: (outcome) => void proposed.push(outcome),
+      ...more,
     })
   }
   const execute = async (): Promise<CommandResult | string> => {
@@ -88,6 +92,21 @@ describe('ReplicaStore over a scripted replica', () => {
     await clock.advanceAsync(2000)
     return settled
   }
+
+  it('hands on only so many writes about many keys at a time, and others beside them', async () => {
+    const answers: ((result: CommandResult) => void)[] = []
+    const follower = store({ leaderElsewhere: () => 'h:2', leader: { write: () => new Promise((resolve) => answers.push(resolve)) } })
+    const costly = () => follower.execute({ type: 'leaseRevoke', stamp: null, lease: 1n }, { untilMs: 2000 })
+    const [first] = Array.from({ length: 2048 }, costly)
+    const refused = costly()
+    void follower.execute(put, { untilMs: 2000 })
+    expect(answers).toHaveLength(2049)
+    await expect(refused).rejects.toMatchObject({ code: 'OVERLOADED' })
+    answers[0]?.(written)
+    await first
+    void costly()
+    expect(answers).toHaveLength(2050)
+  })
 
   it('hands writes to the leader, and tries again whatever passes', async () => {
     outcomes = [new BalsaError('NOT_LEADER', 'x'), new BalsaError('NOT_LEADER', 'x'), new BalsaError('NO_LEADER', 'x'), written]

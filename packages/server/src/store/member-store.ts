@@ -18,7 +18,7 @@ import {
 } from '@balsa/kv'
 import { type AgedAnswer, BalsaError, type Clock, type ErrorFamily, type Proposed, type Replica } from '@balsa/raft'
 import type { MemberLink } from './member-link.js'
-import type { WriteAdmission } from './write-admission.js'
+import { overloaded, type WriteAdmission } from './write-admission.js'
 
 export interface StoreCallOptions {
   /** Absolute, on the scale of the member's clock. */
@@ -65,7 +65,7 @@ export interface ReplicaStoreOptions {
   readonly clusterId: number
   readonly memberId: number
   readonly replica: Pick<Replica<CommandResult, KvQuery, KvAnswer>, 'readWithAge' | 'waitFor'>
-  readonly writes: Pick<WriteAdmission, 'propose'>
+  readonly writes: Pick<WriteAdmission, 'propose' | 'isCheap'>
   readonly clock: Clock
   readonly leader: Pick<MemberLink, 'write'>
   readonly watches: WatchHub
@@ -87,6 +87,11 @@ interface Write {
 const SMALL_RANGE_ENTRIES = 128
 /** Between two attempts to find a leader that takes a write, when no event tells when it is worth it. */
 const PAUSE_MS = 20
+/**
+ * Writes about many keys wait at the leader, and keep their places on the one connection to it meanwhile. Half of those stay for others:
+ * a renewal of a lease must not wait for a place behind them.
+ */
+const MOST_COSTLY_HANDED_ON = 2048
 
 /** Refusals that end by themselves, soon. */
 export const PASSING: ReadonlySet<string> = new Set(['NOT_LEADER', 'NO_LEADER', 'TRANSFER_IN_PROGRESS', 'UNAVAILABLE', 'SUPERSEDED'])
@@ -97,6 +102,7 @@ export class ReplicaStore implements MemberStore {
   readonly memberId: number
   readonly watches: WatchHub
   readonly #options: ReplicaStoreOptions
+  #costlyHandedOn = 0
 
   constructor(options: ReplicaStoreOptions) {
     this.#options = options
@@ -159,9 +165,9 @@ export class ReplicaStore implements MemberStore {
    * collector.
    */
   #attempt(write: Write, options: StoreCallOptions): Promise<CommandResult> {
-    const { writes, leader, leaderElsewhere, clock, onProposed } = this.#options
+    const { writes, leaderElsewhere, clock, onProposed } = this.#options
     const elsewhere = leaderElsewhere()
-    if (elsewhere !== '') return leader.write(elsewhere, write.command, options).catch((error) => this.#insist(error, write, options))
+    if (elsewhere !== '') return this.#handOn(elsewhere, write, options).catch((error) => this.#insist(error, write, options))
     const startMs = clock.now()
     const committed = ({ result }: Proposed<CommandResult>): CommandResult => {
       onProposed?.('ok', clock.now() - startMs)
@@ -171,6 +177,14 @@ export class ReplicaStore implements MemberStore {
       onProposed?.(error instanceof BalsaError ? error.family : 'unknown', clock.now() - startMs)
       return this.#refusedHere(error, write, options)
     })
+  }
+
+  #handOn(address: string, { command, parsed }: Write, options: StoreCallOptions): Promise<CommandResult> {
+    const { writes, leader } = this.#options
+    if (writes.isCheap(parsed)) return leader.write(address, command, options)
+    if (this.#costlyHandedOn >= MOST_COSTLY_HANDED_ON) return Promise.reject(overloaded())
+    this.#costlyHandedOn += 1
+    return leader.write(address, command, options).finally(() => (this.#costlyHandedOn -= 1))
   }
 
   async #refusedHere(error: unknown, write: Write, options: StoreCallOptions): Promise<CommandResult> {

@@ -46,10 +46,11 @@ export class WriteAdmission {
 
   /** As `Replica.propose`. `parsed`: the same command. OVERLOADED (refused) when its turn does not come in time. */
   propose(command: Uint8Array, options: { readonly untilMs: number }, parsed: Command): Promise<Proposed<CommandResult>> {
-    return this.#isCheap(parsed) ? this.#options.replica.propose(command, options) : this.#wait(command, options.untilMs, parsed)
+    return this.isCheap(parsed) ? this.#options.replica.propose(command, options) : this.#wait(command, options.untilMs, parsed)
   }
 
-  #isCheap(parsed: Command): boolean {
+  /** Whether it goes into the log at once. */
+  isCheap(parsed: Command): boolean {
     try {
       return this.#options.machine.keysConcerned(parsed, FEW_KEYS) <= FEW_KEYS
     } catch {
@@ -107,7 +108,7 @@ export class WriteAdmission {
   }
 }
 
-const overloaded = (): BalsaError =>
+export const overloaded = (): BalsaError =>
   new BalsaError('OVERLOADED', 'other writes about many keys are before this one', { hint: 'Send fewer of them at a time.' })
 
 const unknown = (): BalsaError =>
