@@ -1,6 +1,8 @@
 /** Migrations between real clusters in this process, through balsactl and as a library. */
 import { EtcdClient, Migration, type MigrationOptions } from '@balsa/client'
 import { crc32, NodeClock, NodeRandom } from '@balsa/host'
+import { LeaseService } from '@balsa/proto/etcdserverpb'
+import { BalsaError } from '@balsa/raft'
 import { Member, parseConfig } from '@balsa/server'
 import { rm } from 'node:fs/promises'
 import { connect } from './connect.js'
@@ -18,9 +20,9 @@ let source: Store
 let target: Store
 
 const storeOf = (cluster: LocalCluster) => connect({ endpoints: cluster.endpoints, protocol: 'etcd', deadlineMs: 20_000 })
-const clientOf = (at: 0 | 1): EtcdClient => {
+const clientOf = (at: 0 | 1, more: { readonly maxMessageBytes?: number } = {}): EtcdClient => {
   const endpoints = clusters[at]?.endpoints ?? []
-  const client = EtcdClient.open({ endpoints, clock, random: new NodeRandom(), dialer: new NodeHttp2Dialer(), deadlineMs: 20_000 })
+  const client = EtcdClient.open({ endpoints, clock, random: new NodeRandom(), dialer: new NodeHttp2Dialer(), deadlineMs: 20_000, ...more })
   open.push(client)
   return client
 }
@@ -91,6 +93,19 @@ describe('balsactl migrate', () => {
     expect(await pairs(target)).toEqual(['app/x=1', 'app/y=2'])
     expect(await target.leases()).toEqual([lease])
     expect((await target.get('app/x'))?.lease).toBe(lease)
+  })
+
+  it('keeps the leases of an earlier run alive, and takes none that is somebody else’s', async () => {
+    const { id } = await source.grantLease(600_000)
+    await source.put('app/x', '1', { lease: id })
+    await clientOf(1).call(LeaseService.methods.LeaseGrant, { ID: id, TTL: 600 })
+    await target.put('foreign', '1', { lease: id })
+    expect((await migrate('--prefix', 'app/', '--once')).code).toBe(0)
+    await target.revokeLease(id)
+    const standIn = (await target.get('app/x'))?.lease
+    expect(await target.leases()).toEqual([standIn])
+    expect((await migrate('--prefix', 'app/', '--once', '--finish')).out).toMatch(/^copied 0 keys, .* mapped 1 leases/)
+    expect(await target.leases()).toEqual([standIn])
   })
 
   it('refuses a target that has keys, another migration, the same cluster; force makes it equal', async () => {
@@ -256,6 +271,42 @@ describe('as a library', () => {
     await migration.copy()
     expect(await migration.compare()).toMatchObject({ equal: true, differing: [] })
     expect(await order(target)).toEqual(await order(source))
+    migration.close()
+  })
+
+  it('finds at the cut-over who has still written; keys that go with their leases are nobody’s writing', async () => {
+    await fill()
+    const { id: lease } = await source.grantLease(600_000)
+    await source.put('leased', '1', { lease })
+    const migration = await start()
+    const compared = await migration.copyAndCompare()
+    await source.revokeLease(lease)
+    expect(await migration.confirm(compared)).toEqual(compared)
+    await source.put('a', 'late')
+    await source.delete('b')
+    await source.put('new', 'late')
+    const { equal, differing } = await migration.confirm(compared)
+    expect([compared.equal, equal, differing.map(text)]).toEqual([true, false, ['a', 'b', 'new']])
+    migration.close()
+  })
+
+  it('compares large pairs behind small ones in smaller pages', async () => {
+    for (let at = 0; at < 32; at++) await source.put(`a/${at}`, '')
+    for (let at = 0; at < 40; at++) await source.put(`b/${at}`, new Uint8Array(10_000))
+    const migration = await start({ from: clientOf(0, { maxMessageBytes: 200_000 }) })
+    expect(await migration.copyAndCompare()).toMatchObject({ equal: true, fromKeys: 72 })
+    migration.close()
+  })
+
+  it('says so when it may not watch any more, and does not ask for ever', async () => {
+    const from = clientOf(0)
+    const migration = await start({ from })
+    await migration.copy()
+    from.stream = async function* () {
+      yield { canceled: true, compactRevision: 0, cancelReason: 'etcdserver: permission denied' } as never
+    }
+    from.call = () => Promise.reject(new BalsaError('PERMISSION_DENIED', 'not any more'))
+    await expect(migration.follow(new AbortController().signal)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
     migration.close()
   })
 

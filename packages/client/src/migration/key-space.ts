@@ -1,6 +1,6 @@
 /** Reading a key space page by page, as it was at one revision. */
 import { compareBytes, type KeyRange, restOf } from '@balsa/kv'
-import { KVService } from '@balsa/proto/etcdserverpb'
+import { KVService, type RangeResponse } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
@@ -35,7 +35,16 @@ export async function* pairsAt(
 ): AsyncGenerator<KeyValue, void, undefined> {
   let limit = FIRST_PAGE_KEYS
   for (let range: KeyRange | null = space; range !== null; ) {
-    const { kvs, more } = await client.call(Range, { ...range, revision, limit, keysOnly })
+    const page: RangeResponse | null = await client.call(Range, { ...range, revision, limit, keysOnly }).catch((error: unknown) => {
+      // Large pairs behind small ones.
+      if (error instanceof BalsaError && error.code === 'TOO_LARGE' && limit > 1) return null
+      throw error
+    })
+    if (page === null) {
+      limit = Math.ceil(limit / 4)
+      continue
+    }
+    const { kvs, more } = page
     yield* kvs
     const last = kvs.at(-1)
     if (!more || last === undefined) return

@@ -86,7 +86,8 @@ export class Migration {
     this.#space = space
     this.#target = target
     this.#mayHaveMore = mayHaveMore
-    this.#leases = new MappedLeases(options.from, options.to, options.clock)
+    const { prefix = new Uint8Array(0) } = options
+    this.#leases = new MappedLeases({ ...options, moves: (key) => bytesEqual(key.subarray(0, prefix.length), prefix) })
   }
 
   /**
@@ -189,6 +190,8 @@ export class Migration {
       if (signal?.aborted === true) stop(signal)
       if (pair !== null && !isNote(pair.key) && (pair.modRevision > since || (other === null && this.#mayHaveMore)))
         changed.push({ key: pair.key, modRevision: pair.modRevision })
+      // Nothing is put for it, yet its lease has to be kept alive.
+      else if (pair !== null && other !== null && other.lease !== 0n) await this.#leases.of(pair.lease, other.lease)
       if (pair === null && other !== null && !isNote(other.key)) surplus.push(other.key)
       seen += 1
       if (seen % 1000 === 0) this.#report('looking', seen, null)
@@ -237,15 +240,17 @@ export class Migration {
   async follow(signal: AbortSignal): Promise<void> {
     // What is gone from the history of the source is found by looking at all keys.
     let isGone = false
-    while (!signal.aborted) {
+    for (let again = false; !signal.aborted; again = true) {
       try {
         if (isGone) await this.copy(signal)
+        // A watch that is refused is just ended. A read logs in anew when the token is void, and says when the right is gone.
+        else if (again) await lookAt(this.#options.from, this.#space)
         isGone = false
         await this.#target.write(this.#changes(signal))
       } catch (error) {
         if (!(error instanceof BalsaError)) throw error
         if (signal.aborted && error.code === 'ABORTED') return
-        if (error.code === 'LEASE_NOT_FOUND') this.#leases.forget()
+        if (error.code === 'LEASE_NOT_FOUND') await this.#leases.renewAll()
         else if (error.code !== 'COMPACTED' && !PASSING.has(error.code)) throw error
         isGone ||= error.code === 'COMPACTED'
         await new Promise<void>((resolve) => void this.#options.clock.setTimer(PAUSE_MS, resolve))
@@ -317,9 +322,28 @@ export class Migration {
     return { equal, fromRevision, toRevision, fromKeys, toKeys, fromHash: fromHash >>> 0, toHash: toHash >>> 0, differing }
   }
 
-  /** The target is on its own from now on. */
-  finish(): Promise<void> {
-    return this.#target.finish()
+  /**
+   * For the cut-over: not equal either when the source was written after the revision that was compared. Keys that have gone and had a
+   * lease do not count: their owners were stopped.
+   */
+  async confirm(comparison: Comparison): Promise<Comparison> {
+    const { from, to } = this.#options
+    const { revision } = await lookAt(from, this.#space)
+    if (!comparison.equal || revision === comparison.fromRevision) return comparison
+    const differing: Uint8Array[] = []
+    const keysOf = (client: EtcdClient) => pairsAt(client, this.#space, 0, { keysOnly: true })
+    for await (const [pair, other] of sideBySide(keysOf(from), keysOf(to))) {
+      const key = pair?.key ?? other?.key
+      const isWritten = pair === null ? other?.lease === 0n : pair.modRevision > comparison.fromRevision
+      if (key !== undefined && isWritten && !isNote(key) && differing.push(key) === MOST_DIFFERING) break
+    }
+    return { ...comparison, equal: differing.length === 0, differing }
+  }
+
+  /** The target is on its own from now on, and its leases have their whole time. */
+  async finish(): Promise<void> {
+    await this.#leases.renewAll()
+    await this.#target.finish()
   }
 
   /** Leases of the target are not kept alive any more. */

@@ -77,9 +77,11 @@ export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
       onProgress: (progress) => lines.show(progress),
     })
     if (migration.revision > 0) io.err(`balsactl migrate: goes on behind revision ${migration.revision} of the source\n`)
-    const comparison = await run(migration, once, io)
+    const compared = await run(migration, once, io)
+    const isLast = finish || !once
+    const comparison = isLast ? await migration.confirm(compared) : compared
     lines.end()
-    if (comparison.equal && (finish || !once)) await migration.finish()
+    if (comparison.equal && isLast) await migration.finish()
     await io.out(report(migration, comparison, options))
     return comparison.equal ? EXIT.ok : EXIT.failed
   } finally {
