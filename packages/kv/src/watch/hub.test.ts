@@ -282,6 +282,18 @@ it('counts a watcher with long bounds as several, and gives that back once', () 
   expect(open).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
 })
 
+it('has room again for a watcher that has ended because its start is compacted', () => {
+  const { machine } = new Fixture(new KvStateMachine({ watch: { maxWatchers: 1 } }))
+  const put: Command = { type: 'put', stamp: null, key: bytes('k'), value: bytes('v') }
+  const commands: readonly Command[] = [put, put, put, { type: 'compact', stamp: null, revision: 4 }]
+  machine.applyAtOnce(commands.map((each, at) => ({ index: asIndex(at + 1), term: asTerm(1), timeMs: 0, command: encodeCommand(each) })))
+  for (let round = 0; round < 2; round++) {
+    const watcher = machine.watches.open({ ...PLAIN, ...EVERYTHING, startRevision: 2 }, () => undefined)
+    expect(watcher.pull(1000)).toMatchObject({ type: 'compacted' })
+    watcher.close()
+  }
+})
+
 describe('a revision that is searched in several slices', () => {
   const write = (key: string): TxnOperation => ({ type: 'put', key: bytes(key), value: bytes('v'), lease: 0n, previous: false })
   const writes = (of: string, count: number): TxnOperation[] => Array.from({ length: count }, (_, at) => write(`${of}${at}`))

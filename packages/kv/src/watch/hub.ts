@@ -74,7 +74,8 @@ export class WatchHub {
   /** Of all that are open. */
   #weight = 0
   readonly #budget: PendingBudget
-  readonly #watchers = new Set<WatcherState>()
+  /** With their weights. */
+  readonly #watchers = new Map<WatcherState, number>()
   readonly #live = new RangeIndex<WatcherState>()
   readonly #history = new HistoryPass()
   #revision: number
@@ -131,7 +132,7 @@ export class WatchHub {
       throw new BalsaError('OVERLOADED', `more than ${this.#maxWatchers} watches at this member`, { hint: 'Watch another member.' })
     const next = startRevision === 0 ? this.#revision + 1 : startRevision
     const state = new WatcherState(boundsOf(request), next, { previous, noPut, noDelete, onReady }, this.#budget)
-    this.#watchers.add(state)
+    this.#watchers.set(state, weight)
     this.#weight += weight
     this.#enlist(state)
     if (state.standing === 'compacted' && this.#defer !== null) this.#deferReady(state)
@@ -139,10 +140,7 @@ export class WatchHub {
       state,
       (maxBytes) => this.#pull(state, maxBytes),
       () => this.#positionOf(state),
-      () => {
-        if (this.#watchers.has(state)) this.#weight -= weight
-        this.#close(state)
-      },
+      () => this.#close(state),
     )
   }
 
@@ -173,7 +171,7 @@ export class WatchHub {
     const revision = this.#source.revision()
     if (revision === this.#revision) return
     const concerned: WatcherState[] = []
-    for (const state of this.#watchers) if (state.standing === 'live' && changed.isIn(state.bounds)) concerned.push(state)
+    for (const state of this.#watchers.keys()) if (state.standing === 'live' && changed.isIn(state.bounds)) concerned.push(state)
     for (const state of concerned) {
       this.#goOnBehind(state, this.#seen(state))
       this.#live.remove(state.bounds, state)
@@ -196,7 +194,7 @@ export class WatchHub {
   /** The state was replaced, or it was tried: everybody goes on from its position, as far as the history is there. */
   restored(): void {
     this.#paused = false
-    for (const state of this.#watchers) {
+    for (const state of this.#watchers.keys()) {
       if (state.pending.length > 0) state.forgetPending()
       else this.#goOnBehind(state, this.#positionOf(state))
     }
@@ -206,7 +204,7 @@ export class WatchHub {
     this.#live.clear()
     this.#history.clear()
     this.#updateJournal()
-    for (const state of this.#watchers) {
+    for (const state of this.#watchers.keys()) {
       this.#enlist(state)
       if (state.standing === 'compacted') this.#addReady(state)
     }
@@ -228,6 +226,7 @@ export class WatchHub {
     this.#leave(state)
     state.standing = 'closed'
     state.clear()
+    this.#weight -= this.#watchers.get(state) ?? 0
     this.#watchers.delete(state)
   }
 
