@@ -33,21 +33,16 @@ export class LockService {
     return { header: this.#member.header(revision), key: place.key }
   }
 
-  /** Nothing to unlock is no error. */
+  /**
+   * Nothing to unlock is no error. A write may wait for a leader, or be repeated, until long after its caller has given up and locked anew
+   * under the same key: so only that is deleted which was there while he still waited.
+   */
   async unlock({ key }: UnlockRequest, caller: Caller): Promise<UnlockResponseInit> {
     if (key.length === 0) throw etcdError('emptyKey')
-    const deleted = await this.#member.writeOnce({ type: 'delete', stamp: null, key }, 'deleted')
-    return { header: this.#member.header(deleted?.revision ?? (await this.#unlockAgain(key, caller))) }
-  }
-
-  /**
-   * The first attempt may have been lost with a leader. A caller that has given up may hold the lock anew by now, under the same key: so
-   * only that is deleted which was there while he still waited.
-   */
-  async #unlockAgain(key: Uint8Array, caller: Caller): Promise<number> {
     const { record, revision } = await this.#member.read({ type: 'get', key }, false)
     if (caller.cancelled !== null) throw caller.cancelled
-    if (record === null) return revision
-    return giveUp(this.#member, { key, createRevision: record.createRevision }, [isStill(key, 'modRevision', record.modRevision)])
+    if (record === null) return { header: this.#member.header(revision) }
+    const place = { key, createRevision: record.createRevision }
+    return { header: this.#member.header(await giveUp(this.#member, place, [isStill(key, 'modRevision', record.modRevision)])) }
   }
 }

@@ -256,16 +256,6 @@ export class EtcdMember {
     }
   }
 
-  /** As `write`; null when it may have been lost with a leader. */
-  async writeOnce<Type extends CommandResult['type']>(command: ClientCommand & WriteCommand, type: Type): Promise<ResultOf<Type> | null> {
-    try {
-      return fitting(await this.execute(command), type)
-    } catch (error) {
-      if (error instanceof BalsaError && error.family === 'unknown') return null
-      throw statusOfError(error)
-    }
-  }
-
   /** For what has no answer of its own. Rejects with GrpcError. */
   async command(command: ClientCommand): Promise<void> {
     const result = await this.execute(command).catch(rethrow)

@@ -143,6 +143,18 @@ describe('locks', () => {
     expect(await member.read({ type: 'get', key: key ?? b('') }, false)).toMatchObject({ record: { lease: 1n } })
   })
 
+  it('are not taken from their holder by an unlock of before that has waited for a leader', async () => {
+    const { key } = await lock(1n)
+    const execute = store.execute.bind(store)
+    vi.spyOn(store, 'execute').mockImplementationOnce(async (command) => {
+      await unlock(key)
+      await lock(1n)
+      return execute(command)
+    })
+    await unlock(key)
+    expect(await member.read({ type: 'get', key: key ?? b('') }, false)).toMatchObject({ record: { lease: 1n } })
+  })
+
   it('are not left to a caller who goes away just before his turn is found to have come', async () => {
     const hasty = caller()
     const read = vi.spyOn(store, 'readWithAge').mockImplementationOnce((query, options) => {
