@@ -108,6 +108,13 @@ describe('balsactl migrate', () => {
     expect(await target.leases()).toEqual([standIn])
   })
 
+  it('keeps a lease whole whose keys move prefix by prefix', async () => {
+    const { id: lease } = await source.grantLease(600_000)
+    for (const prefix of ['a/', 'b/']) await source.put(`${prefix}x`, '1', { lease })
+    for (const prefix of ['a/', 'b/']) expect((await migrate('--prefix', prefix, '--once', '--finish')).code).toBe(0)
+    expect([await target.leases(), (await target.get('b/x'))?.lease]).toEqual([[lease], lease])
+  })
+
   it('refuses a target that has keys, another migration, the same cluster; force makes it equal', async () => {
     await fill()
     await target.put('mine', '1')

@@ -2,6 +2,7 @@
  * Leases of the target that stand for those of the source: with the same ids where they are free, and kept alive for as long as those of
  * the source live. When the migration ends they have their whole time again, in which whoever holds them has to come.
  */
+import { keyToString } from '@balsa/kv'
 import { LeaseService } from '@balsa/proto/etcdserverpb'
 import { BalsaError, type Clock, type Random, type Timer } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
@@ -100,7 +101,12 @@ export class MappedLeases {
     }
     // It may be that of an earlier run, or of a lost answer.
     const { grantedTTL, keys } = await this.#to.call(LeaseTimeToLive, { ID, keys: true })
-    return Math.max(LEAST_TTL, grantedTTL) === Math.max(LEAST_TTL, TTL) && keys.every(this.#moves)
+    if (Math.max(LEAST_TTL, grantedTTL) !== Math.max(LEAST_TTL, TTL)) return false
+    const outside = keys.filter((key) => !this.#moves(key))
+    if (outside.length === 0) return true
+    // Or that of a run for another prefix: then it has a key that it has in the source, too.
+    const ofSource = new Set((await this.#from.call(LeaseTimeToLive, { ID, keys: true })).keys.map(keyToString))
+    return outside.some((key) => ofSource.has(keyToString(key)))
   }
 
   #keep(): void {
