@@ -127,6 +127,14 @@ describe('member commands', () => {
     expect(await balsactl('member', 'remove', 'copy')).toMatchObject({ code: 0 })
   })
 
+  it('add --learner is refused for one that is to become a voter', async () => {
+    const { peer } = await addresses()
+    expect(await balsactl('member', 'add', 'soon', peer, '--no-wait')).toMatchObject({ code: 0 })
+    const asLearner = await balsactl('member', 'add', 'soon', peer, '--learner', '--no-wait')
+    expect(await balsactl('member', 'remove', 'soon')).toMatchObject({ code: 0 })
+    expect(asLearner).toMatchObject({ code: 1, err: expect.stringContaining('MEMBER_EXISTS') })
+  })
+
   it('replace once more prints the command again, and goes on; another machine is refused until the first one is given up', async () => {
     const first = await balsactl('member', 'replace', 'n3', '--no-wait', '--force')
     const again = await balsactl('member', 'replace', 'n3', '--no-wait')

@@ -226,7 +226,7 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
 
 /** By the same command, or as good as that. A voter that is silent may have lost its disk: that takes another command. */
 const wasAdded = ({ stage, role, healthy }: MemberDetail, { learner = false }: AddFlags): boolean =>
-  stage === 'joining' || (stage === 'settled' && (role === 'learner') === learner && (learner || healthy))
+  (stage === 'joining' && !learner) || (stage === 'settled' && (role === 'learner') === learner && (learner || healthy))
 
 async function beginAdding(change: Change, member: Member, { learner, witness = false }: AddFlags): Promise<Made> {
   const { name } = member
