@@ -39,6 +39,8 @@ describe('figures', () => {
 })
 
 describe('indentJson', () => {
+  it('does not indent without an end', () => expect(indentJson('['.repeat(3000) + ']'.repeat(3000))?.length).toBeLessThan(500_000))
+
   it('gives each value a line and leaves words as they are', () => {
     expect(indentJson('{"a":[1,{ } ,"x:,{\\""],"big":12345678901234567890}')).toBe(
       '{\n  "a": [\n    1,\n    {},\n    "x:,{\\""\n  ],\n  "big": 12345678901234567890\n}',

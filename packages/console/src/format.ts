@@ -38,6 +38,9 @@ export const sentence = (text: string): string => (/[.!?…]$/.test(text) ? text
 export const listed = (words: readonly string[]): string =>
   words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
 
+/** Without an end, some kilobytes of brackets would become more text than a page can hold. */
+const MAX_INDENT = 32
+
 /**
  * JSON with a value on each line, its words untouched: to parse and write it again would round large numbers. Null when it is no JSON.
  */
@@ -48,7 +51,7 @@ export function indentJson(text: string): string | null {
     return null
   }
   let depth = 0
-  const line = (): string => `\n${'  '.repeat(depth)}`
+  const line = (): string => `\n${'  '.repeat(Math.min(depth, MAX_INDENT))}`
   return wordsOf(text)
     .map((word) => {
       if (word === '{' || word === '[') {

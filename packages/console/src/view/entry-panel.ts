@@ -175,9 +175,13 @@ export class EntryPanel {
     return (this.#entry?.value.length ?? 0) > MAX_EDITED_BYTES
   }
 
+  get #isEditable(): boolean {
+    return this.#context.mayChange.current && !this.#isTooLong && (this.#isNew || this.#entry !== null)
+  }
+
   #allow(): void {
     const may = this.#context.mayChange.current
-    const editable = may && !this.#isTooLong && (this.#isNew || this.#entry !== null)
+    const editable = this.#isEditable
     this.#text.readOnly = !editable
     this.#save.hidden = !editable
     this.#delete.hidden = !may || this.#entry === null
@@ -192,7 +196,9 @@ export class EntryPanel {
 
   /** The same bytes in another form. What cannot be read stays as it is. */
   #switch(format: Format): void {
-    const bytes = this.#isTooLong ? headOf(this.#entry?.value ?? new Uint8Array(0), MAX_EDITED_BYTES) : this.#typed()
+    const isUntouched = this.#text.value === this.#untouched
+    // JSON is shown with other spaces than it has.
+    const bytes = this.#isTooLong || isUntouched ? headOf(this.#entry?.value ?? new Uint8Array(0), MAX_EDITED_BYTES) : this.#typed()
     const problem = typeof bytes === 'string' ? bytes : write(bytes, format) === null && bytes.length > 0 ? NO_FORM[format] : null
     if (typeof bytes === 'string' || problem !== null) {
       setText(this.#status, this.#isTooLong && format === 'json' ? TOO_LONG : (problem ?? ''))
@@ -200,7 +206,6 @@ export class EntryPanel {
       return
     }
     setText(this.#status, '')
-    const isUntouched = this.#text.value === this.#untouched
     this.#format = format
     this.#fill(bytes)
     if (isUntouched) this.#untouched = this.#text.value
@@ -216,6 +221,8 @@ export class EntryPanel {
   }
 
   async #store(key = this.#isNew ? parseKey(this.#keyField.value) : this.#key, over: Entry | null = this.#entry): Promise<void> {
+    // A conflict offers to write, too; and the field may hold only the beginning of a value.
+    if (!this.#isEditable) return setText(this.#status, this.#isTooLong ? TOO_LONG : 'Changes are not allowed.')
     const value = this.#typed()
     if (typeof value === 'string') return setText(this.#status, value)
     if (key.length === 0) return setText(this.#status, 'The key is empty.')

@@ -197,20 +197,22 @@ class KeysScreen {
 
   async #askDelete(): Promise<void> {
     const { gateway, commands, explain } = this.#context
+    // Back in the browser changes the folder behind the question.
+    const prefix = this.#prefix
     try {
       // Counted anew: what is deleted is what the question says.
-      const counted = await countKeys(gateway, this.#prefix)
-      const which = this.#prefix.length === 0 ? 'every key of the store' : `every key that begins with ${showKey(this.#prefix)}`
+      const counted = await countKeys(gateway, prefix)
+      const which = prefix.length === 0 ? 'every key of the store' : `every key that begins with ${showKey(prefix)}`
       const agreed = await confirm({
         title: `Delete ${plural(counted.count, 'key')}?`,
         text: `This deletes ${which}, also those on other pages. Nothing is deleted when one of them changes before you answer.`,
         act: 'Delete them',
         typed: String(counted.count),
-        more: commandLine(commands.deletePrefix(this.#prefix, counted.revision)),
+        more: commandLine(commands.deletePrefix(prefix, counted.revision)),
       })
       if (!agreed) return
       // Without an answer it may have happened all the same: the list says.
-      const change = await deletePrefix(gateway, this.#prefix, counted).catch((error: unknown) => sentence(explain(error)))
+      const change = await deletePrefix(gateway, prefix, counted).catch((error: unknown) => sentence(explain(error)))
       this.#starts = [FIRST]
       await this.#load()
       setText(this.#summary, `${typeof change === 'string' ? change : outcomeOf(change)} ${this.#summary.textContent}`)
