@@ -14,14 +14,16 @@ await store.lead(
     // A cluster that is away is waited for, for as long as this instance leads.
     const patient = { signal, deadlineMs: Infinity }
     while (!signal.aborted) {
-      const tick = Math.floor(Date.now() / periodMs)
+      // When the period began: a time stays comparable when the period is changed one day.
+      const tick = Math.floor(Date.now() / periodMs) * periodMs
       const last = Number((await store.get('cron-done/report', patient))?.text() ?? 0)
       if (tick > last) {
         // Marked first: at most once. Mark it after the job, and it is at least once.
         await store.put('cron-done/report', String(tick), { fence, ...patient })
         await report(tick, signal)
       }
-      await sleep(periodMs - (Date.now() % periodMs), null, { signal }).catch(() => undefined)
+      // Not at all when the job has run into the next period; a day at most, as timers do not reach a month.
+      await sleep(Math.min(Math.max(0, tick + periodMs - Date.now()), 86_400_000), null, { signal }).catch(() => undefined)
     }
   },
   { signal: stop.signal, ttlMs: Number(process.env.TTL_MS ?? 10_000) },

@@ -19,7 +19,7 @@ async function work() {
   while (!stop.signal.aborted) {
     await workWithLease(stop.signal).catch((error) => {
       // The cluster was away for longer than a call waits. Claims end with their lease: what was begun, and is not done, is begun anew.
-      if (!['DEADLINE', 'OUTCOME_UNKNOWN', 'ABORTED'].includes(error.code)) throw error
+      if (!['DEADLINE', 'OUTCOME_UNKNOWN', 'LEASE_NOT_FOUND', 'ABORTED'].includes(error.code)) throw error
       if (error.code !== 'ABORTED') console.error(`once more: ${error.message}`)
     })
   }
@@ -62,6 +62,10 @@ function claimOf(job) {
   return `claims/${nameOf(job).slice('jobs/'.length)}`
 }
 
+function resultOf(job) {
+  return `results/${nameOf(job).slice('jobs/'.length)}`
+}
+
 async function claim(job, lease) {
   const { succeeded } = await store.transaction({
     compare: [
@@ -81,7 +85,7 @@ async function perform(job, lease, until) {
     success: [
       { type: 'delete', key: job.key },
       { type: 'delete', key: claimOf(job) },
-      { type: 'append', key: 'jobs-done', value: `${job.text()}\n` },
+      { type: 'put', key: resultOf(job), value: job.text() },
     ],
   })
   if (succeeded) console.log(`done: ${job.text()}`)

@@ -24,9 +24,9 @@ const ended = (signal) => new Promise((resolve) => (signal.aborted ? resolve() :
 
 /** First everybody who is there, then what changes behind that revision: nothing is missed in between. */
 async function look() {
-  const { entries, revision } = await store.range({ prefix: 'presence/' }, { signal: stop.signal })
+  const { revision } = await store.range({ prefix: 'presence/' }, { limit: 1, signal: stop.signal })
   present.clear()
-  for (const { key } of entries) present.add(nameOf(key))
+  for await (const { key } of store.entries({ prefix: 'presence/' }, { revision, signal: stop.signal })) present.add(nameOf(key))
   tell()
   for await (const event of store.watch({ prefix: 'presence/' }, { fromRevision: revision + 1, signal: stop.signal })) {
     if (event.type === 'put') present.add(nameOf(event.key))

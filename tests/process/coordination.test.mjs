@@ -84,6 +84,9 @@ test('a cron job runs once in each period, through the death of the instance tha
   assert.equal(others.filter(({ read }) => read() !== '').length, 1)
   assert.equal(new Set(ticks()).size, ticks().length, 'no tick was done twice')
   for (const each of others) await each.stop()
+  const slower = example('cron', { PERIOD_MS: '400' })
+  await slower.says('tick')
+  await slower.stop()
 })
 
 test('a leader hands over when it is told to end, and a frozen one is replaced and writes nothing any more', async () => {
@@ -144,9 +147,11 @@ test('each job is done once, also those of a worker that dies', async () => {
   await until(() => workers.some(({ read }) => read() !== ''), { what: 'a first job' })
   workers[0]?.child.kill('SIGKILL')
   assert.equal(await example('jobs', {}, ['add', ...names.slice(10)]).exited, 0)
-  const done = async () => (await answer('get', 'jobs-done')).text.split('\n')
+  const done = async () => (await answer('get', '--prefix', 'results/')).text.match(/job \d+/g) ?? []
   await until(async () => (await done()).length >= names.length, { what: 'all jobs', intervalMs: 200 })
   assert.deepEqual((await done()).sort(), [...names].sort())
+  const told = workers.flatMap(({ lines }) => lines())
+  assert.equal(new Set(told).size, told.length, 'none was finished twice')
   for (const worker of workers.slice(1)) await worker.stop()
 })
 
