@@ -117,8 +117,22 @@ export function parseConfig(args: readonly string[], environment: Readonly<Recor
     logLevel: choiceFlag(raw, 'log-level', LOG_LEVELS),
     logFormat: choiceFlag(raw, 'log-format', LOG_FORMATS),
     insecure: booleanFlag(raw, 'insecure'),
-    warnings: [...unknownEnvironment(environment), ...adviceOn(members, times)],
+    warnings: [...unknownEnvironment(environment), ...adviceOn(members, times), ...adviceOnClientPort(raw, addresses)],
   }
+}
+
+/** Where flags that are fine for etcd mean something else here. */
+function adviceOnClientPort(raw: RawFlags, { advertiseClient, clientTls }: Addresses): readonly string[] {
+  const advice: string[] = []
+  if (isWildcard(parseAddress(advertiseClient).host))
+    advice.push(
+      `--advertise-client-urls ${advertiseClient} names no host: members on other hosts cannot hand writes to this one while it leads`,
+    )
+  if (clientTls !== null && clientTls.files.ca !== null && !raw.has('client-cert-auth'))
+    advice.push(
+      '--trusted-ca-file alone demands no certificates of clients, unlike in etcd: give --client-cert-auth, or --client-cert-auth=false',
+    )
+  return advice
 }
 
 /** Members and identity of a cluster of one. */

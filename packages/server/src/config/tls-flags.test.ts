@@ -23,6 +23,13 @@ describe('TLS in the flags', () => {
     })
   })
 
+  it('warns of what means something else in etcd: an authority alone, and an advertised wildcard', () => {
+    const warnings = (...flags: string[]) => parseConfig([...CLIENT, ...flags], {}).warnings
+    expect(warnings('--trusted-ca-file=ca.pem')).toEqual([expect.stringMatching(/alone demands no certificates/)])
+    expect(warnings('--advertise-client-urls=https://0.0.0.0:2379')).toEqual([expect.stringMatching(/names no host/)])
+    expect([warnings(), warnings(...DEMAND), warnings('--trusted-ca-file=ca.pem', '--client-cert-auth=false')].flat()).toEqual([])
+  })
+
   it('is all that an address beyond loopback needs, where certificates are demanded', () => {
     const everywhere = ['--listen-client-urls=https://0.0.0.0:2379', '--advertise-client-urls=https://db.example.org:2379']
     const config = parseConfig([...everywhere, ...CLIENT.slice(1), ...DEMAND], {})
