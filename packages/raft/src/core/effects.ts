@@ -107,6 +107,8 @@ export interface Effects {
     readonly meta: SnapshotMeta
     readonly offset: number
     readonly maxBytes: number
+    /** The peer says that it has everything below. */
+    readonly stored: number
   }[]
   /** A received piece to store: answered by `chunkStored` or `snapshotReceived`. */
   readonly snapshotChunks: readonly {

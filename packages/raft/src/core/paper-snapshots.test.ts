@@ -241,6 +241,27 @@ describe('7 the leader', () => {
     expect(lone.snapshotReads).toHaveLength(2)
   })
 
+  it.each([
+    ['a hiccup', 80, 2500],
+    ['chunks that take longer than the time-out', 2200, 0],
+  ])('over a slow link %s costs a few windows, not one for each repeated chunk', (_what, chunkMs, pauseMs) => {
+    const lone = compactedLeader(64)
+    const chunks = 200
+    lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
+    lone.snapshotReads = []
+    lone.step({ type: 'snapshotOffered', peer: asMemberId(2), meta: { ...snapshotOf(6, 2), sizeBytes: 4 * chunks, form: 'state' } })
+    let [stored, carried] = [0, 0]
+    for (; stored < 4 * chunks && carried < 10 * chunks; carried++) {
+      for (let ms = chunkMs + (carried === 20 ? pauseMs : 0); ms > 0; ms -= 40) {
+        lone.nowMs += 40
+        lone.receive(heartbeatAnswer(2, 2))
+      }
+      if (lone.snapshotReads.shift()?.offset === stored) stored += 4
+      lone.receive(installResponse(2, 2, 6, stored))
+    }
+    expect(carried).toBeLessThanOrEqual(chunks + 3 * 16)
+  })
+
   it('a receiver that begins anew, however often it says so, costs one window in a heart-beat', () => {
     const lone = compactedLeader(8)
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))

@@ -20,6 +20,14 @@ export interface SnapshotSending {
   sentMs: number
   /** When the peer last said that it has more. */
   movedMs: number
+  /** When it last answered a chunk, whatever it said. */
+  answeredMs: number
+  /** Chunks below it may be under way twice. */
+  repeatedBelow: number
+  /** So long a silence means no loss yet, where that is longer than usual: the link is slow. */
+  patienceMs: number
+  /** Everything was sent again after a silence, and nothing has been answered since. */
+  hasTimedOut: boolean
   /** When it was last gone back. */
   rewoundMs: number
   /** Later when the peer was away meanwhile. */
@@ -114,7 +122,8 @@ export class Progress {
   becomeSnapshot(meta: SnapshotMeta, nowMs: number): void {
     this.state = 'snapshot'
     this.#reset()
-    this.sending = { meta, offset: 0, stored: 0, wanted: null, sentMs: nowMs, movedMs: nowMs, rewoundMs: -Infinity, beganMs: nowMs }
+    const times = { sentMs: nowMs, movedMs: nowMs, answeredMs: nowMs, rewoundMs: -Infinity, beganMs: nowMs }
+    this.sending = { meta, offset: 0, stored: 0, wanted: null, repeatedBelow: -1, patienceMs: 0, hasTimedOut: false, ...times }
   }
 
   #reset(): void {

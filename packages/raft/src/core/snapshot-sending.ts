@@ -15,7 +15,14 @@ const NOTHING = new Uint8Array(0)
 /**
  * The leader's side of InstallSnapshot (paper, section 7), with several chunks under way. Each is answered with where the receiver wants to
  * go on. What is lost or refused shows as answers that do not move: then everything from there on is sent again.
+ *
+ * A chunk that comes twice is answered like one behind a gap. So, as in TCP (RFC 6582, 6298), answers mean no loss while repetitions may be
+ * under way, and the time-out follows the link: or one needless repetition would bring the next, for as long as the transfer lasts.
  */
+
+/** In election time-outs: of the silence after which everything is sent again, the least and the most. */
+const LEAST_SILENCE = 4
+const MOST_SILENCE = 64
 
 /** The peer needs entries that are compacted away. */
 export function beginSnapshot(state: CoreState, progress: Progress): void {
@@ -32,6 +39,7 @@ export function sendSnapshotAgain(state: CoreState, progress: Progress): void {
   if (sending === null) return
   const offset = sending.wanted ?? sending.stored
   if (offset < sending.stored) sending.rewoundMs = state.nowMs
+  sending.repeatedBelow = Math.max(sending.repeatedBelow, sending.offset)
   sending.offset = offset
   sending.stored = offset
   sending.wanted = null
@@ -53,7 +61,7 @@ function requestChunks(state: CoreState, progress: Progress): void {
     const underWay = sending.offset - sending.stored
     if (underWay > 0 && underWay + snapshotChunkBytes > snapshotWindowBytes) return
     const maxBytes = Math.min(snapshotChunkBytes, meta.sizeBytes - sending.offset)
-    state.readSnapshot({ peer: progress.id, meta, offset: sending.offset, maxBytes })
+    state.readSnapshot({ peer: progress.id, meta, offset: sending.offset, maxBytes, stored: sending.stored })
     sending.sentMs = state.nowMs
     sending.offset += maxBytes
     if (maxBytes === 0) return
@@ -106,9 +114,16 @@ export function handleSnapshotReadFailed(state: CoreState, progress: Progress): 
 export function continueSnapshot(state: CoreState, progress: Progress): void {
   const { sending } = progress
   if (sending === null) return
-  const idleMs = state.nowMs - sending.sentMs
   const { heartbeatIntervalMs, electionTimeoutMs } = state.options
-  if (idleMs >= (sending.wanted === null ? 4 * electionTimeoutMs : heartbeatIntervalMs)) sendSnapshotAgain(state, progress)
+  if (sending.wanted !== null) {
+    if (state.nowMs - sending.sentMs >= heartbeatIntervalMs) sendSnapshotAgain(state, progress)
+    return
+  }
+  const patienceMs = Math.min(MOST_SILENCE * electionTimeoutMs, Math.max(LEAST_SILENCE * electionTimeoutMs, sending.patienceMs))
+  if (state.nowMs - Math.max(sending.sentMs, sending.answeredMs) < patienceMs) return
+  sending.patienceMs = 2 * patienceMs
+  sending.hasTimedOut = true
+  sendSnapshotAgain(state, progress)
 }
 
 export function handleInstallResponse(
@@ -138,6 +153,11 @@ export function handleInstallResponse(
 function storedUpTo(state: CoreState, progress: Progress, sending: SnapshotSending, nextOffset: number): void {
   // No more than there is: a receiver that says otherwise means something else.
   if (nextOffset > sending.meta.sizeBytes) return
+  // An answer after a time-out may be to either attempt, and says nothing of how long a chunk takes.
+  if (!sending.hasTimedOut) sending.patienceMs = 4 * (state.nowMs - sending.answeredMs)
+  sending.hasTimedOut = false
+  sending.answeredMs = state.nowMs
+  if (nextOffset === sending.stored && nextOffset <= sending.repeatedBelow) return
   if (nextOffset > sending.stored) {
     sending.stored = nextOffset
     sending.movedMs = state.nowMs

@@ -34,9 +34,9 @@ describe('sender', () => {
   it('reads pieces and marks the last one', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
-    sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 6 })
+    sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 6, stored: 0 })
     await clock.advanceAsync(0)
-    sender.read({ peer, meta: metaOf(4), offset: 6, maxBytes: 6 })
+    sender.read({ peer, meta: metaOf(4), offset: 6, maxBytes: 6, stored: 0 })
     await clock.advanceAsync(0)
     expect(inputs).toEqual([
       { type: 'snapshotRead', peer, meta: metaOf(4), offset: 0, data: bytesOf('012345'), done: false },
@@ -48,7 +48,7 @@ describe('sender', () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('reference')] }
     whole = Promise.reject(new Error('not now'))
-    for (let time = 0; time < 3; time++) sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 6 })
+    for (let time = 0; time < 3; time++) sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 6, stored: 0 })
     await clock.advanceAsync(0)
     expect(inputs).toEqual([{ type: 'snapshotReadFailed', peer }])
     expect(failures).toEqual([])
@@ -57,7 +57,7 @@ describe('sender', () => {
   it('keeps to its rate', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
-    for (const id of [2, 3, 4]) sender.read({ peer: asMemberId(id), meta: metaOf(4), offset: 0, maxBytes: 10 })
+    for (const id of [2, 3, 4]) sender.read({ peer: asMemberId(id), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(150)
     expect(inputs).toHaveLength(2)
     await clock.advanceAsync(100)
@@ -67,8 +67,8 @@ describe('sender', () => {
   it('has one place for each piece, however often it is asked for', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
-    sender.read({ peer: asMemberId(3), meta: metaOf(4), offset: 0, maxBytes: 10 })
-    for (const offset of [5, 0, 0, 5, 0]) sender.read({ peer, meta: metaOf(4), offset, maxBytes: 5 })
+    sender.read({ peer: asMemberId(3), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
+    for (const offset of [5, 0, 0, 5, 0]) sender.read({ peer, meta: metaOf(4), offset, maxBytes: 5, stored: 0 })
     await clock.advanceAsync(1000)
     expect(inputs.slice(1)).toEqual([
       { type: 'snapshotRead', peer, meta: metaOf(4), offset: 0, data: bytesOf('01234'), done: false },
@@ -79,11 +79,11 @@ describe('sender', () => {
   it('pieces of another snapshot take the place of those that wait, and none of them waits longer for it', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
-    sender.read({ peer: asMemberId(3), meta: metaOf(4), offset: 0, maxBytes: 10 })
-    sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10 })
+    sender.read({ peer: asMemberId(3), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
+    sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(50)
     storage.disk.snapshot = { meta: metaOf(6), chunks: [bytesOf('abcdefghij')] }
-    sender.read({ peer, meta: metaOf(6), offset: 0, maxBytes: 10 })
+    sender.read({ peer, meta: metaOf(6), offset: 0, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(51)
     expect(inputs.slice(1)).toMatchObject([{ type: 'snapshotRead', meta: { index: 6 } }])
   })
@@ -93,7 +93,7 @@ describe('sender', () => {
     const size = 512 * 1024
     const meta = { ...metaOf(4), sizeBytes: 5 * size }
     storage.readFile = async (_meta, _offset, length) => new Uint8Array(length)
-    for (let at = 0; at < 5; at++) sender.read({ peer, meta, offset: at * size, maxBytes: size })
+    for (let at = 0; at < 5; at++) sender.read({ peer, meta, offset: at * size, maxBytes: size, stored: 0 })
     const deferred: (() => void)[] = []
     clock.defer = (callback) => void deferred.push(callback)
     for (let turn = 1; turn <= 3; turn++) {
@@ -105,8 +105,8 @@ describe('sender', () => {
 
   it('says so when the file is gone, once', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
-    sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10 })
-    sender.read({ peer, meta: metaOf(4), offset: 10, maxBytes: 10 })
+    sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
+    sender.read({ peer, meta: metaOf(4), offset: 10, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(0)
     expect(inputs).toEqual([{ type: 'snapshotReadFailed', peer }])
   })
@@ -114,10 +114,10 @@ describe('sender', () => {
   it('does not hide that the disk fails, or that the file is shorter than it should be', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('01234')] }
-    sender.read({ peer, meta: metaOf(4), offset: 5, maxBytes: 10 })
+    sender.read({ peer, meta: metaOf(4), offset: 5, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(0)
     storage.readFile = () => Promise.reject(new BalsaError('IO_ERROR', 'bad sector'))
-    sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10 })
+    sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(0)
     expect(failures.map((error) => (error as BalsaError).code)).toEqual(['CORRUPT', 'IO_ERROR'])
     expect(inputs).toEqual([])
@@ -126,7 +126,7 @@ describe('sender', () => {
   it('lets go of what waits when it stops', async () => {
     const sender = new SnapshotSender(storage, clock, 1, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
-    for (let i = 0; i < 3; i++) sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10 })
+    for (let i = 0; i < 3; i++) sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     sender.stop()
     await clock.advanceAsync(0)
     expect(inputs).toEqual([])

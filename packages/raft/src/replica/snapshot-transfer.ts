@@ -62,7 +62,7 @@ export class SnapshotSender {
   read(request: SnapshotRead): void {
     const { peer } = request
     if (this.#preparing.has(peer)) return
-    const shared = this.#sharing?.find(peer, request.meta, request.offset) ?? null
+    const shared = this.#sharing?.find(peer, request.meta, request.stored) ?? null
     const prepared = shared !== null ? null : this.#prepare(request)
     if (prepared !== null) {
       this.#preparing.add(peer)
@@ -198,6 +198,7 @@ export class SnapshotReceiver {
 
   /** Perhaps another leader had the log that the one before had not: half a state would lie on the disk as long as this member runs. */
   applied(index: LogIndex): void {
+    this.#states.applied(index)
     if (this.#states.isOvertaken(index)) this.restored()
   }
 

@@ -64,6 +64,15 @@ it('what is whole stays until the state has come so far: the log may refer to it
   expect(events).toEqual(['begin 5', '10 bytes', 'whole', 'begin 9', '4 bytes'])
 })
 
+it('or until the log has, with entries that are no commands', async () => {
+  const { receiving } = setUp()
+  await receiving.receive(stateOf(5), 0, new Uint8Array(10))
+  receiving.applied(asIndex(4))
+  expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBeNull()
+  receiving.applied(asIndex(5))
+  expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBe(4)
+})
+
 it('a state machine that keeps nothing cannot take one', async () => {
   const { storage } = setUp()
   await expect(new StateReceiving(null, storage.snapshots).receive(stateOf(5), 0, new Uint8Array(4))).rejects.toMatchObject({

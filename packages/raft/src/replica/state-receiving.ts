@@ -42,6 +42,11 @@ export class StateReceiving {
     return receiving.size < meta.sizeBytes ? receiving.size : this.#finish(receiving)
   }
 
+  /** A whole one that was never installed is in nobody's way once the log has come so far: the state takes note of commands alone. */
+  applied(index: LogIndex): void {
+    if (this.#complete !== null && this.#complete.index <= index) this.#complete = null
+  }
+
   /** The log has brought what the state under way would bring. */
   isOvertaken(applied: LogIndex): boolean {
     return this.#receiving !== null && this.#receiving.meta.index <= applied

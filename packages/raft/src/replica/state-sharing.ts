@@ -13,8 +13,8 @@ const LARGEST_NUMBER = 2 ** 32
 interface Shared {
   readonly meta: SnapshotMeta
   readonly state: SharedState
-  /** How far it has come. */
-  offset: number
+  /** How far it has come; less again after its restart. */
+  stored: number
   movedMs: number
 }
 
@@ -47,12 +47,12 @@ export class StateSharing {
     this.#catchUp = parts.catchUp
   }
 
-  /** What this peer is being sent, when that is what `meta` announces; it wants to have it from `offset` on. */
-  find(peer: MemberId, meta: SnapshotMeta, offset: number): SharedState | null {
+  /** What this peer is being sent, when that is what `meta` announces; it has everything below `stored`. */
+  find(peer: MemberId, meta: SnapshotMeta, stored: number): SharedState | null {
     const shared = this.#shared.get(peer)
     if (shared === undefined || !isSameSnapshot(shared.meta, meta)) return null
-    if (offset > shared.offset) {
-      shared.offset = offset
+    if (stored !== shared.stored) {
+      shared.stored = stored
       shared.movedMs = this.#clock.now()
     }
     return shared.state
@@ -74,7 +74,7 @@ export class StateSharing {
       if (state.index < this.#core.firstIndex) await this.#catchUp()
       return null
     }
-    this.#shared.set(peer, { meta, state, offset: 0, movedMs: this.#clock.now() })
+    this.#shared.set(peer, { meta, state, stored: 0, movedMs: this.#clock.now() })
     this.#watch()
     return meta
   }
