@@ -39,6 +39,15 @@ async function demandService(node: Node): Promise<void> {
   expect(Buffer.from(node.received.at(-1)?.message ?? []).toString()).toBe('still there')
 }
 
+it('says unasked that it lives while a message is long in coming: the ping stands behind that', async () => {
+  const client = knock(await victim())
+  client.write(helloBytes(goodHello))
+  await until(() => client.frames.length === 1, 'the welcome')
+  client.write(message('x'.repeat(1000)).subarray(0, 500))
+  await until(() => client.frames.length === 2, 'a pong')
+  expect([...(client.frames[1] ?? [])]).toEqual([PeerFrame.pong])
+})
+
 const header = (length: number, checksum = 0) => {
   const bytes = Buffer.alloc(8)
   bytes.writeUInt32LE(length, 0)

@@ -26,6 +26,7 @@ import type { PeerContext } from './peer-context.js'
 const MAX_HELLO_BYTES = 1024
 /** A refusal is sent and then this long waited for the other side to read it. */
 const LINGER_MS = 1000
+const TELL_EVERY_MS = 1000
 const NOTHING = new Uint8Array(0)
 /** Pongs are a few bytes each: whoever leaves this many unread does not want them. */
 const MAX_UNREAD_BYTES = 64 * 1024
@@ -54,6 +55,8 @@ export class PeerAcceptor {
   #ended = false
   /** The hello was read, and it is not known yet whether it is good. */
   #judging = false
+  /** When it was last said unasked that bytes arrive. */
+  #toldMs = -Infinity
 
   constructor(context: PeerContext, socket: Socket, handlers: AcceptorHandlers) {
     this.#context = context
@@ -117,7 +120,16 @@ export class PeerAcceptor {
       else if (body[0] === PeerFrame.ping && body.length === 1) pings += 1
       else throw new BalsaError('MALFORMED', `malformed frame: type ${body[0]} after the handshake`)
     }
-    if (pings > 0 && !this.#ended) this.#sendPong()
+    if (!this.#ended && (pings > 0 || this.#isLongInComing())) this.#sendPong()
+  }
+
+  /** The ping stands behind the message: over a slow link the other side would give up, and send the same one again, for ever. */
+  #isLongInComing(): boolean {
+    if (this.#peer === null || this.#decoder.bufferedBytes === 0) return false
+    const nowMs = this.#context.clock.now()
+    if (nowMs - this.#toldMs < TELL_EVERY_MS) return false
+    this.#toldMs = nowMs
+    return true
   }
 
   #onViolation(error: BalsaError): void {
