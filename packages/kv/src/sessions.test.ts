@@ -114,6 +114,14 @@ describe('SessionTable', () => {
     expect(table.keepAlive(3)).toEqual({ type: 'sessionAlive' })
   })
 
+  it('makes room for a session at the cost of the user who has most', () => {
+    const table = new SessionTable({ sessions: 4, sessionResults: 10, results: 10 })
+    table.open(1, TTL, 'a', 'root')
+    for (let id = 2; id <= 20; id++) table.open(id, TTL, `${id}`, 'ann')
+    table.open(21, TTL, 'b', 'root')
+    expect(table.byId().map(({ id }) => id)).toEqual([1, 19, 20, 21])
+  })
+
   it('bounds the answers of one session and of all', () => {
     const table = opened({ sessions: 10, sessionResults: 2, results: 3 })
     const write = (session: number, sequence: number, firstUnanswered = 1) => {

@@ -74,6 +74,8 @@ export class SessionTable {
   readonly #sessions = new Map<number, OwnedSession>()
   /** By {@link nameOf}. Made when the first one is opened: whose a loaded session is, is told later. */
   #byName: Map<string, number> | null = null
+  /** Made when the table is first full, for the same reason. */
+  #countByUser: Map<string, number> | null = null
   #newest: OwnedSession | null = null
   #results = 0
   #place = 0
@@ -166,17 +168,14 @@ export class SessionTable {
     return session === undefined || session.user === user
   }
 
-  /** Answers this user's living session with this nonce, or a new one whose id is `index`. In a full table the longest idle one ends. */
+  /** Answers this user's living session with this nonce, or a new one whose id is `index`. In a full table another one ends. */
   open(index: number, ttlMs: number, nonce: string, user = ''): CommandResult {
     // Of two with one name the earlier has expired, so it comes first.
     this.#byName ??= new Map([...this.#sessions.values()].map((session) => [nameOf(session), session.id]))
     const known = this.#byName.get(nameOf({ nonce, user }))
     const existing = known === undefined ? null : this.#use(known)
     if (existing !== null) return { type: 'sessionOpened', session: existing.id, ttlMs: existing.ttlMs }
-    if (this.#sessions.size >= this.#limits.sessions) {
-      const [longestIdle] = this.#sessions.values()
-      if (longestIdle !== undefined) this.#remove(longestIdle)
-    }
+    if (this.#sessions.size >= this.#limits.sessions) this.#endOneOfMany()
     const granted = Math.min(MAX_SESSION_TTL_MS, Math.max(MIN_SESSION_TTL_MS, ttlMs))
     this.#add({
       owner: this.#owner,
@@ -190,6 +189,23 @@ export class SessionTable {
       place: 0,
     })
     return { type: 'sessionOpened', session: index, ttlMs: granted }
+  }
+
+  /** The longest idle one of the user who has most: anybody may open sessions, and must not end those of all others by it. */
+  #endOneOfMany(): void {
+    if (this.#countByUser === null) {
+      this.#countByUser = new Map()
+      for (const { user } of this.#sessions.values()) this.#count(user, 1)
+    }
+    let most = 0
+    for (const count of this.#countByUser.values()) most = Math.max(most, count)
+    for (const session of this.#sessions.values()) if (this.#countByUser.get(session.user) === most) return this.#remove(session)
+  }
+
+  #count(user: string, change: 1 | -1): void {
+    const count = (this.#countByUser?.get(user) ?? 0) + change
+    if (count === 0) this.#countByUser?.delete(user)
+    else this.#countByUser?.set(user, count)
   }
 
   keepAlive(id: number): CommandResult {
@@ -314,6 +330,7 @@ export class SessionTable {
     this.#changedSessions.set(session.id, session)
     this.#sessions.set(session.id, session)
     this.#byName?.set(nameOf(session), session.id)
+    this.#count(session.user, 1)
     this.#newest = session
   }
 
@@ -327,6 +344,7 @@ export class SessionTable {
     this.#sessions.delete(session.id)
     this.#changedSessions.set(session.id, null)
     if (this.#byName?.get(nameOf(session)) === session.id) this.#byName.delete(nameOf(session))
+    this.#count(session.user, -1)
     this.#results -= session.results.size
     if (this.#newest?.id === session.id) this.#newest = null
   }
