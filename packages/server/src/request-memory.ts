@@ -1,10 +1,13 @@
 import type { Clock } from '@balsa/raft'
 
-/** A request that keeps bytes in memory until it is whole, or until its handler takes them. */
+/** A request that keeps bytes in memory until it is whole, or until its handler is done with them. */
 export interface RequestHolder {
   /** Its bytes are needed for another one, and count no more: it has to end. */
   evict(): void
 }
+
+/** A request that is whole, and no longer than this, counts no more: the limit of calls bounds those. It may wait for a lock for days. */
+export const UNCOUNTED_BYTES = 16 * 1024
 
 /** A request that moves is whole long before. */
 const STALE_MS = 5000

@@ -37,7 +37,7 @@ export function makeToken({ user, passwordRevision, endsMs }: Claim, key: TokenK
 
 /** Null for what no member has made. */
 export function readToken(token: string, key: TokenKey): Claim | null {
-  const parts = token.split('.')
+  const parts = token.split('.', PARTS + 1)
   const [user = '', passwordRevision, endsMs, code = ''] = parts
   if (parts.length !== PARTS || key.secret.length === 0) return null
   if (user === '' || !isSame(code, codeOf('token', token.slice(0, token.length - code.length - 1), key))) return null

@@ -388,22 +388,34 @@ describe('limits', () => {
     const address = await open({ maxPartialBytes: 100_000 })
     const [one, two] = [await client(address, 'balsa'), await client(address, 'balsa')]
     one.send(header(1_000_000, 60_000))
-    await until(() => port.partialBytes >= 60_000)
+    await until(() => port.partialFrames.bytes >= 60_000)
     two.send(header(1_000_000, 60_000))
     await two.closed
     expect(cut('memory')).toBe(1)
     expect(one.isClosed).toBe(false)
-    await until(() => port.partialBytes < 100_000)
+    await until(() => port.partialFrames.bytes < 100_000)
+  })
+
+  it('cuts those instead who have held theirs for seconds', async () => {
+    const address = await open({ maxPartialBytes: 100_000, frameTimeoutMs: 20_000 })
+    const [silent, late] = [await client(address, 'balsa'), await client(address, 'balsa')]
+    silent.send(header(1_000_000, 60_000))
+    await until(() => port.partialFrames.bytes >= 60_000)
+    clock.advance(5000)
+    late.send(header(1_000_000, 60_000))
+    await Promise.race([silent.closed, late.closed])
+    expect([silent.isClosed, late.isClosed]).toEqual([true, false])
   })
 
   it('lets those go on who hold nothing of that memory', async () => {
     const made = await client(await open({ maxPartialBytes: 100_000 }), 'balsa')
     // Of somebody who is being cut.
-    port.partialBytes += 100_001
+    const other = { evict: () => undefined }
+    port.partialFrames.hold(other, 100_001)
     made.send(frames(get(1)))
     await made.until(() => made.responses.length === 2)
     expect(cut('memory')).toBe(0)
-    port.partialBytes -= 100_001
+    port.partialFrames.hold(other, 0)
   })
 
   it('refuses requests above those in flight of a connection, and of all, as OVERLOADED', async () => {
@@ -529,6 +541,15 @@ describe('a login', () => {
     while (handler.seen < 100) await clock.advanceAsync(0)
     made.send(frames(get(101)))
     await made.until(() => made.responses.length === 102)
+  })
+
+  it('comes before anything long is looked at', async () => {
+    handler.hasUsers = true
+    const made = await client(await open(), 'balsa')
+    const command = encodeCommand({ type: 'put', stamp: null, key: Buffer.from('k'), value: new Uint8Array(10_000) })
+    made.send(frames({ type: 'write', id: 7, command }))
+    await made.until(() => made.responses.length === 2)
+    expect([made.responses[1], handler.seen]).toMatchObject([{ id: 7, type: 'error', error: { code: 'UNAUTHENTICATED' } }, 0])
   })
 
   it('lasts as long as it holds; others have to connect anew, and what is under way is answered', async () => {

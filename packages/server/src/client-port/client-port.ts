@@ -19,6 +19,7 @@ import type { GrpcServer } from '../grpc/grpc-server.js'
 import { PREFACE } from '../http2/frames.js'
 import type { Logger } from '../logger.js'
 import type { CutReason, MemberMetrics } from '../metrics/member-metrics.js'
+import { RequestMemory } from '../request-memory.js'
 import { addressOf } from './remote.js'
 import { sweepEvery } from './sweeper.js'
 
@@ -93,7 +94,7 @@ export class ClientPort implements SessionHost {
   readonly turns: Turns
   readonly intakeTurns: Turns
   inFlight = 0
-  partialBytes = 0
+  readonly partialFrames: RequestMemory
   draining = false
   readonly #options: ClientPortOptions
   readonly #server: Server
@@ -113,6 +114,7 @@ export class ClientPort implements SessionHost {
     this.clock = options.clock
     this.crc32 = options.crc32
     this.limits = { ...DEFAULT_CLIENT_LIMITS, ...options.limits }
+    this.partialFrames = new RequestMemory(this.limits.maxPartialBytes, options.clock)
     this.metrics = options.metrics
     this.handler = options.handler
     this.turns = new Turns(options.clock)

@@ -6,6 +6,7 @@ import {
   type DecodedRequest,
   decodeRequest,
   type QueryCaller,
+  refusalError,
   requestIdOf,
   type ServerResponse,
   type Turns,
@@ -17,6 +18,7 @@ import {
 } from '@balsa/kv'
 import { BalsaError, ByteWriter, CLIENT_MAGIC, type Clock, commonVersion, type Crc32, FrameDecoder } from '@balsa/raft'
 import { Intake } from '../intake.js'
+import type { RequestHolder, RequestMemory } from '../request-memory.js'
 import type { ClientLimits } from './client-limits.js'
 import type { CutReason, MemberMetrics, Outcome, RequestKind } from '../metrics/member-metrics.js'
 import { addressOf } from './remote.js'
@@ -67,8 +69,8 @@ export interface SessionHost {
   readonly intakeTurns: Turns
   /** Requests without an answer, on all connections. */
   inFlight: number
-  /** Bytes of partial frames, on all connections. */
-  partialBytes: number
+  /** Of all connections. */
+  readonly partialFrames: RequestMemory
   /** No new requests are taken. */
   readonly draining: boolean
   /** The session has something to send at the end of this turn. */
@@ -83,6 +85,8 @@ const KEPT_BUFFER_BYTES = 64 * 1024
 
 /** Where users have to log in. A turn's worth of bytes is thousands of small frames, and each refusal costs more than an answer. */
 const STRANGER_FRAMES_PER_TURN = 16
+/** More than a login needs. What is longer is refused unread: a transaction of one frame may take a third of a second to decode. */
+const STRANGER_FRAME_BYTES = 8 * 1024
 const NOTHING = new Uint8Array(0)
 
 /** No more events are given to a connection while so much waits for its client: they are in the history. */
@@ -110,7 +114,7 @@ const outcomeOf = (answer: MemberAnswer): Outcome => {
 }
 
 /** One connection that speaks the Balsa client protocol: frames in, requests to the member, answers out in one write per turn. */
-export class ClientSession implements QueryCaller {
+export class ClientSession implements QueryCaller, RequestHolder {
   readonly socket: Socket
   readonly #host: SessionHost
   readonly #intake: Intake
@@ -132,7 +136,6 @@ export class ClientSession implements QueryCaller {
   #closed = false
   #ending = false
   #inFlight = 0
-  #partialBytes = 0
   #partialSinceMs: number | null = null
   #lastRequestMs: number
   /** Since when answers wait without any progress, and how much waited then. */
@@ -196,7 +199,8 @@ export class ClientSession implements QueryCaller {
       for (; left > 0 && !this.#closed; left--) {
         const body = this.#decoder.next()
         if (body === null) break
-        this.#frame(body)
+        if (isStranger && body.length > STRANGER_FRAME_BYTES) this.#turnAway(body)
+        else this.#frame(body)
       }
     } catch (error) {
       this.#protocolError(error, 0)
@@ -208,15 +212,23 @@ export class ClientSession implements QueryCaller {
   }
 
   #countPartial(arrived: number): void {
-    const { limits, clock } = this.#host
+    const { partialFrames, clock } = this.#host
     const bytes = this.#decoder.bufferedBytes
-    this.#host.partialBytes += bytes - this.#partialBytes
+    if (bytes === 0 && this.#partialSinceMs === null) return
     // Bytes that only add to a frame do not begin its time anew.
-    if (bytes === 0) this.#partialSinceMs = null
-    else if (this.#partialSinceMs === null || bytes <= arrived) this.#partialSinceMs = clock.now()
-    this.#partialBytes = bytes
-    if (bytes > 0 && this.#host.partialBytes > limits.maxPartialBytes)
-      this.#host.cut(this, 'memory', 'partial frames of all connections take too much memory')
+    if (this.#partialSinceMs === null || bytes <= arrived) {
+      partialFrames.hold(this, 0)
+      this.#partialSinceMs = bytes === 0 ? null : clock.now()
+    }
+    if (!partialFrames.hold(this, bytes)) this.evict()
+  }
+
+  evict(): void {
+    this.#host.cut(this, 'memory', 'partial frames of all connections take too much memory')
+  }
+
+  #turnAway(body: Uint8Array): void {
+    this.#send({ type: 'error', id: requestIdOf(body), error: wireError(this.#dismissed ? DISMISSED : refusalError('UNAUTHENTICATED')) })
   }
 
   #frame(body: Uint8Array): void {
@@ -448,7 +460,6 @@ export class ClientSession implements QueryCaller {
     this.#closed = true
     this.#loggingIn?.abort()
     this.#streams.close()
-    this.#host.partialBytes -= this.#partialBytes
-    this.#partialBytes = 0
+    this.#host.partialFrames.hold(this, 0)
   }
 }

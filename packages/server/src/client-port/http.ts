@@ -1,9 +1,11 @@
 import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { Turns } from '@balsa/kv'
 import { messageOf } from '@balsa/raft'
 import { CONSOLE_HEADERS, CONSOLE_HTML } from '../console/page.js'
 import type { HttpPath, MemberMetrics } from '../metrics/member-metrics.js'
+import { TurnBudget } from '../turn-budget.js'
 
 /** Whether the member may be sent traffic, and why not. */
 export interface Readiness {
@@ -109,6 +111,8 @@ export function createHttpServer(
   endWhatIsLate(server, answers)
   // Nobody listens for 'upgrade': who offers another protocol, as Java's client does with HTTP/2, is answered over this one.
   server.on('connect', (_request, socket) => socket.destroy())
+  // Node would answer these by itself, thousands in one go.
+  server.on('checkExpectation', ({ socket }: IncomingMessage) => socket.destroy())
   // The time-outs above are enforced only by a server that believes that it listens.
   server.emit('listening')
   return server
@@ -128,6 +132,8 @@ type Answers = WeakMap<Duplex, ServerResponse>
  */
 function oneAtATime(answers: Answers, handle: RequestListener): RequestListener {
   const waiting = new WeakMap<Duplex, (() => void)[]>()
+  const budget = new TurnBudget(() => performance.now())
+  const turns = new Turns({ defer: (callback) => void setImmediate(callback) })
   const next = (socket: Duplex): void => {
     const begin = waiting.get(socket)?.shift()
     if (begin === undefined) waiting.delete(socket)
@@ -141,7 +147,8 @@ function oneAtATime(answers: Answers, handle: RequestListener): RequestListener 
     response.once('close', () => setImmediate(next, socket))
     const begin = (): void => {
       answers.set(socket, response)
-      handle(request, response)
+      if (budget.isSpent) void turns.next().then(() => socket.destroyed || handle(request, response))
+      else handle(request, response)
     }
     const line = waiting.get(socket)
     if (line === undefined) {

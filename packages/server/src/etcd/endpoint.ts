@@ -92,8 +92,17 @@ function decode(type: MessageType, bytes: Uint8Array): object {
   }
 }
 
+/** None needs more than two keys, and an idle stream keeps its last one, uncounted. */
+const MAX_STREAMED_REQUEST_BYTES = 32 * 1024
+
+const streamedTooLarge = (): GrpcError =>
+  new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${MAX_STREAMED_REQUEST_BYTES} in a stream)`)
+
 async function* decoded(type: MessageType, requests: AsyncIterable<Uint8Array>): AsyncGenerator<object, void, undefined> {
-  for await (const bytes of requests) yield decode(type, bytes)
+  for await (const bytes of requests) {
+    if (bytes.length > MAX_STREAMED_REQUEST_BYTES) throw streamedTooLarge()
+    yield decode(type, bytes)
+  }
 }
 
 class GrpcCaller implements Caller {

@@ -10,7 +10,7 @@ import { parseGrpcTimeout } from '../grpc/timeout.js'
 import { fromJsonText, toJson, toJsonPieces } from '@balsa/proto'
 import type { MessageType } from '@balsa/proto'
 import { addressOf } from '../client-port/remote.js'
-import { RequestMemory } from '../request-memory.js'
+import { RequestMemory, UNCOUNTED_BYTES } from '../request-memory.js'
 import { type BidiEndpoint, EncodedAnswer, type Endpoint, type ServerStreamEndpoint, type Sink, type UnaryEndpoint } from './endpoint.js'
 import { etcdError, statusOfError } from './errors.js'
 import { JsonSplitter } from './json-stream.js'
@@ -146,7 +146,6 @@ export class Gateway {
       if (endpoint.kind !== 'unary') call.cancel(status)
       fail(response, status)
     } finally {
-      // Whoever reads the requests of a stream may never come back for more.
       hold(0)
       this.inFlight -= 1
     }
@@ -209,17 +208,14 @@ async function stream(endpoint: ServerStreamEndpoint | BidiEndpoint, request: In
 async function wholeBody(request: IncomingMessage, hold: Hold): Promise<string> {
   const chunks: Buffer[] = []
   let bytes = 0
-  try {
-    for await (const chunk of request as AsyncIterable<Buffer>) {
-      bytes += chunk.length
-      hold(bytes)
-      if (bytes > MAX_BODY_BYTES) throw tooLarge()
-      chunks.push(chunk)
-    }
-    return Buffer.concat(chunks).toString('utf8')
-  } finally {
-    hold(0)
+  for await (const chunk of request as AsyncIterable<Buffer>) {
+    bytes += chunk.length
+    hold(bytes)
+    if (bytes > MAX_BODY_BYTES) throw tooLarge()
+    chunks.push(chunk)
   }
+  if (bytes <= UNCOUNTED_BYTES) hold(0)
+  return Buffer.concat(chunks).toString('utf8')
 }
 
 async function* messagesOf(type: MessageType, request: IncomingMessage, hold: Hold): AsyncGenerator<object, void, undefined> {

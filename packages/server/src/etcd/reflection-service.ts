@@ -8,13 +8,18 @@ import { FILE_DESCRIPTORS } from '@balsa/proto'
 import { GrpcCode } from '../grpc/status.js'
 import type { FileDescriptor } from '@balsa/proto'
 import { bidi, type Endpoint, type Sink } from './endpoint.js'
+import { etcdError } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { untilEnd } from './stream-end.js'
+
+/** Anybody may ask, and each stream keeps an answer of hundreds of times its question until that is read. */
+const MAX_STREAMS = 256
 
 /** grpc.reflection: lets tools such as grpcurl find out which services there are, and what their messages look like. */
 export class ReflectionService {
   readonly #member: EtcdMember
   readonly #services: readonly string[]
+  #streams = 0
 
   /** `services`: full names of those that are served. */
   constructor(member: EtcdMember, services: readonly string[]) {
@@ -29,8 +34,10 @@ export class ReflectionService {
     ]
   }
 
-  info(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {
-    return untilEnd(this.#member, sink, this.#answerAll(requests, sink))
+  async info(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {
+    if (this.#streams >= MAX_STREAMS) throw etcdError('tooManyRequests')
+    this.#streams += 1
+    await untilEnd(this.#member, sink, this.#answerAll(requests, sink)).finally(() => (this.#streams -= 1))
   }
 
   async #answerAll(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {

@@ -9,6 +9,7 @@ import { ETCD_ERRORS } from './errors.js'
 import { KvService } from './kv-service.js'
 import { drawLeaseId, LeaseService } from './lease-service.js'
 import { MaintenanceService } from './maintenance-service.js'
+import { ReflectionService } from './reflection-service.js'
 import { etcdEndpoints } from './services.js'
 import { etcdMember, LocalStore, MEMBER } from './local-store.test-support.js'
 import { TestSink } from './sink.test-support.js'
@@ -126,6 +127,18 @@ it('a member that is asked to remove itself says that it is done, although it he
 it('an action on alarms that nobody knows is refused, and clears none', async () => {
   const asked = new MaintenanceService(etcdMember(store)).alarm({ action: 7, memberID: 0n, alarm: AlarmType.NOSPACE })
   await expect(asked).rejects.toMatchObject({ code: GrpcCode.INVALID_ARGUMENT })
+})
+
+it('reflection has room for so many streams, and again when one ends', async () => {
+  const service = new ReflectionService(etcdMember(store), [])
+  const silent = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => undefined) }) }
+  const sinks = Array.from({ length: 256 }, () => new TestSink<object>())
+  const [first] = sinks.map((sink) => service.info(silent, sink))
+  const brief = () => service.info((async function* () {})(), new TestSink())
+  await expect(brief()).rejects.toThrow('too many requests')
+  sinks[0]?.cancel(new GrpcError(GrpcCode.CANCELLED, 'gone'))
+  await first?.catch(() => undefined)
+  await brief()
 })
 
 describe('a snapshot', () => {

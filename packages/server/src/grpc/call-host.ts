@@ -11,6 +11,8 @@ export class CallHost {
   readonly requests: RequestMemory
   /** Whose request has not arrived, or whose handler has not settled. */
   openCalls = 0
+  /** Told of each response that has to wait for its client, with its bytes. */
+  onQueued: (bytes: number) => void = () => undefined
   readonly #byAddress = new Map<string, number>()
   readonly #onError: (error: unknown, path: string) => GrpcError | undefined
 

@@ -68,8 +68,24 @@ it('those that hold it for long give way to a new one', () => {
   const calls = Array.from({ length: 20 }, () => flooded(message))
   clock.advance(5000)
   expect(flooded(message).refused).toBe(false)
-  expect(calls[0]?.call.cancelled?.message).toBe('too many unfinished requests')
+  expect(calls[0]?.call.cancelled?.message).toMatch(/other requests need the memory/)
   expect(host.requests.bytes).toBeLessThanOrEqual(16 * MIB)
+})
+
+it('so do long requests whose handlers wait; short ones may wait for ever', () => {
+  const method = { kind: 'unary', handler: () => new Promise<Uint8Array>(() => undefined) } as const
+  const waiting = (bytes: number): GrpcCall => {
+    const { call } = flooded(Buffer.alloc(DEFAULT_GRPC_LIMITS.streamWindowBytes + 1), method)
+    const message = Buffer.alloc(5 + bytes)
+    message.writeUInt32BE(bytes, 1)
+    call.onData(message, 0, message.length, false)
+    call.onEnd()
+    return call
+  }
+  const calls = [waiting(100), ...Array.from({ length: 8 }, () => waiting(2 * MIB))]
+  clock.advance(5000)
+  calls.push(waiting(2 * MIB))
+  expect(calls.flatMap(({ cancelled }, at) => (cancelled === null ? [] : [at]))).toEqual([1])
 })
 
 it('a stream whose handler fails is cancelled, for whatever the handler has begun', async () => {

@@ -2,7 +2,7 @@ import type { Timer } from '@balsa/raft'
 import { Http2Code } from '../http2/errors.js'
 import type { FlatFields } from '../http2/hpack/decoder.js'
 import type { Remote, StreamConsumer } from '../http2/stream.js'
-import type { RequestHolder } from '../request-memory.js'
+import { type RequestHolder, UNCOUNTED_BYTES } from '../request-memory.js'
 import { checkedLength, MESSAGE_PREFIX_BYTES, MessageReader } from './message-reader.js'
 import { MessageQueue } from './message-queue.js'
 import { type MetadataEntry, type RequestMetadata, responseFields } from './metadata.js'
@@ -31,6 +31,8 @@ function prefixOf(length: number): Uint8Array {
 /** One for all: a connection may end with ten thousand calls, and each error would write down where it was made. */
 const GONE = new GrpcError(GrpcCode.CANCELLED, 'the client is gone')
 const NO_ROOM = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, 'too many unfinished requests')
+/** No refusal: its handler may have done what was asked. */
+const ENDED_FOR_ROOM = new GrpcError(GrpcCode.UNAVAILABLE, 'ended: other requests need the memory that this one has held for long')
 
 const cardinality = (text: string): GrpcError => new GrpcError(GrpcCode.INTERNAL, `grpc: cardinality violation: ${text}`)
 
@@ -204,8 +206,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   }
 
   evict(): void {
-    // One whose handler has its request keeps it all the same, and may be waiting for a lock.
-    if (this.#requests !== null || !this.#running) this.#giveUp(NO_ROOM)
+    this.#giveUp(this.#running ? ENDED_FOR_ROOM : NO_ROOM)
   }
 
   #onMessage(message: Uint8Array): void {
@@ -243,6 +244,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     let result: object | Promise<object | void>
     const request = this.#request as Uint8Array
     this.#request = null
+    if (this.#holds && this.#requests === null && request.length <= UNCOUNTED_BYTES) this.#countHeld()
     try {
       if (method.kind === 'unaryMessage' || method.kind === 'unary') result = method.handler(request, this)
       else if (method.kind === 'serverStreaming') result = method.handler(request, this)
@@ -310,13 +312,19 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
 
   /** To join the parts of a long one would hold everybody up. */
   #sendMessage(message: Uint8Array | readonly Uint8Array[]): boolean {
-    if (message instanceof Uint8Array) return this.#wire.send(prefixOf(message.length), message)
+    if (message instanceof Uint8Array) return this.#sendPart(prefixOf(message.length), message)
     let head = prefixOf(message.reduce((sum, { length }) => sum + length, 0))
     let isTaken = true
     for (const part of message) {
-      isTaken = this.#wire.send(head, part)
+      isTaken = this.#sendPart(head, part)
       head = NO_BYTES
     }
+    return isTaken
+  }
+
+  #sendPart(head: Uint8Array, part: Uint8Array): boolean {
+    const isTaken = this.#wire.send(head, part)
+    if (!isTaken) this.#host.onQueued(part.length)
     return isTaken
   }
 

@@ -320,36 +320,59 @@ describe.each([
   })
 })
 
-it('ends the connection for which most waits when all of them together do not read too much', async () => {
-  const server = createGrpcServer({
-    methods: METHODS,
-    clock: new NodeClock(),
-    limits: { maxAllQueuedBytes: 1_000_000, sweepIntervalMs: 10 },
-  })
+it('takes what comes late in a long turn in parts, and in its order', async () => {
+  // Every turn has lasted long, by this clock, when it is asked for the second time.
+  let skippedMs = 0
+  const real = new NodeClock()
+  const clock = { now: () => real.now() + (skippedMs += 21), setTimer: real.setTimer.bind(real), defer: real.defer.bind(real) }
+  const server = createGrpcServer({ methods: METHODS, clock, limits: { requestTimeoutMs: 3_600_000, sweepIntervalMs: 3_600_000 } })
   const listener = createServer((socket) => server.attach(socket))
   await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve))
-  const ask = async (parts: readonly string[]): Promise<ClientHttp2Session> => {
-    const session = connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`, { settings: { initialWindowSize: 0 } })
-    session.on('error', () => undefined)
-    await new Promise((resolve) => session.once('remoteSettings', resolve))
-    const headers = { ':method': 'POST', ':path': '/t.T/Parts', 'content-type': 'application/grpc', te: 'trailers' }
-    const answered = parts.map((part) => {
-      const stream = session.request(headers).on('error', () => undefined)
-      stream.end(prefixed(Buffer.from(part)))
-      return new Promise((resolve) => stream.once('response', resolve))
-    })
-    await Promise.all(answered)
-    return session
-  }
-  // One answer may be longer than all of them should be.
-  const alone = await ask(['x'.repeat(30)])
-  await new Promise((resolve) => alone.ping((...answer) => resolve(answer)))
-  expect(server.connections).toBe(1)
-  const greedy = await ask(['x'.repeat(20), 'x'.repeat(20)])
-  await new Promise<void>((resolve) => greedy.once('close', resolve))
-  await expect.poll(() => server.connections).toBe(1)
-  expect(alone.closed).toBe(false)
-  alone.destroy()
+  const sessions = [1, 2, 3].map(() => connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`))
+  const sent = prefixed(Buffer.from(Array.from({ length: 50_000 }, (_, at) => at).join()))
+  const echoes = sessions.map(async (session) => {
+    const stream = session.request({ ':method': 'POST', ':path': '/t.T/Echo', 'content-type': 'application/grpc', te: 'trailers' })
+    return Buffer.concat(await stream.end(sent).toArray()).equals(sent)
+  })
+  expect(await Promise.all(echoes)).toEqual([true, true, true])
+  for (const session of sessions) session.destroy()
   await server.close()
   listener.close()
 })
+
+it.each([10, 3_600_000])(
+  'ends the connection for which most waits when all together do not read too much (swept every %i ms)',
+  async (ms) => {
+    const server = createGrpcServer({
+      methods: METHODS,
+      clock: new NodeClock(),
+      limits: { maxAllQueuedBytes: 1_000_000, sweepIntervalMs: ms },
+    })
+    const listener = createServer((socket) => server.attach(socket))
+    await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve))
+    const ask = async (parts: readonly string[]): Promise<ClientHttp2Session> => {
+      const session = connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`, { settings: { initialWindowSize: 0 } })
+      session.on('error', () => undefined)
+      await new Promise((resolve) => session.once('remoteSettings', resolve))
+      const headers = { ':method': 'POST', ':path': '/t.T/Parts', 'content-type': 'application/grpc', te: 'trailers' }
+      const answered = parts.map((part) => {
+        const stream = session.request(headers).on('error', () => undefined)
+        stream.end(prefixed(Buffer.from(part)))
+        return new Promise((resolve) => stream.once('response', resolve).once('close', resolve))
+      })
+      await Promise.all(answered)
+      return session
+    }
+    // One answer may be longer than all of them should be.
+    const alone = await ask(['x'.repeat(30)])
+    await new Promise((resolve) => alone.ping((...answer) => resolve(answer)))
+    expect(server.connections).toBe(1)
+    const greedy = await ask(['x'.repeat(40), 'x'.repeat(40)])
+    await expect.poll(() => greedy.destroyed).toBe(true)
+    await expect.poll(() => server.connections).toBe(1)
+    expect(alone.closed).toBe(false)
+    alone.destroy()
+    await server.close()
+    listener.close()
+  },
+)

@@ -8,6 +8,7 @@ import type { Http2Stream } from '../http2/stream.js'
 import { Http2Transport, type TransportEvents } from '../http2/transport.js'
 import { remoteOf } from '../client-port/remote.js'
 import { sweepEvery } from '../client-port/sweeper.js'
+import { TurnBudget } from '../turn-budget.js'
 import { GrpcCall } from './call.js'
 import { CallHost } from './call-host.js'
 import { DEFAULT_GRPC_LIMITS, type GrpcLimits } from './limits.js'
@@ -44,9 +45,12 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
 }
 
 const TOO_MANY_CALLS = trailersOnly(GrpcCode.RESOURCE_EXHAUSTED, 'too many calls')
+/** A stream whose answer waits is no open call any more, and takes a KiB of the heap however short that answer is. */
+const MOST_WAITING_STREAMS = 2 ** 17
 
 class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   readonly intakeTurns: Turns
+  readonly turnBudget = new TurnBudget(() => this.#clock.now())
   readonly #options: GrpcServerOptions
   readonly #limits: GrpcLimits
   readonly #clock: Clock
@@ -55,6 +59,8 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   #dirty: Http2Transport[] = []
   #sweeper: Timer | null = null
   #draining = false
+  /** Of responses that began to wait since all were counted. */
+  #newlyQueuedBytes = 0
   #whenEmpty: (() => void)[] = []
 
   constructor(options: GrpcServerOptions) {
@@ -63,6 +69,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     this.#clock = options.clock
     this.intakeTurns = new Turns(this.#clock)
     this.#host = new CallHost(options.clock, this.#limits, options.onError ?? (() => undefined))
+    this.#host.onQueued = (bytes) => this.#queued(bytes)
   }
 
   get connections(): number {
@@ -152,22 +159,43 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
 
   #sweep(): void {
     const nowMs = this.#clock.now()
-    let queued = 0
-    for (const transport of this.#transports) {
-      transport.tick(nowMs)
-      queued += transport.connection.queuedBytes
-    }
-    if (queued > this.#limits.maxAllQueuedBytes) this.#endSlowest(queued)
+    for (const transport of this.#transports) transport.tick(nowMs)
+    this.#endSlowest()
   }
 
-  /** As many as it takes: hundreds of them can ask for more between two sweeps than one holds. */
-  #endSlowest(queuedBytes: number): void {
-    let queued = queuedBytes
-    for (const transport of [...this.#transports].sort((a, b) => b.connection.queuedBytes - a.connection.queuedBytes)) {
+  /** Of all that may wait for clients. */
+  get #littleBytes(): number {
+    return this.#limits.maxAllQueuedBytes / 16
+  }
+
+  get #streamBytes(): number {
+    return this.#limits.maxAllQueuedBytes / MOST_WAITING_STREAMS
+  }
+
+  #weightOf({ queuedBytes, openStreams }: Http2Connection): number {
+    return queuedBytes === 0 ? 0 : queuedBytes + openStreams * this.#streamBytes
+  }
+
+  /** Between two sweeps clients can ask for gigabytes. */
+  #queued(bytes: number): void {
+    this.#newlyQueuedBytes += bytes + this.#streamBytes
+    if (this.#newlyQueuedBytes < this.#littleBytes) return
+    this.#newlyQueuedBytes = 0
+    // Not in the midst of a call, whose connection it may be.
+    process.nextTick(() => this.#endSlowest())
+  }
+
+  /** As many as it takes to get below the limit. */
+  #endSlowest(): void {
+    let queued = 0
+    for (const { connection } of this.#transports) queued += this.#weightOf(connection)
+    if (queued <= this.#limits.maxAllQueuedBytes) return
+    for (const transport of [...this.#transports].sort((a, b) => this.#weightOf(b.connection) - this.#weightOf(a.connection))) {
       const { connection } = transport
-      const isOneAnswer = connection.queuedBytes === queued && connection.openStreams === 1
+      // Others have a few bytes on their way at any moment.
+      const isOneAnswer = connection.openStreams === 1 && queued - this.#weightOf(connection) < this.#littleBytes
       if (queued <= this.#limits.maxAllQueuedBytes || isOneAnswer) return
-      queued -= connection.queuedBytes
+      queued -= this.#weightOf(connection)
       connection.close(Http2Code.ENHANCE_YOUR_CALM, 'too many answers wait to be read')
       transport.touch()
     }

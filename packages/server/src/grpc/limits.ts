@@ -9,8 +9,8 @@ export interface GrpcLimits extends Http2Limits {
   /** Responses of one stream that wait for the client: a handler that sends more ends its call with RESOURCE_EXHAUSTED. */
   readonly maxQueuedBytes: number
   /**
-   * Responses of all connections that wait for their clients: above it, the connections for which most waits are ended, unless it is all
-   * for one answer.
+   * Responses of all connections that wait for their clients: above it, the connections for which most waits are ended, unless nearly
+   * all is for one answer.
    */
   readonly maxAllQueuedBytes: number
   /**

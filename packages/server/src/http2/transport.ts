@@ -2,7 +2,10 @@ import type { Socket } from 'node:net'
 import type { Turns } from '@balsa/kv'
 import type { Clock, Timer } from '@balsa/raft'
 import { Intake } from '../intake.js'
+import type { TurnBudget } from '../turn-budget.js'
 import type { Http2Connection } from './connection.js'
+
+const LATE_BYTES = 8 * 1024
 
 export interface TransportLimits {
   /** Responses that wait for the client above which its requests are no longer read. */
@@ -16,6 +19,7 @@ export interface TransportLimits {
 export interface TransportEvents {
   /** Of connections that send much. */
   readonly intakeTurns: Turns
+  readonly turnBudget: TurnBudget
   /** There is something to send at the end of this turn. */
   needsFlush(transport: Http2Transport): void
   /** The socket is closed. Called once. */
@@ -35,6 +39,8 @@ export class Http2Transport {
   readonly #events: TransportEvents
   #flushScheduled = false
   #blocked = false
+  /** Read, and waiting for a turn. */
+  #late: Buffer | null = null
   /** Since when the socket has taken nothing, and what it held then. */
   #stuckSinceMs: number | null = null
   #stuckBytes = 0
@@ -57,8 +63,27 @@ export class Http2Transport {
   }
 
   receive(chunk: Buffer): void {
+    if (this.#late !== null) this.#late = Buffer.concat([this.#late, chunk])
+    else if (this.#events.turnBudget.isSpent) this.#putOff(chunk)
+    else {
+      this.#take(chunk)
+      this.#intake.took(chunk.length)
+    }
+  }
+
+  /** While requests are costly, a turn has room for a part of what was read: some hundred of them, if they are small. */
+  #putOff(chunk: Buffer): void {
+    this.#late = chunk
+    this.#intake.rest(() => {
+      const late = this.#late ?? chunk
+      this.#late = null
+      this.#take(late.subarray(0, LATE_BYTES))
+      if (late.length > LATE_BYTES) this.#putOff(late.subarray(LATE_BYTES))
+    })
+  }
+
+  #take(chunk: Buffer): void {
     this.connection.receive(chunk, this.#clock.now())
-    this.#intake.took(chunk.length)
     this.#afterInput()
   }
 
