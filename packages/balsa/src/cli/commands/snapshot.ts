@@ -183,8 +183,8 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
   const others = initialCluster === undefined ? {} : { others: `--initial-cluster ${initialCluster}` }
   return (
     `${escapeControl(dataDir)} is member ${name} of the new cluster ${formatId(clusterId)} (${members.map((one) => one.name).join(', ')}), with ${textOf(path, saved)}` +
+    'Clients of the old cluster must be restarted: one that keeps its session can lose writes if the cluster id is the same as before.\n' +
     `${members.length > 1 ? 'Restore the same file for each of the others, with the same --initial-cluster. ' : ''}Then start it with its addresses:\n` +
-    `  ${startCommand(member, { secure, dataDir, ...others })}\n` +
-    'Restart all clients of the old cluster first: one that goes on with its session can lose writes if the cluster id is the same as before.\n'
+    `  ${startCommand(member, { secure, dataDir, ...others })}\n`
   )
 }
