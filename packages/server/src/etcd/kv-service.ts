@@ -67,18 +67,24 @@ export class KvService {
 
   /** The same message, made while it is read. Made in one go, some hundred thousand pairs take as long as an election time-out. */
   longRange(request: RangeRequest, caller?: QueryCaller): Promise<EncodedAnswer> {
-    const pairs: Uint8Array[] = []
     return this.#whileHeld(async (hold) => {
-      const visit = (entries: readonly KeyEntry[]): void => {
-        const part = encodeRangeResponse({ kvs: entries.map(pairOfEntry) })
-        pairs.push(part)
-        hold(part.length)
-      }
-      const answer = await this.#member.scan(rangeToModel(request), request.serializable, visit, caller)
+      const { answer, pieces } = await this.#scanEncoded(request, hold, caller)
       const { header, more, count } = this.#found(answer)
-      const parts = [encodeRangeResponse({ header }), ...pairs, encodeRangeResponse({ more, count })]
+      const parts = [encodeRangeResponse({ header }), ...pieces, encodeRangeResponse({ more, count })]
       return new EncodedAnswer(parts, decodedRange(parts))
     })
+  }
+
+  /** The pairs as bytes: as objects they would take many times what they count for, and on the heap, until the client has read them. */
+  async #scanEncoded(request: RangeRequest, hold: (bytes: number) => void, caller?: QueryCaller) {
+    const pieces: Uint8Array[] = []
+    const visit = (entries: readonly KeyEntry[]): void => {
+      if (entries.length === 0) return
+      const piece = encodeRangeResponse({ kvs: entries.map(pairOfEntry) })
+      pieces.push(piece)
+      hold(piece.length)
+    }
+    return { answer: await this.#member.scan(rangeToModel(request), request.serializable, visit, caller), pieces }
   }
 
   /** `hold` is told of the bytes that an answer takes until it has been made. It throws when all of them take too many. */
@@ -101,16 +107,8 @@ export class KvService {
 
   /** The same answer in parts; the last one has header, count and `more`. */
   rangeStream(request: RangeRequest, sink: Sink<{ readonly rangeResponse: RangeResponseInit }>): Promise<void> {
-    // As bytes: as objects they would take many times what they count for, and on the heap, for as long as the client does not read.
-    const pieces: Uint8Array[] = []
     return this.#whileHeld(async (hold) => {
-      const visit = (entries: readonly KeyEntry[]): void => {
-        if (entries.length === 0) return
-        const piece = encodeRangeResponse({ kvs: entries.map(pairOfEntry) })
-        pieces.push(piece)
-        hold(piece.length)
-      }
-      const answer = await this.#member.scan(rangeToModel(request), request.serializable, visit, sink)
+      const { answer, pieces } = await this.#scanEncoded(request, hold, sink)
       for (const piece of pieces) {
         if (!sink.send({ rangeResponse: { kvs: decodeRangeResponse(piece).kvs } })) await sink.writable()
         await this.#member.turns.next()
