@@ -2,7 +2,7 @@ import {
   asIndex,
   asMemberId,
   asTerm,
-  type BalsaError,
+  BalsaError,
   type Configuration,
   foundingConfiguration,
   ManualClock,
@@ -11,7 +11,7 @@ import {
   type ReplicaStatus,
   SeededRandom,
 } from '@balsa/raft'
-import { encodeCommand, KvStateMachine, type MemberStatus } from '@balsa/kv'
+import { encodeCommand, KvStateMachine, type AdminRequest, type MemberStatus } from '@balsa/kv'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { AdminRequests, type AdminRequestsOptions, describeAdmin } from './admin-requests.js'
 
@@ -36,6 +36,7 @@ let configuration: Configuration
 let peers: PeerReplication[]
 let asked: { changes: readonly MembershipChange[]; force: boolean | undefined }[]
 let transfers: (number | null)[]
+let failingTransfers: number
 let machine: KvStateMachine
 const clock = new ManualClock(1100)
 
@@ -47,6 +48,7 @@ const replica: AdminRequestsOptions['replica'] = {
   },
   transferLeadership: async (target = null) => {
     transfers.push(target)
+    if (failingTransfers-- > 0) throw new BalsaError('TRANSFER_FAILED', 'the target did not take over in time')
     return target ?? two
   },
 }
@@ -62,7 +64,7 @@ const store: AdminRequestsOptions['store'] = {
     return result
   },
 }
-const requests = new AdminRequests({
+const options: AdminRequestsOptions = {
   replica,
   clock,
   random: new SeededRandom(1),
@@ -72,7 +74,8 @@ const requests = new AdminRequests({
   hashMarks,
   store,
   divergence: () => null,
-})
+}
+const requests = new AdminRequests(options)
 
 beforeEach(() => {
   role = 'leader'
@@ -81,6 +84,7 @@ beforeEach(() => {
   peers = [peer(2), peer(3, { lastContactMs: 100, lag: 7 })]
   asked = []
   transfers = []
+  failingTransfers = 0
   machine = new KvStateMachine()
 })
 
@@ -171,6 +175,21 @@ describe('AdminRequests', () => {
     await requests.handle({ type: 'change', changes: [{ type: 'remove', id: one }], force: false })
     expect(asked).toHaveLength(2)
     expect(transfers).toEqual([null, null])
+  })
+
+  it.each<[string, AdminRequest, number, number, string, number]>([
+    ['a removal', { type: 'change', changes: [{ type: 'remove', id: one }], force: false }, 2, 500, 'NOT_LEADER', 3],
+    ['a transfer to anybody', { type: 'transfer', target: null }, 1, 500, 'done', 2],
+    ['not for ever', { type: 'transfer', target: null }, 9, 5000, 'TRANSFER_FAILED', 3],
+    ['not beyond the deadline', { type: 'transfer', target: null }, 9, 250, 'TRANSFER_FAILED', 2],
+    ['not to one who was named', { type: 'transfer', target: 3 }, 1, 500, 'TRANSFER_FAILED', 1],
+  ])('try a hand-over again that has failed: %s', async (_, request, failures, requestTimeoutMs, code, attempts) => {
+    failingTransfers = failures
+    const time = new ManualClock()
+    const ended = codeOf(new AdminRequests({ ...options, clock: time, requestTimeoutMs }).handle(request))
+    do await new Promise((resolve) => setImmediate(resolve))
+    while (time.step())
+    expect([await ended, transfers.length]).toEqual([code, attempts])
   })
 
   it('transfer leadership, and know when there is nothing to do', async () => {

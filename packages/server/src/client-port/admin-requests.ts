@@ -30,6 +30,8 @@ export interface AdminRequestsOptions {
 
 /** A member that was not heard for so many election time-outs is called silent. */
 const SILENT_AFTER_TIMEOUTS = 2
+/** Each attempt holds up writes for an election time-out. */
+const HAND_OVER_ATTEMPTS = 3
 
 /**
  * What operators and other members ask. Only the leader answers, except for what a member knows of itself; everybody else says where it is.
@@ -87,7 +89,23 @@ export class AdminRequests {
   async #transfer(target: number | null): Promise<number> {
     const { replica, clock, requestTimeoutMs } = this.#options
     if (target === replica.status().id) return target
-    return replica.transferLeadership(target === null ? null : asMemberId(target), { untilMs: clock.now() + requestTimeoutMs })
+    return target === null ? this.#handOver() : replica.transferLeadership(asMemberId(target), { untilMs: clock.now() + requestTimeoutMs })
+  }
+
+  /** To anybody. A transfer is given up after an election time-out, which one slow sync can take: that is no answer to an operator. */
+  async #handOver(): Promise<MemberId> {
+    const { replica, clock, requestTimeoutMs, electionTimeoutMs } = this.#options
+    const untilMs = clock.now() + requestTimeoutMs
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await replica.transferLeadership(null, { untilMs })
+      } catch (error) {
+        const isTimeLeft = clock.now() + 2 * electionTimeoutMs <= untilMs
+        if (!(error instanceof BalsaError && error.code === 'TRANSFER_FAILED' && attempt < HAND_OVER_ATTEMPTS && isTimeLeft)) throw error
+      }
+      // What was held up is written meanwhile, and who was silent is heard again.
+      await new Promise<void>((resolve) => clock.setTimer(electionTimeoutMs, resolve))
+    }
   }
 
   async #change(changes: readonly MembershipChange[], force: boolean): Promise<AdminAnswer> {
@@ -95,7 +113,7 @@ export class AdminRequests {
     const { id, configuration } = replica.status()
     if (changes.some((change) => leaves(change, id)) && configuration.voters.length > 1) {
       // Whoever takes over makes the change: so the cluster is never without a leader for an election's time.
-      const leaderId = await replica.transferLeadership(null, { untilMs: clock.now() + requestTimeoutMs })
+      const leaderId = await this.#handOver()
       throw new BalsaError('NOT_LEADER', `member ${leaderId} leads now, and makes the change`, { leaderId })
     }
     const named = this.#withIds(changes)
