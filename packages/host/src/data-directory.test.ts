@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { Server } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -121,6 +122,28 @@ describe('openDataDirectory', () => {
     expect(fs.readdirSync(path)).toEqual([expect.stringContaining(`lock-${process.pid}-`)])
     expect((await startHolder(path)).answer).toMatch(new RegExp(`^LOCKED .*process ${process.pid}`))
     await directory.close()
+  })
+
+  it('stays locked by a worker of node:cluster that was told to disconnect, and still runs', async () => {
+    const [path, program] = [join(root, 'data'), join(root, 'program.mjs')]
+    const text = `
+      import cluster from 'node:cluster'
+      import { openDataDirectory } from ${JSON.stringify(new URL('../dist/data-directory.js', import.meta.url).href)}
+      if (cluster.isPrimary) {
+        const worker = cluster.fork()
+        worker.once('message', () => worker.disconnect()).once('disconnect', () => console.log('disconnected'))
+      } else {
+        await openDataDirectory(${JSON.stringify(path)})
+        process.stdin.resume()
+        process.send('locked')
+      }`
+    fs.writeFileSync(program, text)
+    const child = spawn(process.execPath, [program], { stdio: ['pipe', 'pipe', 'inherit'] })
+    await once(child.stdout, 'data')
+    const second = await openDataDirectory(path, noPause).catch((error: unknown) => error)
+    child.stdin.end()
+    await once(child, 'exit')
+    expect(second).toMatchObject({ code: 'LOCKED' })
   })
 
   it('of many that start at the same moment, at most one wins, and one that comes alone does', async () => {

@@ -125,7 +125,8 @@ class Claim {
     try {
       await new Promise<void>((listening, failed) => {
         server.once('error', failed)
-        server.listen(socketPath(directory, name, handle), listening)
+        // In a worker of `node:cluster` the socket would be the primary's otherwise, and closed when the worker is told to disconnect.
+        server.listen({ path: socketPath(directory, name, handle), exclusive: true }, listening)
       })
     } catch (cause) {
       await handle?.close()
