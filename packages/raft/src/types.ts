@@ -105,3 +105,10 @@ export interface Identity {
   readonly clusterId: number
   readonly memberId: MemberId
 }
+
+/**
+ * The same bytes, not of a class of their platform. Node's `Buffer` means something else by `slice` and `toString`, and its views are made
+ * several times more slowly.
+ */
+export const plainBytes = (bytes: Uint8Array): Uint8Array =>
+  bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)

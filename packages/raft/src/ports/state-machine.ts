@@ -7,6 +7,7 @@ export interface AppliedCommand {
   readonly term: Term
   /** Cluster time in ms, stamped by the leader and never decreasing: the only clock `apply` may use. */
   readonly timeMs: number
+  /** The bytes belong to the log: they may be kept, but not changed. Never a `Buffer`, whatever was proposed. */
   readonly command: Uint8Array
 }
 

@@ -3,7 +3,7 @@ import { BalsaError, invariant, messageOf } from '../errors.js'
 import type { Clock } from '../ports/clock.js'
 import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../types.js'
-import { asIndex, EntryType, ZERO_INDEX, ZERO_TERM } from '../types.js'
+import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../types.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { ProposalTable } from './proposals.js'
 
@@ -262,7 +262,8 @@ export class ApplyLoop<Result> {
       index++
       invariant(entry.index === index, 'entries are applied in order, without a gap', { index: entry.index, expected: index })
       if (entry.type === EntryType.command) {
-        commands.push({ index: entry.index, term: entry.term, timeMs: entry.timeMs, command: entry.payload })
+        // The leader has the object that was proposed, the others what they have read: no machine may be able to tell.
+        commands.push({ index: entry.index, term: entry.term, timeMs: entry.timeMs, command: plainBytes(entry.payload) })
       }
     }
     invariant(index <= this.#commitIndex, 'only committed entries are applied', { index, commitIndex: this.#commitIndex })

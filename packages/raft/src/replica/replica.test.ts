@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { BalsaError } from '../errors.js'
 import { asMemberId } from '../types.js'
 import type { ReplicaEvent } from './events.js'
@@ -23,6 +23,25 @@ describe('a cluster of one', () => {
     expect(await cluster.run(leader.replica.read('words'))).toEqual(['a', 'b'])
     await cluster.close()
     expect(cluster.clock.pending).toBe(0)
+  })
+
+  it('applies plain bytes, as followers do, whatever class they were proposed in', async () => {
+    const cluster = await TestReplicas.open(1)
+    const { replica, machine } = await cluster.leader()
+    const apply = vi.spyOn(machine, 'apply')
+    await cluster.run(replica.propose(new (class extends Uint8Array {})([0, 97, 0]).subarray(1, 2)))
+    const command = apply.mock.calls[0]?.[0][0]?.command
+    expect([command?.constructor, machine.words]).toEqual([Uint8Array, ['a']])
+    await cluster.close()
+  })
+
+  it('is not misled by what only JavaScript can give it', async () => {
+    const cluster = await TestReplicas.open(1)
+    const { replica } = await cluster.leader()
+    expect(await outcomeOf(replica.waitFor('leader' as never))).toBe('INVALID/refused')
+    await cluster.run(replica.close(null as never))
+    expect(replica.status().state).toBe('closed')
+    await cluster.close()
   })
 
   it('answers nothing before its own disk has it', async () => {

@@ -343,7 +343,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * - `leader-known`: this member knows who leads its term.
    * - `is-leader`: it leads.
    * - `caught-up`: it has applied everything that was committed when it asked a leader that a majority confirmed: it is ready to serve.
-   * Refused: STOPPED, ABORTED, DEADLINE.
+   * Refused: INVALID (no such condition), STOPPED, ABORTED, DEADLINE.
    */
   async waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<void> {
     const { core } = this.#driver
@@ -354,6 +354,10 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
         return this.#until(() => core.role === 'leader', options)
       case 'caught-up':
         return this.#untilCaughtUp(this.#absolute(options))
+      default:
+        throw new BalsaError('INVALID', `there is no condition "${String(condition)}"`, {
+          hint: 'Take leader-known, is-leader or caught-up.',
+        })
     }
   }
 
@@ -423,7 +427,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * (a state machine that is in the middle of `apply` or `restore` is waited for). Safe at any moment and any number of times.
    */
   close(options: CloseOptions = {}): Promise<void> {
-    this.#closing ??= this.#close(options)
+    // As a callback it is given null, and must not remember a TypeError for ever.
+    this.#closing ??= this.#close(options ?? {})
     return this.#closing
   }
 

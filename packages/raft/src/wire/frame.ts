@@ -6,6 +6,7 @@
  * A length of zero, a length above the receiver's limit and a wrong checksum are MALFORMED: after that nothing on the connection can be
  * trusted, so it must be closed.
  */
+import { plainBytes } from '../types.js'
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import { ByteWriter } from './bytes.js'
@@ -124,7 +125,7 @@ export class FrameDecoder {
     const rest = this.started ? piece : this.#matchMagic(piece)
     if (rest.length === 0) return
     if (this.#start === this.#end) {
-      this.#buffer = plain(rest)
+      this.#buffer = plainBytes(rest)
       this.#start = 0
       this.#end = rest.length
       this.#owned = false
@@ -213,10 +214,6 @@ export class FrameDecoder {
     throw this.#failure
   }
 }
-
-/** Not of a class of its platform: its views, and their views, would be of it too, and such are made several times more slowly. */
-const plain = (bytes: Uint8Array): Uint8Array =>
-  bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
 
 function readU32(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16)
