@@ -1,5 +1,7 @@
+import { execFile } from 'node:child_process'
 import { access, mkdir, readdir, readlink, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { Member, parseConfig } from '@balsa/server'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
@@ -24,6 +26,17 @@ describe('openStore', () => {
       await store.close()
       await store.close()
     }
+  })
+
+  it('takes an import that is large enough for the thread that writes, from a script on the command line', async () => {
+    const program = `
+      import { openStore } from ${JSON.stringify(new URL('../dist/index.js', import.meta.url).href)}
+      const store = await openStore({ dataDir: ${JSON.stringify(dataDir)} })
+      const puts = (round) => Array.from({ length: 128 }, (_, at) => ({ type: 'put', key: at + '/' + round, value: 'v' }))
+      await Promise.all(Array.from({ length: 200 }, (_, round) => store.transaction({ success: puts(round) })))
+      await store.close()
+      console.log('closed')`
+    expect((await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program])).stdout).toBe('closed\n')
   })
 
   it('belongs to one opener at a time, and is free after close', async () => {

@@ -171,7 +171,9 @@ export class WriterThread {
     const turn = newTurn()
     const workerData: ThreadData = { ...file, engine, tables: TABLES, buffered: TABLES.indexOf(BUFFERED_TABLE), turn }
     const tools = Object.entries(TOOLS).map(([name, tool]) => `${name}: ${String(tool)}`)
-    this.#worker = new Worker(`(${String(runThread)})(require, { ${tools.join(', ')} })`, { eval: true, workerData })
+    // Not `require`: under `node --input-type=module` this text is taken for a module, too.
+    const load = `process.getBuiltinModule('node:module').createRequire(process.execPath)`
+    this.#worker = new Worker(`(${String(runThread)})(${load}, { ${tools.join(', ')} })`, { eval: true, workerData })
     // Nobody but who waits for it keeps the process alive.
     this.#worker.unref()
     if (turns.size === 0) process.on('exit', endTurns)

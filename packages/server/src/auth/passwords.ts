@@ -121,7 +121,7 @@ export class Passwords {
   }
 
   #start(): Worker {
-    const worker = new Worker(`(${String(runThread)})(require, ${KEY_BYTES})`, { eval: true })
+    const worker = new Worker(`(${String(runThread)})(process.getBuiltinModule, ${KEY_BYTES})`, { eval: true })
     worker.on('message', (key: Uint8Array) => {
       const done = this.#underWay
       done?.resolve(key)
