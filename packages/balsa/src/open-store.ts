@@ -80,6 +80,7 @@ export async function openStore(options: OpenStoreOptions): Promise<KeyValueStor
       {
         propose: (command, call) => replica.propose(command, call),
         watches: machine.watches,
+        closed: replica.closed,
         readWithAge: (query, call) => replica.readWithAge(query, call),
       },
       {

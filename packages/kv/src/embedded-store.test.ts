@@ -1,5 +1,5 @@
 import { type AppliedCommand, asIndex, asTerm, BalsaError, type ErrorCode, ManualClock, SeededRandom } from '@balsa/raft'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { type EmbeddedReplica, EmbeddedStore, type EmbeddedStoreOptions } from './embedded-store.js'
 import type { KvAnswer, KvQuery } from './kv-queries.js'
 import { KvStateMachine } from './kv-state-machine.js'
@@ -12,6 +12,10 @@ type Fault = { readonly code: ErrorCode; readonly applied?: boolean } | 'hang'
 class ScriptedReplica implements EmbeddedReplica {
   readonly machine = new KvStateMachine()
   readonly watches = this.machine.watches
+  fail: (error: BalsaError) => void = () => undefined
+  readonly closed = new Promise<BalsaError | null>((resolve) => {
+    this.fail = resolve
+  })
   faults: Fault[] = []
   readFaults: ErrorCode[] = []
   proposals = 0
@@ -194,6 +198,32 @@ describe('EmbeddedStore', () => {
       await events.next()
     }
     await expect(theProgram()).rejects.toMatchObject({ code: 'COMPACTED', stack: expect.stringContaining('theProgram') })
+  })
+
+  it('ends its watches, also later ones, with the error that has stopped its replica', async () => {
+    const { clock, replica, store, settle, outcome } = setup()
+    const events = store.watch('a', { fromRevision: 1 })[Symbol.asyncIterator]()
+    await settle(store.put('a', '1'))
+    await settle(events.next())
+    replica.fail(new BalsaError('IO_ERROR', 'scripted'))
+    const ends = [events, store.watch('b')[Symbol.asyncIterator]()].map((each) => each.next().catch((error: unknown) => error))
+    await clock.advanceAsync(1)
+    expect(
+      await outcome(Promise.race([Promise.all(ends), new Promise((resolve) => clock.setTimer(1, () => resolve('open')))])),
+    ).toMatchObject([{ code: 'IO_ERROR' }, { code: 'IO_ERROR' }])
+  })
+
+  it('tells a long read that its caller has given up', async () => {
+    const { clock, replica, store, outcome } = setup()
+    const read = vi.spyOn(replica, 'readWithAge').mockReturnValue(new Promise(() => undefined))
+    const stop = new AbortController()
+    const asked = outcome(store.range({ prefix: '' }, { signal: stop.signal }))
+    const cancelled = (): unknown => read.mock.calls.map(([query]) => query.type === 'scan' && query.caller?.cancelled !== null)
+    clock.runDue()
+    expect(cancelled()).toEqual([false])
+    stop.abort()
+    expect(await asked).toBe('ABORTED refused')
+    expect(read.mock.calls).toMatchObject([[{ caller: { cancelled: expect.anything() } }, {}]])
   })
 
   it('closes what it was given, once', async () => {

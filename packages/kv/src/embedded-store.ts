@@ -2,7 +2,7 @@ import { BalsaError, type Clock, invariant, type Random, type Timer } from '@bal
 import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest, WatchAttempt, WatchHandlers } from './calls/backend.js'
 import { SessionStore, type SessionStoreOptions } from './calls/session-store.js'
 import { clientAnswer, inSlices } from './client-answers.js'
-import type { GetAnswer, KvAnswer, KvQuery } from './kv-queries.js'
+import type { GetAnswer, KvAnswer, KvQuery, QueryCaller } from './kv-queries.js'
 import { DEFAULT_TXN_OPERATIONS } from './limits.js'
 import type { ClientQuery } from './protocol/queries.js'
 import type { ReadMode } from './protocol/read-mode.js'
@@ -19,6 +19,8 @@ export interface EmbeddedReplica {
   /** Of the state machine. */
   readonly watches: WatchHub
   readWithAge(query: KvQuery, options: ReadMode): Promise<{ readonly answer: KvAnswer; readonly ageMs: number }>
+  /** Resolves to the fatal error when one stops it. Without this nobody tells the watches: they ask the replica nothing. */
+  readonly closed?: Promise<BalsaError | null>
 }
 
 export interface EmbeddedStoreOptions extends Omit<SessionStoreOptions, 'attemptTimeoutMs'> {
@@ -62,6 +64,7 @@ class EmbeddedBackend implements StoreBackend {
   readonly #streams: WatchStreams
   #nextWatch = 1
   #progressTimer: Timer | null = null
+  #fatal: BalsaError | null = null
   #failures = 0
   #notBeforeMs = 0
 
@@ -80,24 +83,28 @@ class EmbeddedBackend implements StoreBackend {
       turns: new Turns(clock),
     }
     this.#streams = new WatchStreams({ watches: replica.watches, barrier }, connection, Number.POSITIVE_INFINITY)
+    void replica.closed?.then((error) => {
+      this.#fatal = error
+      if (error !== null) this.#endWatches(error)
+    })
   }
 
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
-    let listening = true
-    this.#answer(request).then(
+    const caller: { cancelled: object | null } = { cancelled: null }
+    this.#answer(request, caller).then(
       (answer) => {
         this.#failures = 0
-        if (listening) handlers.onAnswer(answer)
+        if (caller.cancelled === null) handlers.onAnswer(answer)
       },
       (error: unknown) => {
         const known = error instanceof BalsaError ? error : new BalsaError('OUTCOME_UNKNOWN', 'the replica failed', { cause: error })
         const retryAfterMs = this.#retryAfterMs(known)
-        if (listening) handlers.onError(known, retryAfterMs)
+        if (caller.cancelled === null) handlers.onError(known, retryAfterMs)
       },
     )
     return {
       cancel: () => {
-        listening = false
+        caller.cancelled = request
         return false
       },
       silent: () => 0,
@@ -109,6 +116,7 @@ class EmbeddedBackend implements StoreBackend {
     const isFirst = this.#watchers.size === 0
     this.#watchers.set(id, handlers)
     this.#clock.defer(() => {
+      if (this.#fatal !== null) this.#endWatches(this.#fatal)
       if (this.#watchers.has(id)) this.#streams.open(id, request, credit)
     })
     if (isFirst) this.#progress()
@@ -119,6 +127,14 @@ class EmbeddedBackend implements StoreBackend {
         this.#streams.cancel(id)
       },
       silent: () => 0,
+    }
+  }
+
+  #endWatches(error: BalsaError): void {
+    this.#streams.close()
+    for (const [id, handlers] of [...this.#watchers]) {
+      this.#forget(id)
+      handlers.onError(error, null)
     }
   }
 
@@ -140,7 +156,7 @@ class EmbeddedBackend implements StoreBackend {
     if (response.type !== 'error') return
     this.#forget(response.id)
     const error = errorFromWire(response.error)
-    handlers?.onError(error, FINAL.has(error.code) ? null : this.#retryAfterMs(error))
+    handlers?.onError(error, this.#retryAfterMs(error))
   }
 
   close(): Promise<void> {
@@ -149,13 +165,13 @@ class EmbeddedBackend implements StoreBackend {
     return this.#onClose()
   }
 
-  async #answer(request: StoreRequest): Promise<StoreAnswer> {
+  async #answer(request: StoreRequest, caller: QueryCaller): Promise<StoreAnswer> {
     if (request.type === 'write') return { type: 'result', result: (await this.#replica.propose(request.command, {})).result }
     if (request.type === 'status' || request.type === 'admin')
       throw new BalsaError('INVALID', `an embedded store has no ${request.type} of its own: ask the replica`)
     const { consistency, maxStaleMs } = request
     const mode = { consistency, ...(maxStaleMs === undefined ? {} : { maxStaleMs }) }
-    if (request.type === 'query') return this.#query(request.query, mode)
+    if (request.type === 'query') return this.#query(request.query, mode, caller)
     const { answer, ageMs } = await this.#replica.readWithAge({ type: 'get', key: request.key }, mode)
     invariant(answer.type === 'get', 'the state machine answers the query that it was asked')
     const { revision, record } = answer
@@ -164,8 +180,9 @@ class EmbeddedBackend implements StoreBackend {
     return { type: 'value', revision, ageMs: knownAge(ageMs), record: own }
   }
 
-  async #query(query: ClientQuery, mode: ReadMode): Promise<StoreAnswer> {
-    const { answer, ageMs } = await this.#replica.readWithAge(inSlices(query), mode)
+  async #query(query: ClientQuery, mode: ReadMode, caller: QueryCaller): Promise<StoreAnswer> {
+    const asked = { ...query, caller }
+    const { answer, ageMs } = await this.#replica.readWithAge(inSlices(asked), mode)
     const found = await clientAnswer(answer)
     invariant(found.type === query.type, 'the state machine answers the query that it was asked')
     return { type: 'answer', ageMs: knownAge(ageMs), answer: found }
