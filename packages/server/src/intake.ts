@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { TURN_BYTES, type Turns } from '@balsa/kv'
+import type { TurnBudget } from './turn-budget.js'
 
 /**
  * When a client's socket is read. Node reads up to 2 MiB of each in one turn of the event loop, and applying has 2 ms of a turn: a member
@@ -12,6 +13,7 @@ export class Intake {
   /** Since its last turn. */
   #bytes = 0
   #isHeld = false
+  #isInLine = false
 
   /** `turns`: of all sockets together. */
   constructor(socket: Pick<Socket, 'pause' | 'resume'>, turns: Turns) {
@@ -32,7 +34,18 @@ export class Intake {
     void this.#turns.next().then(() => {
       this.#bytes = 0
       first?.()
-      if (!this.#isHeld && !this.#waitsForTurn) this.#socket.resume()
+      this.#resume()
+    })
+  }
+
+  /** Nothing is read before the budget has time for `first`, which takes what was read already. That may stand in line again. */
+  standInLine(budget: TurnBudget, first: () => void): void {
+    this.#isInLine = true
+    this.#socket.pause()
+    budget.wait(() => {
+      this.#isInLine = false
+      first()
+      this.#resume()
     })
   }
 
@@ -44,7 +57,11 @@ export class Intake {
 
   release(): void {
     this.#isHeld = false
-    if (!this.#waitsForTurn) this.#socket.resume()
+    this.#resume()
+  }
+
+  #resume(): void {
+    if (!this.#isHeld && !this.#isInLine && !this.#waitsForTurn) this.#socket.resume()
   }
 
   get #waitsForTurn(): boolean {

@@ -1,7 +1,6 @@
 import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { Turns } from '@balsa/kv'
 import { messageOf } from '@balsa/raft'
 import { CONSOLE_HEADERS, CONSOLE_HTML } from '../console/page.js'
 import type { HttpPath, MemberMetrics } from '../metrics/member-metrics.js'
@@ -133,7 +132,6 @@ type Answers = WeakMap<Duplex, ServerResponse>
 function oneAtATime(answers: Answers, handle: RequestListener): RequestListener {
   const waiting = new WeakMap<Duplex, (() => void)[]>()
   const budget = new TurnBudget(() => performance.now())
-  const turns = new Turns({ defer: (callback) => void setImmediate(callback) })
   const next = (socket: Duplex): void => {
     const begin = waiting.get(socket)?.shift()
     if (begin === undefined) waiting.delete(socket)
@@ -147,7 +145,7 @@ function oneAtATime(answers: Answers, handle: RequestListener): RequestListener 
     response.once('close', () => setImmediate(next, socket))
     const begin = (): void => {
       answers.set(socket, response)
-      if (budget.isSpent) void turns.next().then(() => socket.destroyed || handle(request, response))
+      if (budget.isSpent) budget.wait(() => socket.destroyed || handle(request, response))
       else handle(request, response)
     }
     const line = waiting.get(socket)

@@ -65,16 +65,13 @@ export class Http2Transport {
   receive(chunk: Buffer): void {
     if (this.#late !== null) this.#late = Buffer.concat([this.#late, chunk])
     else if (this.#events.turnBudget.isSpent) this.#putOff(chunk)
-    else {
-      this.#take(chunk)
-      this.#intake.took(chunk.length)
-    }
+    else this.#take(chunk)
   }
 
   /** While requests are costly, a turn has room for a part of what was read: some hundred of them, if they are small. */
   #putOff(chunk: Buffer): void {
     this.#late = chunk
-    this.#intake.rest(() => {
+    this.#intake.standInLine(this.#events.turnBudget, () => {
       const late = this.#late ?? chunk
       this.#late = null
       this.#take(late.subarray(0, LATE_BYTES))
@@ -85,6 +82,7 @@ export class Http2Transport {
   #take(chunk: Buffer): void {
     this.connection.receive(chunk, this.#clock.now())
     this.#afterInput()
+    this.#intake.took(chunk.length)
   }
 
   tick(nowMs: number): void {
