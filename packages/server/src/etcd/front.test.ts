@@ -191,6 +191,24 @@ describe('foreign clients', () => {
   })
 })
 
+it('a request within a stream may have 32 KiB and no more; one by itself may be longer', async () => {
+  const watch = (rangeEndBytes: number) =>
+    encodeWatchRequest({ requestUnion: { case: 'createRequest', value: { key: b('a'), rangeEnd: b('z'.repeat(rangeEndBytes)) } } })
+  const around = watch(30_000).length - 30_000
+  const answerTo = (bytes: number): Promise<unknown> =>
+    new Promise((resolve) => {
+      const stream = client.makeBidiStreamRequest(WATCH, same, same).on('error', resolve)
+      stream.once('data', (answer: Buffer) => {
+        resolve(decodeWatchResponse(answer))
+        stream.cancel()
+      })
+      stream.write(Buffer.from(watch(bytes - around)))
+    })
+  expect(await answerTo(32 * 1024)).toMatchObject({ created: true })
+  expect(await answerTo(32 * 1024 + 1)).toMatchObject({ code: 8, details: 'grpc: received message larger than max (32768 in a stream)' })
+  await put({ key: b('k'), value: new Uint8Array(64 * 1024) })
+})
+
 describe('health', () => {
   const health = async (query = ''): Promise<readonly unknown[]> => {
     const answer = await fetch(`http://127.0.0.1:${portOf(httpListener)}/health${query}`)

@@ -2,8 +2,9 @@
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { NodeClock } from '@balsa/host'
+import { ManualClock } from '@balsa/raft'
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { GrpcServer } from './grpc-server.js'
 import { createGrpcServer } from './grpc-server.js'
 import type { Method, ServerCall } from './method.js'
@@ -376,3 +377,42 @@ it.each([10, 3_600_000])(
     listener.close()
   },
 )
+
+it('counts each stream whose answer waits, however short that is, and none of a connection for which nothing waits', async () => {
+  const MIB = 1024 * 1024
+  const clock = new ManualClock()
+  const zeros: Method = { kind: 'unary', handler: (request) => new Uint8Array(Number(text(request))) }
+  // Of this limit a stream weighs 128 bytes.
+  const limits = { maxAllQueuedBytes: 16 * MIB, sweepIntervalMs: 10 }
+  const server = createGrpcServer({ methods: new Map([...METHODS, ['/t.T/Zeros', zeros]]), clock, limits })
+  const listener = createServer((socket) => server.attach(socket))
+  await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve))
+  const address = `http://127.0.0.1:${(listener.address() as AddressInfo).port}`
+  const open = () => connect(address, { settings: { initialWindowSize: 0 } }).on('error', () => undefined)
+  const [idle, slow] = [open(), open()]
+  onTestFinished(async () => {
+    for (const session of [idle, slow]) session.destroy()
+    await server.close()
+    listener.close()
+  })
+  const call = (session: ClientHttp2Session, path: string, request: string) =>
+    session
+      .request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', te: 'trailers' })
+      .on('error', () => undefined)
+      .end(prefixed(Buffer.from(request)))
+  const ask = (bytes: number) =>
+    new Promise((resolve) => call(slow, '/t.T/Zeros', String(bytes)).once('response', resolve).once('close', resolve))
+  const isServed = async (session: ClientHttp2Session): Promise<boolean> =>
+    !session.destroyed && new Promise((resolve) => session.ping((error) => resolve(error === null)))
+
+  for (let count = 0; count < 200; count++) call(idle, '/t.T/Hang', '')
+  await expect.poll(() => server.openCalls, { timeout: 30_000 }).toBe(200)
+  // What is left is less than 200 streams weigh, and more than their answers. All is counted after the first, and after another MiB.
+  await ask(15 * MIB)
+  await ask(MIB - 16 * 1024)
+  clock.advance(limits.sweepIntervalMs)
+  expect(await isServed(slow)).toBe(true)
+  // No sweep comes any more.
+  await Promise.all(Array.from({ length: 200 }, () => ask(0)))
+  expect([await isServed(idle), await isServed(slow)]).toEqual([true, false])
+})
