@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import { createServer as createTcpServer, type Server as TcpServer } from 'node:net'
 import type { Server, ServerResponse } from 'node:http'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { Duplex } from 'node:stream'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createHttpServer, type HttpFront, type HttpLimits, type HttpSource } from './http.js'
 import { createMemberMetrics, type MemberMetrics } from '../metrics/member-metrics.js'
 import { RawClient } from '../socket.test-support.js'
@@ -128,6 +129,26 @@ it('answers over HTTP/1.1 who offers another protocol, also on the same connecti
   await client.until(() => client.text.endsWith('{"role":"leader"}\n'))
   client.socket.destroy()
   expect(client.text.match(/HTTP\/1\.1 \d+/g)).toEqual(['HTTP/1.1 200', 'HTTP/1.1 405', 'HTTP/1.1 200'])
+})
+
+describe('an expectation', () => {
+  beforeEach(() => open(undefined, { handle: (_path, _query, request, response) => request.pipe(response) === response }))
+
+  it('that nobody knows ends its connection unanswered: Node would answer thousands in one go', async () => {
+    const client = await RawClient.connect(address)
+    client.send('GET / HTTP/1.1\r\nHost: x\r\nExpect: wonders\r\n\r\n'.repeat(3))
+    await client.until(() => client.isClosed || client.text !== '')
+    expect(client.text).toBe('')
+  })
+
+  it('to be asked for the body is met, as curl has it for long ones', async () => {
+    const client = await RawClient.connect(address)
+    client.send('POST / HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 8\r\n\r\n')
+    await client.until(() => client.text === 'HTTP/1.1 100 Continue\r\n\r\n')
+    client.send('the body')
+    await client.until(() => client.text.includes('the body'))
+    client.destroy()
+  })
 })
 
 describe('slow requests', () => {
@@ -257,5 +278,51 @@ describe('requests in one packet', () => {
     client.send(REQUEST.repeat(200))
     await client.closed
     expect(asked).toHaveLength(1)
+  })
+})
+
+describe('requests of many connections in one turn', () => {
+  let asked: string[]
+  let costMs: number
+  beforeEach(() => {
+    asked = []
+    costMs = 0
+    const now = vi.spyOn(performance, 'now').mockImplementation(() => asked.length * costMs)
+    onTestFinished(() => now.mockRestore())
+    return open(undefined, { handle: (path) => asked.push(path) > 0 })
+  })
+
+  /** No socket: with those it is up to the system what arrives in the same turn. */
+  function arrive(path: string): Duplex {
+    const connection = new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() })
+    server.emit('connection', connection)
+    connection.push(`GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`)
+    return connection
+  }
+  const turn = () => new Promise((resolve) => setImmediate(resolve))
+
+  /** Those that were begun together, turn by turn. */
+  async function turnsUntil(last: string): Promise<string[][]> {
+    const turns: string[][] = []
+    while (!asked.includes(last)) {
+      await turn()
+      turns.push(asked.slice(turns.flat().length))
+    }
+    return turns.filter(({ length }) => length > 0)
+  }
+
+  it('are begun until it has lasted long; each of the others gets a turn of its own', async () => {
+    costMs = 15
+    for (const path of ['/a', '/b', '/c', '/d']) arrive(path)
+    expect(await turnsUntil('/d')).toEqual([['/a', '/b'], ['/c'], ['/d']])
+  })
+
+  it('are not begun when their client has gone while they waited', async () => {
+    costMs = 25
+    const [, gone] = ['/a', '/gone', '/c'].map(arrive)
+    await turnsUntil('/a')
+    gone?.destroy()
+    await turnsUntil('/c')
+    expect(asked).toEqual(['/a', '/c'])
   })
 })
