@@ -5,10 +5,14 @@
  */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { EventEmitter } from 'node:events'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { runInNewContext } from 'node:vm'
+import { connect } from '../../packages/balsa/dist/index.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
 
@@ -72,6 +76,13 @@ async function answer(...args) {
   return { code, text: read().trim() }
 }
 
+/** For what needs no process of its own. @param {import('node:test').TestContext} context */
+async function storeOf(context) {
+  const store = await connect({ endpoints: endpoints.split(',') })
+  context.after(() => store.close())
+  return store
+}
+
 test('a cron job runs once in each period, through the death of the instance that runs it', async () => {
   const instances = Array.from({ length: 3 }, () => example('cron', { PERIOD_MS: '200' }))
   const ticks = () => instances.flatMap(({ lines }) => lines().map((line) => Number(line.split(' ')[1])))
@@ -87,6 +98,28 @@ test('a cron job runs once in each period, through the death of the instance tha
   const slower = example('cron', { PERIOD_MS: '400' })
   await slower.says('tick')
   await slower.stop()
+})
+
+test('a cron job that has run into the next period runs again at once, and waits for longer than a timer reaches', async (context) => {
+  const store = await storeOf(context)
+  await store.delete('cron-done/report')
+  const periodMs = 60 * 86_400_000
+  // Its calendar stands still in 1970, before the ticks of other tests; only the first run takes time, a whole period.
+  const calendar = `
+    let nowMs = ${periodMs}
+    Date.now = () => nowMs
+    const { log } = console
+    console.log = (line) => {
+      nowMs = ${2 * periodMs}
+      log(line)
+    }`
+  writeFileSync(join(directory, 'calendar.mjs'), calendar)
+  const cron = start(['--import', './calendar.mjs', 'coordination/cron.mjs'], { PERIOD_MS: String(periodMs), TTL_MS: '10000' })
+  context.after(() => cron.child.kill())
+  await cron.says(`tick ${2 * periodMs}`)
+  await cron.stop()
+  // Node warns of a timer that is too long, and lets it end after a millisecond.
+  assert.deepEqual(cron.lines(), [`tick ${periodMs}`, `tick ${2 * periodMs}`])
 })
 
 test('a leader hands over when it is told to end, and a frozen one is replaced and writes nothing any more', async () => {
@@ -127,6 +160,41 @@ test('presence tells who comes, who leaves, and who has died', async () => {
   await ann.stop()
 })
 
+test('presence lists those behind the first page, too', async (context) => {
+  const store = await storeOf(context)
+  const lease = await store.lease(60_000)
+  // A page ends behind the entry that brings it to a MiB.
+  await store.put('presence/a', new Uint8Array(1024 * 1024), { lease: lease.id })
+  await store.put('presence/b', '', { lease: lease.id })
+  assert.equal((await store.range({ prefix: 'presence/' })).more, true)
+  const guest = example('presence', { NAME: 'zoe' })
+  await guest.says(/present: .*\n/)
+  await guest.stop()
+  await lease.release()
+  assert.match(guest.read(), /^present: a, b\b/)
+})
+
+test('the recipe for web servers keeps a user while one tab is open, and none who left before he was put', async (context) => {
+  const store = await storeOf(context)
+  const lease = await store.lease(60_000)
+  const [recipe = ''] = /^app\.get\(.*?^\}\)$/ms.exec(readFileSync(join(root, 'docs/recipes/presence.md'), 'utf8')) ?? []
+  const app = { get: (/** @type {string} */ _path, /** @type {unknown} */ handler) => handler }
+  /** @type {(request: object, response: EventEmitter) => Promise<void>} */
+  const handle = runInNewContext(recipe, { app, store, lease, randomUUID })
+  const keys = async () => (await store.range({ prefix: 'presence/' })).entries.filter((entry) => entry.lease === lease.id).length
+  const [first, second, brief] = [new EventEmitter(), new EventEmitter(), new EventEmitter()]
+  for (const tab of [first, second]) await handle({ user: { id: 'dora' } }, tab)
+  assert.equal(await keys(), 2)
+  first.emit('close')
+  await until(async () => (await keys()) === 1, { what: 'the end of one tab' })
+  const handled = handle({ user: { id: 'emil' } }, brief)
+  brief.emit('close')
+  await handled
+  second.emit('close')
+  await until(async () => (await keys()) === 0, { what: 'the end of all' })
+  await lease.release()
+})
+
 test('a configuration is followed, and a bad one is not used', async () => {
   const follower = example('config')
   await follower.says('using {"requestsPerSecond":10}')
@@ -153,6 +221,18 @@ test('each job is done once, also those of a worker that dies', async () => {
   const told = workers.flatMap(({ lines }) => lines())
   assert.equal(new Set(told).size, told.length, 'none was finished twice')
   for (const worker of workers.slice(1)) await worker.stop()
+})
+
+test('a worker whose lease has ended without its knowledge goes on with a new one', async (context) => {
+  const store = await storeOf(context)
+  const known = await store.leases()
+  // So long that its claim tells it of the end, and no renewal.
+  const worker = example('jobs', { TTL_MS: '600000' }, ['work'])
+  await store.revokeLease(await until(async () => (await store.leases()).find((id) => !known.includes(id)), { what: 'its lease' }))
+  await store.put('jobs/orphan', 'an orphan')
+  await until(() => worker.read().includes('done: an orphan') || worker.child.exitCode !== null, { what: 'the job' })
+  assert.match(worker.read(), /^once more: .*no such lease.*\ndone: an orphan\n/s)
+  await worker.stop()
 })
 
 test('a worker finds the jobs behind a hundred that others are at', async () => {
