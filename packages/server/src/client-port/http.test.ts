@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { createServer as createTcpServer, type Server as TcpServer } from 'node:net'
-import type { Server, ServerResponse } from 'node:http'
+import { once } from 'node:events'
+import { type Server, ServerResponse } from 'node:http'
 import { Duplex } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createHttpServer, type HttpFront, type HttpLimits, type HttpSource } from './http.js'
@@ -311,10 +312,25 @@ describe('requests of many connections in one turn', () => {
     return turns.filter(({ length }) => length > 0)
   }
 
-  it('are begun until it has lasted long; each of the others gets a turn of its own', async () => {
+  it('are begun until it has lasted long; the others get later turns', async () => {
     costMs = 15
     for (const path of ['/a', '/b', '/c', '/d']) arrive(path)
-    expect(await turnsUntil('/d')).toEqual([['/a', '/b'], ['/c'], ['/d']])
+    expect(await turnsUntil('/d')).toEqual([
+      ['/a', '/b'],
+      ['/c', '/d'],
+    ])
+  })
+
+  it.each([
+    ['without a host', 'GET / HTTP/1.1\r\n\r\n'],
+    ['with one', 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'],
+  ])('are not answered by Node itself when thousands come together: %s', async (_, request) => {
+    const answers = vi.spyOn(ServerResponse.prototype, 'writeHead')
+    onTestFinished(() => answers.mockRestore())
+    const connection = arrive('/first')
+    connection.unshift(request.repeat(2000))
+    await once(connection, 'close')
+    expect(answers.mock.calls.length).toBeLessThan(2)
   })
 
   it('are not begun when their client has gone while they waited', async () => {

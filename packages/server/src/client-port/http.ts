@@ -53,7 +53,6 @@ const DEFAULT_HTTP_LIMITS: HttpLimits = {
   checkIntervalMs: 1000,
 }
 
-const MAX_REQUESTS_PER_CONNECTION = 1000
 /** Requests behind one that is being answered: each takes some KiB, and clients send none before they have read. */
 const MAX_WAITING_PER_CONNECTION = 100
 const MAX_HEADER_BYTES = 16 * 1024
@@ -96,16 +95,17 @@ export function createHttpServer(
       connectionsCheckingInterval: limits.checkIntervalMs,
       maxHeaderSize: MAX_HEADER_BYTES,
       insecureHTTPParser: false,
-      requireHostHeader: true,
+      // Node would refuse thousands in one go, as it would behind `maxRequestsPerSocket`.
+      requireHostHeader: false,
       joinDuplicateHeaders: false,
     },
     oneAtATime(answers, (request, response) => {
       const [path = '', query = ''] = (request.url ?? '').split('?', 2)
-      if (front?.handle(path, query, request, response) === true) metrics.httpRequests.increment({ path: 'etcd' })
+      if (request.headers.host === undefined && request.httpVersion === '1.1') response.writeHead(400, { Connection: 'close' }).end()
+      else if (front?.handle(path, query, request, response) === true) metrics.httpRequests.increment({ path: 'etcd' })
       else answer(request, response, path, query, source, metrics)
     }),
   )
-  server.maxRequestsPerSocket = MAX_REQUESTS_PER_CONNECTION
   server.timeout = limits.slowReaderTimeoutMs
   endWhatIsLate(server, answers)
   // Nobody listens for 'upgrade': who offers another protocol, as Java's client does with HTTP/2, is answered over this one.
@@ -139,6 +139,7 @@ function oneAtATime(answers: Answers, handle: RequestListener): RequestListener 
   }
   return (request, response) => {
     const { socket } = request
+    if (socket.destroyed) return
     // What a peer does to its connection is no reason to end the process.
     request.on('error', () => response.destroy())
     response.on('error', () => response.destroy())
