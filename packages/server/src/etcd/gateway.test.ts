@@ -158,7 +158,7 @@ it('a stream whose handler has failed writes nothing more, and holds nothing of 
   })
   const gateway = new Gateway([watch], new ManualClock(), [], 100_000)
   for (let round = 0; round < 3; round++) {
-    const chunks = [`{}{"x":"${'a'.repeat(60_000)}`, '"}'].map((text) => Buffer.from(text))
+    const chunks = [`{}{"x":"${'a'.repeat(45_000)}`, '"}'].map((text) => Buffer.from(text))
     const request = Object.assign(Readable.from(chunks), { method: 'POST', headers: {}, socket: {} })
     const written: string[] = []
     const last = await new Promise<string>((end) => {
@@ -169,4 +169,22 @@ it('a stream whose handler has failed writes nothing more, and holds nothing of 
     expect([written.length, late?.signal.aborted]).toEqual([1, true])
     expect(last).not.toContain('too many requests')
   }
+})
+
+it.each([
+  ['whole', ['"}}']],
+  ['not whole yet', []],
+])('a request within a stream has 48 KiB at most: %s', async (_, end) => {
+  const taken: number[] = []
+  const watch = bidi(WatchService.methods.Watch, async (requests) => {
+    for await (const _request of requests) taken.push(1)
+  })
+  const begin = (keyLength: number): string => `{"create_request":{"key":"${'a'.repeat(keyLength)}`
+  const chunks = [`${begin(48_000)}"}}`, [begin(50_000), ...end].join('')].map((text) => Buffer.from(text))
+  const request = Object.assign(Readable.from(chunks), { method: 'POST', headers: {}, socket: {} })
+  const last = await new Promise<string>((resolve) => {
+    const response = Object.assign(new EventEmitter(), { headersSent: true, write: () => true, end: resolve })
+    new Gateway([watch], new ManualClock()).handle('/v3/watch', request as never, response as never)
+  })
+  expect([taken.length, last]).toEqual([1, expect.stringContaining('larger than max (49152 as JSON)')])
 })

@@ -17,6 +17,8 @@ import { JsonSplitter } from './json-stream.js'
 
 /** Of a request: base64 makes the two MiB of gRPC longer. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024
+/** Of one within a stream: as over gRPC, in base64. An idle stream keeps its last one, uncounted. */
+const MAX_STREAMED_BYTES = 48 * 1024
 /** Of all requests whose bodies are not whole. */
 const MAX_HELD_BYTES = 128 * 1024 * 1024
 /** Of all long answers that are being written: each is kept until its client has read it. */
@@ -211,7 +213,7 @@ async function wholeBody(request: IncomingMessage, hold: Hold): Promise<string> 
   for await (const chunk of request as AsyncIterable<Buffer>) {
     bytes += chunk.length
     hold(bytes)
-    if (bytes > MAX_BODY_BYTES) throw tooLarge()
+    if (bytes > MAX_BODY_BYTES) throw tooLarge(MAX_BODY_BYTES)
     chunks.push(chunk)
   }
   if (bytes <= UNCOUNTED_BYTES) hold(0)
@@ -223,9 +225,12 @@ async function* messagesOf(type: MessageType, request: IncomingMessage, hold: Ho
   const decoder = new TextDecoder()
   try {
     for await (const chunk of request as AsyncIterable<Buffer>) {
-      for (const text of splitter.push(decoder.decode(chunk, { stream: true }))) yield fromJsonText(type, text)
+      for (const text of splitter.push(decoder.decode(chunk, { stream: true }))) {
+        if (text.length > MAX_STREAMED_BYTES) throw tooLarge(MAX_STREAMED_BYTES)
+        yield fromJsonText(type, text)
+      }
       hold(splitter.waiting)
-      if (splitter.waiting > MAX_BODY_BYTES) throw tooLarge()
+      if (splitter.waiting > MAX_STREAMED_BYTES) throw tooLarge(MAX_STREAMED_BYTES)
     }
     const rest = splitter.rest()
     if (rest !== '') yield fromJsonText(type, rest)
@@ -234,8 +239,8 @@ async function* messagesOf(type: MessageType, request: IncomingMessage, hold: Ho
   }
 }
 
-const tooLarge = (): GrpcError =>
-  new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${MAX_BODY_BYTES} as JSON)`)
+const tooLarge = (mostBytes: number): GrpcError =>
+  new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${mostBytes} as JSON)`)
 
 function statusOfRequest(error: unknown): GrpcError {
   if (error instanceof BalsaError && error.code === 'MALFORMED') return new GrpcError(GrpcCode.INVALID_ARGUMENT, error.message)
