@@ -5,7 +5,7 @@ import {
 } from '@balsa/proto/grpc-reflection-v1'
 import { ServerReflectionService as ReflectionV1Alpha } from '@balsa/proto/grpc-reflection-v1alpha'
 import { FILE_DESCRIPTORS } from '@balsa/proto'
-import { GrpcCode } from '../grpc/status.js'
+import { GrpcCode, type GrpcError } from '../grpc/status.js'
 import type { FileDescriptor } from '@balsa/proto'
 import { bidi, type Endpoint, type Sink } from './endpoint.js'
 import { etcdError } from './errors.js'
@@ -19,7 +19,8 @@ const MAX_STREAMS = 256
 export class ReflectionService {
   readonly #member: EtcdMember
   readonly #services: readonly string[]
-  #streams = 0
+  /** What ends each, the oldest first. */
+  readonly #streams = new Set<(reason: GrpcError) => void>()
 
   /** `services`: full names of those that are served. */
   constructor(member: EtcdMember, services: readonly string[]) {
@@ -35,9 +36,19 @@ export class ReflectionService {
   }
 
   async info(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {
-    if (this.#streams >= MAX_STREAMS) throw etcdError('tooManyRequests')
-    this.#streams += 1
-    await untilEnd(this.#member, sink, this.#answerAll(requests, sink)).finally(() => (this.#streams -= 1))
+    // Not the new one is refused: whoever left his open would keep all others out.
+    const [oldest] = this.#streams
+    if (oldest !== undefined && this.#streams.size >= MAX_STREAMS) {
+      this.#streams.delete(oldest)
+      oldest(etcdError('tooManyRequests'))
+    }
+    let end: (reason: GrpcError) => void
+    const work = new Promise<void>((resolve, reject) => {
+      end = reject
+      this.#streams.add(end)
+      this.#answerAll(requests, sink).then(resolve, reject)
+    })
+    await untilEnd(this.#member, sink, work).finally(() => this.#streams.delete(end))
   }
 
   async #answerAll(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {

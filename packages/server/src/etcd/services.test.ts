@@ -129,16 +129,20 @@ it('an action on alarms that nobody knows is refused, and clears none', async ()
   await expect(asked).rejects.toMatchObject({ code: GrpcCode.INVALID_ARGUMENT })
 })
 
-it('reflection has room for so many streams, and again when one ends', async () => {
+it('reflection has room for so many streams, and again when one ends; otherwise the oldest gives way', async () => {
   const service = new ReflectionService(etcdMember(store), [])
   const silent = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => undefined) }) }
   const sinks = Array.from({ length: 256 }, () => new TestSink<object>())
-  const [first] = sinks.map((sink) => service.info(silent, sink))
+  const ended: string[] = []
+  const [first] = sinks.map((sink, at) => service.info(silent, sink).catch((error: Error) => ended.push(`${at} ${error.message}`)))
   const brief = () => service.info((async function* () {})(), new TestSink())
-  await expect(brief()).rejects.toThrow('too many requests')
   sinks[0]?.cancel(new GrpcError(GrpcCode.CANCELLED, 'gone'))
-  await first?.catch(() => undefined)
+  await first
   await brief()
+  await brief()
+  expect(ended).toEqual(['0 gone'])
+  await Promise.all([brief(), brief()])
+  expect(ended).toEqual(['0 gone', '1 etcdserver: too many requests'])
 })
 
 describe('a snapshot', () => {
