@@ -11,6 +11,11 @@ describe('keyToString', () => {
       }),
     )
   })
+
+  it('takes more bytes than fit on the stack', () => {
+    const key = Uint8Array.from({ length: 500_001 }, (_, at) => at % 251)
+    expect(compareBytes(keyFromString(keyToString(key)), key)).toBe(0)
+  })
 })
 
 describe('compareBytes', () => {

@@ -151,7 +151,7 @@ export class ProposalTable<Result> {
       this.#handed = batch
       this.#handedBase = this.#nextRef
     } else {
-      this.#handed.push(...batch)
+      for (const proposal of batch) this.#handed.push(proposal)
     }
     for (const proposal of batch) {
       proposal.ref = this.#nextRef++
