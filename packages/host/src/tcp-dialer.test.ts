@@ -1,7 +1,9 @@
+import { Socket } from 'node:net'
 import type { Connection } from '@balsa/raft'
 import { afterEach, describe, expect, it } from 'vitest'
 import { CountingClock, openSockets, TestBench, until } from './tcp.test-support.js'
 import { Resolver } from './resolver.js'
+import { type Connect, connectPlain } from './sockets.js'
 import { TcpDialer, type TcpDialerOptions } from './tcp-dialer.js'
 
 const bench = new TestBench()
@@ -90,6 +92,30 @@ describe('TcpDialer', () => {
       expect(log).toEqual([expect.stringMatching(reason)])
       connection.close()
     }
+  })
+
+  it('goes on to the next address of a name, and begins with the one that has answered', async () => {
+    const [, port] = (await bench.listen((socket) => socket.pipe(socket))).split(':')
+    const clock = new CountingClock()
+    const resolver = new Resolver(clock, (_, answer) => answer({ addresses: ['silent', 'refusing', '127.0.0.1'] }))
+    const tried: string[] = []
+    const connect: Connect = (target, onReady) => {
+      tried.push(target.host)
+      if (target.host === 'silent') return new Socket()
+      return target.host === 'refusing' ? new Socket().destroy(new Error('refused')) : connectPlain(target, onReady)
+    }
+    const dialer = new TcpDialer({ clock, resolver, connect })
+    const log: string[] = []
+    const handlers = { onOpen: () => undefined, onData: () => log.push('echo'), onClose: () => undefined }
+    const impatient = dialer.dial(`name:${port}`, handlers)
+    await until(() => tried.length > 0, 'the first attempt')
+    impatient.close()
+    for (const echoes of [1, 2]) {
+      dialled.push(dialer.dial(`name:${port}`, handlers))
+      dialled.at(-1)?.write(Uint8Array.of(1))
+      await until(() => log.length === echoes, 'the echo')
+    }
+    expect(tried).toEqual(['silent', 'refusing', '127.0.0.1', '127.0.0.1'])
   })
 
   it('gives up at its time-out, and when it is closed while connecting', async () => {

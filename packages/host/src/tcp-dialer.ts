@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { BalsaError, type Clock, type Connection, type ConnectionHandlers, type Dialer, type Timer } from '@balsa/raft'
-import { type HostPort, parseAddress } from './address.js'
+import { formatAddress, type HostPort, parseAddress } from './address.js'
 import { Resolver } from './resolver.js'
 import { socketFailure } from './socket-failure.js'
 import { type Connect, connectPlain } from './sockets.js'
@@ -23,6 +23,8 @@ export class TcpDialer implements Dialer {
   readonly #connectTimeoutMs: number
   readonly #resolver: Resolver
   readonly #connect: Connect
+  /** Of names with several addresses: which to try first. One that swallows packets must not be tried first for ever. */
+  readonly #first = new Map<string, number>()
 
   constructor(options: TcpDialerOptions) {
     this.#clock = options.clock
@@ -44,11 +46,24 @@ export class TcpDialer implements Dialer {
     }
     this.#resolver.resolve(target.host, (result) => {
       if (connection.closed) return
-      const host = 'addresses' in result ? result.addresses[0] : undefined
-      if (host === undefined) connection.fail('failure' in result ? result.failure : `the name ${target.host} has no address`)
-      else connection.attach(this.#connect({ host, port: target.port, name: target.host }, () => connection.ready()))
+      if ('failure' in result) connection.fail(result.failure)
+      else this.#try(connection, target, result.addresses, this.#first.get(formatAddress(target)) ?? 0)
     })
     return connection
+  }
+
+  #try(connection: TcpConnection, target: HostPort, addresses: readonly string[], from: number, tried = 0): void {
+    const at = (from + tried) % addresses.length
+    const host = addresses[at]
+    if (host === undefined) return connection.fail(`the name ${target.host} has no address`)
+    const beginAt = (first: number): unknown => addresses.length > 1 && this.#first.set(formatAddress(target), first)
+    beginAt(at + 1)
+    const socket = this.#connect({ host, port: target.port, name: target.host }, () => {
+      beginAt(at)
+      connection.ready()
+    })
+    const next = (): void => this.#try(connection, target, addresses, from, tried + 1)
+    connection.attach(socket, tried + 1 < addresses.length ? next : null)
   }
 }
 
@@ -98,14 +113,18 @@ class TcpConnection implements Connection {
     this.#timer = this.#clock.setTimer(timeoutMs, () => this.fail(`no connection within ${timeoutMs} ms`))
   }
 
-  attach(socket: Socket): void {
+  /** `otherwise`: when nobody is at that address. Whoever is there and refuses, as in a handshake, has more to say than the next one. */
+  attach(socket: Socket, otherwise: (() => void) | null): void {
     this.#socket = socket
+    let isReached = false
+    socket.once('connect', () => (isReached = true))
     let reason = 'closed by the other side'
     socket.on('error', (error) => (reason = socketFailure(error)))
     socket.on('data', (data: Uint8Array) => {
       if (!this.closed) this.#handlers.onData(data)
     })
     socket.on('close', () => {
+      if (!isReached && !this.closed && otherwise !== null) return otherwise()
       this.#timer?.cancel()
       this.closed = true
       this.#report(reason)
