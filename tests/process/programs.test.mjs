@@ -2,7 +2,8 @@
 /** balsad and balsactl as their users start them: lines, exit codes, signals, pipes. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { once } from 'node:events'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -76,13 +77,15 @@ async function said(run, pattern) {
 
 test('balsad says when it is ready, stops by SIGTERM with 0, and leaves its directory free', async () => {
   const { flags, endpoint, dataDir } = await memberFlags('one')
-  for (const signal of /** @type {const} */ (['SIGTERM', 'SIGINT'])) {
+  for (const signal of /** @type {const} */ (['SIGTERM', 'SIGINT', 'SIGHUP'])) {
     const daemon = start('balsad', flags)
     await said(
       daemon,
       /^ready: default \(member 6e7b3532385e, cluster [0-9a-f]{12} of 1\), clients and web console at http:\/\/\S+, peers at \S+, data in \S+, pid \d+\n/m,
     )
     assert.equal(daemon.out.trimEnd().split('\n').length, 1)
+    // The debugger would say that it listens, and not in JSON.
+    daemon.child.kill('SIGUSR1')
     const put = await finish('balsactl', ['--endpoints', endpoint, 'put', 'key', signal])
     assert.deepEqual(put, { code: 0, out: 'OK\n', err: '' })
     daemon.child.kill(signal)
@@ -95,6 +98,35 @@ test('balsad says when it is ready, stops by SIGTERM with 0, and leaves its dire
       [],
     )
   }
+})
+
+test('balsad ends although nobody reads its log: when it is asked to, and at once after a bug', async () => {
+  const { flags } = await memberFlags('unread')
+  const preload = join(directory, 'clog.cjs')
+  writeFileSync(preload, `process.stderr.write('x'.repeat(4e6)); process.on('SIGUSR2', () => { throw new Error('a bug') })`)
+  for (const [signal, code] of /** @type {const} */ ([
+    ['SIGTERM', 0],
+    ['SIGUSR2', 1],
+  ])) {
+    const child = spawn(process.execPath, ['-r', preload, program('balsad'), ...flags], { env })
+    running.add(child)
+    await once(child.stdout, 'data')
+    child.kill(signal)
+    await until(() => child.exitCode !== null, { what: `the end by ${signal}` })
+    assert.equal(child.exitCode, code)
+  }
+})
+
+test('balsad ends with 0 when it is stopped while it waits for a cluster to join', async (t) => {
+  const { flags } = await memberFlags('waiting')
+  const port = await pickPort()
+  const silent = createServer((socket) => socket.on('error', () => undefined).resume())
+  t.after(() => silent.close())
+  await once(silent.listen(port, '127.0.0.1'), 'listening')
+  const daemon = start('balsad', [...flags, `--join=127.0.0.1:${port}`])
+  await once(silent, 'connection')
+  daemon.child.kill('SIGTERM')
+  assert.equal(await daemon.exited, 0, daemon.err)
 })
 
 test('a second balsad on the same data directory ends with 1 and one line; the first goes on', async () => {

@@ -17,6 +17,7 @@ import { Client } from '@balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
 import { AddressKeeper } from './address-keeper.js'
 import { daemonHelp } from './help.js'
+import { logOutput } from './log-output.js'
 import { startingPoint } from './starting-point.js'
 
 /** Exit codes of balsad. */
@@ -25,6 +26,10 @@ const EXIT = { ok: 0, fatal: 1, configuration: 2 } as const
 /** A terminal and the program in front (npm, timeout) both pass on one Ctrl-C: what follows so soon is the same wish. */
 const SAME_SIGNAL_MS = 500
 const EXIT_GRACE_MS = 2000
+const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const
+
+/** A start may be cut at any moment. Without a listener the first process of a container would not hear the signal at all. */
+const endAtOnce = (): never => process.exit(EXIT.ok)
 
 /** One line: what failed and what to do. */
 export function fatalLine(error: unknown): string {
@@ -54,13 +59,18 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
   // A reader of the output that has gone must not end the member.
   process.stdout.on('error', () => undefined)
   process.stderr.on('error', () => undefined)
+  // Node would open its debugger, to every user of the machine; and this is what rotates the logs of other daemons.
+  process.on('SIGUSR1', () => undefined)
+  for (const signal of STOP_SIGNALS) process.on(signal, endAtOnce)
   let logger: Logger | null = null
   process.on('uncaughtException', (error) => {
     logger?.error(
       { ...errorFields(error), ...(error.stack === undefined ? {} : { stack: error.stack }) },
       'uncaught exception: the process ends',
     )
-    process.stderr.write(`${fatalLine(error)}\n`, () => process.exit(EXIT.fatal))
+    process.stderr.write(`${fatalLine(error)}\n`)
+    // Also when a full pipe has not taken that: nothing may be answered any more.
+    process.exit(EXIT.fatal)
   })
   try {
     const config = parseConfig(args, process.env)
@@ -68,15 +78,21 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
       level: config.logLevel,
       format: config.logFormat,
       base: { member: config.name },
-      write: (line) => void process.stderr.write(line),
+      write: logOutput(process.stderr, (lines) => logger?.warn({ lines }, 'lines of the log were dropped: nobody read them')),
     })
     await runMember(config, logger)
+    if (process.stderr.writableLength + process.stdout.writableLength > 0) exitSoon()
   } catch (error) {
     process.stderr.write(`${fatalLine(error)}\n`)
-    // A supervisor waits for the end of the process: what a broken member may have left open must not hold it up.
-    setTimeout(() => process.exit(), EXIT_GRACE_MS).unref()
+    exitSoon()
     process.exitCode = error instanceof BalsaError && error.code === 'CONFIG' ? EXIT.configuration : EXIT.fatal
   }
+}
+
+/** A supervisor waits for the end of the process: neither a full pipe nor what a broken member has left open must hold it up. */
+function exitSoon(): void {
+  for (const signal of STOP_SIGNALS) process.removeListener(signal, endAtOnce)
+  setTimeout(() => process.exit(), EXIT_GRACE_MS).unref()
 }
 
 async function runMember(config: ServerConfig, logger: Logger): Promise<void> {
@@ -170,12 +186,10 @@ function stopOnSignals(member: Member, logger: Logger): Promise<void> {
       logger.info({ signal }, 'stopping; a second signal ends the process at once')
       member.close().then(() => {
         logger.info({}, 'stopped')
-        process.removeAllListeners('SIGTERM')
-        process.removeAllListeners('SIGINT')
+        for (const each of STOP_SIGNALS) process.removeListener(each, stop)
         resolve()
       }, reject)
     }
-    process.on('SIGTERM', stop)
-    process.on('SIGINT', stop)
+    for (const signal of STOP_SIGNALS) process.on(signal, stop).removeListener(signal, endAtOnce)
   })
 }

@@ -1,0 +1,17 @@
+import { PassThrough } from 'node:stream'
+import { expect, it, vi } from 'vitest'
+import { logOutput } from './log-output.js'
+
+it('drops lines while more than a MiB waits, and tells how many when that is read', async () => {
+  const stream = new PassThrough()
+  const told: number[] = []
+  const write = logOutput(stream, (lines) => told.push(lines))
+  for (const round of [1, 2]) {
+    for (let line = 0; line < 10 + round; line++) write('x'.repeat(128 * 1024))
+    expect([stream.writableLength, told.length]).toEqual([9 * 128 * 1024, round - 1])
+    stream.resume()
+    await vi.waitFor(() => expect(told).toHaveLength(round))
+    stream.pause()
+  }
+  expect(told).toEqual([2, 3])
+})
