@@ -42,6 +42,28 @@ describe('TlsFiles', () => {
     })
   })
 
+  it('keeps its authorities while their file is half written', async () => {
+    const files = await TlsFiles.read(names())
+    for (const whole of ['', pem('ca.pem')]) {
+      await writeFile(at('ca.pem'), whole + pem('ca.pem').slice(0, 200))
+      await expect(files.refresh()).rejects.toThrow(/ca\.pem holds a certificate that is cut short/)
+    }
+    expect(files.current.ca).toBe(pem('ca.pem'))
+  })
+
+  it('takes what it had to refuse as soon as it can, although the files look the same', async () => {
+    let isTime = true
+    const files = await TlsFiles.read(names(), () => {
+      if (!isTime) throw new Error('not yet')
+    })
+    isTime = false
+    await use('client')
+    await expect(files.refresh()).rejects.toThrow('not yet')
+    expect([await files.refresh(), files.current.cert]).toEqual([false, pem('server.pem')])
+    isTime = true
+    expect([await files.refresh(), files.current.cert]).toEqual([true, pem('client.pem')])
+  })
+
   it('takes over files that have changed, and tells; what cannot be used changes nothing and is told once', async () => {
     const clock = new ManualClock()
     const files = await TlsFiles.read(names())

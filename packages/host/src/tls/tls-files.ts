@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
 import { BalsaError, type Clock, messageOf, type Timer } from '@balsa/raft'
@@ -17,6 +18,9 @@ export interface TlsSource {
   onChange(listener: () => void): void
 }
 
+/** Throws CONFIG for a certificate, in PEM, that is not to be used. */
+type Check = (cert: string) => void
+
 /** Certificates are renewed days before they end. */
 const LOOK_EVERY_MS = 10_000
 
@@ -28,21 +32,26 @@ export class TlsFiles implements TlsSource {
   current: TlsSource['current']
   readonly #names: TlsFileNames
   readonly #listeners: (() => void)[] = []
+  readonly #check: Check
+  /** Of the files that are in use. */
   #stamp: string
+  /** Of those that were told of last as unusable. */
+  #refusedStamp: string | null = null
   #timer: Timer | null = null
   #looking: Promise<boolean> | null = null
   #closed = false
 
-  private constructor(names: TlsFileNames, current: TlsSource['current'], stamp: string) {
+  private constructor(names: TlsFileNames, current: TlsSource['current'], stamp: string, check: Check) {
     this.#names = names
+    this.#check = check
     this.current = current
     this.#stamp = stamp
   }
 
-  /** Throws CONFIG (fatal): a file cannot be read, is not PEM, or certificate and key do not belong together. */
-  static async read(names: TlsFileNames): Promise<TlsFiles> {
+  /** Throws CONFIG (fatal): a file cannot be read, is not PEM, certificate and key do not belong together, or `check` does. */
+  static async read(names: TlsFileNames, check: Check = () => undefined): Promise<TlsFiles> {
     const stamp = await stampOf(names).catch(() => '')
-    return new TlsFiles(names, await load(names), stamp)
+    return new TlsFiles(names, await load(names, check), stamp, check)
   }
 
   onChange(listener: () => void): void {
@@ -77,8 +86,16 @@ export class TlsFiles implements TlsSource {
   async #look(): Promise<boolean> {
     const stamp = await stampOf(this.#names).catch(() => '')
     if (stamp === this.#stamp) return false
+    try {
+      // Again at each look: rights may have been mended, or a certificate's time has come.
+      this.current = await load(this.#names, this.#check)
+    } catch (error) {
+      if (stamp === this.#refusedStamp) return false
+      this.#refusedStamp = stamp
+      throw error
+    }
     this.#stamp = stamp
-    this.current = await load(this.#names)
+    this.#refusedStamp = null
     for (const listener of this.#listeners) listener()
     return true
   }
@@ -96,7 +113,7 @@ async function stampOf({ cert, key, ca }: TlsFileNames): Promise<string> {
   return parts.join(', ')
 }
 
-async function load({ cert, key, ca }: TlsFileNames): Promise<TlsSource['current']> {
+async function load({ cert, key, ca }: TlsFileNames, check: Check): Promise<TlsSource['current']> {
   const loaded = {
     cert: await readPem(cert, 'CERTIFICATE'),
     key: await readPem(key, 'PRIVATE KEY'),
@@ -107,6 +124,7 @@ async function load({ cert, key, ca }: TlsFileNames): Promise<TlsSource['current
   } catch (error) {
     throw new BalsaError('CONFIG', `${cert} and ${key} cannot be used: ${messageOf(error)}`, { cause: error })
   }
+  check(loaded.cert)
   return loaded
 }
 
@@ -118,5 +136,15 @@ async function readPem(file: string, what: PemKind): Promise<string> {
     throw new BalsaError('CONFIG', `${file} cannot be read: ${messageOf(error)}`, { cause: error })
   }
   if (!holdsPem(text, what)) throw new BalsaError('CONFIG', `${file} holds no ${what.toLowerCase()} in PEM`)
+  if (what === 'CERTIFICATE') requireWhole(file, text)
   return text
+}
+
+/** TLS takes authorities up to the first one that it cannot read, and says nothing: a half-written file would lock everybody out. */
+function requireWhole(file: string, text: string): void {
+  try {
+    for (const block of text.split(/(?=-----BEGIN )/)) if (/^-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/.test(block)) new X509Certificate(block)
+  } catch (error) {
+    throw new BalsaError('CONFIG', `${file} holds a certificate that is cut short or damaged: ${messageOf(error)}`, { cause: error })
+  }
 }

@@ -45,19 +45,20 @@ it('tells what becomes of certificates that are replaced', async () => {
     await use('server')
     await chmod(names.key, 0o644)
     const lines: string[] = []
-    const tell = (_fields: object, line: string): number => lines.push(line)
+    const tell = (fields: object, line: string): number => lines.push('error' in fields ? `${line}: ${fields.error}` : line)
     const logger = { ...SILENT_LOGGER, info: tell, warn: tell }
     const given = { ...parts(), logger }
     const tls = await openMemberTls({ ...config, clientTlsSetting: { files: names, demandCertificate: false } }, given)
     expect(lines).toEqual(['every user of this machine can read this key: chmod 600'])
     for (const [name, line] of [
       ['client', /^new certificates are in use/],
-      ['elsewhere', /will not be taken by others: it is for DNS:elsewhere\.example, not for localhost/],
+      ['elsewhere', /the old ones stay: --cert-file .*: it is for DNS:elsewhere\.example, not for localhost/],
     ] as const) {
       await use(name)
       given.clock.advance(10_000)
       await vi.waitFor(() => expect(lines.at(-1)).toMatch(line))
     }
+    expect(tls.clientTls?.source.current.cert).toBe(pem('client.pem'))
     tls.close()
     expect(given.clock.pending).toBe(0)
   } finally {

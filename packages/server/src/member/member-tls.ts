@@ -24,29 +24,27 @@ export async function openMemberTls(
 ): Promise<MemberTls> {
   const open = async (setting: TlsSetting | null, flag: string, address: string): Promise<TlsFiles | null> => {
     if (setting === null) return null
-    const files = await TlsFiles.read(setting.files)
-    if (await isPublic(setting.files.key))
-      logger.warn({ file: setting.files.key }, 'every user of this machine can read this key: chmod 600')
     // A member is a client of the others, too: of their peer ports, and of the client port of the leader.
     const purposes = setting.demandCertificate ? (['server', 'client'] as const) : (['server'] as const)
-    const faultOf = (): string | null =>
-      certificateFault(files.current.cert, { host: parseAddress(address).host, purposes, nowMs: today() })
-    const fault = faultOf()
-    if (fault !== null) throw new BalsaError('CONFIG', `${flag} ${setting.files.cert}: ${fault}`)
+    const faultOf = (cert: string | Uint8Array): string | null =>
+      certificateFault(cert, { host: parseAddress(address).host, purposes, nowMs: today() })
+    const files = await TlsFiles.read(setting.files, (cert) => {
+      const fault = faultOf(cert)
+      if (fault !== null) throw new BalsaError('CONFIG', `${flag} ${setting.files.cert}: ${fault}`)
+    })
+    if (await isPublic(setting.files.key))
+      logger.warn({ file: setting.files.key }, 'every user of this machine can read this key: chmod 600')
     let known: string | null = null
     files.watch(
       clock,
       (failure) => {
-        known = faultOf()
-        const what = failure ?? known
-        if (what === null) logger.info({ file: setting.files.cert }, 'new certificates are in use')
-        else if (typeof what === 'string')
-          logger.warn({ file: setting.files.cert }, `the new certificate will not be taken by others: ${what}`)
-        else logger.warn(errorFields(what), 'the new certificates cannot be used, the old ones stay')
+        if (failure !== null) return logger.warn(errorFields(failure), 'the new certificates cannot be used, the old ones stay')
+        known = null
+        logger.info({ file: setting.files.cert }, 'new certificates are in use')
       },
       () => {
         // Nothing else would say so before a connection breaks, perhaps days later, and then with all members.
-        const ended = faultOf()
+        const ended = faultOf(files.current.cert)
         const news = ended ?? certificateEndsSoon(files.current.cert, today())
         const meaning =
           ended === null ? 'replace the file before' : 'connections that stand go on, new ones fail until the file is replaced'
