@@ -18,6 +18,7 @@ class FakeReplica {
   state: ReplicaStatus['state'] = 'running'
   leaderId: MemberId | null = null
   term = asTerm(1)
+  ageMs = Infinity
   readonly #listeners: ((event: RoleEvent) => void)[] = []
   readonly waiting: { readonly resolve: () => void; readonly reject: (error: Error) => void }[] = []
 
@@ -64,6 +65,16 @@ describe('ReadinessTracker', () => {
     replica.waiting.shift()?.resolve()
     await tracker.first
     expect(tracker.current).toEqual({ ready: true, reason: 'follower in term 3, applied 4' })
+  })
+
+  it('is not ready while it is far behind again', async () => {
+    replica.lead(2, 3)
+    replica.waiting.shift()?.resolve()
+    await tracker.first
+    replica.ageMs = 7400
+    expect(tracker.current).toEqual({ ready: false, reason: 'catching up in term 3: its state may be 7 s old' })
+    replica.ageMs = 5000
+    expect(tracker.current.ready).toBe(true)
   })
 
   it('is not ready in a new term, or without a leader, until it has caught up again', async () => {

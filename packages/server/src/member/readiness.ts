@@ -1,11 +1,15 @@
 import { BalsaError, type Replica, type ReplicaStatus, type Term } from '@balsa/raft'
 import type { Readiness } from '../client-port/http.js'
 
-type Watched = Pick<Replica, 'on' | 'status' | 'waitFor'>
+type Watched = Pick<Replica, 'on' | 'status' | 'waitFor' | 'ageMs'>
+
+/** Reads that wait for a member so far behind run out of their time, at default settings. */
+const MOST_BEHIND_MS = 5000
 
 /**
  * Whether a member should be sent traffic: it runs, knows a leader, and since this term began it has applied everything that was committed
- * when it asked the leader. So a member that was restarted is ready only when its answers are no older than the others'.
+ * when it asked the leader. So a member that was restarted is ready only when its answers are no older than the others'. A follower
+ * that falls behind again, as one does that was paused and now receives the whole state, is not ready meanwhile.
  */
 export class ReadinessTracker {
   readonly #replica: Watched
@@ -40,12 +44,15 @@ export class ReadinessTracker {
     return { ready: reason === null, reason: reason ?? `${status.role} in term ${status.term}, applied ${status.appliedIndex}` }
   }
 
-  #whyNot({ state, leaderId, term, appliedIndex, commitIndex }: ReplicaStatus): string | null {
+  #whyNot({ state, role, leaderId, term, appliedIndex, commitIndex }: ReplicaStatus): string | null {
     if (state === 'failed') return 'the replica has stopped after a fatal error'
     if (this.#stopping || state !== 'running') return 'the member is stopping'
     if (leaderId === null) return `no leader is known in term ${term}: an election is under way, or no majority can be reached`
     if (this.#caughtUpTerm !== term) return `catching up in term ${term}: applied ${appliedIndex} of ${commitIndex} known to be committed`
-    return null
+    const { ageMs } = this.#replica
+    // Infinity: it has just caught up, and nobody has told it its age yet.
+    const isBehind = role !== 'leader' && ageMs > MOST_BEHIND_MS && ageMs < Infinity
+    return isBehind ? `catching up in term ${term}: its state may be ${Math.round(ageMs / 1000)} s old` : null
   }
 
   /** The leader may have been lost while it was asked: then the member is ready when it hears of it again. */
