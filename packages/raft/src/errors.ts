@@ -137,7 +137,7 @@ export const ERROR_FAMILIES = {
   INVARIANT: 'fatal',
   /** The state machine threw while applying or restoring. Going on would let the replicas differ. */
   STATE_MACHINE_FAILED: 'fatal',
-  /** The data directory cannot be used: missing rights, wrong owner, or open to others. */
+  /** The data directory cannot be used: missing rights, wrong owner, open to others, or taken away from a running member. */
   DATA_DIRECTORY: 'fatal',
   /** Another process uses the data directory. */
   LOCKED: 'fatal',

@@ -13,6 +13,7 @@ import { asMemberId, type Identity } from '../types.js'
 import { getU64, setU64, requireFormat, viewOf } from './record.js'
 import { replaceFile } from './replace-file.js'
 
+/** The file that every data directory has, from its first start on. */
 export const IDENTITY_NAME = 'identity'
 const MAGIC = 0x494c4142
 const FORMAT_VERSION = 2

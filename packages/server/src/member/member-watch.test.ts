@@ -11,7 +11,7 @@ import {
 } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { SILENT_LOGGER } from '../logger.js'
-import { explained, Fate, logOvergrown, watchRemoval, watchReplica, withNames } from './member-watch.js'
+import { explained, Fate, logOvergrown, transportLog, watchRemoval, watchReplica, withNames } from './member-watch.js'
 import { createMemberMetrics } from '../metrics/member-metrics.js'
 
 const id = asMemberId(0xabc)
@@ -141,4 +141,12 @@ describe('withNames', () => {
     expect(withNames(configuration, 'won by 1234567 and 7654321')).toBe('won by n1 and 7654321')
     expect(withNames(configuration, 'member 00000012d687 was removed')).toBe('member n1 was removed')
   })
+})
+
+it('tells why there is no connection to a peer when the reason is news, not at every attempt', () => {
+  const told: unknown[] = []
+  const log = transportLog({ ...SILENT_LOGGER, info: (fields) => told.push(fields) })
+  for (const reason of ['ENOTFOUND', 'ENOTFOUND', 'ECONNREFUSED', 'ECONNREFUSED'])
+    log({ type: 'disconnected', peer: id, lane: 'control', remote: 'n2:2380', reason, retryInMs: 50 })
+  expect(told).toMatchObject([{ reason: 'ENOTFOUND', remote: 'n2:2380' }, { reason: 'ECONNREFUSED' }])
 })

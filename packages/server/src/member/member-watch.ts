@@ -1,8 +1,18 @@
+import { sweepEvery } from '../client-port/sweeper.js'
 import { formatId } from './ids.js'
 import { errorFields, type Logger } from '../logger.js'
 import type { MemberMetrics } from '../metrics/member-metrics.js'
 import type { Overgrown, TransportEvent } from '@balsa/host'
-import { BalsaError, type Clock, type Configuration, type MemberId, type Replica } from '@balsa/raft'
+import {
+  BalsaError,
+  type Clock,
+  type Configuration,
+  type FileSystem,
+  IDENTITY_NAME,
+  type MemberId,
+  type Replica,
+  type Timer,
+} from '@balsa/raft'
 
 const TRANSFER_TEXTS = {
   begun: 'this leader is slow or wrong: its leadership is being handed over',
@@ -76,7 +86,22 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
   return peersUp
 }
 
-export function logTransport(logger: Logger, event: TransportEvent): void {
+/** Attempts to connect fail several times a second: why is told when it is news, since it is all that shows a wrong name or a firewall. */
+export function transportLog(logger: Logger): (event: TransportEvent) => void {
+  const told = new Map<string, string>()
+  return (event) => {
+    if (event.type !== 'disconnected') return logTransport(logger, event)
+    const { peer, lane, remote, reason, retryInMs } = event
+    const isNews = told.get(`${peer} ${lane}`) !== reason
+    told.set(`${peer} ${lane}`, reason)
+    logger[isNews ? 'info' : 'debug'](
+      { peer: formatId(peer), lane, remote, reason, retryInMs: Math.round(retryInMs) },
+      'no connection to peer',
+    )
+  }
+}
+
+function logTransport(logger: Logger, event: Exclude<TransportEvent, { type: 'disconnected' }>): void {
   const peer = 'peer' in event && event.peer !== null ? { peer: formatId(event.peer) } : {}
   switch (event.type) {
     case 'refused':
@@ -91,11 +116,6 @@ export function logTransport(logger: Logger, event: TransportEvent): void {
       )
     case 'rejected':
       return logger.warn({ remote: event.remote, reason: event.reason }, 'connection on the peer port closed')
-    case 'disconnected':
-      return logger.debug(
-        { ...peer, lane: event.lane, remote: event.remote, reason: event.reason, retryInMs: Math.round(event.retryInMs) },
-        'no connection to peer',
-      )
     case 'listenerFailed':
       return logger.error(errorFields(event.error), 'the peer port failed')
   }
@@ -171,4 +191,24 @@ export function logOvergrown(logger: Logger, { sizeBytes, usedBytes, defragmente
     () => logger.info({}, 'the defragmentation has ended'),
     (error: unknown) => logger.warn(errorFields(error), 'the data file was not defragmented'),
   )
+}
+
+const DIRECTORY_LOOK_MS = 1000
+
+/**
+ * Seals the fate of a member whose data directory is taken away. Files that are open take writes without a name, too: it would go on
+ * acknowledging what no restart finds.
+ */
+export function watchDirectory(fileSystem: Pick<FileSystem, 'exists'>, directory: string, fate: Fate, clock: Clock): Timer {
+  let isLooking = false
+  const look = async (): Promise<void> => {
+    isLooking = true
+    // A disk that fails is told of by those who write.
+    const isThere = await fileSystem.exists(`${directory}/${IDENTITY_NAME}`).catch(() => true)
+    isLooking = false
+    if (isThere) return
+    const hint = 'If it was moved, start the member with the new path; if it is lost: balsactl member replace.'
+    fate.seal(new BalsaError('DATA_DIRECTORY', `${directory} was removed, emptied or moved while the member ran`, { hint }))
+  }
+  return sweepEvery(clock, DIRECTORY_LOOK_MS, () => void (isLooking || look()))
 }

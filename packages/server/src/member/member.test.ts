@@ -345,3 +345,10 @@ describe('starting', () => {
     await rm(directory, { recursive: true, force: true })
   })
 })
+
+it('a member whose data directory is removed stops, instead of acknowledging what no restart would find', async () => {
+  await (await start(1)).ready()
+  const member = cluster?.leader()
+  await rm(member?.dataDir ?? '', { recursive: true })
+  expect(await member?.stopped).toMatchObject({ code: 'DATA_DIRECTORY', message: expect.stringContaining('while the member ran') })
+})

@@ -25,6 +25,7 @@ import {
   IncarnationTable,
   type MemberId,
   type Random,
+  type Timer,
 } from '@balsa/raft'
 import { AdminRequests } from '../client-port/admin-requests.js'
 import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../client-port/client-limits.js'
@@ -46,7 +47,7 @@ import { countProposal, createMemberMetrics, type MemberMetrics } from '../metri
 import { MeteredFileSystem } from '../metrics/metered-ports.js'
 import { ReadinessTracker } from './readiness.js'
 import { type KvReplica, openReplica } from './member-replica.js'
-import { explained, Fate, logOvergrown, logTransport, watchRemoval, watchReplica, withNames } from './member-watch.js'
+import { explained, Fate, logOvergrown, transportLog, watchDirectory, watchRemoval, watchReplica, withNames } from './member-watch.js'
 import { MemberRequests } from '../client-port/request-handler.js'
 import { advertisedClientAddress, advertisedPeerAddress, type MemberOptions, type MemberSettings, withDefaults } from './member-options.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
@@ -96,13 +97,14 @@ export class Member implements AsyncDisposable {
   readonly #compaction: AutoCompaction | null
   readonly #port: ClientPort
   readonly #readiness: ReadinessTracker
+  readonly #directoryWatch: Timer
   readonly #startedMs: number
   readonly #stopCollecting: () => void
   #fatal: BalsaError | null = null
   #closing: Promise<void> | null = null
 
   private constructor(parts: Parts) {
-    const { options, clock, metrics, logger, replica } = parts
+    const { options, clock, metrics, replica } = parts
     this.#parts = parts
     this.metrics = metrics
     this.#startedMs = clock.now()
@@ -112,19 +114,8 @@ export class Member implements AsyncDisposable {
       members: () => this.status().members.map(({ id }) => id),
       execute: (alarm) => this.store.execute(alarm, { untilMs: clock.now() + options.requestTimeoutMs }),
     })
-    this.stopped = Promise.race([parts.fate.sealed, replica.closed]).then((reason) => {
-      const error = reason === null ? null : explained(reason, options.name, options.memberId, this.dataDir)
-      this.#fatal = error
-      this.#upkeep.stop()
-      this.#divergence.stop()
-      if (error === null) return null
-      logger.error(errorFields(error), 'the member has stopped after a fatal error')
-      // When its fate was sealed, the replica itself would go on.
-      return replica.close().then(
-        () => error,
-        () => error,
-      )
-    })
+    this.#directoryWatch = watchDirectory(options.fileSystem ?? new NodeFileSystem(), this.dataDir, parts.fate, clock)
+    this.stopped = Promise.race([parts.fate.sealed, replica.closed]).then((reason) => this.#stop(reason))
     this.#doorkeeper = new Doorkeeper({
       guard: parts.machine.guard,
       clusterId: options.clusterId,
@@ -278,6 +269,20 @@ export class Member implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  async #stop(reason: BalsaError | null): Promise<BalsaError | null> {
+    const { options, logger, replica } = this.#parts
+    const error = reason === null ? null : explained(reason, options.name, options.memberId, this.dataDir)
+    this.#fatal = error
+    this.#upkeep.stop()
+    this.#directoryWatch.cancel()
+    this.#divergence.stop()
+    if (error === null) return null
+    logger.error(errorFields(error), 'the member has stopped after a fatal error')
+    // When its fate was sealed, the replica itself would go on.
+    await replica.close().catch(() => undefined)
+    return error
   }
 
   async #close(): Promise<void> {
@@ -537,7 +542,7 @@ async function openParts(options: MemberSettings, directory: DataDirectory, back
     clock,
     random,
     crc32,
-    onEvent: (event) => logTransport(logger, event),
+    onEvent: transportLog(logger),
   })
   const stillMs = aloneAfterMs(storage, memory, advertisedPeerAddress(options))
   if (stillMs > 0)
