@@ -1,7 +1,7 @@
 import type { KvStats } from '@balsa/kv'
 import { asIndex, asMemberId, asTerm, foundingConfiguration, ManualClock, type PeerReplication, type ReplicaStatus } from '@balsa/raft'
-import { describe, expect, it } from 'vitest'
-import { collectMetrics } from './collect.js'
+import { describe, expect, it, vi } from 'vitest'
+import { type CollectSources, collectMetrics } from './collect.js'
 import { sampleOf } from './exposition.test-support.js'
 import { createMemberMetrics } from './member-metrics.js'
 
@@ -39,23 +39,25 @@ const STATUS: ReplicaStatus = {
   droppedMessages: 0,
 }
 
+const SOURCES: CollectSources = {
+  clock: new ManualClock(),
+  status: () => STATUS,
+  store: () => STORE,
+  ready: () => true,
+  connections: (protocol) => (protocol === 'http' ? 1 : 2),
+  inFlight: () => 15,
+  peersUp: () => 16,
+  snapshotBytes: () => 17,
+  diskFreeBytes: () => 18,
+  bufferedChanges: () => 19,
+  diverged: () => 0,
+}
+
 describe('collectMetrics', () => {
   it('reads every gauge from its source when it is asked', () => {
     const metrics = createMemberMetrics()
     let status = STATUS
-    const stop = collectMetrics(metrics, {
-      clock: new ManualClock(),
-      status: () => status,
-      store: () => STORE,
-      ready: () => true,
-      connections: (protocol) => (protocol === 'http' ? 1 : 2),
-      inFlight: () => 15,
-      peersUp: () => 16,
-      snapshotBytes: () => 17,
-      diskFreeBytes: () => 18,
-      bufferedChanges: () => 19,
-      diverged: () => 0,
-    })
+    const stop = collectMetrics(metrics, { ...SOURCES, status: () => status })
     const value = (name: string, labels: Record<string, string> = {}) => sampleOf(metrics.registry.render(), `balsa_${name}`, labels)
     const expected = {
       term: 3,
@@ -94,5 +96,22 @@ describe('collectMetrics', () => {
     ]).toEqual([0, 1, 0, 0])
     expect(value('event_loop_delay_seconds', { quantile: 'p99' })).toBeGreaterThanOrEqual(0)
     stop()
+  })
+
+  it('shows a stall of the event loop for half a minute at least and a minute at most, whoever asks', async () => {
+    const [metrics, clock] = [createMemberMetrics(), new ManualClock()]
+    const stop = collectMetrics(metrics, { ...SOURCES, clock })
+    const longest = () => sampleOf(metrics.registry.render(), 'balsa_event_loop_delay_seconds', { quantile: 'max' })
+    await vi.waitFor(() => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
+      expect(longest()).toBeGreaterThan(0.01)
+    })
+    const seen = longest()
+    clock.advance(59_000)
+    expect([longest(), longest()]).toEqual([seen, seen])
+    clock.advance(1000)
+    expect(longest()).toBe(0)
+    stop()
+    expect(clock.pending).toBe(0)
   })
 })

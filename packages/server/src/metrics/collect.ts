@@ -1,6 +1,7 @@
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { type KvStats, saysFull } from '@balsa/kv'
 import type { Clock, ReplicaStatus } from '@balsa/raft'
+import { sweepEvery } from '../client-port/sweeper.js'
 import { kindOf } from '../member/member-status.js'
 import { CONNECTION_PROTOCOLS, type MemberMetrics, MEMBERSHIP_KINDS, ROLES } from './member-metrics.js'
 
@@ -21,7 +22,7 @@ export interface CollectSources {
 }
 
 const LOOP_RESOLUTION_MS = 10
-const LOOP_WINDOW_MS = 60_000
+const LOOP_WINDOW_MS = 30_000
 const NANOSECONDS = 1e9
 
 /** Fills the gauges from their sources whenever somebody asks for the metrics. Answers how to stop. */
@@ -86,20 +87,26 @@ function collectProcess(metrics: MemberMetrics): void {
   metrics.info.set({}, 1)
 }
 
+/** The worse of this window and the one before: whoever asks twice a minute sees every stall, however many others ask. */
 function collectLoopDelay(metrics: MemberMetrics, clock: Clock): () => void {
   const histogram = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
   histogram.enable()
-  let sinceMs = clock.now()
   // What is measured is the distance between two ticks of the sampling timer; the delay is what exceeds its interval.
   const seconds = (nanoseconds: number): number =>
-    Number.isFinite(nanoseconds) ? Math.max(0, nanoseconds / NANOSECONDS - LOOP_RESOLUTION_MS / 1000) : 0
-  metrics.registry.collect(() => {
-    metrics.loopDelay.set({ quantile: 'p50' }, seconds(histogram.percentile(50)))
-    metrics.loopDelay.set({ quantile: 'p99' }, seconds(histogram.percentile(99)))
-    metrics.loopDelay.set({ quantile: 'max' }, histogram.count === 0 ? 0 : seconds(histogram.max))
-    if (clock.now() - sinceMs < LOOP_WINDOW_MS) return
+    histogram.count === 0 ? 0 : Math.max(0, nanoseconds / NANOSECONDS - LOOP_RESOLUTION_MS / 1000)
+  const measure = () => ({ p50: seconds(histogram.percentile(50)), p99: seconds(histogram.percentile(99)), max: seconds(histogram.max) })
+  let before = measure()
+  const windows = sweepEvery(clock, LOOP_WINDOW_MS, () => {
+    before = measure()
     histogram.reset()
-    sinceMs = clock.now()
   })
-  return () => void histogram.disable()
+  metrics.registry.collect(() => {
+    const current = measure()
+    for (const quantile of ['p50', 'p99', 'max'] as const)
+      metrics.loopDelay.set({ quantile }, Math.max(before[quantile], current[quantile]))
+  })
+  return () => {
+    windows.cancel()
+    histogram.disable()
+  }
 }
