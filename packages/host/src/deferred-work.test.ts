@@ -1,6 +1,6 @@
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
-import { DeferredWork } from './deferred-work.js'
+import { describe, expect, it, vi } from 'vitest'
+import { DeferredWork, defer } from './deferred-work.js'
 
 /** An event loop whose time moves only while a piece of work runs. */
 class Loop {
@@ -113,4 +113,13 @@ describe('deferred work', () => {
       }),
     )
   })
+})
+
+it('loses nothing to the fake timers of somebody’s test', async () => {
+  const ran: string[] = []
+  vi.useFakeTimers()
+  defer(() => ran.push('under them'))
+  vi.useRealTimers()
+  defer(() => ran.push('after them'))
+  await vi.waitFor(() => expect(ran).toEqual(['under them', 'after them']))
 })

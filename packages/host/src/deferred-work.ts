@@ -1,3 +1,5 @@
+import { setImmediate } from 'node:timers'
+
 /**
  * So much deferred work in one turn, in ms; what is left has the next one. A single piece may take longer. No more than one batch of
  * commands takes: a collection of young objects may come on top, which is another 3 to 6 ms under load.
@@ -43,7 +45,10 @@ export class DeferredWork {
   }
 }
 
-/** One for all: there is one event loop. */
+/**
+ * One for all: there is one event loop. Not the global `setImmediate`, which the fake timers of a user's tests replace: one call that they
+ * swallow would leave the last piece waiting for as long as the process lives.
+ */
 const work = new DeferredWork(
   () => performance.now(),
   (callback) => setImmediate(callback),

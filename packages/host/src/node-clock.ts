@@ -1,4 +1,5 @@
 import { performance } from 'node:perf_hooks'
+import { setImmediate } from 'node:timers'
 import type { Clock, Timer } from '@balsa/raft'
 import { defer } from './deferred-work.js'
 
