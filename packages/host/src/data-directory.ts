@@ -21,6 +21,7 @@ import * as fs from 'node:fs/promises'
 import { connect, createServer, type Server } from 'node:net'
 import { join, relative, resolve } from 'node:path'
 import { BalsaError, shellWord } from '@balsa/raft'
+import { codeOf } from './code-of.js'
 import { fileError, NodeFileSystem } from './node-file-system.js'
 
 const CLAIM_NAME = /^lock-(\d+)-[0-9a-f]{16}\.sock$/
@@ -73,7 +74,7 @@ async function guard(directory: string): Promise<void> {
     throw new BalsaError('DATA_DIRECTORY', `${directory} ${what}`, { hint })
   }
   const before = await fs.lstat(directory).catch((cause: unknown) => {
-    if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return null
+    if (codeOf(cause) === 'ENOENT') return null
     throw new BalsaError('DATA_DIRECTORY', `${directory}: ${String(cause)}`, { cause, hint: 'Check the path and its permissions.' })
   })
   if (before === null) await new NodeFileSystem().makeDirectory(directory)

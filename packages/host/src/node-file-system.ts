@@ -2,6 +2,7 @@ import * as fs from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { BalsaError, type FileHandle, type FileSystem } from '@balsa/raft'
+import { codeOf } from './code-of.js'
 import { SyncPlace } from './sync-place.js'
 
 const FILE_MODE = 0o600
@@ -30,7 +31,8 @@ const OPEN_FLAGS = {
 } as const
 
 function systemCode(error: unknown): string {
-  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : 'unknown'
+  const code = codeOf(error)
+  return typeof code === 'string' ? code : 'unknown'
 }
 
 /** The port's error for one of Node's: DISK_FULL or IO_ERROR (both fatal) with operation, path and system code in the text. */

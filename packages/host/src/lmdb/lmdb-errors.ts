@@ -1,5 +1,6 @@
 import { dirname } from 'node:path'
 import { BalsaError, messageOf } from '@balsa/raft'
+import { codeOf } from '../code-of.js'
 import { freeDiskBytes } from '../disk-space.js'
 
 /**
@@ -21,7 +22,8 @@ const FULL_BYTES = 1024 * 1024
 
 /** LMDB's own or the system's; 0 = none. */
 export function numberOf(error: unknown): number {
-  return error instanceof Error && 'code' in error && typeof error.code === 'number' ? error.code : 0
+  const code = codeOf(error)
+  return typeof code === 'number' ? code : 0
 }
 
 /** The port's error for one of LMDB's: CORRUPT, DISK_FULL or IO_ERROR (all fatal), with the file and LMDB's words in the text. */

@@ -50,7 +50,7 @@ export class Outcomes {
 
 /** The library rejects with an error that holds a promise that rejects with the reason. */
 async function causeOf(error: unknown): Promise<unknown> {
-  if (!(error instanceof Error) || !('commitError' in error)) return error
+  if (typeof error !== 'object' || error === null || !('commitError' in error)) return error
   try {
     await error.commitError
     return error
@@ -68,7 +68,7 @@ export function untilKept(write: (mayNest: boolean) => void): void {
   try {
     write(true)
   } catch (error) {
-    if (!(error instanceof Error && 'code' in error && error.code === givenUp)) throw error
+    if ((error as { readonly code?: unknown } | null)?.code !== givenUp) throw error
     write(false)
   }
 }
