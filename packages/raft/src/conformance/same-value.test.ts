@@ -17,6 +17,7 @@ it.each([
   [new Uint8Array([1, 2]), new Uint8Array([1, 2])],
   [new Map([['a', [1]]]), new Map([['a', [1]]])],
   [new Set([1]), new Set([1])],
+  [new Date(1), new Date(1)],
 ])('%o equals %o', (a, b) => expect(sameValue(a, b)).toBe(true))
 
 it.each([
@@ -29,4 +30,5 @@ it.each([
   [new Uint8Array([1]), [1]],
   [new Map([['a', [1]]]), new Map([['a', [2]]])],
   [new Set([1]), new Set([2])],
+  [new Date(1), new Date(2)],
 ])('%o differs from %o', (a, b) => expect(sameValue(a, b)).toBe(false))

@@ -17,9 +17,10 @@ describe('WordList conforms to StateMachine', () => {
 })
 
 /** Names of the cases that this machine fails. */
-async function failed(create: () => Words): Promise<readonly string[]> {
+async function failed(create: () => Words, as = (command: Uint8Array): Uint8Array => command): Promise<readonly string[]> {
   const names: string[] = []
-  for (const { name, run } of stateMachineConformance(fixtureOf(create))) {
+  const fixture = fixtureOf(create)
+  for (const { name, run } of stateMachineConformance(() => ({ ...fixture(), commands: fixture().commands.map(as) }))) {
     await run().catch(() => names.push(name))
   }
   return names
@@ -91,5 +92,15 @@ describe('the suite catches', () => {
     expect(names).toContain('how commands are cut into batches makes no difference')
     expect(names).toContain('how a snapshot is cut into chunks makes no difference')
     expect(names).toContain('restore fails when its input fails')
+  })
+
+  it('a machine that changes its commands, also when the fixture has them as Buffers', async () => {
+    class Scribbling extends WordList {
+      override apply(batch: readonly AppliedCommand[]): readonly number[] {
+        return batch.map(({ command }) => this.words.push(textOf(command.fill(87, 0, 1))))
+      }
+    }
+    const asBuffer = (command: Uint8Array): Uint8Array => Buffer.from(command)
+    expect(await failed(() => new Scribbling(), asBuffer)).toEqual(['commands are not changed'])
   })
 })

@@ -20,6 +20,9 @@ const SMALLEST_COMMANDS = 20
 const COMMANDS_PER_TERM = 7
 const MS_PER_COMMAND = 250
 
+/** Plain bytes, as a replica gives them. The `slice` of a Buffer would be no copy, and a Buffer again. */
+const copyOf = (bytes: ArrayLike<number>): Uint8Array => new Uint8Array(bytes)
+
 /** Applies, snapshots and compares machines of one fixture; remembers them, so that all are disposed of. */
 class Bench<Result, Query, Answer> {
   readonly fixture: StateMachineFixture<Result, Query, Answer>
@@ -33,7 +36,7 @@ class Bench<Result, Query, Answer> {
       index: asIndex(2 + position + Math.floor(position / COMMANDS_PER_TERM)),
       term: asTerm(1 + Math.floor(position / COMMANDS_PER_TERM)),
       timeMs: 1000 + position * MS_PER_COMMAND,
-      command: command.slice(),
+      command: copyOf(command),
     }))
     demand(this.commands.length >= SMALLEST_COMMANDS, `the fixture needs at least ${SMALLEST_COMMANDS} commands`)
   }
@@ -106,7 +109,7 @@ async function* stream(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array
 async function chunksOf(source: AsyncIterable<Uint8Array>): Promise<readonly Uint8Array[]> {
   const chunks: Uint8Array[] = []
   // Copied at once: a machine may use its buffer again for the next chunk.
-  for await (const chunk of source) chunks.push(chunk.slice())
+  for await (const chunk of source) chunks.push(copyOf(chunk))
   return chunks
 }
 
@@ -150,7 +153,7 @@ async function leavesCommandsAlone<R, Q, A>(bench: Bench<R, Q, A>): Promise<void
   await bench.at(bench.commands.length)
   for (const [position, { command }] of bench.commands.entries()) {
     demand(
-      sameValue(command, bench.fixture.commands[position]?.slice()),
+      sameValue(command, copyOf(bench.fixture.commands[position] ?? [])),
       `the bytes of command ${position} were changed: they belong to the log`,
     )
   }
@@ -177,7 +180,7 @@ async function snapshotIsACut<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   let next = chunks.next()
   await bench.apply(machine, half, commands.length, 1)
   for (let result = await next; result.done !== true; result = await next) {
-    taken.push(result.value.slice())
+    taken.push(copyOf(result.value))
     next = chunks.next()
   }
   bench.demandSameState(await bench.restored(taken), await bench.at(half), 'a snapshot that was read while more was applied')
@@ -192,7 +195,7 @@ async function snapshotsOverlap<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   await bench.apply(machine, half, commands.length)
   const late = await chunksOf(machine.snapshot())
   const taken: Uint8Array[] = []
-  for (let result = await first; result.done !== true; result = await early.next()) taken.push(result.value.slice())
+  for (let result = await first; result.done !== true; result = await early.next()) taken.push(copyOf(result.value))
   bench.demandSameState(await bench.restored(taken), await bench.at(half), 'the earlier of two snapshots')
   bench.demandSameState(await bench.restored(late), machine, 'the later of two snapshots')
 }
