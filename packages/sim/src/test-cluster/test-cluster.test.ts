@@ -111,4 +111,32 @@ describe('testCluster', () => {
     }
     expect(traces[0]).toBe(traces[1])
   })
+
+  it('refuses a fingerprint that is no text', async () => {
+    await expect(testCluster({ machine: () => new Counter(), fingerprint: () => undefined as never })).rejects.toThrow(
+      'fingerprint must return a string',
+    )
+  })
+
+  it('does not call a command refused whose member crashed: it may have taken effect', async () => {
+    const cluster = await testCluster({ machine: () => new Counter() })
+    const leader = await cluster.leader()
+    const { lastIndex } = cluster.status(leader)
+    const outcome = cluster.propose(add(1), { member: leader }).catch((error: unknown) => error)
+    await cluster.until(() => cluster.members.every((id) => cluster.status(id).lastIndex > lastIndex))
+    cluster.crash(leader)
+    const crashedMs = cluster.nowMs
+    expect(await outcome).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    expect(cluster.nowMs).toBe(crashedMs)
+    expect(await cluster.read('value')).toBe(1)
+  })
+
+  it('keeps to the time of a call at a member that is paused', async () => {
+    const cluster = await testCluster({ machine: () => new Counter() })
+    const member = await cluster.leader()
+    cluster.pause(member)
+    const pausedMs = cluster.nowMs
+    await expect(cluster.propose(add(1), { member, timeoutMs: 500 })).rejects.toMatchObject({ family: 'unknown' })
+    expect(cluster.nowMs - pausedMs).toBeLessThan(1000)
+  })
 })

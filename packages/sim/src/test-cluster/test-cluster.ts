@@ -16,6 +16,7 @@ import { type NetworkConditions } from '../network/sim-network.js'
 import { converged, describeMembers } from '../swarm/convergence.js'
 import type { SimMember } from '../world/sim-member.js'
 import { World } from '../world/world.js'
+import { SameAnswers } from './same-answers.js'
 
 export interface TestClusterOptions<Result, Query, Answer> {
   /** Members, 1 to 7. Default 3. */
@@ -24,7 +25,7 @@ export interface TestClusterOptions<Result, Query, Answer> {
   readonly seed?: number
   /** Makes the state machine of one life of a member: a restarted member gets a new one, which is restored from its disk. */
   readonly machine: (member: number) => StateMachine<Result, Query, Answer>
-  /** Equal states must give equal texts: then members are compared after every command. By default only their answers are. */
+  /** Equal states must give equal texts: then the states of members are compared after every command, and not only their answers. */
   readonly fingerprint?: (machine: StateMachine<Result, Query, Answer>) => string
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
   readonly snapshots?: Partial<SnapshotPolicy>
@@ -32,6 +33,8 @@ export interface TestClusterOptions<Result, Query, Answer> {
   /** Delays, loss and duplication between members; may be changed later through `network`. */
   readonly network?: Partial<NetworkConditions>
 }
+
+type SimReplica = NonNullable<NonNullable<SimMember['life']>['replica']>
 
 const OPTIONS: OptionKinds<TestClusterOptions<unknown, unknown, unknown>> = {
   size: 'number',
@@ -46,8 +49,16 @@ const OPTIONS: OptionKinds<TestClusterOptions<unknown, unknown, unknown>> = {
 
 /** Longest that a call of the cluster waits when its caller says nothing else, in virtual ms. */
 const DEFAULT_LIMIT_MS = 60_000
+/** A member that runs says itself that the time of a call is up, and knows better what became of it. */
+const LATE_ANSWER_MS = 100
 const CLUSTER_ID = 1
 const SURVEY_EVERY_MS = 1000
+
+/** A function that forgets its `return` would make all states equal. */
+function demandText(fingerprint: unknown): string {
+  if (typeof fingerprint === 'string') return fingerprint
+  throw new BalsaError('INVALID', `testCluster: fingerprint must return a string, not ${typeof fingerprint}`)
+}
 
 /**
  * A cluster of replicas with your own state machine, in a simulated world: virtual time, simulated network and disks, all chance from one
@@ -91,14 +102,14 @@ export class TestCluster<Result, Query, Answer> {
         const own = machine(life.member.id)
         return {
           machine: own,
-          fingerprint: fingerprint === undefined ? null : () => fingerprint(own),
+          fingerprint: fingerprint === undefined ? null : () => demandText(fingerprint(own)),
           opened: (replica) => {
             // As every member of a store: leases end also while nobody writes.
             if (own instanceof KvStateMachine) Upkeep.begin(life.clock, own, replica)
           },
         }
       },
-      observers: invariantsOf(bounds).all,
+      observers: [...invariantsOf(bounds).all, new SameAnswers()],
     })
     const cluster = new TestCluster<Result, Query, Answer>(world, seed)
     for (const member of world.members) member.start()
@@ -158,20 +169,20 @@ export class TestCluster<Result, Query, Answer> {
 
   /**
    * Proposes a command to the leader (or to `member`) and lets time pass until it is answered. Rejects as `Replica.propose` does: the
-   * error's family says whether the command may still take effect.
+   * error's family says whether the command may still take effect. OUTCOME_UNKNOWN (unknown) when that member crashes, or is paused for
+   * longer than the call waits.
    */
   async propose(command: Uint8Array, options: CallOptions & { readonly member?: number } = {}): Promise<Result> {
-    const { member, ...rest } = options
-    const replica = this.#replica(member ?? (await this.leader()))
-    const { result } = await this.#settled(replica.propose(command, { timeoutMs: DEFAULT_LIMIT_MS / 2, ...rest }))
+    const { result } = await this.#call(options, 'OUTCOME_UNKNOWN', (replica, call) => replica.propose(command, call))
     return result as Result
   }
 
-  /** A linearizable query at the leader (or at `member`), which lets time pass until it is answered. Rejects as `Replica.read` does. */
+  /**
+   * A linearizable query at the leader (or at `member`), which lets time pass until it is answered. Rejects as `Replica.read` does, and
+   * with UNAVAILABLE (refused) when that member crashes, or is paused for longer than the call waits.
+   */
   async read(query: Query, options: CallOptions & { readonly member?: number } = {}): Promise<Answer> {
-    const { member, ...rest } = options
-    const replica = this.#replica(member ?? (await this.leader()))
-    return (await this.#settled(replica.read(query, { timeoutMs: DEFAULT_LIMIT_MS / 2, ...rest }))) as Answer
+    return (await this.#call(options, 'UNAVAILABLE', (replica, call) => replica.read(query, call))) as Answer
   }
 
   /** What one member has applied, at once; may be behind. */
@@ -235,23 +246,31 @@ export class TestCluster<Result, Query, Answer> {
     await this.until(() => converged(this.#world, true), limitMs, 'agreement of all running members')
   }
 
-  #replica(member: number): NonNullable<NonNullable<SimMember['life']>['replica']> {
+  #replica(member: number): SimReplica {
     const replica = this.#world.member(member).life?.replica
     if (replica === undefined || replica === null) throw new BalsaError('UNAVAILABLE', `member ${member} is down (seed ${this.seed})`)
     return replica
   }
 
-  /** Lets time pass until the promise is settled. */
-  async #settled<T>(work: Promise<T>): Promise<T> {
+  /** Lets time pass until the call is answered, or cannot be: the timers of a member die and stand still with it. */
+  async #call<T>(
+    { member: chosen, ...rest }: CallOptions & { readonly member?: number },
+    unanswered: 'OUTCOME_UNKNOWN' | 'UNAVAILABLE',
+    begin: (replica: SimReplica, call: CallOptions) => Promise<T>,
+  ): Promise<T> {
+    const member = chosen ?? (await this.leader())
+    const { life } = this.#world.member(member)
+    const timeoutMs = rest.timeoutMs ?? DEFAULT_LIMIT_MS / 2
     let settled = false
-    const watched = work.finally(() => {
+    const watched = begin(this.#replica(member), { ...rest, timeoutMs }).finally(() => {
       settled = true
     })
     watched.catch(() => undefined)
-    this.#world.scheduler.unsettled = true
-    await this.#guarded(() => this.#world.run(this.#world.nowMs + DEFAULT_LIMIT_MS, () => settled))
-    if (!settled) throw this.#error('the call was not answered')
-    return watched
+    const waitMs = (Number.isFinite(timeoutMs) ? timeoutMs : DEFAULT_LIMIT_MS) + LATE_ANSWER_MS
+    await this.#guarded(() => this.#world.run(this.#world.nowMs + waitMs, () => settled || life?.alive !== true))
+    if (settled) return watched
+    const what = life?.alive === true ? 'has not answered in time' : 'has crashed before it answered'
+    throw new BalsaError(unanswered, `member ${member} ${what}: ${describeMembers(this.#world)}\n${this.#advice()}`)
   }
 
   async #guarded(run: () => Promise<void>): Promise<void> {

@@ -104,7 +104,7 @@ export class ObservedMachine implements StateMachine {
     const { world } = life.member
     world.scheduler.unsettled = true
     world.scheduler.activity++
-    const fingerprint = this.#fingerprint === null ? resultText(answer) : this.#fingerprint()
+    const fingerprint = this.#fingerprint?.() ?? ''
     life.appliedIndex = command.index
     for (const tell of world.observers.applied) tell(life, command, fingerprint, answer[0])
   }
@@ -133,14 +133,5 @@ export class ObservedMachine implements StateMachine {
     // Where a restored machine stands is not known here until it applies something.
     life.appliedIndex = 0
     for (const tell of world.observers.restored) tell(life, this.#fingerprint?.() ?? '')
-  }
-}
-
-/** Members must answer alike; a result that has no text is left out of the comparison. */
-function resultText(answer: readonly unknown[]): string {
-  try {
-    return JSON.stringify(answer) ?? ''
-  } catch {
-    return ''
   }
 }
