@@ -201,7 +201,8 @@ export const slowSender: Fault = (arena) => {
   const slowDisk = refersToState(arena) || random.bool()
   const sends = (): boolean => leader.life?.core?.inner.peers().some(({ state }) => state === 'snapshot') ?? true
   fallBehind(arena, leader, victim, () => {
-    if (slowDisk) readSlowly(arena, leader)
+    // A log that is short is not compacted.
+    if (slowDisk) readSlowly(arena, leader, refersToState(arena) ? 6 : 0)
     when(arena, sends, 100, () => {
       if (slowDisk) {
         silenceLater(arena, leader)
@@ -218,8 +219,9 @@ export const slowSender: Fault = (arena) => {
 }
 
 /**
- * The leader hears nobody from now on, while its disk works on what it was asked for. Or only from the moment on when its log has gone past
- * what it shares and is compacted: then there is nothing to send any more, which it finds out when it is somebody else.
+ * The leader hears nobody from now on, while its disk works on what it was asked for. Or only when its log has gone past what it shares. It
+ * keeps that log as long as it leads, and compacts it afterwards: then there is nothing to send any more, which it finds out when it
+ * campaigns.
  */
 function silenceLater(arena: Arena, leader: SimMember): void {
   const { random, plan } = arena
@@ -228,24 +230,20 @@ function silenceLater(arena: Arena, leader: SimMember): void {
     arena.later(random.next() * 10, silenced)
     return
   }
-  const shared = leader.life?.core?.commitIndex ?? 0
-  const isPast = (): boolean => (leader.life?.core?.firstIndex ?? Infinity) > shared + 1
-  const goOn = (times: number): void => {
-    if (isPast() || times === 0) {
-      silenced()
-      return
-    }
-    snapshotNow(arena, leader)
-    arena.later(ASK_EVERY_MS, () => goOn(times - 1))
-  }
   // What it writes itself is not slow: the log must go on.
   leader.diskConditions.slowSnapshotMs = 0
-  goOn(40)
+  const isDeposed = (): boolean => leader.life?.core?.role !== 'leader'
+  const untilCampaignMs = plan.core.electionTimeoutMs * (2 + 2 * random.next())
+  arena.later(Math.max(0, leader.diskConditions.slowReadMs - untilCampaignMs), () => {
+    silenced()
+    when(arena, isDeposed, 100, () => snapshotNow(arena, leader))
+  })
 }
 
-function readSlowly(arena: Arena, member: SimMember): void {
+/** `longer`: by so many election time-outs. */
+function readSlowly(arena: Arena, member: SimMember, longer = 0): void {
   const { electionTimeoutMs } = arena.plan.core
-  member.diskConditions.slowReadMs = electionTimeoutMs * (3 + 5 * arena.random.next())
+  member.diskConditions.slowReadMs = electionTimeoutMs * (3 + 5 * arena.random.next() + longer)
   // Long enough that it leads no more when what it writes for others is there; what it is by then depends on how long that took.
   member.diskConditions.slowSnapshotMs = electionTimeoutMs * (1 + 5 * arena.random.next())
   arena.later(10 * electionTimeoutMs, () => {
