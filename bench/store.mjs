@@ -3,13 +3,13 @@
  * The store on disk, in one member: loading, reading, writing with compaction on, restarting, and giving everything to a new member (a
  * process of its own) while writes go on. `npm run bench:store -- --keys 10000000 --seconds 60`, or BENCH_STORE_KEYS and
  * BENCH_STORE_SECONDS. Values are 256 bytes. `--directory DIR` keeps what was loaded, and goes on with it the next time. `--only
- * reads,random` leaves out the other parts (popular, follower, restart, machine). `--rate 60000` offers so many puts a second, evenly,
- * instead of as many as are taken: the delays of a member that is not at its end. Delays are of the event loop of the member, which makes
- * the commands too. The threads of the member and its follower share the machine: on Linux it is also told how long the loop would have
- * been held up if its thread had never waited for a core. A follower has a machine of its own; here it gets what the member leaves of the
- * cores (SCHED_IDLE where there is `chrt`, nice 10 elsewhere), so its own delays are mostly waiting. While it receives, the leader has the
- * same callers as before. LMDB's package brings a library that was compiled without optimisation; docs/performance.md tells how to make a
- * quicker one, which is used from then on.
+ * reads,random` leaves out the other parts (popular, follower, restart, machine, and watchers, which is `watch-server` with an empty member
+ * of its own). `--rate 60000` offers so many puts a second, evenly, instead of as many as are taken: the delays of a member that is not at
+ * its end. Delays are of the event loop of the member, which makes the commands too. The threads of the member and its follower share the
+ * machine: on Linux it is also told how long the loop would have been held up if its thread had never waited for a core. A follower has a
+ * machine of its own; here it gets what the member leaves of the cores (SCHED_IDLE where there is `chrt`, nice 10 elsewhere), so its own
+ * delays are mostly waiting. While it receives, the leader has the same callers as before. LMDB's package brings a library that was
+ * compiled without optimisation; docs/performance.md tells how to make a quicker one, which is used from then on.
  */
 import { fork, spawnSync } from 'node:child_process'
 import {
@@ -48,7 +48,7 @@ const flags = readFlags(new URL('../bench/store.mjs', import.meta.url).href, {
   directory: { type: 'string' },
   only: { type: 'string' },
 })
-const PARTS = ['reads', 'popular', 'random', 'follower', 'restart', 'machine']
+const PARTS = ['reads', 'popular', 'random', 'follower', 'restart', 'watchers', 'machine']
 const parts = new Set(flags.only?.split(',') ?? PARTS)
 if ([...parts].some((part) => !PARTS.includes(part))) refuse(`--only takes some of these, with commas between them: ${PARTS.join(', ')}`)
 // As balsad does.
@@ -432,8 +432,11 @@ async function runFollower({ directory, ports, join: leader, id }) {
   process.send?.({ sizeBytes, cpuMs: (used.user + used.system) / 1000, delays })
 }
 
-/** In a process of its own: its memory is not the member's. */
-const tellOfMachine = () => run([process.execPath, join(root, 'bench', 'machine.mjs')], { show: true })
+/** Another benchmark, in a process of its own: its memory is not the member's. @param {string} name */
+async function tellOf(name) {
+  const { exitCode } = await run([process.execPath, join(root, 'bench', `${name}.mjs`)], { show: true })
+  if (exitCode !== 0) process.exitCode = 1
+}
 
 /** Where the data lives, and whether it is there already. @param {string | undefined} kept */
 async function place(kept) {
@@ -458,7 +461,7 @@ async function main() {
     await member.whenReady()
     if (!isLoaded) await load(member)
     loaded()
-    if (parts.has('machine')) await tellOfMachine()
+    if (parts.has('machine')) await tellOf('machine')
     await warm(member, directory)
     if (parts.has('reads')) await read(member, 10)
     if (parts.has('popular')) await write(member, 'keys of which few are popular (Zipf 0.99, as YCSB has them)', skewedKeys())
@@ -471,10 +474,11 @@ async function main() {
     if (parts.has('follower')) await follow(member, directory, ports, rate)
     await member.close()
     if (parts.has('restart')) await (await restart(options)).close()
-    if (parts.has('machine')) await tellOfMachine()
+    if (parts.has('machine')) await tellOf('machine')
   } finally {
     if (flags.directory === undefined) rmSync(directory, { recursive: true, force: true })
   }
+  if (parts.has('watchers')) await tellOf('watch-server')
 }
 
 const follower = process.env.BENCH_STORE_FOLLOWER

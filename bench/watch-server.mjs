@@ -24,6 +24,8 @@ const nowMs = () => Number(process.hrtime.bigint()) / 1e6
 const keyOf = (/** @type {number} */ at) => `watched/${String(at).padStart(5, '0')}`
 
 /** @typedef {'balsa' | 'etcd'} Protocol */
+/** Both lines are of Balsa's member: the word `etcd` alone would read as a comparison with etcd. */
+const LABELS = { balsa: "Balsa's protocol", etcd: "etcd's protocol " }
 /** @param {readonly string[]} endpoints @param {Protocol} protocol */
 const open = (endpoints, protocol) => connect({ endpoints, deadlineMs: 60_000, ...(protocol === 'etcd' ? { protocol } : {}) })
 
@@ -125,7 +127,7 @@ async function measure(protocol, perKey) {
     // Not their difference: two stretches differ by more than an event costs.
     const perPut = (/** @type {number} */ ms) => ((ms * 1000) / (SECONDS * PUTS_PER_SECOND)).toFixed(0)
     console.log(
-      `${protocol.padEnd(6)} ${expected / SECONDS} events/s: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms; CPU of the member per put ${perPut(memberMs)} us ` +
+      `${LABELS[protocol]} ${expected / SECONDS} events/s: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms; CPU of the member per put ${perPut(memberMs)} us ` +
         `(${perPut(baseMs)} us without watchers), of the watchers per event ${((watcherMs * 1000) / expected).toFixed(1)} us`,
     )
   } finally {
