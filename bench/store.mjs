@@ -48,7 +48,7 @@ const flags = readFlags(new URL('../bench/store.mjs', import.meta.url).href, {
   directory: { type: 'string' },
   only: { type: 'string' },
 })
-const PARTS = ['reads', 'popular', 'random', 'follower', 'restart', 'watchers', 'machine']
+const PARTS = ['watchers', 'reads', 'popular', 'random', 'follower', 'restart', 'machine']
 const parts = new Set(flags.only?.split(',') ?? PARTS)
 if ([...parts].some((part) => !PARTS.includes(part))) refuse(`--only takes some of these, with commas between them: ${PARTS.join(', ')}`)
 // As balsad does.
@@ -452,6 +452,8 @@ async function place(kept) {
 }
 
 async function main() {
+  // First: a virtual disk may stall for a while after the gigabytes of the other parts (docs/performance.md, Watches).
+  if (parts.has('watchers')) await tellOf('watch-server')
   const { directory, ports, isLoaded, loaded } = await place(flags.directory)
   const options = memberOptions(directory, ports, 'leader', [`--initial-cluster=leader=${HOST}:${ports.peer}`])
   process.env.BENCH_STORE_CLUSTER = String(options.clusterId)
@@ -478,7 +480,6 @@ async function main() {
   } finally {
     if (flags.directory === undefined) rmSync(directory, { recursive: true, force: true })
   }
-  if (parts.has('watchers')) await tellOf('watch-server')
 }
 
 const follower = process.env.BENCH_STORE_FOLLOWER

@@ -2,13 +2,15 @@
 /**
  * Watches through a real member: 100 connections with 100 watches each in a process of its own, over Balsa's protocol and over etcd's gRPC;
  * 1,000 puts a second, each seen by one watcher and then by ten. From the moment a put was due (not from when it was sent) until its
- * watcher has the event; CPU time of the member per put, with watchers and without, and of the watchers per event. BENCH_SECONDS,
- * BENCH_MEMBERS (default 1).
+ * watcher has the event; CPU time of the member per put, with watchers and without, and of the watchers per event. No event comes before
+ * its put is durable, so the longest flush of another file on that disk is told too. BENCH_SECONDS, BENCH_MEMBERS (default 1).
  */
 import { fork } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
+import { open as openFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { connect } from '../packages/balsa/dist/index.js'
 import { LocalCluster, until } from '../scripts/local-cluster.mjs'
@@ -84,6 +86,20 @@ async function puts(store, keys) {
   await Promise.all(calls)
 }
 
+/** The longest flush, in ms, of a file that no member uses, for as long as `puts` takes. @param {string} directory */
+async function longestFlushMs(directory) {
+  const file = await openFile(join(directory, 'probe'), 'w')
+  let longest = 0
+  for (const endMs = nowMs() + SECONDS * 1000; nowMs() < endMs; await sleep(20)) {
+    const beginMs = nowMs()
+    await file.write('probe', 0)
+    await file.datasync()
+    longest = Math.max(longest, nowMs() - beginMs)
+  }
+  await file.close()
+  return longest
+}
+
 /** @param {Protocol} protocol @param {number} perKey */
 async function measure(protocol, perKey) {
   const directory = mkdtempSync(join(tmpdir(), 'balsa-watch-bench-'))
@@ -110,7 +126,7 @@ async function measure(protocol, perKey) {
     await puts(store, keys)
     await ask(child, 'begin')
     const startMs = cpuMs()
-    await puts(store, keys)
+    const [flushMs] = await Promise.all([longestFlushMs(directory), puts(store, keys)])
     const expected = SECONDS * PUTS_PER_SECOND * perKey
     await until(async () => (await ask(child, 'how far')).seen >= expected, { what: 'all events' })
     const memberMs = cpuMs() - startMs
@@ -127,7 +143,8 @@ async function measure(protocol, perKey) {
     // Not their difference: two stretches differ by more than an event costs.
     const perPut = (/** @type {number} */ ms) => ((ms * 1000) / (SECONDS * PUTS_PER_SECOND)).toFixed(0)
     console.log(
-      `${LABELS[protocol]} ${expected / SECONDS} events/s: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms; CPU of the member per put ${perPut(memberMs)} us ` +
+      `${LABELS[protocol]} ${expected / SECONDS} events/s: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms ` +
+        `(the disk's longest flush: ${flushMs.toFixed(1)} ms); CPU of the member per put ${perPut(memberMs)} us ` +
         `(${perPut(baseMs)} us without watchers), of the watchers per event ${((watcherMs * 1000) / expected).toFixed(1)} us`,
     )
   } finally {
