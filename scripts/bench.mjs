@@ -11,6 +11,8 @@ import { build, root, run } from './processes.mjs'
 
 /** These have the member in their own process. They run as one file, as `balsad` does: engines make other code of that. */
 const JOINED = new Set(['store'])
+/** `store` runs this one itself, and it takes minutes: once is enough when all are run. */
+const PART_OF_STORE = 'watch-server'
 
 /** @param {string} name */
 async function programOf(name) {
@@ -43,7 +45,7 @@ if (options.length > 0 && wanted.length !== 1) {
 await build([process.execPath, 'scripts/build.mjs'])
 console.log(`Node ${process.version}, ${cpus().length} cores (${cpus()[0]?.model ?? 'unknown'}), ${process.platform}`)
 let failed = 0
-for (const name of wanted.length > 0 ? wanted : names) {
+for (const name of wanted.length > 0 ? wanted : names.filter((each) => each !== PART_OF_STORE)) {
   console.log('')
   const { exitCode } = await run([process.execPath, await programOf(name), ...options], { show: true })
   if (exitCode !== 0) failed++
