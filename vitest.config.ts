@@ -7,6 +7,7 @@ export default defineConfig({
   resolve: {
     alias: [
       { find: '@balsa/proto/grpc-code', replacement: source('proto/src/grpc-code.ts') },
+      { find: '@balsa/server/grpc', replacement: source('server/src/transport/grpc/index.ts') },
       { find: /^@balsa\/proto\/([\w-]+)$/, replacement: source('proto/src/generated/$1.ts') },
       { find: /^@balsa\/(\w+)$/, replacement: source('$1/src/index.ts') },
       { find: /^@balsa\/(\w+)\/(\w+)$/, replacement: source('$1/src/$2/index.ts') },

@@ -13,7 +13,7 @@ import { root } from './processes.mjs'
 
 export const protoFolder = 'packages/proto/proto'
 export const generatedFolder = 'packages/proto/src/generated'
-export const consoleFile = 'packages/server/src/console/generated/parts.ts'
+export const consoleFile = 'packages/server/src/api/console/generated/parts.ts'
 
 /** Path relative to the folder -> text. @param {string} folder @param {string} ending @returns {Map<string, string>} */
 export function readFolder(folder, ending) {

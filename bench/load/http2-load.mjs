@@ -5,7 +5,7 @@
  * way), windows that never close for what it receives.
  */
 import { connect } from 'node:net'
-import { Flag, FRAME_HEADER_BYTES, FrameType, PREFACE } from '../../packages/server/dist/http2/frames.js'
+import { Flag, FRAME_HEADER_BYTES, FrameType, PREFACE } from '../../packages/server/dist/transport/http2/frames.js'
 import { frame } from '../../tests/process/http2-frame.mjs'
 
 const WINDOW = 2 ** 30

@@ -9,7 +9,7 @@ const source = 'packages/console/src'
 /** From their sources: the page can be made before anything is built. */
 const packages = ['kv', 'raft'].map((name) => [`@balsa/${name}`, join(root, `packages/${name}/src/index.ts`)])
 
-/** The text of packages/server/src/console/generated/parts.ts. @returns {Promise<string>} */
+/** The text of packages/server/src/api/console/generated/parts.ts. @returns {Promise<string>} */
 export async function consoleParts() {
   const bundle = await rolldown({
     input: join(root, source, 'view/app.ts'),

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { LmdbBackend, NodeFileSystem } from '../../packages/host/dist/index.js'
-import { BUFFER_LIMITS } from '../../packages/host/dist/lmdb/change-buffer/limits.js'
+import { BUFFER_LIMITS } from '../../packages/host/dist/storage/change-buffer/limits.js'
 
 const ROUNDS = 10
 const KEYS = 20_000

@@ -1,9 +1,9 @@
 export { type ClientLimits, DEFAULT_CLIENT_LIMITS } from './client-port/client-limits.js'
 export { DEFAULT_IDENTITY, memberNameFault, parseConfig, type ServerConfig, soleMember } from './config/config.js'
-export type { ClusterReport, MemberReport } from './console/cluster-view.js'
+export type { ClusterReport, MemberReport } from './api/console/cluster-view.js'
 export { describeFlags, environmentName, FLAG_NAMES, type FlagName } from './config/flags.js'
-export type { Readiness } from './client-port/http.js'
-export { clusterIdOf, drawId, formatId, type FoundingMember, memberIdOf, parseId } from './member/ids.js'
+export type { Readiness } from './listener/http.js'
+export { clusterIdOf, drawId, formatId, type FoundingMember, memberIdOf, parseId } from './base/ids.js'
 export {
   createLogger,
   errorFields,
@@ -16,10 +16,10 @@ export {
   type LoggerOptions,
   type LogLevel,
   SILENT_LOGGER,
-} from './logger.js'
+} from './base/logger.js'
 export { Member } from './member/member.js'
 export type { MemberOptions } from './member/member-options.js'
 export { ABSENCE_MS } from './member/member-replica.js'
 export { type MemberTls, openMemberTls } from './member/member-tls.js'
 export { aloneAfterMs } from './member/own-directory.js'
-export { VERSION } from './version.js'
+export { VERSION } from './base/version.js'

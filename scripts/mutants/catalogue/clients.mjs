@@ -7,7 +7,7 @@ export const clients = [
     title: 'a repeated write is executed again',
     patches: [
       [
-        'kv/kv-state-machine',
+        'kv/machine/kv-state-machine',
         "const check = stamp === null ? 'execute' : this.#sessions.check(stamp);",
         "if (stamp !== null)\n            this.#sessions.check(stamp);\n        const check = 'execute';",
       ],
@@ -17,7 +17,7 @@ export const clients = [
   {
     key: 'G2',
     title: 'the answers of sessions are kept in memory only, not in snapshots',
-    patches: [['kv/snapshot-codec', 'results.set(sequence, readResult(reader));', 'readResult(reader);']],
+    patches: [['kv/machine/snapshot-codec', 'results.set(sequence, readResult(reader));', 'readResult(reader);']],
     swarm: ['snapshots', 'default'],
   },
   {
@@ -25,7 +25,7 @@ export const clients = [
     title: 'sessions expire by the member’s own clock',
     patches: [
       [
-        'kv/kv-state-machine',
+        'kv/machine/kv-state-machine',
         'this.#sessions.advance(entry.timeMs);',
         'this.#sessions.advance(Math.floor(this.#clock === null ? entry.timeMs : this.#clock.now()));',
       ],
@@ -43,7 +43,7 @@ export const clients = [
     title: 'a write of an unknown session begins that session anew',
     patches: [
       [
-        'kv/sessions',
+        'kv/machine/sessions',
         "const session = this.#use(stamp.session);\n        if (session === null)\n            return { refused: 'SESSION_EXPIRED' };",
         "let session = this.#use(stamp.session);\n        if (session === null) {\n            const old = this.#sessions.get(stamp.session);\n            if (old !== undefined)\n                this.#remove(old);\n            this.#add({ owner: this.#owner, id: stamp.session, nonce: String(stamp.session).padStart(16, '0').slice(-16), ttlMs: 1000, lastActiveMs: this.#timeMs, firstUnanswered: 1, results: new Map() });\n            session = this.#use(stamp.session);\n        }",
       ],
@@ -55,12 +55,12 @@ export const clients = [
     title: 'a session keeps its newest answer only, for everything up to it',
     patches: [
       [
-        'kv/sessions',
+        'kv/machine/sessions',
         'session.results.set(stamp.sequence, result);\n        this.#results += 1;',
         'this.#results += 1 - session.results.size;\n        session.results.clear();\n        session.results.set(stamp.sequence, result);',
       ],
       [
-        'kv/sessions',
+        'kv/machine/sessions',
         'const answer = session.results.get(stamp.sequence);',
         'const [newest] = session.results;\n        const answer = newest !== undefined && stamp.sequence <= newest[0] ? newest[1] : undefined;',
       ],
@@ -70,7 +70,7 @@ export const clients = [
   {
     key: 'G6',
     title: 'a client reports a time-out as a failure',
-    patches: [['kv/calls/call', 'const unknown = this.#isWrite && this.#undecided > 0;', 'const unknown = false;']],
+    patches: [['kv/api/calls/call', 'const unknown = this.#isWrite && this.#undecided > 0;', 'const unknown = false;']],
     swarm: ['sessions', 'deposed', 'churn', 'elections', 'default', 'network'],
   },
   {
@@ -136,9 +136,9 @@ export const clients = [
   {
     key: 'G12',
     title: 'writes under a lock do not check that the lock is still held',
-    patches: [['kv/calls/transactions', 'const compares = fence === undefined ? [] : [fenceCompare(fence)];', 'const compares = [];']],
+    patches: [['kv/api/calls/transactions', 'const compares = fence === undefined ? [] : [fenceCompare(fence)];', 'const compares = [];']],
     swarm: [],
-    tests: ['packages/kv/src/coordination/mutual-exclusion.test.ts'],
+    tests: ['packages/kv/src/api/coordination/mutual-exclusion.test.ts'],
   },
   {
     key: 'H1',
@@ -194,9 +194,9 @@ export const clients = [
   {
     key: 'H6',
     title: 'a snapshot is made in one piece of work',
-    patches: [['kv/pacing', 'if (nowMs - sliceStartMs < sliceMs)', 'if (true)']],
+    patches: [['kv/scheduling/pacing', 'if (nowMs - sliceStartMs < sliceMs)', 'if (true)']],
     swarm: [],
-    tests: ['packages/kv/src/kv-state-machine.test.ts'],
+    tests: ['packages/kv/src/machine/kv-state-machine.test.ts'],
   },
   {
     key: 'H7',
@@ -216,8 +216,10 @@ export const clients = [
   {
     key: 'H9',
     title: 'a command of a newer version is skipped',
-    patches: [['kv/command', "if (error instanceof BalsaError && error.code === 'MALFORMED')\n            return null;", 'return null;']],
+    patches: [
+      ['kv/model/command', "if (error instanceof BalsaError && error.code === 'MALFORMED')\n            return null;", 'return null;'],
+    ],
     swarm: [],
-    tests: ['packages/kv/src/kv-state-machine.test.ts'],
+    tests: ['packages/kv/src/machine/kv-state-machine.test.ts'],
   },
 ]

@@ -187,7 +187,11 @@ export const durability = [
     key: 'F15',
     title: 'the time to live of a session is drawn during apply',
     patches: [
-      ['kv/sessions', 'Math.max(MIN_SESSION_TTL_MS, ttlMs));', 'Math.max(MIN_SESSION_TTL_MS, ttlMs + Math.floor(Math.random() * 100)));'],
+      [
+        'kv/machine/sessions',
+        'Math.max(MIN_SESSION_TTL_MS, ttlMs));',
+        'Math.max(MIN_SESSION_TTL_MS, ttlMs + Math.floor(Math.random() * 100)));',
+      ],
     ],
     swarm: ['default'],
   },

@@ -88,8 +88,8 @@ export const snapshots = [
     key: 'C7',
     title: 'snapshots leave the sessions out',
     patches: [
-      ['kv/snapshot-codec', 'for (const session of cut.sessions.sessions) {', 'for (const session of []) {'],
-      ['kv/snapshot-codec', 'block.writer.varint(cut.sessions.sessions.length);', 'block.writer.varint(0);'],
+      ['kv/machine/snapshot-codec', 'for (const session of cut.sessions.sessions) {', 'for (const session of []) {'],
+      ['kv/machine/snapshot-codec', 'block.writer.varint(cut.sessions.sessions.length);', 'block.writer.varint(0);'],
     ],
     swarm: ['snapshots', 'default'],
   },

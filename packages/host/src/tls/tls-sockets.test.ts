@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:tls'
 import { afterEach, describe, expect, it } from 'vitest'
-import { member, type Node, one, openSockets, RawClient, TestBench, two, until } from '../tcp.test-support.js'
+import { member, type Node, one, openSockets, RawClient, TestBench, two, until } from '../net/tcp.test-support.js'
 import { pem, socketsAs } from './tls.test-support.js'
 import { tlsPeerSockets } from './tls-sockets.js'
 

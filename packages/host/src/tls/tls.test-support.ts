@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import type { PeerSockets } from '../peer-sockets.js'
+import type { PeerSockets } from '../net/peer-sockets.js'
 import { tlsPeerSockets } from './tls-sockets.js'
 
 export const pemFile = (name: string): string => fileURLToPath(new URL(`../testdata/tls/${name}`, import.meta.url))

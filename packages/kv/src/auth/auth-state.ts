@@ -5,7 +5,7 @@
  */
 import { compareBytes } from '../backend/byte-string.js'
 import type { KeyRange } from '../mvcc/range.js'
-import type { RefusalCode } from '../result.js'
+import type { RefusalCode } from '../model/result.js'
 
 export const ACCESSES = ['read', 'write', 'readWrite'] as const
 export type Access = (typeof ACCESSES)[number]

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { Command } from '../command.js'
-import type { KvQuery } from '../kv-queries.js'
+import type { Command } from '../model/command.js'
+import type { KvQuery } from '../model/kv-queries.js'
 import { PLAIN_RANGE } from '../mvcc/range.js'
 import type { Txn, TxnOperation } from '../mvcc/txn.js'
 import { type AuthState, NO_AUTH } from './auth-state.js'

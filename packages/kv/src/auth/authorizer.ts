@@ -1,10 +1,10 @@
 import type { ByteString } from '../backend/byte-string.js'
 import { keyToString } from '../backend/byte-string.js'
-import type { Command } from '../command.js'
-import type { KvQuery } from '../kv-queries.js'
+import type { Command } from '../model/command.js'
+import type { KvQuery } from '../model/kv-queries.js'
 import { type Bounds, boundsOf, type KeyRange } from '../mvcc/range.js'
 import type { Txn, TxnOperation } from '../mvcc/txn.js'
-import type { RefusalCode } from '../result.js'
+import type { RefusalCode } from '../model/result.js'
 import { type AuthState, isRoot, NO_AUTH } from './auth-state.js'
 import { covers, type Intervals, merged } from './intervals.js'
 

@@ -2,9 +2,9 @@
 import { type AppliedCommand, asIndex, asTerm, ByteWriter } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { type Command, encodeCommand } from '../command.js'
-import { KvStateMachine } from '../kv-state-machine.js'
-import type { CommandResult } from '../result.js'
+import { type Command, encodeCommand } from '../model/command.js'
+import { KvStateMachine } from '../machine/kv-state-machine.js'
+import type { CommandResult } from '../model/result.js'
 import type { AuthChange } from './auth-state.js'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

@@ -1,6 +1,6 @@
 import { BalsaError, type ErrorCode } from '@balsa/raft'
-import { KeyValue, type KeyValueStore, type Selection, type WatchEvent, type WatchOptions } from '../key-value-store.js'
-import { MAX_KEY_BYTES } from '../limits.js'
+import { KeyValue, type KeyValueStore, type Selection, type WatchEvent, type WatchOptions } from '../api/key-value-store.js'
+import { MAX_KEY_BYTES } from '../model/limits.js'
 
 /** One requirement on every KeyValueStore, as an executable check on an empty one. A case fails by rejecting. */
 export interface StoreConformanceCase {

@@ -1,8 +1,8 @@
 import { type AppliedCommand, asIndex, asTerm, ByteReader, ByteWriter } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { type Command, encodeCommand } from '../command.js'
-import { KvStateMachine } from '../kv-state-machine.js'
+import { type Command, encodeCommand } from '../model/command.js'
+import { KvStateMachine } from '../machine/kv-state-machine.js'
 import { alarmsWith, type RaisedAlarm, readAlarm, writeAlarm } from './alarms.js'
 import { readCounters } from './counters.js'
 

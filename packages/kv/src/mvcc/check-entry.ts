@@ -1,7 +1,7 @@
 import { ByteReader } from '@balsa/raft'
 import type { Table } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
-import { MAX_KEY_BYTES } from '../limits.js'
+import { MAX_KEY_BYTES } from '../model/limits.js'
 import { decodeLease } from './leases.js'
 import { checkRecord } from './record.js'
 import { checkBlock } from './history.js'

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import type { Command } from '../command.js'
+import type { Command } from '../model/command.js'
 import { type RangeRequest, SORT_TARGETS } from './range.js'
 import { type Compare, COMPARE_RESULTS, type Txn, type TxnOperation } from './txn.js'
 

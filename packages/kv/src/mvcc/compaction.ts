@@ -8,8 +8,8 @@
  * need not write something else first.
  */
 import type { WriteBatch } from '../backend/backend.js'
-import { OVERRUN_HISTORY_BYTES, SWEPT_BLOCKS_PER_COMMAND, SWEPT_BYTES_AT_ONCE } from '../limits.js'
-import type { Steps } from '../steps.js'
+import { OVERRUN_HISTORY_BYTES, SWEPT_BLOCKS_PER_COMMAND, SWEPT_BYTES_AT_ONCE } from '../model/limits.js'
+import type { Steps } from '../scheduling/steps.js'
 import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
 import { HISTORY_KEY_BYTES, revisionOf } from './table-keys.js'

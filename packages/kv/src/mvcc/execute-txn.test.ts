@@ -7,9 +7,9 @@ import { PLAIN_RANGE } from './range.js'
 import type { Compare, DeleteOperation, TxnOperation } from './txn.js'
 import type { TableRange, TableReader } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
-import { COUNTED_KEY_BYTES, MAX_DELETED_KEYS, MAX_SEEN_BYTES, MAX_SORT_BYTES, SEEN_KEY_BYTES } from '../limits.js'
-import type { RefusalCode } from '../result.js'
-import { toEnd } from '../steps.js'
+import { COUNTED_KEY_BYTES, MAX_DELETED_KEYS, MAX_SEEN_BYTES, MAX_SORT_BYTES, SEEN_KEY_BYTES } from '../model/limits.js'
+import type { RefusalCode } from '../model/result.js'
+import { toEnd } from '../scheduling/steps.js'
 
 const DIGITS = 8
 const keyOf = (at: number): ByteString => `k${String(at).padStart(DIGITS, '0')}`

@@ -24,9 +24,9 @@ import {
   MAX_TXN_ANSWER_BYTES,
   MAX_VALUE_BYTES,
   SEEN_KEY_BYTES,
-} from '../limits.js'
-import type { RefusalCode } from '../result.js'
-import type { Steps } from '../steps.js'
+} from '../model/limits.js'
+import type { RefusalCode } from '../model/result.js'
+import type { Steps } from '../scheduling/steps.js'
 
 export interface TxnOutcome {
   readonly succeeded: boolean

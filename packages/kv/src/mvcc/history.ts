@@ -11,7 +11,7 @@
 import { type ByteReader, varintLength } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
-import { MAX_KEY_BYTES } from '../limits.js'
+import { MAX_KEY_BYTES } from '../model/limits.js'
 import { EventFlag, HistoryBlock, KNOWN_FLAGS } from './history-block.js'
 import { HistoryNotes } from './history-notes.js'
 import { checkRecord, putVarint } from './record.js'

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { asIndex, asTerm, ManualClock } from '@balsa/raft'
-import { encodeCommand, type Command } from '../command.js'
-import { KvStateMachine } from '../kv-state-machine.js'
-import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_KEYS_ENDED_PER_COMMAND, MAX_LEASE_PAGE } from '../limits.js'
+import { encodeCommand, type Command } from '../model/command.js'
+import { KvStateMachine } from '../machine/kv-state-machine.js'
+import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_KEYS_ENDED_PER_COMMAND, MAX_LEASE_PAGE } from '../model/limits.js'
 import { behindKey, behindLease } from './lease-pages.js'
 
 const OPERATIONS = 128

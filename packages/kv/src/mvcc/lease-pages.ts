@@ -1,7 +1,7 @@
 /** Answers about leases, in pages: what one lease has may be more than fits into a frame, or than should be gathered in one go. */
 import type { TableReader } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
-import { MAX_LEASE_PAGE, MAX_PAGE_BYTES } from '../limits.js'
+import { MAX_LEASE_PAGE, MAX_PAGE_BYTES } from '../model/limits.js'
 import { keysOfLease, leasesFrom } from './leases.js'
 
 export function pageOfLeases(tables: TableReader, from: bigint): { readonly leases: readonly bigint[]; readonly more: boolean } {

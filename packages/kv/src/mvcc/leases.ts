@@ -12,7 +12,7 @@
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
-import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_KEYS_ENDED_PER_COMMAND } from '../limits.js'
+import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_KEYS_ENDED_PER_COMMAND } from '../model/limits.js'
 import { behindPrefix, LEASE_BYTES, leaseAt, leaseKey, u64At, u64Key } from './table-keys.js'
 import type { VersionWriter } from './writer.js'
 

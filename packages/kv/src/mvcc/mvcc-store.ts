@@ -1,7 +1,7 @@
 import { invariant } from '@balsa/raft'
 import type { Backend, WriteBatch } from '../backend/backend.js'
 import { type ByteString, bytesEqual, keyToString } from '../backend/byte-string.js'
-import type { Command, CompareAndPutCommand, KeyWriteCommand, ModelCommand } from '../command.js'
+import type { Command, CompareAndPutCommand, KeyWriteCommand, ModelCommand } from '../model/command.js'
 import {
   LEASES_ENDED_PER_COMMAND,
   MAX_GUARDED_LEASE_KEYS,
@@ -14,13 +14,13 @@ import {
   OVERRUN_HISTORY_BYTES,
   SWEPT_BLOCKS_PER_ADVANCE,
   SWEPT_BLOCKS_PER_COMMAND,
-} from '../limits.js'
-import type { CommandResult, KeyMetadata, RefusalCode } from '../result.js'
+} from '../model/limits.js'
+import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js'
 import { type AlarmKind, alarmsWith, saysFull } from './alarms.js'
 import { keepUp, sweep } from './compaction.js'
 import { type Counters, readCounters, writeCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
-import { type Steps, toEnd } from '../steps.js'
+import { type Steps, toEnd } from '../scheduling/steps.js'
 import { HistoryEnd } from './history.js'
 import { endLease, isEnough, keysOfLease, LeaseClock, leaseOf, livingLease, overdueLeases, setLease, type Vanished } from './leases.js'
 import { VersionReader } from './reader.js'

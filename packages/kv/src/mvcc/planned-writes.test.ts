@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import type { CommandResult } from '../result.js'
+import type { CommandResult } from '../model/result.js'
 import { MvccStore } from './mvcc-store.js'
 import { PlannedWrites } from './planned-writes.js'
 import { ENTRY_BYTES, PLAIN_RANGE, type RangeRequest, RangeScan, SORT_TARGETS } from './range.js'

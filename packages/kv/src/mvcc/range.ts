@@ -1,7 +1,7 @@
 import { PAGE_BYTES } from '../backend/page.js'
 import type { TableEntry, TableRange } from '../backend/backend.js'
 import { type ByteString, bytesEqual, compareBytes, keyToString } from '../backend/byte-string.js'
-import { SEEN_KEY_BYTES } from '../limits.js'
+import { SEEN_KEY_BYTES } from '../model/limits.js'
 import type { VersionReader } from './reader.js'
 import { decodeRecord, type KeyEntry, type KeyRecord, type StoredRecord } from './record.js'
 import { SortedEntries } from './sorted-entries.js'

@@ -1,10 +1,10 @@
 /** Transactions that write nothing: read on one state, so that nothing of them has to go through the log. */
 import { invariant } from '@balsa/raft'
-import { MAX_READING_BYTES } from '../limits.js'
-import type { RefusalCode } from '../result.js'
+import { MAX_READING_BYTES } from '../model/limits.js'
+import type { RefusalCode } from '../model/result.js'
 import type { Counters } from './counters.js'
 import { choosePath, type OperationOutcome, type Path, revisionRefusal, type TxnOutcome } from './execute-txn.js'
-import type { Steps } from '../steps.js'
+import type { Steps } from '../scheduling/steps.js'
 import { RangeScan, revisionToScan } from './range.js'
 import type { VersionReader } from './reader.js'
 import { canWrite, type Txn } from './txn.js'

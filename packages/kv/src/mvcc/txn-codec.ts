@@ -14,7 +14,7 @@
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
-import { MAX_TXN_DEPTH, MAX_TXN_OPERATIONS } from '../limits.js'
+import { MAX_TXN_DEPTH, MAX_TXN_OPERATIONS } from '../model/limits.js'
 import type { OperationOutcome, TxnOutcome } from './execute-txn.js'
 import { type RangeRequest, type RangeResult, SORT_TARGETS } from './range.js'
 import type { KeyEntry, KeyRecord } from './record.js'

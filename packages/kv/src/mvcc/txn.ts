@@ -1,6 +1,6 @@
 /** What a transaction may say, and what of it can be refused without looking at any state. */
 import { type ByteString, keyToString } from '../backend/byte-string.js'
-import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_TXN_DEPTH, MAX_TXN_OPERATIONS } from '../limits.js'
+import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_TXN_DEPTH, MAX_TXN_OPERATIONS } from '../model/limits.js'
 import { boundsOf, type Bounds, isIn, type KeyRange, type RangeRequest } from './range.js'
 
 export const COMPARE_RESULTS = ['equal', 'greater', 'less', 'notEqual'] as const

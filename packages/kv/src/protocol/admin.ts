@@ -21,7 +21,7 @@
  *               | u8 sending
  */
 import { asMemberId, type ByteReader, type ByteWriter, type Member, type MembershipChange } from '@balsa/raft'
-import type { HashMark } from '../hash-marks.js'
+import type { HashMark } from '../machine/hash-marks.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../mvcc/alarms.js'
 
 export type AdminRequest =

@@ -12,7 +12,16 @@
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
-import type { LeaseAnswer, LeaseQuery, LeasesAnswer, LeasesQuery, RangeAnswer, RangeQuery, TxnQuery, TxnReading } from '../kv-queries.js'
+import type {
+  LeaseAnswer,
+  LeaseQuery,
+  LeasesAnswer,
+  LeasesQuery,
+  RangeAnswer,
+  RangeQuery,
+  TxnQuery,
+  TxnReading,
+} from '../model/kv-queries.js'
 import {
   readLease,
   readOutcome,
@@ -26,7 +35,7 @@ import {
   writeTxn,
 } from '../mvcc/txn-codec.js'
 import { canWrite, type Txn } from '../mvcc/txn.js'
-import { REFUSAL_CODES, type RefusalCode } from '../result.js'
+import { REFUSAL_CODES, type RefusalCode } from '../model/result.js'
 
 /** Queries that clients may ask. */
 export type ClientQuery = RangeQuery | LeaseQuery | LeasesQuery | TxnQuery

@@ -16,8 +16,8 @@
  * Ids are chosen by the client, unique among its unanswered requests and never 0. Answers come in any order.
  */
 import { beginFrame, ByteReader, type ByteWriter, type Crc32, endFrame, type VersionRange } from '@balsa/raft'
-import { type Command, decodeCommand } from '../command.js'
-import { MAX_REQUEST_BYTES } from '../limits.js'
+import { type Command, decodeCommand } from '../model/command.js'
+import { MAX_REQUEST_BYTES } from '../model/limits.js'
 import { type AdminRequest, readAdminRequest, writeAdminRequest } from './admin.js'
 import { type ClientQuery, readQuery, writeQuery } from './queries.js'
 import { type ReadMode, readReadMode, writeReadMode } from './read-mode.js'

@@ -25,7 +25,7 @@ import {
 } from '@balsa/raft'
 import type { KeyRecord } from '../mvcc/record.js'
 import { readRecord, writeRecord } from '../mvcc/txn-codec.js'
-import { type CommandResult, readResult, writeResult } from '../result.js'
+import { type CommandResult, readResult, writeResult } from '../model/result.js'
 import { type AdminAnswer, readAdminAnswer, writeAdminAnswer } from './admin.js'
 import { type ClientQueryAnswer, readQueryAnswer, writeQueryAnswer } from './queries.js'
 import { readAge, writeAge } from './read-mode.js'

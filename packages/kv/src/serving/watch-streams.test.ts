@@ -1,10 +1,10 @@
 import { asIndex, asTerm, BalsaError, ManualClock } from '@balsa/raft'
 import { beforeEach, expect, it } from 'vitest'
-import { type Command, encodeCommand } from '../command.js'
-import { KvStateMachine } from '../kv-state-machine.js'
+import { type Command, encodeCommand } from '../model/command.js'
+import { KvStateMachine } from '../machine/kv-state-machine.js'
 import type { ServerResponse } from '../protocol/responses.js'
 import type { Watches } from '../watch/types.js'
-import { Turns } from './turns.js'
+import { Turns } from '../scheduling/turns.js'
 import { WatchStreams } from './watch-streams.js'
 
 const KIB = 1024

@@ -1,9 +1,9 @@
 import { BalsaError } from '@balsa/raft'
-import { refusalError } from '../calls/refusal.js'
+import { refusalError } from '../api/calls/refusal.js'
 import { rangeRefusal } from '../mvcc/txn.js'
 import { type ServerResponse, wireError } from '../protocol/responses.js'
 import type { GuardedWatcher, WatchDelivery, Watches, WatchRequest } from '../watch/types.js'
-import { PULL_BYTES, TURN_BYTES, type Turns } from './turns.js'
+import { PULL_BYTES, TURN_BYTES, type Turns } from '../scheduling/turns.js'
 
 /** What the watches of one connection need of it. */
 export interface WatchConnection {

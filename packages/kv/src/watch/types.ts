@@ -1,5 +1,5 @@
 import type { KeyRecord } from '../mvcc/record.js'
-import type { RefusalCode } from '../result.js'
+import type { RefusalCode } from '../model/result.js'
 
 /** What is watched. Keys as {@link KeyRange} names them: `rangeEnd` empty = the single key, one zero byte = every key from `key` on. */
 export interface WatchRequest {

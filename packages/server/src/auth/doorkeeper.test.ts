@@ -1,6 +1,6 @@
 import { type AuthChange, ROOT } from '@balsa/kv'
 import { afterAll, expect, it } from 'vitest'
-import { LocalStore } from '../etcd/local-store.test-support.js'
+import { LocalStore } from '../api/etcd/local-store.test-support.js'
 import { Doorkeeper } from './doorkeeper.js'
 
 const ADDRESS = '127.0.0.1:2379'

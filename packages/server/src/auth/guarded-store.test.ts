@@ -1,7 +1,7 @@
 /** Whoever has proved himself, and what ends it. */
 import { type AuthChange, ROOT } from '@balsa/kv'
 import { beforeEach, expect, it } from 'vitest'
-import { LocalStore } from '../etcd/local-store.test-support.js'
+import { LocalStore } from '../api/etcd/local-store.test-support.js'
 import { GuardedStore } from './guarded-store.js'
 
 const NONE = new Uint8Array(0)

@@ -6,7 +6,7 @@ import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:
 import { type MessagePort, Worker } from 'node:worker_threads'
 import { bytesEqual } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
-import { networkOf } from '../client-port/remote.js'
+import { networkOf } from '../base/remote.js'
 import { FairQueue } from './fair-queue.js'
 
 /** u8 format (1) | u8 log2 of the cost | salt | key */

@@ -11,7 +11,7 @@ import {
 } from '@balsa/raft'
 import { allAlarms } from '../member/alarms.js'
 import type { Divergence } from '../member/divergence-watch.js'
-import { drawId, formatId } from '../member/ids.js'
+import { drawId, formatId } from '../base/ids.js'
 import { kindOf } from '../member/member-status.js'
 import type { MemberStore } from '../store/member-store.js'
 

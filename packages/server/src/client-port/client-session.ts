@@ -17,11 +17,11 @@ import {
   writeResponse,
 } from '@balsa/kv'
 import { BalsaError, ByteWriter, CLIENT_MAGIC, type Clock, commonVersion, type Crc32, FrameDecoder } from '@balsa/raft'
-import { Intake } from '../intake.js'
-import type { RequestHolder, RequestMemory } from '../request-memory.js'
+import { Intake } from '../transport/read-throttle.js'
+import type { RequestHolder, RequestMemory } from '../transport/request-memory.js'
 import type { ClientLimits } from './client-limits.js'
-import type { CutReason, MemberMetrics, Outcome, RequestKind } from '../metrics/member-metrics.js'
-import { addressOf } from './remote.js'
+import type { CutReason, MemberMetrics, Outcome, RequestKind } from '../base/metrics/member-metrics.js'
+import { addressOf } from '../base/remote.js'
 import { WaitingClient } from './waiting-client.js'
 
 /** A request as the member answers it: everything but the handshake. */

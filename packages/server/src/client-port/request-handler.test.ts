@@ -13,9 +13,9 @@ import { asIndex, asTerm, BalsaError, ManualClock, type ReadOptions } from '@bal
 import { beforeEach, describe, expect, it } from 'vitest'
 import { Doorkeeper } from '../auth/doorkeeper.js'
 import type { MemberAnswer, MemberRequest } from './client-session.js'
-import { LocalStore } from '../etcd/local-store.test-support.js'
-import { SILENT_LOGGER } from '../logger.js'
-import { createMemberMetrics, type MemberMetrics } from '../metrics/member-metrics.js'
+import { LocalStore } from '../api/etcd/local-store.test-support.js'
+import { SILENT_LOGGER } from '../base/logger.js'
+import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { DEFAULT_REQUEST_LIMITS } from './request-limits.js'
 import { MemberRequests, type MemberRequestsOptions } from './request-handler.js'
 

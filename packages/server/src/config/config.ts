@@ -15,8 +15,8 @@ import {
   readFlags,
   unknownEnvironment,
 } from './flags.js'
-import { clusterIdOf, type FoundingMember, memberIdOf } from '../member/ids.js'
-import { LOG_FORMATS, LOG_LEVELS, type LogFormat, type LogLevel } from '../logger.js'
+import { clusterIdOf, type FoundingMember, memberIdOf } from '../base/ids.js'
+import { LOG_FORMATS, LOG_LEVELS, type LogFormat, type LogLevel } from '../base/logger.js'
 import { checkScheme, type DoorName, readTlsSetting, type TlsSetting } from './tls-flags.js'
 
 /** Everything that a member process is told. Times in ms, sizes in bytes. */

@@ -1,5 +1,5 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import { errorFields, type Logger } from '../logger.js'
+import { errorFields, type Logger } from '../base/logger.js'
 
 /** Which old revisions go by themselves: those older than so many ms, or all but so many newest. */
 export type AutoCompactionSetting =

@@ -4,8 +4,8 @@
  */
 import type { AdminAnswer, HashMark } from '@balsa/kv'
 import { BalsaError, type Clock, type MemberId, type Random, type Timer } from '@balsa/raft'
-import { formatId } from './ids.js'
-import type { Logger } from '../logger.js'
+import { formatId } from '../base/ids.js'
+import type { Logger } from '../base/logger.js'
 
 export interface OtherMember {
   readonly id: MemberId

@@ -10,8 +10,8 @@ import {
 import { DEFAULT_SNAPSHOT_BYTES_PER_SECOND } from '../config/flags.js'
 import type { AutoCompactionSetting } from './auto-compaction.js'
 import type { ClientLimits } from '../client-port/client-limits.js'
-import type { ClientTls } from '../client-port/client-port.js'
-import { type Logger, SILENT_LOGGER } from '../logger.js'
+import type { ClientTls } from '../listener/client-port.js'
+import { type Logger, SILENT_LOGGER } from '../base/logger.js'
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from '../client-port/request-limits.js'
 
 /** What a member needs to run; a `ServerConfig` has all of it. Times in ms, sizes in bytes. */

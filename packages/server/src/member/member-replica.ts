@@ -1,8 +1,8 @@
 import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, MAX_REQUEST_BYTES } from '@balsa/kv'
 import { type Clock, type DurableStorage, type MemberId, type Random, Replica, type Transport } from '@balsa/raft'
 import type { MemberSettings } from './member-options.js'
-import type { MemberMetrics } from '../metrics/member-metrics.js'
-import { meteredStateMachine, MeteredTransport } from '../metrics/metered-ports.js'
+import type { MemberMetrics } from '../base/metrics/member-metrics.js'
+import { meteredStateMachine, MeteredTransport } from '../base/metrics/metered-ports.js'
 
 /** A command is its key and value and at most this much beside them. */
 const COMMAND_OVERHEAD_BYTES = 1024

@@ -1,9 +1,9 @@
 import type { KvStats, MembershipRole, MemberStatus, MemberSummary } from '@balsa/kv'
 import type { Configuration, MemberId, ReplicaStatus } from '@balsa/raft'
 import type { Divergence } from './divergence-watch.js'
-import type { Readiness } from '../client-port/http.js'
-import { formatId } from './ids.js'
-import { VERSION } from '../version.js'
+import type { Readiness } from '../listener/http.js'
+import { formatId } from '../base/ids.js'
+import { VERSION } from '../base/version.js'
 
 export interface StatusParts {
   readonly clusterId: number

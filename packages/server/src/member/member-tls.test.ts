@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ManualClock } from '@balsa/raft'
 import { expect, it, vi } from 'vitest'
-import { SILENT_LOGGER } from '../logger.js'
+import { SILENT_LOGGER } from '../base/logger.js'
 import { openMemberTls } from './member-tls.js'
 import { pem, pemFile } from '../tls.test-support.js'
 

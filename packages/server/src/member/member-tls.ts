@@ -2,9 +2,9 @@
 import { stat } from 'node:fs/promises'
 import { certificateEndsSoon, certificateFault, parseAddress, TlsFiles, type TlsSource } from '@balsa/host'
 import { BalsaError, type Clock } from '@balsa/raft'
-import type { ClientTls } from '../client-port/client-port.js'
+import type { ClientTls } from '../listener/client-port.js'
 import type { ServerConfig } from '../config/config.js'
-import { errorFields, type Logger } from '../logger.js'
+import { errorFields, type Logger } from '../base/logger.js'
 import type { TlsSetting } from '../config/tls-flags.js'
 
 export interface MemberTls {

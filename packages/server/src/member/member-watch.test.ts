@@ -10,9 +10,9 @@ import {
   type ReplicaEventType,
 } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import { SILENT_LOGGER } from '../logger.js'
+import { SILENT_LOGGER } from '../base/logger.js'
 import { explained, Fate, logOvergrown, transportLog, watchRemoval, watchReplica, withNames } from './member-watch.js'
-import { createMemberMetrics } from '../metrics/member-metrics.js'
+import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 
 const id = asMemberId(0xabc)
 

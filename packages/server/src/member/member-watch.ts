@@ -1,7 +1,7 @@
-import { sweepEvery } from '../client-port/sweeper.js'
-import { formatId } from './ids.js'
-import { errorFields, type Logger } from '../logger.js'
-import type { MemberMetrics } from '../metrics/member-metrics.js'
+import { sweepEvery } from '../base/sweeper.js'
+import { formatId } from '../base/ids.js'
+import { errorFields, type Logger } from '../base/logger.js'
+import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import type { Overgrown, TransportEvent } from '@balsa/host'
 import {
   BalsaError,

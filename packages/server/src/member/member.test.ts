@@ -6,10 +6,10 @@ import { NodeFileSystem } from '@balsa/host'
 import { type ClientRequest, encodeCommand } from '@balsa/kv'
 import { BalsaError, type FileSystem } from '@balsa/raft'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { formatId } from './ids.js'
+import { formatId } from '../base/ids.js'
 import { Member } from './member.js'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
-import { parseExposition, sampleOf } from '../metrics/exposition.test-support.js'
+import { parseExposition, sampleOf } from '../base/metrics/exposition.test-support.js'
 import { frames, RawClient } from '../socket.test-support.js'
 
 let cluster: MemberCluster | null = null

@@ -1,5 +1,5 @@
 import { BalsaError, type Replica, type ReplicaStatus, type Term } from '@balsa/raft'
-import type { Readiness } from '../client-port/http.js'
+import type { Readiness } from '../listener/http.js'
 
 type Watched = Pick<Replica, 'on' | 'status' | 'waitFor' | 'ageMs'>
 

@@ -1,0 +1,386 @@
+import type { Server, Socket } from 'node:net'
+import {
+  BalsaError,
+  type Clock,
+  type Crc32,
+  formatId,
+  type Identity,
+  type Lane,
+  LANES,
+  type Member,
+  type MemberId,
+  type PeerHello,
+  type PeerRefusal,
+  type Random,
+  type Transport,
+  type TransportHandlers,
+} from '@balsa/raft'
+import { formatAddress, type HostPort, parseAddress } from './address.js'
+import { OpenConnections } from './open-connections.js'
+import { PeerAcceptor } from './peer-acceptor.js'
+import {
+  DEFAULT_LIMITS,
+  type PeerContext,
+  type PeerMemory,
+  type TcpTransportLimits,
+  type TransportEvent,
+  type TransportStatistics,
+} from './peer-context.js'
+import { PeerLink } from './peer-link.js'
+import { type PeerSockets, PLAIN_SOCKETS } from './peer-sockets.js'
+import { Resolver } from './resolver.js'
+import { listenAt } from './sockets.js'
+import { onHandshakeFailure } from '../tls/tls-sockets.js'
+
+export interface TcpTransportOptions {
+  readonly identity: Identity
+  /** Where to listen; 127.0.0.1 and any free port unless told otherwise. */
+  readonly listen?: Partial<HostPort>
+  /** Where clients reach this member, once that is known; peers learn it with every connection. Nowhere unless told. */
+  readonly clientAddress?: () => string
+  /** Where peers reach this member; they learn it with every connection, and dial it when their log still says otherwise. */
+  readonly peerAddress?: () => string
+  /** Of the data directory; drawn anew when there is none. */
+  readonly incarnation?: number
+  /** Default: a memory that ends with this transport. */
+  readonly memory?: PeerMemory
+  /** Further places where members may be found when they are not where the log says. */
+  readonly addressHints?: ReadonlyMap<MemberId, string>
+  readonly clock: Clock
+  readonly random: Random
+  readonly crc32: Crc32
+  readonly limits?: Partial<TcpTransportLimits>
+  readonly sockets?: PeerSockets
+  readonly resolver?: Resolver
+  /** For logs and metrics. Must not throw. */
+  readonly onEvent?: (event: TransportEvent) => void
+}
+
+interface Peer {
+  readonly id: MemberId
+  /** Where the log says that it is; null for a guest, of whom the log of this member says nothing. */
+  address: string | null
+  /** Where it said itself that it is, if that is another place. */
+  claimed: string | null
+  /** Where another member answered in its place, perhaps this one. */
+  replacedAt: string | null
+  /** A guest that has hung up is called once more: it may have removed this member, and this one knows nobody else who would say so. */
+  asked: boolean
+  readonly links: ReadonlyMap<Lane, PeerLink>
+}
+
+/** Members that only they themselves tell of. More than a cluster changes while a member is away is a mistake or an attack. */
+const MAX_GUESTS = 16
+const LARGEST_INCARNATION = 2 ** 48
+
+/**
+ * Messages between members over TCP. A member dials one connection per peer and lane for what it sends, and only receives on those
+ * that others dialled: so each lane has its own flow control, and heart-beats wait behind nothing.
+ */
+export class TcpTransport implements Transport {
+  readonly #context: PeerContext
+  readonly #listen: HostPort
+  readonly #statistics: TransportStatistics = { sent: 0, sentBytes: 0, received: 0, receivedBytes: 0, dropped: 0, writes: 0 }
+  readonly #peers = new Map<MemberId, Peer>()
+  readonly #accepted = new Set<PeerAcceptor>()
+  readonly #sockets = new Set<Socket>()
+  readonly #connections: OpenConnections
+  /** Open connections per peer, both directions, for onPeerState. */
+  readonly #openByPeer = new Map<MemberId, number>()
+  readonly #clientAddresses = new Map<MemberId, string>()
+  readonly #hints: ReadonlyMap<MemberId, string>
+  #removed: ReadonlySet<MemberId> = new Set()
+  #server: Server | null = null
+  #handlers: TransportHandlers | null = null
+  #closing: Promise<void> | null = null
+
+  constructor(options: TcpTransportOptions) {
+    const { identity, clock, random, crc32, onEvent } = options
+    this.#listen = { host: '127.0.0.1', port: 0, ...options.listen }
+    this.#hints = options.addressHints ?? new Map()
+    this.#context = {
+      identity,
+      incarnation: options.incarnation ?? 1 + Math.floor(random.next() * LARGEST_INCARNATION),
+      memory: options.memory ?? new ShortMemory(),
+      peerAddress: options.peerAddress ?? (() => ''),
+      clientAddress: options.clientAddress ?? (() => ''),
+      clock,
+      random,
+      crc32,
+      limits: { ...DEFAULT_LIMITS, ...options.limits },
+      sockets: options.sockets ?? PLAIN_SOCKETS,
+      resolver: options.resolver ?? new Resolver(clock),
+      statistics: this.#statistics,
+      report: (event) => {
+        onEvent?.(event)
+        if (event.type === 'disconnected') this.#dropGuest(event.peer)
+        this.#noteReplaced(event)
+        const expelled = expelledBy(event)
+        if (expelled !== null) this.#handlers?.onExpelled?.(expelled)
+      },
+      track: (socket) => this.#track(socket),
+    }
+    this.#connections = new OpenConnections(this.#context.limits)
+  }
+
+  /** Where this member listens, for example `127.0.0.1:2380`. Null before `start` and after `close`. */
+  get address(): string | null {
+    const bound = this.#server?.address()
+    return bound === null || bound === undefined || typeof bound === 'string'
+      ? null
+      : formatAddress({ host: bound.address, port: bound.port })
+  }
+
+  /** Where clients reach a peer, as it said itself when it last connected; empty when it did not say. */
+  clientAddressOf(peer: MemberId): string {
+    return this.#clientAddresses.get(peer) ?? ''
+  }
+
+  /** Whether a peer is known to be elsewhere than the log says: it has said so, or somebody else answers there. */
+  hasMoved(id: MemberId): boolean {
+    const peer = this.#peers.get(id)
+    return peer !== undefined && (peer.claimed !== null || peer.replacedAt === peer.address)
+  }
+
+  get statistics(): Readonly<TransportStatistics> {
+    return { ...this.#statistics }
+  }
+
+  /** Throws CONFIG (fatal) when it cannot listen, STOPPED (refused) after `close`. */
+  async start(handlers: TransportHandlers): Promise<void> {
+    if (this.#closing !== null) throw new BalsaError('STOPPED', 'this transport was closed')
+    if (this.#server !== null) throw new BalsaError('INVALID', 'this transport was started already')
+    this.#handlers = handlers
+    const server = this.#context.sockets.createServer((socket) => this.#accept(socket))
+    this.#server = server
+    // Before any listener of the factory: what is one too many must not get as far as a handshake.
+    server.prependListener('connection', (socket: Socket) => this.#admit(socket))
+    onHandshakeFailure(server, (reason, _socket, { remoteAddress, remotePort }) =>
+      this.#context.report({ type: 'rejected', remote: `${remoteAddress}:${remotePort}`, reason: `TLS: ${reason}` }),
+    )
+    try {
+      await listenAt(server, this.#listen, 'peers')
+    } catch (error) {
+      this.#server = null
+      throw error
+    }
+    server.on('error', (error) => {
+      this.#context.report({
+        type: 'listenerFailed',
+        error: new BalsaError('IO_ERROR', `the peer port failed: ${error.message}`, { cause: error }),
+      })
+    })
+  }
+
+  setPeers(members: readonly Member[], removed: readonly MemberId[] = []): void {
+    if (this.#closing !== null) return
+    this.#removed = new Set(removed)
+    const wanted = new Map(members.filter(({ id }) => id !== this.#context.identity.memberId).map((member) => [member.id, member]))
+    // A failure to forget costs nothing but a line in a file.
+    this.#context.memory.setMembers([...wanted.keys()], removed).catch(() => undefined)
+    for (const peer of [...this.#peers.values()]) {
+      const gone = peer.address === null ? this.#removed.has(peer.id) : !wanted.has(peer.id)
+      if (gone) this.#drop(peer)
+    }
+    for (const { id, address } of wanted.values()) this.#place(id, address)
+    for (const connection of this.#accepted) if (connection.peer !== null && !this.#peers.has(connection.peer)) connection.destroy()
+  }
+
+  /** The log says that this member is at `address`. */
+  #place(id: MemberId, address: string): void {
+    const peer = this.#peers.get(id)
+    if (peer === undefined) {
+      this.#peers.set(id, this.#createPeer(id, address, null))
+    } else if (peer.address !== address) {
+      // News from the log replaces what the member said of itself before; when it moves again it will say so again.
+      peer.address = address
+      if (peer.claimed === address) peer.claimed = null
+      for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
+    }
+  }
+
+  #addressesOf({ id, address, claimed }: Pick<Peer, 'id' | 'address' | 'claimed'>): readonly string[] {
+    const all = [claimed, address, this.#hints.get(id) ?? null]
+    return [...new Set(all.filter((candidate) => candidate !== null))]
+  }
+
+  #drop(peer: Peer): void {
+    this.#peers.delete(peer.id)
+    this.#clientAddresses.delete(peer.id)
+    for (const link of peer.links.values()) link.close()
+  }
+
+  send(to: MemberId, lane: Lane, message: Uint8Array): void {
+    const link = this.#peers.get(to)?.links.get(lane)
+    if (link === undefined) this.#statistics.dropped += 1
+    else link.send(message)
+  }
+
+  flush(): void {
+    for (const { links } of this.#peers.values()) for (const link of links.values()) link.flush()
+  }
+
+  /** Resolves when no socket and no timer of this transport is left. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    const server = this.#server
+    this.#handlers = null
+    this.#context.resolver.close()
+    for (const { links } of this.#peers.values()) for (const link of links.values()) link.close()
+    this.#peers.clear()
+    for (const connection of this.#accepted) connection.destroy()
+    const sockets = [...this.#sockets].map((socket) => {
+      socket.destroy()
+      return new Promise<void>((resolve) => socket.once('close', () => resolve()))
+    })
+    // Before it listens, or when it could not, the server has nothing to close and says so.
+    const listener = server === null ? undefined : new Promise<void>((resolve) => server.close(() => resolve()))
+    await Promise.all([...sockets, listener])
+    this.#server = null
+  }
+
+  #createPeer(id: MemberId, address: string | null, claimed: string | null): Peer {
+    const addresses = this.#addressesOf({ id, address, claimed })
+    const link = (lane: Lane) => new PeerLink(this.#context, id, addresses, lane, (up) => this.#count(id, up))
+    return { id, address, claimed, replacedAt: null, asked: false, links: new Map(LANES.map((lane) => [lane, link(lane)])) }
+  }
+
+  #track(socket: Socket): void {
+    this.#sockets.add(socket)
+    socket.once('close', () => this.#sockets.delete(socket))
+  }
+
+  #admit(socket: Socket): void {
+    socket.once('error', () => undefined)
+    const rejected = (remote: string): void => this.#context.report({ type: 'rejected', remote, reason: 'too many connections' })
+    if (this.#closing === null && this.#connections.admit(socket, rejected)) return this.#track(socket)
+    rejected(`${socket.remoteAddress}:${socket.remotePort}`)
+    socket.destroy()
+  }
+
+  #accept(socket: Socket): void {
+    if (socket.destroyed) return
+    const connection: PeerAcceptor = new PeerAcceptor(this.#context, socket, {
+      refusalOf: (hello, isFor) => this.#refusalOf(hello, isFor),
+      onAccepted: (accepted, hello) => this.#onAccepted(accepted, hello),
+      onMessage: (from, message) => this.#handlers?.onMessage(from, message),
+      onClosed: (closed) => {
+        this.#accepted.delete(closed)
+        if (closed.peer !== null) this.#onGone(closed.peer)
+      },
+    })
+    this.#accepted.add(connection)
+  }
+
+  #refusalOf({ memberId, peerAddress }: PeerHello, isFor: (host: string) => boolean): PeerRefusal | null {
+    const theirs = `member ${formatId(memberId)}`
+    if (this.#removed.has(memberId)) return { code: 'MEMBER_REMOVED', ours: 'removed this member from the cluster', theirs }
+    const known = this.#peers.get(memberId)
+    if (known === undefined && peerAddress === '')
+      return { code: 'UNAVAILABLE', ours: 'no such member, and no address to answer to', theirs }
+    // One certificate of the cluster's authority must not speak for all members: it has to be for the place where this one is known to be.
+    const places = [known?.address ?? peerAddress, this.#hints.get(memberId)].filter((address) => address !== undefined)
+    if (!places.some((address) => isFor(hostOf(address))))
+      return {
+        code: 'IDENTITY_MISMATCH',
+        ours: `member ${formatId(memberId)} at ${places.join(' or ')}`,
+        theirs: `${theirs}, with a certificate for another host`,
+      }
+    if (known !== undefined) return null
+    const guests = [...this.#peers.values()].filter(({ address }) => address === null).length
+    return guests < MAX_GUESTS ? null : { code: 'UNAVAILABLE', ours: `no such member, and ${guests} others that are none`, theirs }
+  }
+
+  #onGone(id: MemberId): void {
+    this.#count(id, false)
+    this.#dropGuest(id)
+  }
+
+  /** A guest is one as long as it calls, or is being called: it may have hung up because of what its answer will say. */
+  #dropGuest(id: MemberId): void {
+    const peer = this.#peers.get(id)
+    if (peer === undefined || peer.address !== null) return
+    const calls = [...this.#accepted].some((connection) => connection.peer === id)
+    if (calls || [...peer.links.values()].some((link) => link.connecting)) return
+    this.#drop(peer)
+    if (!peer.asked) this.#peers.set(id, { ...this.#createPeer(id, null, peer.claimed), asked: true })
+  }
+
+  #noteReplaced(event: TransportEvent): void {
+    if (event.type !== 'refused' || event.direction !== 'outgoing' || event.error.code !== 'IDENTITY_MISMATCH') return
+    const peer = event.peer === null ? undefined : this.#peers.get(event.peer)
+    if (peer !== undefined) peer.replacedAt = event.remote
+  }
+
+  /** A member that says that it is elsewhere is dialled there: it cannot lead or follow before its peers reach it. */
+  #welcome(id: MemberId, said: string): void {
+    const peer = this.#peers.get(id)
+    const claimed = said === '' ? null : said
+    if (peer === undefined) {
+      this.#peers.set(id, this.#createPeer(id, null, claimed))
+      return
+    }
+    peer.asked = false
+    if (claimed === peer.address) peer.replacedAt = null
+    if (claimed !== null && (peer.claimed ?? peer.address) !== claimed) {
+      peer.claimed = claimed === peer.address ? null : claimed
+      for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
+    }
+  }
+
+  #onAccepted(connection: PeerAcceptor, { memberId: peer, lane, clientAddress, peerAddress }: PeerHello): void {
+    this.#connections.isMember(connection.remote)
+    this.#clientAddresses.set(peer, clientAddress)
+    this.#welcome(peer, peerAddress)
+    // The peer dials again only when it has given up the earlier connection, whether we have noticed or not.
+    for (const other of this.#accepted) if (other !== connection && other.peer === peer && other.lane === lane) other.destroy()
+    this.#count(peer, true)
+    for (const link of this.#peers.get(peer)?.links.values() ?? []) link.wake()
+  }
+
+  #count(peer: MemberId, up: boolean): void {
+    const before = this.#openByPeer.get(peer) ?? 0
+    const after = before + (up ? 1 : -1)
+    if (after === 0) this.#openByPeer.delete(peer)
+    else this.#openByPeer.set(peer, after)
+    if ((before === 0) !== (after === 0)) this.#handlers?.onPeerState?.(peer, up)
+  }
+}
+
+/** Why a refusal by another member is for good: REMOVED, DISK_REPLACED (fatal); null when it is not. */
+export function expelledBy(event: TransportEvent): BalsaError | null {
+  if (event.type !== 'refused' || event.by !== 'peer') return null
+  const { error } = event
+  if (error.code === 'DISK_REPLACED') return error
+  if (error.code !== 'MEMBER_REMOVED') return null
+  const hint = 'Its id and its data directory are of no further use: a new member needs another name and an empty directory.'
+  return new BalsaError('REMOVED', 'this member was removed from the cluster', { cause: error, hint })
+}
+
+/** Empty for what is no address: no certificate is for that. */
+function hostOf(address: string): string {
+  try {
+    return parseAddress(address).host
+  } catch {
+    return ''
+  }
+}
+
+/** For a member without a data directory. */
+class ShortMemory implements PeerMemory {
+  readonly #known = new Map<MemberId, number>()
+
+  meet(id: MemberId, incarnation: number): number {
+    const known = this.#known.get(id) ?? incarnation
+    this.#known.set(id, known)
+    return known
+  }
+
+  async setMembers(_members: readonly MemberId[], removed: readonly MemberId[]): Promise<void> {
+    for (const id of removed) this.#known.delete(id)
+  }
+}

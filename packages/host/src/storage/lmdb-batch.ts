@@ -1,0 +1,66 @@
+import { behindPrefix, type ByteString, demandEntry, type OpenBatch, ReadThrough, type Table, type WriteBatch } from '@balsa/kv'
+import type { Gap } from './memtable/range-tombstones.js'
+import type { Generation } from './memtable/memtable.js'
+import type { LayeredReader } from './memtable/layered-reader.js'
+import { lend } from './flush/buffer-pool.js'
+import { prefixesOf, WHOLE_KEY_BYTES } from './lmdb/long-keys.js'
+import { LARGE_VALUE_BYTES, NO_MARKER } from './memtable/slab.js'
+
+/** Views of the same memory, by length: only for values that a slab copies. */
+const scratches = new Array<Uint8Array | undefined>(LARGE_VALUE_BYTES + 1).fill(undefined)
+const scratchMemory = new ArrayBuffer(LARGE_VALUE_BYTES)
+
+/** Changes that go to a generation, seen through everything that is there so far. */
+export class LmdbBatch extends ReadThrough implements WriteBatch {
+  protected readonly reader: () => LayeredReader
+  readonly #generation: Generation
+
+  constructor(reader: () => LayeredReader, generation: Generation) {
+    super()
+    this.reader = reader
+    this.#generation = generation
+  }
+
+  peek(table: Table, key: ByteString): Uint8Array | undefined {
+    return this.reader().peek(table, key)
+  }
+
+  put(table: Table, key: ByteString, value: Uint8Array): void {
+    demandEntry(key, value)
+    this.#generation.set(table, key, value)
+  }
+
+  delete(table: Table, key: ByteString): void {
+    this.#generation.set(table, key, null)
+    if (key.length > WHOLE_KEY_BYTES) this.#dropMarkers(table, key)
+  }
+
+  scratch(bytes: number): Uint8Array | undefined {
+    return bytes > LARGE_VALUE_BYTES ? undefined : (scratches[bytes] ??= new Uint8Array(scratchMemory, 0, bytes))
+  }
+
+  memory(bytes: number, old: Uint8Array): Uint8Array {
+    return lend(bytes, old)
+  }
+
+  emptied(table: Table, range: Gap): void {
+    this.#generation.emptied(table, range)
+  }
+
+  /** Markers behind which nothing is left. */
+  #dropMarkers(table: Table, key: ByteString): void {
+    for (const prefix of prefixesOf(key)) {
+      const range = { from: `${prefix}\0`, to: behindPrefix(prefix) }
+      if (this.reader().keys(table, range, 1).length === 0) this.#generation.note(table, prefix, NO_MARKER)
+    }
+  }
+}
+
+export class LmdbOpenBatch extends LmdbBatch implements OpenBatch {
+  readonly commit: () => void
+
+  constructor(reader: () => LayeredReader, generation: Generation, commit: () => void) {
+    super(reader, generation)
+    this.commit = commit
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * LMDB has no checksums: a bit that has flipped on the disk would be served, backed up, and compared by transactions. So every value in a
+ * data file has one of ours behind it, which covers its key, too:
+ *
+ *     value | u32le MurmurHash3 (x86, 32 bits, seed 0) of the value, xor FNV-1a of the key
+ *
+ * Both change with any single byte. zlib's CRC-32 takes three times as long for a value of usual size, and keys are texts here.
+ */
+import type { ByteString } from '@balsa/kv'
+import { roomFor } from '../copy-of.js'
+
+export const CHECKSUM_BYTES = 4
+
+/** The key's part of a checksum. */
+export function fnv1a(key: ByteString): number {
+  let hash = 0x811c_9dc5 | 0
+  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x0100_0193)
+  return hash
+}
+
+/** The value's part. The writer thread runs this from its text: it knows nothing but its arguments. */
+export function murmur3(bytes: DataView, from: number, to: number): number {
+  let hash = 0
+  let at = from
+  for (; at + 4 <= to; at += 4) {
+    const word = Math.imul(bytes.getInt32(at, true), 0xcc9e_2d51 | 0)
+    hash ^= Math.imul((word << 15) | (word >>> 17), 0x1b87_3593)
+    hash = (hash << 13) | (hash >>> 19)
+    // Times five. The next word waits for this, and would wait longer for a multiplication.
+    hash = ((hash << 2) + hash + (0xe654_6b64 | 0)) | 0
+  }
+  let rest = 0
+  for (let last = to - 1; last >= at; last--) rest = (rest << 8) | bytes.getUint8(last)
+  rest = Math.imul(rest, 0xcc9e_2d51)
+  hash ^= Math.imul((rest << 15) | (rest >>> 17), 0x1b87_3593) ^ (to - from)
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b)
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35)
+  return hash ^ (hash >>> 16)
+}
+
+/** The bytes that were seen last: LMDB reads into the same ones again and again, and to make a view costs as much as a checksum. */
+let seen: Uint8Array = new Uint8Array(0)
+let memory: ArrayBufferLike = seen.buffer
+let words = new DataView(memory)
+
+/** Answers where they begin in `memory` and `words`. */
+function see(bytes: Uint8Array): number {
+  if (bytes !== seen && bytes.buffer !== memory) {
+    memory = bytes.buffer
+    words = new DataView(memory)
+  }
+  seen = bytes
+  return bytes.byteOffset
+}
+
+/** A value as it is stored. */
+export function withChecksum(key: ByteString, value: Uint8Array): Uint8Array {
+  const stored = roomFor(value.length + CHECKSUM_BYTES)
+  stored.set(value)
+  const from = see(stored)
+  const to = from + value.length
+  words.setInt32(to, fnv1a(key) ^ murmur3(words, from, to), true)
+  return stored
+}
+
+/** A view of the value in what was stored; null = key or value are not what was written. */
+export function checkedValue(key: ByteString, stored: Uint8Array): Uint8Array | null {
+  const from = see(stored)
+  const to = from + stored.length - CHECKSUM_BYTES
+  if (to < from || words.getInt32(to, true) !== (fnv1a(key) ^ murmur3(words, from, to))) return null
+  return new Uint8Array(memory, from, to - from)
+}

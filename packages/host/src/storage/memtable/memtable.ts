@@ -1,0 +1,220 @@
+import { type ByteString, OrderedMap, type OrderedMapEntry, type OrderedMapReader, perTable, type Table } from '@balsa/kv'
+import { type Gap, Gaps } from './range-tombstones.js'
+import { PlaceMap } from './place-map.js'
+import { REMOVED, Slab, type SlabMark } from './slab.js'
+
+/** Places of values, by table and key. */
+type Places = Readonly<Record<Table, OrderedMapReader<number>>>
+
+/** What the tables look like through changes: a key that is not there is what it is below. */
+export interface Overlay {
+  readonly slab: Slab
+  readonly places: Places
+  /** Where nothing lives in this overlay nor below it. */
+  readonly gaps: Readonly<Record<Table, Gaps>>
+}
+
+/** What a change costs beside its bytes, roughly. */
+const CHANGE_OVERHEAD_BYTES = 128
+
+/** Changes in the order in which they were made, of one or more batches: wholly in the file or not at all. */
+export class Unit {
+  /** Of the last batch in it. */
+  appliedIndex: number
+  readonly slab: Slab
+  readonly tables: Table[] = []
+  readonly keys: ByteString[] = []
+  /** In the slab, or what stands for the lack of a value. */
+  readonly places: number[] = []
+  /** Of keys and values, and what a change costs beside them, roughly. */
+  bytes = 0
+  readonly #begin: SlabMark
+
+  constructor(appliedIndex: number, slab: Slab = new Slab()) {
+    this.appliedIndex = appliedIndex
+    this.slab = slab
+    this.#begin = slab.mark
+  }
+
+  /** Answers the place of the value; null = the key is gone. It has no value yet in this unit. */
+  add(table: Table, key: ByteString, value: Uint8Array | null): number {
+    const place = value === null ? REMOVED : this.slab.add(value, this.keys.length)
+    this.note(table, key, place)
+    this.bytes += key.length + (value?.length ?? 0) + CHANGE_OVERHEAD_BYTES
+    return place
+  }
+
+  /** Whether the change that made this the place of a key is one of these, so that another one of the same key can take its place. */
+  has(place: number): boolean {
+    return this.slab.isSince(this.#begin, place)
+  }
+
+  /** Changes a key again whose last place here is `old`: what is handed over is the last change alone. Answers the new place. */
+  again(old: number, value: Uint8Array | null): number {
+    const { slab } = this
+    const at = slab.noteAt(old)
+    const oldBytes = slab.lengthAt(old)
+    const place = value === null ? REMOVED : slab.replace(old, value, at)
+    this.places[at] = place
+    // What is not needed any more takes room nevertheless, unless the new one has its place.
+    if (value !== null) this.bytes += value.length - (place === old ? oldBytes : 0)
+    return place
+  }
+
+  note(table: Table, key: ByteString, place: number): void {
+    this.tables.push(table)
+    this.keys.push(key)
+    this.places.push(place)
+  }
+}
+
+/** Once somebody has asked for the order, no more than so many keys wait for the next time: about a millisecond of work. */
+const MOST_UNORDERED = 1024
+
+/** Places by key. They are put into their order when somebody asks for it: most of the time only single keys are looked up. */
+class OverlayMap implements OrderedMapReader<number> {
+  readonly #places: PlaceMap
+  readonly #ordered = new OrderedMap<number>()
+  /** Of `#places`, the first so many keys are in `#ordered`. */
+  #orderedKeys = 0
+  /** Numbers of those among them that have another place since. */
+  readonly #moved = new Set<number>()
+  #mostUnordered: number
+  #wasAsked = false
+
+  /** `isOrdered`: somebody is likely to ask for the order. `keys`: so many are likely to come. */
+  constructor(isOrdered: boolean, keys: number) {
+    this.#places = new PlaceMap(keys)
+    this.#mostUnordered = isOrdered ? MOST_UNORDERED : Number.POSITIVE_INFINITY
+  }
+
+  /** Whether somebody has asked for the order. */
+  get wasAsked(): boolean {
+    return this.#wasAsked
+  }
+
+  get size(): number {
+    return this.#places.size
+  }
+
+  get(key: ByteString): number | undefined {
+    return this.#places.get(key)
+  }
+
+  set(key: ByteString, place: number): void {
+    const number = this.#places.set(key, place)
+    if (number < this.#orderedKeys) this.#moved.add(number)
+    if (this.#moved.size + this.size - this.#orderedKeys > this.#mostUnordered) this.#order()
+  }
+
+  page(from: ByteString, to: ByteString | null, reverse: boolean, limit: number): OrderedMapEntry<number>[] {
+    return this.#inOrder().page(from, to, reverse, limit)
+  }
+
+  keys(from: ByteString, to: ByteString | null, reverse: boolean, limit: number): ByteString[] {
+    return this.#inOrder().keys(from, to, reverse, limit)
+  }
+
+  count(from: ByteString, to: ByteString | null, limit: number): number {
+    return this.#inOrder().count(from, to, limit)
+  }
+
+  /** As it is now; later changes do not show. */
+  cut(): OrderedMapReader<number> {
+    return this.#inOrder().cut()
+  }
+
+  #inOrder(): OrderedMap<number> {
+    this.#wasAsked = true
+    this.#mostUnordered = MOST_UNORDERED
+    this.#order()
+    return this.#ordered
+  }
+
+  #order(): void {
+    const places = this.#places
+    for (const number of this.#moved) this.#ordered.set(places.keyAt(number), places.placeAt(number))
+    if (this.#moved.size > 0) this.#moved.clear()
+    for (let number = this.#orderedKeys; number < places.size; number++) this.#ordered.set(places.keyAt(number), places.placeAt(number))
+    this.#orderedKeys = places.size
+  }
+}
+
+/** A unit takes the changes of further batches until it has so many: handing it over holds up the event loop for a millisecond or two. */
+const FULL_UNIT_CHANGES = 1024
+const FULL_UNIT_BYTES = 512 * 1024
+/** Under any load a few in a row may be small: they end early when the log is to be compacted. */
+const REMEMBERED_GENERATIONS = 3
+
+/**
+ * Batches that go to the disk together: one after the other as they were made, and beside that what the tables look like through them.
+ * Lives until all of it is durable.
+ */
+export class Generation implements Overlay {
+  readonly slab: Slab = new Slab()
+  readonly places: Readonly<Record<Table, OverlayMap>>
+  readonly gaps: Readonly<Record<Table, Gaps>> = perTable(() => new Gaps())
+  readonly units: Unit[] = []
+  changes = 0
+  bytes = 0
+  /** Of the last ones before it, the newest first. */
+  readonly changesBefore: readonly number[]
+  #unit: Unit | null = null
+
+  /** `before`: what was asked of the last one is likely to be asked of this one. */
+  constructor(before: Generation | null = null, { isOrdered = false }: { readonly isOrdered?: boolean } = {}) {
+    this.changesBefore = before === null ? [] : [before.changes, ...before.changesBefore].slice(0, REMEMBERED_GENERATIONS)
+    this.places = perTable((table) => new OverlayMap(isOrdered || before?.places[table].wasAsked === true, before?.places[table].size ?? 0))
+  }
+
+  get isEmpty(): boolean {
+    return this.units.length === 0
+  }
+
+  /** Comes before the changes of a batch. `limit`: a unit does not go beyond it, unless it begins behind it. */
+  begin(appliedIndex: number, limit: number): void {
+    const open = this.#unit
+    const isFull = open === null || open.keys.length >= FULL_UNIT_CHANGES || open.bytes >= FULL_UNIT_BYTES
+    if (!isFull && !(open.appliedIndex <= limit && appliedIndex > limit)) {
+      open.appliedIndex = appliedIndex
+      return
+    }
+    this.#unit = new Unit(appliedIndex, this.slab)
+    this.units.push(this.#unit)
+  }
+
+  /** Comes behind the changes of a batch, which may not have gone as far as `begin` was told. */
+  end(appliedIndex: number): void {
+    const unit = this.#unit as Unit
+    unit.appliedIndex = appliedIndex
+  }
+
+  set(table: Table, key: ByteString, value: Uint8Array | null): void {
+    if (value !== null && this.gaps[table].size > 0) this.gaps[table].open(key)
+    const unit = this.#unit as Unit
+    const places = this.places[table]
+    const { bytes } = unit
+    const changes = unit.keys.length
+    const before = places.get(key)
+    const isAgain = before !== undefined && unit.has(before)
+    places.set(key, isAgain ? unit.again(before, value) : unit.add(table, key, value))
+    this.changes += unit.keys.length - changes
+    this.bytes += unit.bytes - bytes
+  }
+
+  /** Nothing lives there any more, here nor below. */
+  emptied(table: Table, gap: Gap): void {
+    this.gaps[table].add(gap)
+  }
+
+  /** Changes that no reader sees. */
+  note(table: Table, key: ByteString, place: number): void {
+    this.#unit?.note(table, key, place)
+  }
+
+  /** As it is now; later changes do not show. */
+  cut(): Overlay {
+    this.slab.keep()
+    return { slab: this.slab, places: perTable((table) => this.places[table].cut()), gaps: perTable((table) => this.gaps[table].cut()) }
+  }
+}

@@ -1,0 +1,62 @@
+/** What callers get of the answers to calls about one key or lease. Each throws when the answer does not fit its question. */
+import {
+  type AppendResult,
+  type CompactResult,
+  type CompareAndPutResult,
+  type DeleteResult,
+  type GrantedLease,
+  KeyValue,
+  type PutResult,
+  type RevokedLease,
+} from '../key-value-store.js'
+import type { CommandResult } from '../../model/result.js'
+import type { StoreAnswer } from './backend.js'
+import { refusalError } from './refusal.js'
+import { unfitting } from './transactions.js'
+
+export function resultOf(answer: StoreAnswer): CommandResult {
+  if (answer.type === 'result') return answer.result
+  throw unfitting(answer.type)
+}
+
+export function valueOf(answer: StoreAnswer, key: Uint8Array): KeyValue | null {
+  if (answer.type !== 'value') throw unfitting(answer.type)
+  return answer.record === null ? null : new KeyValue(key, answer.record.value, answer.record, answer.revision, answer.ageMs)
+}
+
+export function putResult(result: CommandResult): PutResult {
+  if (result.type !== 'written') throw unfitting(result.type)
+  return { revision: result.metadata.modRevision, ...result.metadata, previous: result.previous }
+}
+
+export function appendResult(result: CommandResult): AppendResult {
+  if (result.type !== 'written') throw unfitting(result.type)
+  return { ...putResult(result), valueBytes: result.valueBytes }
+}
+
+export function deleteResult(result: CommandResult): DeleteResult {
+  if (result.type !== 'deleted') throw unfitting(result.type)
+  const deleted = result.previous !== null
+  return { deleted, count: deleted ? 1 : 0, revision: result.revision, previous: result.previous, entries: [] }
+}
+
+export function compareAndPutResult(result: CommandResult): CompareAndPutResult {
+  if (result.type === 'compareFailed') return { succeeded: false, revision: result.revision, actual: result.actual }
+  return { succeeded: true, ...putResult(result) }
+}
+
+export function compactResult(result: CommandResult): CompactResult {
+  if (result.type !== 'compacted') throw unfitting(result.type)
+  return { revision: result.revision }
+}
+
+export function leaseResult(result: CommandResult): GrantedLease {
+  if (result.type !== 'leaseGranted' && result.type !== 'leaseKept') throw unfitting(result.type)
+  if (result.ttlMs === 0) throw refusalError('LEASE_NOT_FOUND')
+  return { id: result.lease, ttlMs: result.ttlMs, revision: result.revision }
+}
+
+export function revokeResult(result: CommandResult): RevokedLease {
+  if (result.type !== 'leaseRevoked') throw unfitting(result.type)
+  return { count: result.deleted, revision: result.revision }
+}

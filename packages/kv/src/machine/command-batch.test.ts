@@ -1,0 +1,27 @@
+import { type AppliedCommand, asIndex, asTerm } from '@balsa/raft'
+import { expect, it } from 'vitest'
+import { MemoryBackend } from '../backend/memory-backend.js'
+import { encodeCommand } from '../model/command.js'
+import { KvStateMachine } from './kv-state-machine.js'
+
+const putAt = (index: number): AppliedCommand => ({
+  index: asIndex(index),
+  term: asTerm(1),
+  timeMs: index,
+  command: encodeCommand({ type: 'put', stamp: null, key: Uint8Array.of(index), value: Uint8Array.of(index) }),
+})
+
+it('ends behind the command after which the time is up, and the tables have the index of that one', () => {
+  const backend = new MemoryBackend({ persistent: true })
+  let asked = 0
+  expect(new KvStateMachine({ backend }).apply([2, 4, 6, 8].map(putAt), () => ++asked === 2)).toHaveLength(2)
+  expect(backend.appliedIndex).toBe(4)
+  expect(new KvStateMachine({ backend }).query({ type: 'stats' })).toMatchObject({ appliedIndex: 4, keys: 2 })
+})
+
+it('applies one command however late it is, and does not look at those that it leaves', () => {
+  const ofNewerFormat = { ...putAt(2), command: Uint8Array.of(255, 4) }
+  const machine = new KvStateMachine()
+  expect(machine.apply([putAt(1), ofNewerFormat], () => true)).toHaveLength(1)
+  expect(() => machine.apply([ofNewerFormat])).toThrow('cannot be applied by this version')
+})

@@ -1,0 +1,250 @@
+/** Work is sliced by the bytes that it reads, too: a few hundred keys can be as much as a million. */
+import { asIndex, asTerm, type Clock } from '@balsa/raft'
+import { describe, expect, it } from 'vitest'
+import type { Backend, TableEntry } from '../backend/backend.js'
+import { MemoryBackend } from '../backend/memory-backend.js'
+import { type Command, encodeCommand } from '../model/command.js'
+import { KvStateMachine } from './kv-state-machine.js'
+import { MAX_HISTORY_BYTES } from '../model/limits.js'
+import { PLAIN_RANGE, type RangeRequest } from '../mvcc/range.js'
+import type { Compare, Txn, TxnOperation } from '../mvcc/txn.js'
+import type { CommandResult } from '../model/result.js'
+import { Turns } from '../scheduling/turns.js'
+import { WatchStreams } from '../serving/watch-streams.js'
+
+const MIB = 1024 * 1024
+const KEYS = 100
+const LARGE = new Uint8Array(MIB / 2)
+/** Of 50 MiB and more. */
+const MOST_IN_A_TURN = 10 * MIB
+const LEASE = 7n
+const NO_END = new Uint8Array(0)
+const text = new TextEncoder()
+const keyOf = (at: number): Uint8Array => text.encode(`k${String(at).padStart(4, '0')}`)
+const ALL = { key: text.encode('k'), rangeEnd: text.encode('l') }
+const each = <Item>(make: (at: number) => Item): Item[] => Array.from({ length: KEYS }, (_, at) => make(at))
+
+const txn = (parts: Partial<Txn>): Command => ({ type: 'txn', stamp: null, txn: { compares: [], success: [], failure: [], ...parts } })
+const put = (key: Uint8Array, value: Uint8Array | null, lease = 0n): TxnOperation => ({ type: 'put', key, value, lease, previous: false })
+const exists = (key: Uint8Array, rangeEnd: Uint8Array): Compare => ({ key, rangeEnd, target: 'version', result: 'greater', operand: 0 })
+const DELETE_ALL = txn({ success: [{ type: 'delete', ...ALL, previous: false }] })
+
+/** The same tables, and all batches and snapshots of them, which tell of every value that is read. */
+function metered<Tables extends object>(tables: Tables, onRead: (bytes: number) => void): Tables {
+  const call = (name: string | symbol, method: (...args: unknown[]) => unknown, args: unknown[]): unknown => {
+    const [index, run, reached] = args as [number, (batch: object) => unknown, unknown]
+    const answer = method.apply(tables, name === 'write' ? [index, (batch: object) => run(metered(batch, onRead)), reached] : args)
+    if (name === 'get') onRead((answer as Uint8Array | undefined)?.length ?? 0)
+    if (name === 'page') for (const { value } of answer as TableEntry[]) onRead(value.length)
+    return name === 'begin' || name === 'snapshot' ? metered(answer as object, onRead) : answer
+  }
+  return new Proxy(tables, {
+    get(_, name) {
+      const found: unknown = Reflect.get(tables, name)
+      return typeof found === 'function' ? (...args: unknown[]) => call(name, found as (...args: unknown[]) => unknown, args) : found
+    },
+  })
+}
+
+/** A member whose time passes by reading alone: a millisecond for each MiB. */
+class Member implements Clock {
+  #readBytes = 0
+  readonly #turns: (() => void)[] = []
+  readonly machine: KvStateMachine = new KvStateMachine({
+    clock: this,
+    backend: metered<Backend>(new MemoryBackend(), (bytes) => (this.#readBytes += bytes)),
+  })
+  timeMs = 1
+
+  constructor(keys = KEYS, lease = 0n) {
+    const commands = Array.from({ length: keys }, (_, at) => txn({ success: [put(keyOf(at), LARGE, lease)] }))
+    if (lease !== 0n) commands.unshift({ type: 'leaseGrant', stamp: null, lease, ttlMs: 1000 })
+    for (const command of commands) this.machine.applyAtOnce([this.#entryOf(command)])
+  }
+
+  now(): number {
+    return this.#readBytes / MIB
+  }
+
+  setTimer = () => ({ cancel: () => undefined })
+
+  defer(callback: () => void): void {
+    this.#turns.push(callback)
+  }
+
+  #entryOf(command: Command) {
+    return { index: asIndex(this.machine.appliedIndex + 1), term: asTerm(1), timeMs: this.timeMs, command: encodeCommand(command) }
+  }
+
+  /** And lets others have a turn. */
+  async apply(command: Command): Promise<CommandResult | undefined> {
+    const [result] = await this.machine.apply([this.#entryOf(command)])
+    await new Promise<void>((resolve) => this.defer(resolve))
+    return result
+  }
+
+  async upkeep(): Promise<void> {
+    do await this.apply({ type: 'advance' })
+    while (this.machine.advanceAtMs === 0)
+  }
+
+  async scan(parts: Partial<RangeRequest>) {
+    const request = { ...PLAIN_RANGE, ...ALL, ...parts }
+    return (await this.machine.scan({ type: 'scan', request, maxBytes: Number.POSITIVE_INFINITY })).result
+  }
+
+  async snapshotBytes(): Promise<number> {
+    let bytes = 0
+    for await (const { length } of this.machine.snapshot()) bytes += length
+    return bytes
+  }
+
+  /** Resolves to what a client is sent up to the end of a revision, when that is so many events. */
+  watch(startRevision: number, events: number, noDelete = false): Promise<readonly string[]> {
+    const seen: string[] = []
+    return new Promise((resolve, reject) => {
+      const streams: WatchStreams = new WatchStreams(
+        { watches: this.machine.watches, barrier: async () => undefined },
+        {
+          send: (response) => {
+            if (response.type !== 'events') return reject(new Error(JSON.stringify(response)))
+            seen.push(...response.watched.events.map(({ type, key }) => `${type} ${String.fromCharCode(...key)}`))
+            if (seen.length >= events && !response.watched.more) resolve(seen)
+          },
+          writable: () => true,
+          now: () => 0,
+          turns: new Turns(this),
+        },
+        1,
+      )
+      streams.open(1, { ...ALL, startRevision, previous: false, noPut: false, noDelete }, Number.MAX_SAFE_INTEGER)
+    })
+  }
+
+  /** Takes turns until there are none, none of which may read much. */
+  async inShortTurns<Result>(work: () => Promise<Result>): Promise<Result> {
+    let before = this.#readBytes
+    let isOver = false
+    const result = work().finally(() => (isOver = true))
+    result.catch(() => undefined)
+    for (;;) {
+      await new Promise((resolve) => setImmediate(resolve))
+      expect(this.#readBytes - before).toBeLessThan(MOST_IN_A_TURN)
+      before = this.#readBytes
+      const turn = this.#turns.shift()
+      if (turn === undefined) break
+      turn()
+    }
+    expect(isOver).toBe(true)
+    return result
+  }
+}
+
+describe('no turn reads more than a few of many large values', () => {
+  const newest = { ...PLAIN_RANGE, ...ALL, sortTarget: 'modRevision', descending: true, limit: 1, keysOnly: true } as const
+  const other = put(text.encode('other'), NO_END)
+
+  it.each<[string, Command]>([
+    ['deletes their range', DELETE_ALL],
+    ['deletes each', txn({ success: each((at) => ({ type: 'delete', key: keyOf(at), rangeEnd: NO_END, previous: false })) })],
+    ['replaces each', txn({ success: each((at) => put(keyOf(at), NO_END)) })],
+    ['puts each with the value that it has', txn({ success: each((at) => put(keyOf(at), null)) })],
+    ['appends to each', txn({ success: each((at) => ({ type: 'append', key: keyOf(at), value: Uint8Array.of(1) })) })],
+    ['has a condition on their range', txn({ compares: [exists(ALL.key, ALL.rangeEnd)], success: [other] })],
+    ['has one on each', txn({ compares: each((at) => exists(keyOf(at), NO_END)), success: [other] })],
+    ['looks for the newest', txn({ success: [{ type: 'range', request: newest }, other] })],
+  ])('when a transaction %s', async (_, command) => {
+    const [member, reference] = [new Member(), new Member()]
+    const result = await member.inShortTurns(() => member.apply(command))
+    const entry = { index: asIndex(KEYS + 1), term: asTerm(1), timeMs: member.timeMs, command: encodeCommand(command) }
+    expect(result).toMatchObject({ type: 'txn', succeeded: true })
+    expect([result]).toEqual(reference.machine.applyAtOnce([entry]))
+    expect(member.machine.stateHash).toBe(reference.machine.stateHash)
+  })
+
+  it.each<[string, Partial<RangeRequest>]>([
+    ['their keys', { keysOnly: true }],
+    ['the newest', newest],
+    ['none of them', { minModRevision: 1000 }],
+  ])('when a range asks for %s', async (_, parts) => {
+    const member = new Member(3 * KEYS)
+    expect((await member.inShortTurns(() => member.scan(parts)))?.count).toBe(3 * KEYS)
+  })
+
+  it('when they follow small ones in a range or a snapshot', async () => {
+    const member = new Member()
+    await member.inShortTurns(() => member.apply(txn({ success: each((at) => put(text.encode(`k-${at}`), NO_END)) })))
+    expect((await member.inShortTurns(() => member.scan({ keysOnly: true })))?.entries).toHaveLength(2 * KEYS)
+    expect(await member.inShortTurns(() => member.snapshotBytes())).toBeGreaterThan(KEYS * LARGE.length)
+  })
+
+  it.each<[string, Command]>([
+    ['deleted', DELETE_ALL],
+    ['replaced', txn({ success: each((at) => put(keyOf(at), NO_END)) })],
+  ])('when they are counted, watched and forgotten after they were %s', async (_, command) => {
+    const member = new Member()
+    const { machine } = member
+    const before = machine.revision
+    await member.inShortTurns(() => member.apply(command))
+    expect((await member.inShortTurns(() => member.scan({ revision: before, countOnly: true })))?.count).toBe(KEYS)
+    const kind = command === DELETE_ALL ? 'delete' : 'put'
+    expect(await member.inShortTurns(() => member.watch(before + 1, KEYS))).toEqual(each((at) => `${kind} k${String(at).padStart(4, '0')}`))
+    await member.inShortTurns(() => member.apply({ type: 'compact', stamp: null, revision: before + 1 }).then(() => member.upkeep()))
+    expect(machine.query({ type: 'stats' }).historyBytes).toBeLessThan(MIB)
+  })
+
+  it('when a snapshot is made of them', async () => {
+    const member = new Member()
+    expect(await member.inShortTurns(() => member.snapshotBytes())).toBeGreaterThan(KEYS * LARGE.length)
+  })
+
+  it('when their deletions, one in each revision, wait for a watcher that has not pulled', async () => {
+    const member = new Member()
+    const before = member.machine.revision
+    for (let at = 0; at < KEYS; at++) await member.inShortTurns(() => member.apply({ type: 'delete', stamp: null, key: keyOf(at) }))
+    const request = { ...ALL, startRevision: before + 1, previous: false, noPut: false, noDelete: false }
+    const watcher = await member.inShortTurns(async () => member.machine.watches.open(request, () => undefined))
+    for (let seen = 0; seen < KEYS; ) {
+      const delivery = await member.inShortTurns(async () => watcher.pull(MIB))
+      if (delivery?.type !== 'events') throw new Error(`nothing behind ${seen} events`)
+      seen += delivery.events.length
+    }
+  })
+
+  it('when a watch wants no deletions, and the last event of a revision is one', async () => {
+    const member = new Member()
+    const before = member.machine.revision
+    const deletion: TxnOperation = { type: 'delete', key: keyOf(1), rangeEnd: ALL.rangeEnd, previous: false }
+    await member.inShortTurns(() => member.apply(txn({ success: [put(keyOf(0), NO_END), deletion] })))
+    expect(await member.inShortTurns(() => member.watch(before + 1, 1, true))).toEqual(['put k0000'])
+  })
+
+  it.each<[string, Command]>([
+    ['is over', { type: 'advance' }],
+    ['is revoked', { type: 'leaseRevoke', stamp: null, lease: LEASE }],
+  ])('when their lease %s', async (_, command) => {
+    const member = new Member(KEYS, LEASE)
+    if (command.type === 'advance') member.timeMs += 1001
+    await member.inShortTurns(() => member.apply(command))
+    expect(member.machine.query({ type: 'stats' }).keys).toBe(KEYS - 8)
+    await member.inShortTurns(() => member.upkeep())
+    expect([member.machine.query({ type: 'stats' }).keys, member.machine.advanceAtMs]).toEqual([0, null])
+  })
+})
+
+it('a watcher hears of a deletion of more than the history keeps, although others go on writing', async () => {
+  const keys = (2 * MAX_HISTORY_BYTES) / LARGE.length
+  const member = new Member(keys)
+  const writeOthers = async (): Promise<void> => {
+    for (let at = 0; at < 2000; at++) await member.apply({ type: 'put', stamp: null, key: text.encode('other'), value: NO_END })
+  }
+  const seen = await member.inShortTurns(async () => {
+    await writeOthers()
+    await member.apply(DELETE_ALL)
+    const deletedAt = member.machine.revision
+    await writeOthers()
+    return member.watch(deletedAt, keys)
+  })
+  expect(seen).toHaveLength(keys)
+  expect(member.machine.query({ type: 'stats' }).historyBytes).toBeLessThan(MIB)
+})

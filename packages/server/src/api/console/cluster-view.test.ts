@@ -1,0 +1,105 @@
+import type { AdminAnswer } from '@balsa/kv'
+import { BalsaError, ManualClock } from '@balsa/raft'
+import { afterEach, describe, expect, it } from 'vitest'
+import { formatId } from '../../base/ids.js'
+import { eventually, MemberCluster } from '../../member/member-cluster.test-support.js'
+import { type ClusterReport, ClusterView } from './cluster-view.js'
+
+const reportFrom = async (address: string): Promise<ClusterReport> =>
+  (await (await fetch(`http://${address}/console/cluster`)).json()) as ClusterReport
+
+describe('against real members', () => {
+  let cluster: MemberCluster
+  afterEach(() => cluster.close())
+
+  it('any member knows what the others say and what the leader sees; one that is gone has a reason', async () => {
+    // No other leader on a busy machine: the members are asked one after the other.
+    cluster = await MemberCluster.start(3, { electionTimeoutMs: 2000, heartbeatIntervalMs: 200 })
+    await cluster.ready()
+    for (const member of cluster.members) {
+      const report = await reportFrom(member.clientAddress)
+      expect(report).toMatchObject({ ready: true, alarms: [], divergence: null, leaderId: formatId(cluster.leader().status().memberId) })
+      expect(report.members.map(({ name, error, status }) => [name, error, status?.term])).toEqual(
+        ['n1', 'n2', 'n3'].map((name) => [name, null, member.status().term]),
+      )
+      expect(report.members.map(({ toLeader }) => toLeader?.healthy)).toEqual([true, true, true])
+    }
+    const gone = cluster.follower()
+    const { name } = gone.status()
+    await gone.close()
+    const { clientAddress } = cluster.leader()
+    await eventually(async () => (await reportFrom(clientAddress)).members.some(({ error }) => error !== null))
+    const report = await reportFrom(clientAddress)
+    expect(report.members.find(({ error }) => error !== null)).toMatchObject({
+      name,
+      status: null,
+      error: 'connection refused, nothing listens there',
+    })
+  })
+})
+
+describe('the view of a member', () => {
+  const row = (id: number) => ({ id, name: `n${id}`, address: `p:${id}`, clientAddress: id === 4 ? '' : `c:${id}`, role: 'voter' as const })
+  const status = (memberId: number) => ({
+    ...{
+      clusterId: 9,
+      memberId,
+      name: `n${memberId}`,
+      version: '1',
+      role: 'follower' as const,
+      term: 2,
+      leaderId: 2,
+      leaderAddress: 'c:2',
+    },
+    ...{ commitIndex: 5, appliedIndex: 5, firstIndex: 1, lastIndex: 6, snapshotIndex: 0, logBytes: 0, revision: 3, keys: 1, dataBytes: 2 },
+    ...{ sessions: 0, stateHash: 'a', stateHashIndex: 5, members: [1, 2, 3, 4].map(row) },
+  })
+
+  function view(answers: Readonly<Record<string, () => Promise<ReturnType<typeof status>>>>) {
+    const clock = new ManualClock()
+    const counts = { asked: 0, closed: 0 }
+    const watched = new ClusterView({
+      clock,
+      status: () => status(1),
+      readiness: () => ({ ready: true, reason: 'follower in term 2' }),
+      stats: () => ({ noSpace: true, alarms: [] }),
+      divergence: () => null,
+      local: { handle: (): Promise<AdminAnswer> => Promise.reject(new BalsaError('NOT_LEADER', 'it does not lead')) },
+      link: () => ({
+        status: (address) => {
+          counts.asked++
+          return answers[address]?.() ?? Promise.reject(new BalsaError('DEADLINE', 'the time was over'))
+        },
+        admin: () => Promise.reject(new BalsaError('NOT_LEADER', 'who are you?')),
+        close: () => void counts.closed++,
+      }),
+    })
+    return { watched, clock, counts }
+  }
+
+  it('says why a member says nothing, and does without what the leader refuses', async () => {
+    const { watched } = view({ 'c:2': () => Promise.resolve(status(3)) })
+    const { members, alarms } = await watched.report()
+    expect(members.map(({ error }) => error)).toEqual([
+      null,
+      'another member answers at c:2',
+      'no answer within 1 s',
+      'its client address is not known here',
+    ])
+    expect(members.map(({ toLeader }) => toLeader)).toEqual([null, null, null, null])
+    expect(alarms).toEqual([{ kind: 'full', member: 'n2', byHand: false }])
+  })
+
+  it('asks once for all who look at the same time, and hangs up when nobody looks any more', async () => {
+    const { watched, clock, counts } = view({})
+    await Promise.all([watched.report(), watched.report()])
+    await watched.report()
+    expect(counts).toEqual({ asked: 2, closed: 0 })
+    clock.advance(600)
+    await watched.report()
+    expect(counts).toEqual({ asked: 4, closed: 0 })
+    clock.advance(20_000)
+    expect(counts.closed).toBe(2)
+    watched.close()
+  })
+})

@@ -1,0 +1,186 @@
+/**
+ * The whole cluster as one member sees it, for the console. A browser may talk to nobody but the member that gave it the page, so that
+ * member asks the others, as their client.
+ */
+import type { AlarmDetail, AlarmKind, KvStats, MemberDetail, MembershipRole, MembersView, MemberStatus, MemberSummary } from '@balsa/kv'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import type { AdminRequests } from '../../client-port/admin-requests.js'
+import { allAlarms } from '../../member/alarms.js'
+import type { Divergence } from '../../member/divergence-watch.js'
+import type { Readiness } from '../../listener/http.js'
+import { formatId } from '../../base/ids.js'
+import type { MemberLink } from '../../store/member-link.js'
+
+/** What a member says of itself. */
+export type OwnWords = Omit<MemberStatus, 'clusterId' | 'memberId' | 'leaderId' | 'leaderAddress' | 'members' | 'name'> & {
+  readonly leaderId: string | null
+}
+
+export interface MemberReport {
+  readonly id: string
+  readonly name: string
+  readonly kind: MembershipRole
+  readonly peerAddress: string
+  /** Empty when unknown. */
+  readonly clientAddress: string
+  /** Null when it could not be asked; then `error` says why. */
+  readonly status: OwnWords | null
+  readonly error: string | null
+  /** What the leader knows of it; null when the leader could not be asked. */
+  readonly toLeader: Pick<MemberDetail, 'lag' | 'healthy' | 'heardMsAgo' | 'sending' | 'stage'> | null
+}
+
+/** Ids are hexadecimal, as everywhere for people. */
+export interface ClusterReport {
+  readonly clusterId: string
+  /** The member that has put this together. */
+  readonly askedId: string
+  readonly ready: boolean
+  readonly reason: string
+  readonly leaderId: string | null
+  readonly alarms: readonly { readonly kind: AlarmKind; readonly member: string; readonly byHand: boolean }[]
+  readonly divergence: string | null
+  readonly members: readonly MemberReport[]
+}
+
+export interface ClusterViewOptions {
+  readonly clock: Clock
+  readonly status: () => MemberStatus
+  readonly readiness: () => Readiness
+  readonly stats: () => Pick<KvStats, 'noSpace' | 'alarms'>
+  readonly divergence: () => Divergence | null
+  /** Answers as this member, which may lead. */
+  readonly local: Pick<AdminRequests, 'handle'>
+  /** One for each member, because a link keeps one connection. */
+  readonly link: () => Pick<MemberLink, 'status' | 'admin' | 'close'>
+}
+
+/** A member that needs longer is shown as one that does not answer. */
+const PATIENCE_MS = 1000
+/** Whoever asks again within this time gets the same answer: many open pages cost the cluster as much as one. */
+const REUSE_MS = 500
+/** Connections are kept for as long as somebody looks. */
+const IDLE_MS = 10_000
+
+export class ClusterView {
+  readonly #options: ClusterViewOptions
+  readonly #links = new Map<string, ReturnType<ClusterViewOptions['link']>>()
+  #latest: Promise<ClusterReport> | null = null
+  #forget: Timer | null = null
+  #hangUp: Timer | null = null
+  #closed = false
+
+  constructor(options: ClusterViewOptions) {
+    this.#options = options
+  }
+
+  report(): Promise<ClusterReport> {
+    if (this.#latest !== null) return this.#latest
+    const { clock } = this.#options
+    this.#hangUp?.cancel()
+    this.#hangUp = clock.setTimer(IDLE_MS, () => this.#closeLinks())
+    const latest = this.#ask().finally(() => {
+      if (this.#closed) this.#closeLinks()
+      else this.#forget = clock.setTimer(REUSE_MS, () => (this.#latest = null))
+    })
+    this.#latest = latest
+    return latest
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#forget?.cancel()
+    this.#closeLinks()
+  }
+
+  #closeLinks(): void {
+    this.#hangUp?.cancel()
+    for (const link of this.#links.values()) link.close()
+    this.#links.clear()
+  }
+
+  async #ask(): Promise<ClusterReport> {
+    const own = this.#options.status()
+    const [view, ...reports] = await Promise.all([this.#leadersView(own), ...own.members.map((member) => this.#reportOf(member, own))])
+    const seen = new Map(view?.members.map((row) => [row.id, row]))
+    const { ready, reason } = this.#options.readiness()
+    return {
+      clusterId: formatId(own.clusterId),
+      askedId: formatId(own.memberId),
+      ready,
+      reason,
+      leaderId: own.leaderId === null ? null : formatId(own.leaderId),
+      alarms: this.#alarms(own),
+      divergence: this.#options.divergence()?.text ?? null,
+      members: reports.map(({ id, ...report }) => ({ ...report, id: formatId(id), toLeader: toLeaderOf(seen.get(id)) })),
+    }
+  }
+
+  #alarms({ memberId, leaderId, members }: MemberStatus): ClusterReport['alarms'] {
+    const { stats, divergence } = this.#options
+    const nameOf = ({ member }: AlarmDetail): string =>
+      members.find(({ id }) => BigInt(id) === member)?.name ?? (member === 0n ? '' : member.toString(16))
+    const all = allAlarms({ stats: stats(), divergence: divergence(), memberId: BigInt(memberId), leaderId: BigInt(leaderId ?? 0) })
+    return all.map((alarm) => ({ kind: alarm.kind, member: nameOf(alarm), byHand: alarm.byHand }))
+  }
+
+  async #reportOf({ id, name, role, address, clientAddress }: MemberSummary, own: MemberStatus) {
+    const known = { id, name, kind: role, peerAddress: address, clientAddress }
+    if (id === own.memberId) return { ...known, status: ownWords(own), error: null }
+    if (clientAddress === '') return { ...known, status: null, error: 'its client address is not known here' }
+    try {
+      const status = await this.#link(clientAddress).status(clientAddress, this.#deadline())
+      // At an address that it has left there may be another one by now.
+      if (status.memberId !== id) return { ...known, status: null, error: `another member answers at ${clientAddress}` }
+      return { ...known, status: ownWords(status), error: null }
+    } catch (error) {
+      return { ...known, status: null, error: reasonOf(error, clientAddress) }
+    }
+  }
+
+  /** Null when nobody leads, or the leader does not say: the rest of the report is worth showing without. */
+  async #leadersView({ memberId, leaderId, leaderAddress }: MemberStatus): Promise<MembersView | null> {
+    try {
+      if (leaderId === null || leaderAddress === '') return null
+      const answer =
+        leaderId === memberId
+          ? await this.#options.local.handle({ type: 'members' })
+          : await this.#link(leaderAddress).admin(leaderAddress, { type: 'members' }, this.#deadline())
+      return answer.type === 'members' ? answer.view : null
+    } catch (error) {
+      if (error instanceof BalsaError) return null
+      throw error
+    }
+  }
+
+  #deadline(): { readonly untilMs: number } {
+    return { untilMs: this.#options.clock.now() + PATIENCE_MS }
+  }
+
+  #link(address: string): ReturnType<ClusterViewOptions['link']> {
+    const known = this.#links.get(address)
+    if (known !== undefined) return known
+    const link = this.#options.link()
+    this.#links.set(address, link)
+    return link
+  }
+}
+
+function ownWords(status: MemberStatus): OwnWords {
+  const { clusterId: _, memberId: __, leaderAddress: ___, members: ____, name: _____, leaderId, ...words } = status
+  return { ...words, leaderId: leaderId === null ? null : formatId(leaderId) }
+}
+
+function toLeaderOf(row: MemberDetail | undefined): MemberReport['toLeader'] {
+  if (row === undefined) return null
+  const { lag, healthy, heardMsAgo, sending, stage } = row
+  return { lag, healthy, heardMsAgo, sending, stage }
+}
+
+/** Throws what is no refusal of a member. */
+function reasonOf(error: unknown, address: string): string {
+  if (!(error instanceof BalsaError)) throw error
+  if (error.code === 'DEADLINE' || error.code === 'OUTCOME_UNKNOWN') return `no answer within ${PATIENCE_MS / 1000} s`
+  if (error.message.includes('ECONNREFUSED')) return 'connection refused, nothing listens there'
+  return error.message.replace(`${address}: `, '')
+}

@@ -1,0 +1,90 @@
+import { Permission_Type } from '@balsa/proto/authpb'
+import { AuthService as AuthMethods } from '@balsa/proto/etcdserverpb'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { GuardedStore } from '../../auth/guarded-store.js'
+import { AuthService } from './auth-service.js'
+import type { UnaryEndpoint } from './endpoint.js'
+import { ETCD_ERRORS } from './errors.js'
+import { etcdMember, LocalStore } from './local-store.test-support.js'
+import { TestSink } from './sink.test-support.js'
+
+const b = (text: string): Uint8Array => new TextEncoder().encode(text)
+
+let store: LocalStore
+let service: AuthService
+
+async function call(path: string, request: object): Promise<object> {
+  const endpoint = service.endpoints().find(({ method }) => method.path === path) as UnaryEndpoint
+  return endpoint.handle(endpoint.method.request.decode(endpoint.method.request.encode(request)), new TestSink())
+}
+
+beforeEach(async () => {
+  store = new LocalStore()
+  service = new AuthService(etcdMember(store))
+  await call(AuthMethods.methods.RoleAdd.path, { name: 'r' })
+})
+
+it('does not say that a name is missing to whoever logs in without one: clients would log in again', async () => {
+  await call(AuthMethods.methods.UserAdd.path, { name: 'root', password: 'pass' })
+  await call(AuthMethods.methods.UserGrantRole.path, { user: 'root', role: 'root' })
+  await service.enable()
+  await expect(service.authenticate({ name: '', password: 'pass' }, '')).rejects.toThrow(ETCD_ERRORS.authFailed[1])
+})
+
+it.each([
+  ['changes his own password', 'UserChangePassword', { name: 'root', password: 'new' }],
+  ['ends himself', 'UserDelete', { name: 'ann' }],
+] as const)('is answered to whoever %s', async (_what, method, request) => {
+  for (const name of ['root', 'ann']) {
+    await call(AuthMethods.methods.UserAdd.path, { name, password: 'pass' })
+    await call(AuthMethods.methods.UserGrantRole.path, { user: name, role: 'root' })
+  }
+  await service.enable()
+  const { guard } = store.machine
+  const principal = request.name
+  service = new AuthService(etcdMember(new GuardedStore({ store, guard, principal }), { guard, principal }))
+  expect(await call(AuthMethods.methods[method].path, request)).toMatchObject({ header: { revision: 1 } })
+})
+
+it.each([
+  ['UserAdd', 'emptyUser'],
+  ['RoleAdd', 'emptyRole'],
+  ['UserDelete', 'userNotFound'],
+  ['UserChangePassword', 'userNotFound'],
+  ['UserGrantRole', 'userNotFound'],
+  ['UserRevokeRole', 'userNotFound'],
+  ['RoleDelete', 'roleNotFound'],
+  ['RoleRevokePermission', 'roleNotFound'],
+] as const)("%s without a name is refused in etcd's words", async (method, error) => {
+  await expect(call(AuthMethods.methods[method].path, {})).rejects.toThrow(ETCD_ERRORS[error][1])
+})
+
+describe('what a role may do', () => {
+  const grant = (key: string, rangeEnd: string) =>
+    call(AuthMethods.methods.RoleGrantPermission.path, {
+      name: 'r',
+      perm: { permType: Permission_Type.WRITE, key: b(key), rangeEnd: b(rangeEnd) },
+    })
+  const ranges = async () => ((await service.role('r')).perm ?? []).map(({ key, rangeEnd }) => [key, rangeEnd])
+
+  it.each([
+    ['no key at all, which is not every key', '', ''],
+    ['everything before a key, without the first one', '', 'b'],
+    ['a range that ends before it begins', 'b', 'a'],
+    ['a range that ends where it begins', 'a', 'a'],
+  ])('is refused: %s', async (_, key, rangeEnd) => {
+    await expect(grant(key, rangeEnd)).rejects.toThrow(ETCD_ERRORS.invalidAuthManagement[1])
+    expect(await ranges()).toEqual([])
+  })
+
+  it('is one key, a range, or all behind a key', async () => {
+    await grant('a', '')
+    await grant('b', 'c')
+    await grant('\0', '\0')
+    expect(await ranges()).toEqual([
+      [b('\0'), b('\0')],
+      [b('a'), b('')],
+      [b('b'), b('c')],
+    ])
+  })
+})

@@ -1,0 +1,381 @@
+/**
+ * The API as JSON over HTTP/1.1, as etcd's gateway has it: POST with the request message as the body; streams answer with one line for each
+ * message, `{"result": ...}`, and the last one may be `{"error": ...}`.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { isIP } from 'node:net'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
+import { parseGrpcTimeout } from '../../transport/grpc/timeout.js'
+import { fromJsonText, toJson, toJsonPieces } from '@balsa/proto'
+import type { MessageType } from '@balsa/proto'
+import { addressOf } from '../../base/remote.js'
+import { RequestMemory, UNCOUNTED_BYTES } from '../../transport/request-memory.js'
+import { type BidiEndpoint, EncodedAnswer, type Endpoint, type ServerStreamEndpoint, type Sink, type UnaryEndpoint } from './endpoint.js'
+import { etcdError, statusOfError } from './errors.js'
+import { JsonSplitter } from './json-stream.js'
+
+/** Of a request: base64 makes the two MiB of gRPC longer. */
+const MAX_BODY_BYTES = 3 * 1024 * 1024
+/** Of one within a stream: as over gRPC, in base64. An idle stream keeps its last one, uncounted. */
+const MAX_STREAMED_BYTES = 48 * 1024
+/** Of all requests whose bodies are not whole. */
+const MAX_HELD_BYTES = 128 * 1024 * 1024
+/** Of all long answers that are being written: each is kept until its client has read it. */
+const MAX_ANSWER_BYTES = 2 ** 31
+
+const HTTP_STATUS: Readonly<Partial<Record<GrpcCode, number>>> = {
+  [GrpcCode.CANCELLED]: 499,
+  [GrpcCode.INVALID_ARGUMENT]: 400,
+  [GrpcCode.DEADLINE_EXCEEDED]: 504,
+  [GrpcCode.NOT_FOUND]: 404,
+  [GrpcCode.ALREADY_EXISTS]: 409,
+  [GrpcCode.PERMISSION_DENIED]: 403,
+  [GrpcCode.RESOURCE_EXHAUSTED]: 429,
+  [GrpcCode.FAILED_PRECONDITION]: 400,
+  [GrpcCode.ABORTED]: 409,
+  [GrpcCode.OUT_OF_RANGE]: 400,
+  [GrpcCode.UNIMPLEMENTED]: 501,
+  [GrpcCode.UNAVAILABLE]: 503,
+  [GrpcCode.UNAUTHENTICATED]: 401,
+}
+
+const JSON_TYPE = { 'Content-Type': 'application/json' } as const
+
+const httpStatus = (code: GrpcCode): number => HTTP_STATUS[code] ?? 500
+
+/** For browsers, when the operator allows the page that asks. */
+const CORS = {
+  'Access-Control-Allow-Methods': 'POST, GET, OPTIONS',
+  'Access-Control-Allow-Headers': 'accept, content-type, authorization',
+  Vary: 'Origin',
+} as const
+
+/** Clients read `error` or `message`. */
+const errorJson = ({ code, message, trailers }: GrpcError): object => ({
+  error: message,
+  code,
+  message,
+  details: [],
+  ...(trailers.length === 0 ? {} : { trailers: Object.fromEntries(trailers) }),
+})
+
+/** What all long answers hold together. */
+class HeldBytes {
+  readonly #most: number
+  #bytes = 0
+
+  constructor(most: number) {
+    this.#most = most
+  }
+
+  /** Less than 0: gives back. Throws GrpcError. */
+  take(bytes: number): void {
+    this.#bytes += bytes
+    if (bytes > 0 && this.#bytes > this.#most) throw etcdError('tooManyRequests')
+  }
+}
+
+/** Says how many bytes of its body a request keeps now. Throws GrpcError. */
+type Hold = (bytes: number) => void
+
+export class Gateway {
+  readonly #endpoints = new Map<string, Endpoint>()
+  readonly #requests: RequestMemory
+  readonly #answers: HeldBytes
+  /** Streams and calls under way. */
+  inFlight = 0
+
+  readonly #clock: Clock
+  readonly #origins: ReadonlySet<string>
+
+  /**
+   * `origins`: of web pages that browsers may let in, such as `http://localhost:8080`; `*` = all. Without them no page of another place
+   * gets in.
+   */
+  constructor(
+    endpoints: readonly Endpoint[],
+    clock: Clock,
+    origins: readonly string[] = [],
+    maxHeldBytes = MAX_HELD_BYTES,
+    maxAnswerBytes = MAX_ANSWER_BYTES,
+  ) {
+    this.#clock = clock
+    this.#requests = new RequestMemory(maxHeldBytes, clock)
+    this.#answers = new HeldBytes(maxAnswerBytes)
+    this.#origins = new Set(origins)
+    for (const endpoint of endpoints) for (const path of endpoint.method.http) this.#endpoints.set(path, endpoint)
+  }
+
+  /** True = the path is the gateway's, and the request will be answered. */
+  handle(path: string, request: IncomingMessage, response: ServerResponse): boolean {
+    const asked = path.replace(/^\/v3(?:alpha|beta)\//, '/v3/')
+    if (!asked.startsWith('/v3/') && !asked.startsWith('/balsa/v1/')) return false
+    const endpoint = this.#endpoints.get(asked)
+    const { origin } = request.headers
+    if (origin !== undefined && this.#allows(origin)) {
+      response.setHeader('Access-Control-Allow-Origin', origin)
+      for (const [name, value] of Object.entries(CORS)) response.setHeader(name, value)
+    }
+    if (origin !== undefined && !this.#allows(origin) && !isOwnPage(origin, request)) {
+      fail(response, new GrpcError(GrpcCode.PERMISSION_DENIED, `etcdserver: pages of ${origin} are not let in (--cors)`))
+    } else if (request.method === 'OPTIONS') {
+      response.writeHead(200, { 'Content-Length': 0 }).end()
+    } else if (endpoint === undefined) fail(response, new GrpcError(GrpcCode.NOT_FOUND, 'Not Found'))
+    else if (request.method !== 'POST') fail(response, new GrpcError(GrpcCode.UNIMPLEMENTED, 'Method Not Allowed'), 405)
+    else void this.#serve(endpoint, request, response)
+    return true
+  }
+
+  #allows(origin: string): boolean {
+    return this.#origins.has(origin) || this.#origins.has('*')
+  }
+
+  async #serve(endpoint: Endpoint, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    this.inFlight += 1
+    const call = new HttpCall(request, response, endpoint.method.response, this.#clock)
+    const holder = { evict: () => void response.destroy() }
+    const hold: Hold = (bytes) => {
+      if (!this.#requests.hold(holder, bytes)) throw etcdError('tooManyRequests')
+    }
+    try {
+      call.endAfter(call.header('grpc-timeout'))
+      if (endpoint.kind === 'unary') await this.#answer(endpoint, await wholeBody(request, hold), call, response)
+      else await stream(endpoint, request, call, hold)
+    } catch (error) {
+      const status = statusOfRequest(error)
+      // What its handler has begun may still have something to send, and the answer ends here.
+      if (endpoint.kind !== 'unary') call.cancel(status)
+      fail(response, status)
+    } finally {
+      hold(0)
+      this.inFlight -= 1
+    }
+  }
+
+  /**
+   * One of hundred thousand keys takes a second to write as JSON: others have their turns between its pieces, and it takes no more memory
+   * than its client leaves of it.
+   */
+  async #answer(endpoint: UnaryEndpoint, body: string, call: HttpCall, response: ServerResponse): Promise<void> {
+    const type = endpoint.method.response
+    const found = await Promise.race([
+      endpoint.handle(fromJsonText(endpoint.method.request, body), call),
+      new Promise<never>((_, reject) => call.onCancelled(reject)),
+    ])
+    if (!(found instanceof EncodedAnswer)) return this.#write(toJsonPieces(type, [found]), call, response)
+    const bytes = found.parts.reduce((sum, { length }) => sum + length, 0)
+    try {
+      this.#answers.take(bytes)
+      await this.#write(toJsonPieces(type, found.messages), call, response)
+    } finally {
+      this.#answers.take(-bytes)
+    }
+  }
+
+  async #write(pieces: Generator<string, void, void>, call: HttpCall, response: ServerResponse): Promise<void> {
+    let piece = pieces.next().value ?? ''
+    for (let next = pieces.next(); next.done !== true; next = pieces.next()) {
+      if (!response.headersSent) response.writeHead(200, JSON_TYPE)
+      // Half an answer must not end as if it was whole.
+      await call.writePiece(piece).catch((error: unknown) => {
+        response.destroy()
+        throw error
+      })
+      piece = next.value
+    }
+    if (!response.headersSent) response.writeHead(200, { ...JSON_TYPE, 'Content-Length': Buffer.byteLength(piece) })
+    response.end(piece)
+  }
+}
+
+/**
+ * Of the console. Whose name in the address leads here can be changed by whoever owns it, after his page was loaded: only a certificate, or
+ * an address itself, proves it.
+ */
+function isOwnPage(origin: string, { headers, socket }: IncomingMessage): boolean {
+  const host = headers.host ?? ''
+  if ('encrypted' in socket) return origin === `https://${host}`
+  const name = host.replace(/:\d+$/, '')
+  return origin === `http://${host}` && (isIP(name.replace(/^\[|\]$/g, '')) !== 0 || /^(?:.+\.)?localhost$/i.test(name))
+}
+
+async function stream(endpoint: ServerStreamEndpoint | BidiEndpoint, request: IncomingMessage, call: HttpCall, hold: Hold): Promise<void> {
+  const type = endpoint.method.request
+  if (endpoint.kind === 'serverStreaming') await endpoint.handle(fromJsonText(type, await wholeBody(request, hold)), call)
+  else await endpoint.handle(messagesOf(type, request, hold), call)
+  call.end()
+}
+
+async function wholeBody(request: IncomingMessage, hold: Hold): Promise<string> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of request as AsyncIterable<Buffer>) {
+    bytes += chunk.length
+    hold(bytes)
+    if (bytes > MAX_BODY_BYTES) throw tooLarge(MAX_BODY_BYTES)
+    chunks.push(chunk)
+  }
+  if (bytes <= UNCOUNTED_BYTES) hold(0)
+  return Buffer.concat(chunks).toString('utf8')
+}
+
+async function* messagesOf(type: MessageType, request: IncomingMessage, hold: Hold): AsyncGenerator<object, void, undefined> {
+  const splitter = new JsonSplitter()
+  const decoder = new TextDecoder()
+  try {
+    for await (const chunk of request as AsyncIterable<Buffer>) {
+      for (const text of splitter.push(decoder.decode(chunk, { stream: true }))) {
+        if (text.length > MAX_STREAMED_BYTES) throw tooLarge(MAX_STREAMED_BYTES)
+        yield fromJsonText(type, text)
+      }
+      hold(splitter.waiting)
+      if (splitter.waiting > MAX_STREAMED_BYTES) throw tooLarge(MAX_STREAMED_BYTES)
+    }
+    const rest = splitter.rest()
+    if (rest !== '') yield fromJsonText(type, rest)
+  } finally {
+    hold(0)
+  }
+}
+
+const tooLarge = (mostBytes: number): GrpcError =>
+  new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${mostBytes} as JSON)`)
+
+function statusOfRequest(error: unknown): GrpcError {
+  if (error instanceof BalsaError && error.code === 'MALFORMED') return new GrpcError(GrpcCode.INVALID_ARGUMENT, error.message)
+  return statusOfError(error)
+}
+
+/** An error after the first line is a line. */
+function fail(response: ServerResponse, error: GrpcError, status = httpStatus(error.code)): void {
+  if (response.destroyed) return
+  if (response.headersSent) {
+    response.end(`${JSON.stringify({ error: errorJson(error) })}\n`)
+    return
+  }
+  const text = JSON.stringify(errorJson(error))
+  // The body may not have been read to its end: the connection is of no use any more.
+  response.writeHead(status, { ...JSON_TYPE, 'Content-Length': Buffer.byteLength(text), Connection: 'close' }).end(text)
+}
+
+/** One request: who calls, and where messages of a stream go. */
+class HttpCall implements Sink<object> {
+  readonly address: string
+  /** Pages of other people could use the certificate of a browser: JSON takes tokens alone. */
+  readonly certificateName = ''
+  cancelled: GrpcError | null = null
+  readonly #request: IncomingMessage
+  readonly #response: ServerResponse
+  readonly #type: MessageType
+  readonly #clock: Clock
+  /** A long message of a stream that is being written. */
+  #long: Promise<void> | null = null
+  readonly #abort = new AbortController()
+  readonly #listeners = new Set<(reason: GrpcError) => void>()
+  #deadline: Timer | null = null
+
+  /** `type`: of messages of a stream. */
+  constructor(request: IncomingMessage, response: ServerResponse, type: MessageType, clock: Clock) {
+    this.#request = request
+    this.#response = response
+    this.#type = type
+    this.#clock = clock
+    this.address = addressOf(request.socket)
+    response.once('close', () => {
+      this.#deadline?.cancel()
+      if (!response.writableFinished) this.cancel(new GrpcError(GrpcCode.CANCELLED, 'context canceled'))
+    })
+  }
+
+  /** `timeout`: how long the client waits, as gRPC writes it. Throws GrpcError. */
+  endAfter(timeout: string | undefined): void {
+    if (timeout === undefined) return
+    const ms = parseGrpcTimeout(timeout)
+    if (ms === null) throw new GrpcError(GrpcCode.INVALID_ARGUMENT, `invalid grpc-timeout: ${timeout}`)
+    const late = new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'context deadline exceeded')
+    this.#deadline = this.#clock.setTimer(ms, () => this.cancel(late))
+  }
+
+  get signal(): AbortSignal {
+    return this.#abort.signal
+  }
+
+  /** Answers how to be forgotten. */
+  onCancelled(callback: (reason: GrpcError) => void): () => void {
+    if (this.cancelled === null) this.#listeners.add(callback)
+    else callback(this.cancelled)
+    return () => void this.#listeners.delete(callback)
+  }
+
+  header(name: string): string | undefined {
+    const value = this.#request.headers[name] ?? this.#request.headers[`grpc-metadata-${name}`]
+    return typeof value === 'string' ? value : value?.[0]
+  }
+
+  get queuedBytes(): number {
+    return this.#response.writableLength + Number(this.#long !== null)
+  }
+
+  send(message: object): boolean {
+    if (this.cancelled !== null) return true
+    this.#begin()
+    if (!(message instanceof EncodedAnswer)) return this.#response.write(`${JSON.stringify({ result: toJson(this.#type, message) })}\n`)
+    this.#long = this.#write(toJsonPieces(this.#type, message.messages)).finally(() => (this.#long = null))
+    // Whoever waits until it is written hears of it; others do not have to.
+    this.#long.catch(() => undefined)
+    return false
+  }
+
+  async #write(pieces: Iterable<string>): Promise<void> {
+    this.#response.write('{"result":')
+    for (const piece of pieces) await this.writePiece(piece)
+    if (this.cancelled === null) this.#response.write('}\n')
+  }
+
+  /**
+   * Of a long message: hundred thousand keys take a second to write as JSON, and others have their turns in between. Resolves when the next
+   * one may come. Rejects when the client has gone.
+   */
+  async writePiece(piece: string): Promise<void> {
+    if (this.cancelled !== null) throw this.cancelled
+    this.#response.write(piece)
+    await new Promise<void>((resolve) => this.#clock.defer(resolve))
+    await this.#drained()
+  }
+
+  async writable(): Promise<void> {
+    if (this.#long !== null) await this.#long
+    await this.#drained()
+  }
+
+  async #drained(): Promise<void> {
+    if (this.cancelled !== null) throw this.cancelled
+    if (!this.#response.writableNeedDrain) return
+    await new Promise<void>((resolve, reject) => {
+      // A watch of a slow reader waits thousands of times.
+      const forget = this.onCancelled(reject)
+      this.#response.once('drain', () => {
+        forget()
+        resolve()
+      })
+    })
+  }
+
+  end(): void {
+    this.#begin()
+    this.#response.end()
+  }
+
+  #begin(): void {
+    if (!this.#response.headersSent) this.#response.writeHead(200, JSON_TYPE)
+  }
+
+  cancel(reason: GrpcError): void {
+    if (this.cancelled !== null) return
+    this.cancelled = reason
+    this.#abort.abort(reason)
+    for (const listener of this.#listeners) listener(reason)
+    this.#listeners.clear()
+  }
+}

@@ -1,0 +1,39 @@
+import { HealthCheckResponse_ServingStatus, HealthService as HealthMethods } from '@balsa/proto/grpc-health-v1'
+import type { HealthCheckRequest, HealthCheckResponseInit } from '@balsa/proto/grpc-health-v1'
+import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
+import { type Endpoint, serverStream, type Sink, unary } from './endpoint.js'
+import type { EtcdMember } from './member.js'
+import { untilEnd } from './stream-end.js'
+
+const { SERVING, SERVICE_UNKNOWN } = HealthCheckResponse_ServingStatus
+
+/** grpc.health.v1.Health. Serves from its start to its end: a member without a leader still answers, and says so call by call. */
+export class HealthService {
+  readonly #member: EtcdMember
+  readonly #services: ReadonlySet<string>
+
+  /** `services`: full names of those that are served. */
+  constructor(member: EtcdMember, services: readonly string[]) {
+    this.#member = member
+    this.#services = new Set(['', ...services])
+  }
+
+  endpoints(): readonly Endpoint[] {
+    const { methods } = HealthMethods
+    return [
+      unary(methods.Check, (request) => this.check(request)),
+      serverStream(methods.Watch, (request, sink) => this.watch(request, sink)),
+    ]
+  }
+
+  check({ service }: HealthCheckRequest): HealthCheckResponseInit {
+    if (!this.#services.has(service)) throw new GrpcError(GrpcCode.NOT_FOUND, 'unknown service')
+    return { status: SERVING }
+  }
+
+  /** Nothing changes until the member stops. */
+  watch({ service }: HealthCheckRequest, sink: Sink<HealthCheckResponseInit>): Promise<void> {
+    sink.send({ status: this.#services.has(service) ? SERVING : SERVICE_UNKNOWN })
+    return untilEnd(this.#member, sink, new Promise(() => {}))
+  }
+}

@@ -1,0 +1,109 @@
+/** A member without a cluster: commands are applied at once. For tests of what stands before a store. */
+import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine, type MemberStatus } from '@balsa/kv'
+import { type AgedAnswer, asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
+import { Doorkeeper } from '../../auth/doorkeeper.js'
+import { DEFAULT_REQUEST_LIMITS } from '../../client-port/request-limits.js'
+import type { ClientCommand, MemberStore, ReadOptions } from '../../store/member-store.js'
+import { EtcdMember, type EtcdMemberOptions } from './member.js'
+
+const CLUSTER = 0x1000
+export const MEMBER = 0x2000
+
+export class LocalStore implements MemberStore {
+  readonly clusterId = CLUSTER
+  readonly memberId = MEMBER
+  readonly machine = new KvStateMachine()
+  readonly watches = this.machine.watches
+  /** Cluster time of the next command, ms. */
+  timeMs = 1
+  /** Thrown by the next calls, when set. */
+  failure: BalsaError | null = null
+  readonly reads: ReadOptions[] = []
+  /** What the others have applied already: here it arrives with the next linearizable read. */
+  late: readonly ClientCommand[] = []
+  #index = 0
+
+  term(): number {
+    return 7
+  }
+
+  revision(): number {
+    return this.machine.revision
+  }
+
+  async readWithAge<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
+    if (this.failure !== null) throw this.failure
+    this.reads.push(options)
+    if (options.consistency === 'linearizable') await this.hear()
+    return { answer: this.machine.query(query) as AnswerOf<Q>, ageMs: 0 }
+  }
+
+  async hear(): Promise<void> {
+    const late = this.late
+    this.late = []
+    for (const command of late) await this.execute(command)
+  }
+
+  async execute(command: ClientCommand): Promise<CommandResult> {
+    if (this.failure !== null) throw this.failure
+    this.#index += 1
+    const [result] = this.machine.applyAtOnce([
+      { index: asIndex(this.#index), term: asTerm(7), timeMs: this.timeMs, command: encodeCommand(command) },
+    ])
+    if (result === undefined) throw new BalsaError('INVARIANT', 'no result')
+    return result
+  }
+
+  status(): MemberStatus {
+    return {
+      clusterId: CLUSTER,
+      memberId: MEMBER,
+      name: 'one',
+      version: '0.1.0',
+      role: 'leader',
+      term: 7,
+      leaderId: MEMBER,
+      leaderAddress: '127.0.0.1:2379',
+      commitIndex: this.#index,
+      appliedIndex: this.#index,
+      firstIndex: 1,
+      lastIndex: this.#index,
+      snapshotIndex: 0,
+      logBytes: 0,
+      revision: this.machine.revision,
+      keys: 0,
+      dataBytes: 0,
+      sessions: 0,
+      stateHash: this.machine.stateHash,
+      stateHashIndex: this.#index,
+      members: [{ id: MEMBER, name: 'one', address: '127.0.0.1:2380', clientAddress: '127.0.0.1:2379', role: 'voter' }],
+    }
+  }
+}
+
+export const localOptions = (store: MemberStore): EtcdMemberOptions => ({
+  store,
+  ...guardOf(store),
+  clock: new ManualClock(),
+  random: new SeededRandom(1),
+  requestTimeoutMs: 7000,
+  requestLimits: DEFAULT_REQUEST_LIMITS,
+  quotaBytes: Number.POSITIVE_INFINITY,
+  electionTimeoutMs: 1000,
+  watchProgressIntervalMs: 600_000,
+  schemes: { peer: 'http', client: 'http' },
+  admin: () => Promise.reject(new BalsaError('INVALID', 'no operators here')),
+  disk: (store instanceof LocalStore ? store.machine : new KvStateMachine()).disk,
+  divergence: () => null,
+  ready: () => true,
+  events: () => ({ [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) }),
+  snapshot: () => (store instanceof LocalStore ? store.machine.snapshot() : new LocalStore().machine.snapshot()),
+})
+
+function guardOf(store: MemberStore): Pick<EtcdMemberOptions, 'guard' | 'doorkeeper'> {
+  const { guard } = store instanceof LocalStore ? store.machine : new KvStateMachine()
+  return { guard, doorkeeper: new Doorkeeper({ guard, clusterId: CLUSTER }) }
+}
+
+export const etcdMember = (store: MemberStore, more: Partial<EtcdMemberOptions> = {}): EtcdMember =>
+  new EtcdMember({ ...localOptions(store), ...more })

@@ -1,0 +1,193 @@
+import { createHash } from 'node:crypto'
+import { type AlarmKind, type KvStats, PLAIN_RANGE } from '@balsa/kv'
+import {
+  type AlarmMember,
+  type AlarmRequest,
+  AlarmRequest_AlarmAction,
+  type AlarmResponseInit,
+  AlarmType,
+  type DowngradeRequest,
+  DowngradeRequest_DowngradeAction,
+  type DefragmentResponseInit,
+  type HashKVRequest,
+  type HashKVResponseInit,
+  type HashResponseInit,
+  MaintenanceService as MaintenanceMethods,
+  type MoveLeaderRequest,
+  type MoveLeaderResponseInit,
+  type SnapshotResponseInit,
+  type StatusResponseInit,
+} from '@balsa/proto/etcdserverpb'
+import { GrpcCode } from '@balsa/proto/grpc-code'
+import { BalsaError } from '@balsa/raft'
+import { GrpcError } from '../../transport/grpc/index.js'
+import { type Endpoint, serverStream, type Sink, unary } from './endpoint.js'
+import { ETCD_ERRORS, etcdError, rethrow, statusOfError } from './errors.js'
+import type { EtcdMember } from './member.js'
+import { PairsHash } from './pairs-hash.js'
+import { resultOf } from './range.js'
+import { ETCD_API_VERSION } from './version.js'
+
+/** What etcdctl expects of a saved snapshot: whole blocks, and the hash of all of them behind. */
+const BLOCK_BYTES = 512
+const LENGTH_BYTES = 8
+
+/** etcdserverpb.Maintenance */
+export class MaintenanceService {
+  readonly #member: EtcdMember
+
+  constructor(member: EtcdMember) {
+    this.#member = member
+  }
+
+  endpoints(): readonly Endpoint[] {
+    const { methods } = MaintenanceMethods
+    return [
+      unary(methods.Alarm, (request) => this.alarm(request)),
+      unary(methods.Status, () => this.status()),
+      unary(methods.Defragment, () => this.defragment()),
+      unary(methods.Hash, () => this.hash()),
+      unary(methods.HashKV, (request) => this.hashKv(request)),
+      serverStream(methods.Snapshot, (_request, sink) => this.snapshot(sink)),
+      unary(methods.MoveLeader, (request) => this.moveLeader(request)),
+      unary(methods.Downgrade, (request) => this.downgrade(request)),
+    ]
+  }
+
+  /** Alarms that members raise themselves are not cleared by hand: they last as long as what they tell of. */
+  async alarm({ action, memberID, alarm }: AlarmRequest): Promise<AlarmResponseInit> {
+    if (action < AlarmRequest_AlarmAction.GET || action > AlarmRequest_AlarmAction.DEACTIVATE)
+      throw new GrpcError(GrpcCode.INVALID_ARGUMENT, `etcdserver: unknown alarm action ${action}`)
+    const before = await this.#member.alarms(false)
+    if (action === AlarmRequest_AlarmAction.GET) {
+      const alarms = before.filter((entry) => alarm === AlarmType.NONE || entry.alarm === alarm)
+      return { header: this.#member.header(), alarms }
+    }
+    const kind = KINDS[alarm]
+    if (kind === undefined) return { header: this.#member.header(), alarms: [] }
+    const raise = action === AlarmRequest_AlarmAction.ACTIVATE
+    await this.#member.command({ type: 'alarm', raise, alarm: { kind, member: BigInt.asIntN(64, memberID) } })
+    const isIt = (entry: AlarmMember): boolean => entry.memberID === memberID && entry.alarm === alarm
+    const after = await this.#member.alarms(false)
+    return {
+      header: this.#member.header(),
+      alarms: raise ? after.filter(isIt) : before.filter((entry) => isIt(entry) && !after.some(isIt)),
+    }
+  }
+
+  /** Nothing can be gone back to; in etcd's words, the target is never the right one. */
+  downgrade({ action, version }: DowngradeRequest): never {
+    if (action === DowngradeRequest_DowngradeAction.CANCEL) throw etcdError('noDowngrade')
+    throw etcdError(/^\d+\.\d+(?:\.\d+(?:-[\w.-]+)?)?$/.test(version) ? 'badDowngradeTarget' : 'wrongDowngradeFormat')
+  }
+
+  /** Of this member alone, which goes on serving. */
+  async defragment(): Promise<DefragmentResponseInit> {
+    this.#requireData()
+    try {
+      await this.#member.disk.defragment?.()
+    } catch (error) {
+      // Not that the member is unavailable: nobody should ask again before there is room.
+      if (error instanceof BalsaError && error.code === 'UNAVAILABLE')
+        throw new GrpcError(GrpcCode.FAILED_PRECONDITION, `etcdserver: ${error.message}`)
+      throw statusOfError(error)
+    }
+    return {}
+  }
+
+  /** As this member knows it, also without a majority. */
+  async status(): Promise<StatusResponseInit> {
+    const revision = this.#member.isWitness ? 0 : (await this.#stats()).revision
+    const { usedBytes, totalBytes = usedBytes } = this.#member.disk
+    const { leaderId, memberId, members, term, commitIndex, appliedIndex } = this.#member.store.status()
+    const alarms = this.#member.isWitness ? [] : await this.#member.alarms()
+    return {
+      header: this.#member.header(revision),
+      version: ETCD_API_VERSION,
+      dbSize: totalBytes,
+      dbSizeInUse: usedBytes,
+      leader: BigInt(leaderId ?? 0),
+      raftIndex: commitIndex,
+      raftTerm: term,
+      raftAppliedIndex: appliedIndex,
+      errors: [...(leaderId === null ? [ETCD_ERRORS.noLeader[1]] : []), ...alarms.map(textOf)],
+      isLearner: members.some(({ id, role }) => id === memberId && role === 'learner'),
+      storageVersion: ETCD_API_VERSION,
+      dbSizeQuota: Number.isFinite(this.#member.quotaBytes) ? this.#member.quotaBytes : 0,
+      // Said of every member since 3.6: none is under way.
+      downgradeInfo: {},
+    }
+  }
+
+  /** Over all living pairs as they are now. */
+  async hash(): Promise<HashResponseInit> {
+    const { revision, hash } = await this.#hashAt(0)
+    return { header: this.#member.header(revision), hash }
+  }
+
+  /** Over all pairs that lived at the revision, with their revisions and leases: equal on all members. */
+  async hashKv({ revision }: HashKVRequest): Promise<HashKVResponseInit> {
+    const { compactedRevision, revision: now } = await this.#stats()
+    const at = revision <= 0 ? now : revision
+    const { hash, revision: newest } = await this.#hashAt(at)
+    return { header: this.#member.header(newest), hash, compactRevision: compactedRevision, hashRevision: at }
+  }
+
+  /**
+   * The state as members send it to each other, in our own format: then zeros up to whole blocks whose last eight bytes say how long the
+   * state is, and the SHA-256 of everything before.
+   */
+  async snapshot(sink: Sink<SnapshotResponseInit>): Promise<void> {
+    this.#requireData()
+    const { dataBytes, historyBytes } = await this.#stats()
+    const hash = createHash('sha256')
+    let bytes = 0
+    const send = async (blob: Uint8Array, remainingBytes: number): Promise<void> => {
+      // Who has gone takes everything at once: the rest would be read and hashed for nobody.
+      if (sink.cancelled !== null) throw sink.cancelled
+      hash.update(blob)
+      bytes += blob.length
+      const taken = sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
+      if (!taken) await sink.writable()
+    }
+    // How long it will be is not known before: what is left is a guess, but never 0 before the end.
+    for await (const chunk of this.#member.snapshot()) await send(chunk, Math.max(1, dataBytes + historyBytes - bytes))
+    const padding = new Uint8Array(BLOCK_BYTES - ((bytes + LENGTH_BYTES) % BLOCK_BYTES) + LENGTH_BYTES)
+    new DataView(padding.buffer).setBigUint64(padding.length - LENGTH_BYTES, BigInt(bytes))
+    await send(padding, 1)
+    sink.send({ header: this.#member.header(), remainingBytes: 0, blob: new Uint8Array(hash.digest()), version: ETCD_API_VERSION })
+  }
+
+  async moveLeader({ targetID }: MoveLeaderRequest): Promise<MoveLeaderResponseInit> {
+    const target = this.#member.store.status().members.find(({ id }) => BigInt(id) === targetID)
+    if (target === undefined || target.role !== 'voter') throw etcdError('badTransferee')
+    await this.#member.admin({ type: 'transfer', target: target.id }).catch(rethrow)
+    return {}
+  }
+
+  /** Not that the member is unavailable: it would be asked again for ever. */
+  #requireData(): void {
+    if (this.#member.isWitness)
+      throw new GrpcError(GrpcCode.FAILED_PRECONDITION, 'etcdserver: this member is a witness, which holds no data: ask another one')
+  }
+
+  #stats(): Promise<KvStats> {
+    return this.#member.read({ type: 'stats' }, true)
+  }
+
+  async #hashAt(revision: number): Promise<{ readonly revision: number; readonly hash: number }> {
+    const request = { ...PLAIN_RANGE, key: ZERO, rangeEnd: ZERO, revision, counted: false }
+    const hash = new PairsHash()
+    const found = await this.#member.scan(request, true, (entries) => entries.forEach((entry) => hash.add(entry)))
+    resultOf(found)
+    return { revision: found.revision, hash: hash.value }
+  }
+}
+
+/** As etcd writes them. */
+const NAMES: Readonly<Record<number, string>> = { [AlarmType.NOSPACE]: 'NOSPACE', [AlarmType.CORRUPT]: 'CORRUPT' }
+const KINDS: Readonly<Record<number, AlarmKind>> = { [AlarmType.NOSPACE]: 'noSpace', [AlarmType.CORRUPT]: 'corrupt' }
+
+const textOf = ({ memberID, alarm }: AlarmMember): string => `memberID:${memberID} alarm:${NAMES[alarm]} `
+
+const ZERO = Uint8Array.of(0)

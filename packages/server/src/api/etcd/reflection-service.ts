@@ -1,0 +1,88 @@
+import {
+  type ServerReflectionRequest,
+  type ServerReflectionResponseInit,
+  ServerReflectionService as ReflectionV1,
+} from '@balsa/proto/grpc-reflection-v1'
+import { ServerReflectionService as ReflectionV1Alpha } from '@balsa/proto/grpc-reflection-v1alpha'
+import { FILE_DESCRIPTORS } from '@balsa/proto'
+import { GrpcCode, type GrpcError } from '../../transport/grpc/status.js'
+import type { FileDescriptor } from '@balsa/proto'
+import { bidi, type Endpoint, type Sink } from './endpoint.js'
+import { etcdError } from './errors.js'
+import type { EtcdMember } from './member.js'
+import { untilEnd } from './stream-end.js'
+
+/** Anybody may ask, and each stream keeps an answer of hundreds of times its question until that is read. */
+const MAX_STREAMS = 256
+
+/** grpc.reflection: lets tools such as grpcurl find out which services there are, and what their messages look like. */
+export class ReflectionService {
+  readonly #member: EtcdMember
+  readonly #services: readonly string[]
+  /** What ends each, the oldest first. */
+  readonly #streams = new Set<(reason: GrpcError) => void>()
+
+  /** `services`: full names of those that are served. */
+  constructor(member: EtcdMember, services: readonly string[]) {
+    this.#member = member
+    this.#services = services
+  }
+
+  endpoints(): readonly Endpoint[] {
+    return [
+      bidi(ReflectionV1.methods.ServerReflectionInfo, (requests, sink) => this.info(requests, sink)),
+      bidi(ReflectionV1Alpha.methods.ServerReflectionInfo, (requests, sink) => this.info(requests, sink)),
+    ]
+  }
+
+  async info(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {
+    // Not the new one is refused: whoever left his open would keep all others out.
+    const [oldest] = this.#streams
+    if (oldest !== undefined && this.#streams.size >= MAX_STREAMS) {
+      this.#streams.delete(oldest)
+      oldest(etcdError('tooManyRequests'))
+    }
+    let end: (reason: GrpcError) => void
+    const work = new Promise<void>((resolve, reject) => {
+      end = reject
+      this.#streams.add(end)
+      this.#answerAll(requests, sink).then(resolve, reject)
+    })
+    await untilEnd(this.#member, sink, work).finally(() => this.#streams.delete(end))
+  }
+
+  async #answerAll(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {
+    for await (const request of requests) if (!sink.send(this.answer(request))) await sink.writable()
+  }
+
+  answer(request: ServerReflectionRequest): ServerReflectionResponseInit {
+    const asked = request.messageRequest
+    const answer = (messageResponse: ServerReflectionResponseInit['messageResponse']): ServerReflectionResponseInit => ({
+      validHost: request.host,
+      originalRequest: request,
+      messageResponse,
+    })
+    switch (asked?.case) {
+      case 'listServices':
+        return answer({ case: 'listServicesResponse', value: { service: this.#services.map((name) => ({ name })) } })
+      case 'fileByFilename':
+      case 'fileContainingSymbol': {
+        const file = FILE_DESCRIPTORS.find(({ name, symbols }) =>
+          asked.case === 'fileByFilename' ? name === asked.value : symbols.includes(asked.value),
+        )
+        if (file !== undefined) return answer({ case: 'fileDescriptorResponse', value: { fileDescriptorProto: withImports(file) } })
+        break
+      }
+      default:
+    }
+    const errorMessage = asked === null ? 'nothing is asked' : `not found: ${String(asked?.case)}`
+    return answer({ case: 'errorResponse', value: { errorCode: GrpcCode.NOT_FOUND, errorMessage } })
+  }
+}
+
+/** The file and all that it needs, itself first. */
+function withImports(file: FileDescriptor): readonly Uint8Array[] {
+  const files = new Set([file])
+  for (const { imports } of files) for (const found of FILE_DESCRIPTORS) if (imports.includes(found.name)) files.add(found)
+  return [...files].map(({ base64 }) => Buffer.from(base64, 'base64'))
+}

@@ -1,0 +1,169 @@
+/** Every method of the interface, for everybody who could call it: what is added later is in this table by itself. */
+import { type AuthChange, type Principal, ROOT } from '@balsa/kv'
+import { newWatchCreateRequest, type WatchRequest, type WatchResponseInit } from '@balsa/proto/etcdserverpb'
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { balsaEndpoints } from './balsa-v1/services.js'
+import type { BidiEndpoint, Endpoint, UnaryEndpoint } from './etcd/endpoint.js'
+import { ETCD_ERRORS } from './etcd/errors.js'
+import { localOptions, LocalStore } from './etcd/local-store.test-support.js'
+import { EtcdMember } from './etcd/member.js'
+import { etcdEndpoints } from './etcd/services.js'
+import { TestSink } from './etcd/sink.test-support.js'
+import { GrpcCode, GrpcError } from '../transport/grpc/status.js'
+import { adminRefusal } from '../auth/admin-rights.js'
+import { Doorkeeper } from '../auth/doorkeeper.js'
+import { guardedEndpoints } from './guarded-endpoints.js'
+import { GuardedStore } from '../auth/guarded-store.js'
+import { callersOf } from './method-rights.js'
+import { makeToken } from '../auth/tokens.js'
+
+const SECRET = new Uint8Array(32).fill(7)
+const NOW = Date.parse('2026-12-19')
+const store = new LocalStore()
+const { guard } = store.machine
+let today = NOW
+const doorkeeper = new Doorkeeper({ guard, clusterId: store.clusterId, today: () => today, catchUp: () => store.hear() })
+const options = localOptions(store)
+const endpointsFor = (principal: Principal): readonly Endpoint[] => {
+  const member = new EtcdMember({ ...options, guard, doorkeeper, principal, store: new GuardedStore({ store, guard, principal }) })
+  return etcdEndpoints(member, balsaEndpoints(member))
+}
+let hasLeader = true
+const endpoints = guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader: () => hasLeader })
+const tokens = new Map<string, string>([['nobody', ''], ['a liar', 'bm8=.1.1.x']]) // biome-ignore format: pairs
+
+beforeAll(async () => {
+  const change = (made: AuthChange) => store.execute({ type: 'auth', change: made })
+  for (const user of [ROOT, 'ann']) await change({ type: 'addUser', user, passwordHash: await doorkeeper.passwords.hash('pass') })
+  await change({ type: 'grantRole', user: ROOT, role: ROOT })
+  await change({ type: 'enable', secret: SECRET })
+  for (const user of [ROOT, 'ann']) tokens.set(user, await doorkeeper.login({ user, password: 'pass', token: '' }))
+})
+
+// One of the methods switches it off.
+beforeEach(() => store.execute({ type: 'auth', change: { type: 'enable', secret: SECRET }, user: ROOT }))
+
+/** Code and text with which the door answers; null: it lets him in, whatever comes of the empty request. */
+async function refusal({ kind, method, handle }: Endpoint, who: string): Promise<string | null> {
+  const token = tokens.get(who) ?? ''
+  const sink = new TestSink({ token })
+  const request = method.request.decode(new Uint8Array(0))
+  const input = kind === 'bidi' ? (async function* () {})() : request
+  // Those that wait for something are in when they wait.
+  const settled = (async () => (handle as (input: unknown, sink: unknown) => unknown)(input, sink))()
+  const turns = (async () => {
+    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve))
+  })()
+  try {
+    await Promise.race([settled, turns])
+    return null
+  } catch (error) {
+    if (!(error instanceof GrpcError)) return null
+    const isRefusal =
+      [GrpcCode.PERMISSION_DENIED, GrpcCode.UNAUTHENTICATED].includes(error.code as 7 | 16) || /user name is empty/.test(error.message)
+    return isRefusal ? error.message : null
+  }
+}
+
+const [EMPTY, INVALID, DENIED] = ['user name is empty', 'invalid auth token', 'permission denied'].map((text) => `etcdserver: ${text}`)
+/** With a request that says nothing: its key is none, and that is the first thing that is found. */
+const ASKS_FOR_KEYS = /^\/etcdserverpb\.KV\/(?:Range|RangeStream|DeleteRange|Compact)$/
+
+const NAMES_A_USER = /\/UserAdd$/
+const WATCH = '/etcdserverpb.Watch/Watch'
+
+describe('where users are asked who they are', () => {
+  it.each(endpoints.map((endpoint) => [endpoint.method.path, endpoint] as const))('%s', async (path, endpoint) => {
+    const callers = callersOf(path)
+    // Watches are refused one by one.
+    const open = callers === 'everybody' || path === WATCH
+    // Whoever is let in hears that the request itself has no name.
+    const inside = NAMES_A_USER.test(path) ? EMPTY : null
+    expect(await refusal(endpoint, 'nobody')).toBe(open ? inside : EMPTY)
+    expect(await refusal(endpoint, 'a liar')).toBe(open ? inside : INVALID)
+    const ann = await refusal(endpoint, 'ann')
+    if (callers === 'root') expect(ann).toBe(DENIED)
+    else if (!ASKS_FOR_KEYS.test(path)) expect([inside, DENIED]).toContain(ann)
+    expect(await refusal(endpoint, ROOT)).toBe(inside)
+  })
+
+  it('a token ends after a day, but for leases that are kept alive, and with its user', async () => {
+    const [list, keepAlive] = ['LeaseLeases', 'LeaseKeepAlive'].map((name) =>
+      endpoints.find(({ method }) => method.path === `/etcdserverpb.Lease/${name}`),
+    ) as [Endpoint, Endpoint]
+    expect(await refusal(list, 'ann')).toBeNull()
+    today = NOW + 25 * 3_600_000
+    expect([await refusal(list, 'ann'), await refusal(keepAlive, 'ann'), await refusal(list, 'ann')]).toEqual([INVALID, null, INVALID])
+    today = NOW
+    expect(await refusal(list, 'ann')).toBeNull()
+    await store.execute({ type: 'auth', change: { type: 'deleteUser', user: 'ann' }, user: ROOT })
+    expect([await refusal(list, 'ann'), await refusal(keepAlive, 'ann')]).toEqual([INVALID, INVALID])
+  })
+})
+
+it.each([
+  ['nobody', `InvalidArgument desc = ${EMPTY}`],
+  ['a liar', `Unauthenticated desc = ${INVALID}`],
+])('%s is refused each watch, and the stream stays: etcd3 of npm would open another one for ever', async (who, reason) => {
+  const { handle } = endpoints.find(({ method }) => method.path === WATCH) as BidiEndpoint<WatchRequest, WatchResponseInit>
+  const sink = new TestSink<WatchResponseInit>({ token: tokens.get(who) ?? '' })
+  const create = { requestUnion: { case: 'createRequest', value: newWatchCreateRequest() } } as const
+  const watching = handle(
+    (async function* () {
+      yield create
+      yield create
+    })(),
+    sink,
+  )
+  const refused = { created: true, canceled: true, watchId: -1n, cancelReason: `rpc error: code = ${reason}` }
+  expect(await sink.count(2)).toMatchObject([refused, refused])
+  const gone = new GrpcError(GrpcCode.CANCELLED, 'gone')
+  sink.cancel(gone)
+  await expect(watching).rejects.toBe(gone)
+})
+
+it('who was made root, or logged in, at another member is known here', async () => {
+  const list = endpoints.find(({ method }) => method.path === '/etcdserverpb.Auth/UserList') as Endpoint
+  const passwordHash = await doorkeeper.passwords.hash('pass')
+  const late = (...changes: AuthChange[]) => (store.late = changes.map((change) => ({ type: 'auth', change, user: ROOT })))
+  const [added, promoted] = [{ type: 'addUser', user: 'bob', passwordHash }, { type: 'grantRole', user: 'bob', role: ROOT }] as const // biome-ignore format: pairs
+  late(added)
+  tokens.set('bob', await doorkeeper.login({ user: 'bob', password: 'pass', token: '' }))
+  expect(await refusal(list, 'bob')).toBe(DENIED)
+  late(promoted)
+  expect(await refusal(list, 'bob')).toBeNull()
+  // As those see it who have heard of a new user.
+  const again = makeToken(
+    { user: 'bob', passwordRevision: guard.state.revision + 2, endsMs: NOW + 1000 },
+    { secret: SECRET, clusterId: store.clusterId },
+  )
+  tokens.set('bob', again)
+  expect(await refusal(list, 'bob')).toBe(INVALID)
+  late({ type: 'deleteUser', user: 'bob' }, added, promoted)
+  expect(await refusal(list, 'bob')).toBeNull()
+  expect(await refusal(list, 'nobody')).toBe(EMPTY)
+  late({ type: 'disable' })
+  expect(await refusal(list, 'nobody')).toBeNull()
+})
+
+it('who wants a leader hears at once that there is none, whatever he asks for', () => {
+  const status = endpoints.find(({ method }) => method.path === '/etcdserverpb.Maintenance/Status') as UnaryEndpoint
+  const ask = (hasleader: string) => status.handle({}, new TestSink({ hasleader }))
+  hasLeader = false
+  expect(() => ask('true')).toThrow(ETCD_ERRORS.noLeader[1])
+  expect(() => ask('false')).not.toThrow()
+  hasLeader = true
+  expect(() => ask('true')).not.toThrow()
+})
+
+it('operators are root', () => {
+  const code = (principal: Principal, type: 'members' | 'transfer') =>
+    adminRefusal(guard, principal, type === 'members' ? { type } : { type, target: null })?.code ?? null
+  expect([code(null, 'members'), code(ROOT, 'members'), code(ROOT, 'transfer'), code('', 'transfer')]).toEqual([
+    'UNAUTHENTICATED',
+    null,
+    null,
+    null,
+  ])
+  expect(code('gone', 'transfer')).toBe('UNAUTHENTICATED')
+})

@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest'
+import { balsaEndpoints } from './balsa-v1/services.js'
+import { etcdMember, LocalStore } from './etcd/local-store.test-support.js'
+import { etcdEndpoints } from './etcd/services.js'
+import { callersOf } from './method-rights.js'
+
+const member = etcdMember(new LocalStore())
+const paths = etcdEndpoints(member, balsaEndpoints(member)).map(({ method }) => method.path)
+
+describe('every method', () => {
+  it('says who may call it', () => {
+    expect(paths.length).toBeGreaterThan(50)
+    expect(paths.filter((path) => callersOf(path) === null)).toEqual([])
+    expect(callersOf('/new.Service/Method')).toBeNull()
+  })
+
+  it('that anybody may call tells nothing that the page /status does not', () => {
+    expect(paths.filter((path) => callersOf(path) === 'everybody' && !path.startsWith('/grpc.')).sort()).toEqual([
+      '/etcdserverpb.Auth/Authenticate',
+      '/etcdserverpb.Cluster/MemberList',
+      '/etcdserverpb.Maintenance/Status',
+    ])
+  })
+})

@@ -1,0 +1,20 @@
+import type { Socket } from 'node:net'
+import { certificateNameOf } from '@balsa/host'
+import type { Remote } from '../transport/http2/stream.js'
+
+const IPV6_GROUPS = 8
+
+/** Node.js reports IPv4 as `::ffff:127.0.0.1` on a dual-stack listener. */
+export const addressOf = (socket: Socket): string => (socket.remoteAddress ?? 'unknown').replace(/^::ffff:/, '')
+
+/** Of IPv6 the first half: whoever has one address there has all others that begin so. */
+export function networkOf(address: string): string {
+  const [head = '', tail] = address.split('::')
+  if (!address.includes(':')) return address
+  const groups = head === '' ? [] : head.split(':')
+  const rest = tail === undefined || tail === '' ? [] : tail.split(':')
+  const zeros = tail === undefined ? 0 : IPV6_GROUPS - groups.length - rest.length
+  return [...groups, ...Array.from({ length: zeros }, () => '0'), ...rest].slice(0, IPV6_GROUPS / 2).join(':')
+}
+
+export const remoteOf = (socket: Socket): Remote => ({ address: addressOf(socket), certificateName: certificateNameOf(socket) })
