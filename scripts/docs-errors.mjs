@@ -14,7 +14,7 @@ export const documentPath = 'docs/errors.md'
 const families = /** @type {const} */ ({
   refused: ['Refused', 'Definitely not applied. Repeating the request is safe.'],
   unknown: ['Unknown', 'May or may not have been applied. Only a session can repeat it safely.'],
-  fatal: ['Fatal', 'This node has stopped, or cannot start. Others go on without it.'],
+  fatal: ['Fatal', 'This node has stopped, or cannot start. The other members continue without it.'],
 })
 
 /** @typedef {{ code: string, family: string, meaning: string }} Code */

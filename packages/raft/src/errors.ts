@@ -9,87 +9,87 @@ export type ErrorFamily = 'refused' | 'unknown' | 'fatal'
 
 export const ERROR_FAMILIES = {
   // refused
-  /** This member does not lead. `leaderAddress` names the member that does, when it is known; the client goes there by itself. */
+  /** This member is not the leader. `leaderId` and `leaderAddress` name the leader when it is known; the client retries there. */
   NOT_LEADER: 'refused',
-  /** No leader is known at present: an election is under way, or no majority can be reached. Try again. */
+  /** No leader is known: an election is in progress, or a quorum is unreachable. Retry. */
   NO_LEADER: 'refused',
-  /** A limit on waiting or uncommitted work is reached. Nothing was taken in; try again after a pause. */
+  /** A limit on queued or uncommitted requests was reached. Retry with backoff. */
   OVERLOADED: 'refused',
   /** A key, value, command or message is larger than its limit. */
   TOO_LARGE: 'refused',
-  /** The request contradicts the rules of the call. The same request will always be refused. */
+  /** An argument is invalid. The same request will always be refused. */
   INVALID: 'refused',
   /** The member is stopping or has stopped, and the request had not been proposed. */
   STOPPED: 'refused',
-  /** The caller gave up through its AbortSignal before anything was proposed. */
+  /** The caller's AbortSignal fired before the request was proposed. */
   ABORTED: 'refused',
-  /** The time limit of the call passed before anything was proposed. */
+  /** The call timed out before the request was proposed. */
   DEADLINE: 'refused',
   /** Another entry was committed at the index of this proposal, so it can never take effect. */
   SUPERSEDED: 'refused',
-  /** Leadership is being handed over: no proposals are taken until that is settled. Try again. */
+  /** A leadership transfer is in progress, and the leader accepts no proposals until it ends. Retry. */
   TRANSFER_IN_PROGRESS: 'refused',
-  /** The chosen member did not take over in time. The old leader goes on leading. */
+  /** The target of a leadership transfer did not become leader in time. The old leader continues. */
   TRANSFER_FAILED: 'refused',
   /**
-   * The session is unknown or has been idle for longer than its time to live. It is never made anew under the same id: open another, and
-   * decide about the unanswered requests of the old one.
+   * The session is unknown, or was idle for longer than its TTL. Open a new session; requests that were pending in the
+   * old one may or may not have been applied.
    */
   SESSION_EXPIRED: 'refused',
-  /** The session holds as many unanswered results as it may. Acknowledge some by using a higher first unanswered sequence. */
+  /** The session holds the maximum number of unacknowledged results. Acknowledge some by raising `firstUnanswered`. */
   SESSION_LIMIT: 'refused',
-  /** The sequence number lies below the first unanswered one: its result was given up by the client itself. */
+  /** The sequence number is below `firstUnanswered`: the client has already acknowledged its result. */
   STALE_REQUEST: 'refused',
   /** The condition of a conditional write does not hold. */
   COMPARE_FAILED: 'refused',
-  /** The write demanded a lock or leadership that its writer does not hold any more. Stop what it protects. */
+  /** The write's fencing token belongs to a lock or leadership that the client has lost. Stop the work that it protects. */
   FENCED: 'refused',
-  /** The revision or log position asked for has been compacted away. */
+  /** The requested revision or log index has been compacted. */
   COMPACTED: 'refused',
-  /** The store has not reached the revision asked for. */
+  /** The store has not reached the requested revision. */
   FUTURE_REVISION: 'refused',
   /** A transaction writes the same key twice on one path. */
   DUPLICATE_KEY: 'refused',
   /** A transaction has more compares, or operations in one branch, than the limit. */
   TOO_MANY_OPERATIONS: 'refused',
-  /** A put that keeps the present value or lease found no key. */
+  /** A put that keeps the current value or lease names a key that does not exist. */
   KEY_NOT_FOUND: 'refused',
-  /** The quota of the store is used up. What adds nothing goes on; delete keys and compact, and writes are taken again. */
+  /** The storage quota is exceeded. Reads and deletes still work; delete keys and compact to resume writes. */
   NO_SPACE: 'refused',
-  /** An operator has raised the alarm CORRUPT: nothing is written until one clears it. */
+  /** The CORRUPT alarm is active. Writes are refused until an operator disarms it. */
   CORRUPT_ALARM: 'refused',
   /** The lease is unknown: never granted, revoked, or expired. */
   LEASE_NOT_FOUND: 'refused',
   /** A lease with this id exists already. */
   LEASE_EXISTS: 'refused',
-  /**
-   * A lease that was held here could not be kept alive in time, or was released or revoked. Stop what it protects: somebody else may hold
-   * it soon.
-   */
+  /** The client could not renew its lease in time, or the lease was released or revoked. Stop the work that it protects. */
   LEASE_LOST: 'refused',
-  /** Nobody knows who asks: there are users, and name and password, certificate or token are missing, wrong or void. Log in (again). */
+  /** Authentication is enabled, and the password, certificate or token is missing, wrong or expired. Log in again. */
   UNAUTHENTICATED: 'refused',
-  /** The user has no role that allows it. */
+  /** None of the user's roles permits the operation. */
   PERMISSION_DENIED: 'refused',
-  /** There is a user of this name. */
+  /** A user with this name already exists. */
   USER_EXISTS: 'refused',
-  /** There is no user of this name. */
+  /** No user has this name. */
   USER_UNKNOWN: 'refused',
-  /** There is a role of this name. */
+  /** A role with this name already exists. */
   ROLE_EXISTS: 'refused',
-  /** There is no role of this name. */
+  /** No role has this name. */
   ROLE_UNKNOWN: 'refused',
-  /** What is to be taken back was never granted. */
+  /** The role or permission to revoke was not granted. */
   NOT_GRANTED: 'refused',
-  /** While users are asked who they are there must be the user root with the role root; add it before, and keep it. */
+  /** Authentication requires the user `root` with the role `root`. Create it before enabling authentication, and keep it. */
   ROOT_REQUIRED: 'refused',
   /** The member cannot be reached, or cannot serve yet. */
   UNAVAILABLE: 'refused',
-  /** The other side belongs to another cluster, or is another member than expected. */
+  /**
+   * The endpoint belongs to a different cluster, or the cluster was re-created, restored or rolled back. Discard cached
+   * state and connect again.
+   */
   CLUSTER_MISMATCH: 'refused',
-  /** The two sides share no protocol version. */
+  /** The two sides have no protocol or cluster version in common. Upgrade the older one. */
   VERSION_MISMATCH: 'refused',
-  /** Another change of membership is not finished yet. One at a time; wait for it. */
+  /** Another membership change is in progress. Retry when it has finished. */
   MEMBERSHIP_PENDING: 'refused',
   /** A member with this id, name or address is in the cluster already. */
   MEMBER_EXISTS: 'refused',
@@ -102,42 +102,40 @@ export const ERROR_FAMILIES = {
    * force it.
    */
   QUORUM_AT_RISK: 'refused',
-  /**
-   * No cluster can be made of this data directory, or none has to be: it is of a witness or learner, or a majority of the members is there.
-   */
+  /** `recover` cannot use this data directory (it belongs to a witness or learner), or is not needed (a quorum is still running). */
   NOT_RECOVERABLE: 'refused',
   /** The state of this member is older than the read allows. Ask another member, or read linearizably. */
   TOO_STALE: 'refused',
-  /** A lease read was asked for, but the members do not have lease reads switched on. Read linearizably. */
+  /** The request is a lease read, but lease reads are disabled. Use a linearizable read. */
   LEASES_OFF: 'refused',
-  /** The other side has nothing of the kind, such as an etcd server that is asked for a bound on the age of a stale read. */
+  /** The server does not support the operation; for example, etcd cannot bound the age of a stale read. */
   UNSUPPORTED: 'refused',
-  /** Bytes from outside do not follow the protocol; the message names the field. The connection is closed. */
+  /** The operation needs a higher cluster version. Finish upgrading all members, then retry. */
+  FEATURE_UNAVAILABLE: 'refused',
+  /** Received bytes violate the protocol; the message names the field. The connection is closed. */
   MALFORMED: 'refused',
   // unknown
-  /** Leadership or its term ended after the proposal. A new leader may still commit it, or overwrite it. */
+  /** The leader lost leadership after the proposal. The next leader may commit it or overwrite it. */
   LEADERSHIP_LOST: 'unknown',
   /**
-   * The answer did not come: time limit, broken connection, or stop after the proposal. Repeat it in the same session to learn the result.
+   * No response arrived: the call timed out, the connection broke, or the member stopped after the proposal. Retry in
+   * the same session to get the result.
    */
   OUTCOME_UNKNOWN: 'unknown',
   // fatal
-  /**
-   * Stored bytes do not match their checksum or contradict each other; the message names file and offset. Nothing is cut or repaired
-   * silently.
-   */
+  /** Stored data fails its checksum or is inconsistent; the message names the file. */
   CORRUPT: 'fatal',
-  /** The operating system could not make written bytes durable. What is on disk is not known any more, so the member stops for good. */
+  /** An fsync failed. The contents of the disk are no longer known, so the member stops. */
   SYNC_FAILED: 'fatal',
   /** No space is left on the device of the data directory. */
   DISK_FULL: 'fatal',
   /** A file operation failed for another reason; see `cause`. */
   IO_ERROR: 'fatal',
-  /** The state of this node contradicts the protocol. A bug, or damaged memory: keep the data directory and report it. */
+  /** An internal assertion failed, because of a bug or faulty memory. Keep the data directory and report it. */
   INVARIANT: 'fatal',
-  /** The state machine threw while applying or restoring. Going on would let the replicas differ. */
+  /** The state machine threw in `apply` or `restore`. The member stops so that replicas cannot diverge. */
   STATE_MACHINE_FAILED: 'fatal',
-  /** The data directory cannot be used: missing rights, wrong owner, open to others, or taken away from a running member. */
+  /** The data directory is not accessible, or was removed while the member was running. */
   DATA_DIRECTORY: 'fatal',
   /** Another process uses the data directory. */
   LOCKED: 'fatal',
@@ -145,27 +143,28 @@ export const ERROR_FAMILIES = {
   IDENTITY_MISMATCH: 'fatal',
   /** The cluster has removed this member by a committed change. Its data directory is of no further use. */
   REMOVED: 'fatal',
-  /**
-   * The data directory is new or another one, but the other members have seen this member with one: its promises are lost. It must be
-   * replaced by a new member.
-   */
+  /** Peers know this member with a different data directory, so its votes and acknowledged entries are lost. Replace the member. */
   DISK_REPLACED: 'fatal',
-  /** A file in the middle of the log is gone. */
+  /** A segment file in the middle of the log is missing. */
   MISSING_SEGMENT: 'fatal',
-  /** The configuration contradicts itself or lacks something. */
+  /** The configuration is incomplete or inconsistent. */
   CONFIG: 'fatal',
+  /** The data was written by a newer version of Balsa. It is intact: start that version or a later one. */
+  NEWER_VERSION: 'fatal',
 } as const satisfies Record<string, ErrorFamily>
 
 export type ErrorCode = keyof typeof ERROR_FAMILIES
 
 /** What helps a member whose data are damaged. An older copy of them would have forgotten votes and acknowledged writes. */
 const DAMAGE_HINT =
-  'Keep a copy of the whole data directory, but put back no older one: it lacks what this member has promised since. Replace the member by a new one: balsactl member replace. If there is no other member, restore a backup: balsactl snapshot restore.'
+  'Keep a copy of the whole data directory. Do not restore an older copy: it lacks votes and acknowledged writes. Replace the member: balsactl member replace. If there is no other member, restore a backup: balsactl snapshot restore.'
 
 /** What to do next where nobody knows better. */
 const USUAL_HINTS: Readonly<Partial<Record<ErrorCode, string>>> = {
   CORRUPT: DAMAGE_HINT,
   MISSING_SEGMENT: `If the file was only moved, put it back. Otherwise: ${DAMAGE_HINT}`,
+  NEWER_VERSION: 'Start the version of Balsa that wrote this data, or a later one.',
+  FEATURE_UNAVAILABLE: 'Upgrade all members, and remove --max-cluster-version if it is set.',
   IO_ERROR: 'Check the disk and its mount, then start the member again.',
 }
 
@@ -180,7 +179,30 @@ export interface ErrorDetails {
   readonly leaderId?: number | undefined
 }
 
+const BRAND = Symbol.for('balsa.BalsaError')
+
+/**
+ * The error type of every Balsa call. Branch on `code` or `family`; messages may change between releases.
+ * @example
+ * try {
+ *   await store.put('key', 'value')
+ * } catch (error) {
+ *   if (error instanceof BalsaError && error.family === 'refused') console.log('not applied:', error.code)
+ *   else throw error
+ * }
+ */
 export class BalsaError extends Error {
+  static {
+    // `balsa` bundles its own copy of this class. `instanceof` must also hold in a program that imports `@balsa/raft` beside it.
+    Object.defineProperty(BalsaError.prototype, BRAND, { value: true })
+    Object.defineProperty(BalsaError, Symbol.hasInstance, {
+      value(this: unknown, value: unknown): boolean {
+        if (this !== BalsaError) return Function.prototype[Symbol.hasInstance].call(this, value)
+        return typeof value === 'object' && value !== null && BRAND in value
+      },
+    })
+  }
+
   readonly code: ErrorCode
   readonly family: ErrorFamily
   // Declared only: what is not known is no property, so that a printed error has no lines that say nothing.
