@@ -12,8 +12,8 @@ import { join } from 'node:path'
 import { HOST, pickPort } from './ports.mjs'
 import { root } from './processes.mjs'
 
-const BALSAD = join(root, 'packages/balsa/bin/balsad.js')
-const BALSACTL = join(root, 'packages/balsa/bin/balsactl.js')
+export const BALSAD = join(root, 'packages/balsa/bin/balsad.js')
+export const BALSACTL = join(root, 'packages/balsa/bin/balsactl.js')
 
 /**
  * @typedef {object} LocalMember
@@ -25,6 +25,8 @@ const BALSACTL = join(root, 'packages/balsa/bin/balsactl.js')
  * @property {string} logFile standard error of all its lives
  * @property {import('node:child_process').ChildProcess | null} child null while it is down
  * @property {boolean} paused
+ * @property {string} program the balsad that its next start runs
+ * @property {readonly string[]} flags additional flags for its next start
  * @property {boolean} joins it was not there when the cluster was founded
  * @property {Promise<void>} exited settles when the current process has ended
  */
@@ -59,6 +61,7 @@ async function lastLines(file, count) {
  * @typedef {object} LocalClusterOptions
  * @property {string} directory data of all members, one folder each
  * @property {number} [size]
+ * @property {string} [program] another balsad than that of this checkout
  * @property {number} [basePort] first of 2 x size wished-for ports; taken ones are replaced by free ones
  * @property {readonly string[]} [flags] further flags for every balsad
  * @property {{ cert: string, key: string, ca: string }} [tls] files in PEM: all members show this certificate, and demand one of this
@@ -150,6 +153,8 @@ export class LocalCluster {
       logFile: join(directory, `${name}.log`),
       child: null,
       paused: false,
+      program: this.#options.program ?? BALSAD,
+      flags: [],
       joins,
       exited: Promise.resolve(),
     }
@@ -201,6 +206,7 @@ export class LocalCluster {
       ...(member.joins && others.length > 0 ? ['--join', others.join(',')] : []),
       ...tlsFlags(this.#options.tls),
       ...(this.#options.flags ?? []),
+      ...member.flags,
     ] // biome-ignore format: pairs of flag and value
   }
 
@@ -212,7 +218,7 @@ export class LocalCluster {
     if (member.child !== null) throw new Error(`${member.name} is running`)
     await mkdir(this.#options.directory, { recursive: true })
     const log = createWriteStream(member.logFile, { flags: 'a' })
-    const [program = '', ...args] = [...front, process.execPath, BALSAD, ...this.flags(member)]
+    const [program = '', ...args] = [...front, process.execPath, member.program, ...this.flags(member)]
     const child = spawn(program, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: this.#options.detached ?? false,
