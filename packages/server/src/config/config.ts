@@ -46,6 +46,7 @@ export interface ServerConfig {
   /** -1: no snapshots. */
   readonly maxLogBytes: number
   readonly snapshotBytesPerSecond: number
+  readonly maxClusterVersion?: number
   readonly maxRequestBytes: number
   readonly maxTxnOperations: number
   readonly clientLimits: Pick<ClientLimits, 'maxConnections' | 'maxConnectionsPerAddress'>
@@ -104,6 +105,7 @@ export function parseConfig(args: readonly string[], environment: Readonly<Recor
     automaticTransfer: booleanFlag(raw, 'automatic-transfer'),
     maxLogBytes: integerFlag(raw, 'max-log-bytes'),
     snapshotBytesPerSecond: integerFlag(raw, 'snapshot-bytes-per-second'),
+    maxClusterVersion: integerFlag(raw, 'max-cluster-version'),
     maxRequestBytes: integerFlag(raw, 'max-request-bytes'),
     maxTxnOperations: integerFlag(raw, 'max-txn-ops'),
     clientLimits: {

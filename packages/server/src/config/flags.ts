@@ -132,6 +132,7 @@ export const FLAGS = {
     default: '0',
     help: 'What the store may take on disk: above it writes that add are refused (NO_SPACE) until something was deleted and compacted; 0 or -1 = no limit.',
   },
+  'max-cluster-version': { kind: 'integer', value: 'version', min: 1, max: 2, default: '2', help: 'Highest cluster version to announce.' },
   'max-request-bytes': {
     kind: 'integer',
     value: 'bytes',

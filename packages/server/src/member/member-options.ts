@@ -18,6 +18,14 @@ import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from '../client-port/reque
 export interface MemberOptions extends Partial<RequestLimits> {
   readonly name: string
   readonly dataDir: string
+  /** Directory of the write-ahead log. Default: `dataDir`. */
+  readonly walDir?: string
+  /** Highest cluster version that this member announces; 1 keeps a rollback to 0.1.0 possible. Default: the newest. */
+  readonly maxClusterVersion?: number
+  /** Disk space for old revisions. Default 2 GiB. */
+  readonly maxHistoryBytes?: number
+  /** Shared secret that authenticates and encrypts peer traffic (TLS-PSK), instead of `peerTls`. */
+  readonly peerSecret?: string | Uint8Array
   readonly clusterId: number
   readonly memberId: MemberId
   /**
