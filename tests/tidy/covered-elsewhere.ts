@@ -16,6 +16,8 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/raft/src/replica/call-table.ts', 'changes.test.ts and transfers.test.ts beside it'],
   ['packages/raft/src/replica/start-place.ts', 'durable.test.ts beside it, through whole replicas'],
   ['packages/raft/src/core/witness.ts', 'a room of the core: paper-witness.test.ts beside it, through RaftCore'],
+  ['packages/balsa/src/cli/commands/dev.ts', 'processes: tests/release/install.test.mjs'],
+  ['packages/balsa/src/cli/dev-command.ts', 'processes: tests/release/install.test.mjs'],
   ['packages/balsa/src/bin/balsactl.ts', 'a process: tests/process/programs.test.mjs'],
   ['packages/balsa/src/cli/commands/user.ts', 'commands: users.test.ts, through the command line'],
   ['packages/balsa/src/cli/user-commands.ts', 'commands: users.test.ts, through the command line'],

@@ -1,6 +1,7 @@
 import { Command, CommanderError, Help, Option } from 'commander'
 import { addCoordination } from './coordination-commands.js'
 import { addData } from './data-commands.js'
+import { addDev } from './dev-command.js'
 import { EXIT, EXIT_MEANINGS, type Io } from './io.js'
 import { addMembers } from './member-commands.js'
 import { addUsers } from './user-commands.js'
@@ -84,6 +85,7 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
   addSnapshots(program, io, choose)
   addMigration(program, io, choose)
   addHistory(program, io, choose)
+  addDev(program, io, choose)
   program
     .command('version')
     .description('The same as --version.')
@@ -258,7 +260,7 @@ const namesBelow = (program: Command, args: readonly string[]): readonly string[
   (commandsNamed(program, args).at(-1) ?? program).commands.map((command) => command.name())
 
 /** Commands that ask nobody: their errors name no endpoints. */
-const OFFLINE: ReadonlySet<string> = new Set(['recover', 'check-history', 'migrate', 'snapshot status', 'snapshot restore'])
+const OFFLINE: ReadonlySet<string> = new Set(['dev', 'recover', 'check-history', 'migrate', 'snapshot status', 'snapshot restore'])
 
 /** Runs one command line. Never throws: the answer is the exit code. */
 export async function main(args: readonly string[], io: Io): Promise<number> {
