@@ -1,13 +1,18 @@
 // @ts-check
-/** `npm run build`: compiles every package into its `dist`, and joins each program of `balsa` to one file there, which is what runs. */
+/** `npm run build`: compiles every package into its `dist`, then bundles the `balsa` package. npm runs it before packing. */
+import { spawnSync } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { joinModules } from './join-modules.mjs'
-import { root, run, tool } from './processes.mjs'
+import { root } from './processes.mjs'
 
-const PROGRAMS = ['balsad', 'balsactl']
-const built = join(root, 'packages/balsa/dist')
+const compiler = join(root, 'node_modules/@typescript/native')
+if (!existsSync(compiler)) {
+  console.error('build: the development dependencies are not installed. Run `npm ci` in the root of the repository first.')
+  process.exit(1)
+}
 
-const { exitCode, output } = await run([tool('tsc'), '-b'])
-process.stdout.write(output)
-if (exitCode === 0) await Promise.all(PROGRAMS.map((name) => joinModules(join(built, 'bin', `${name}.js`), join(built, `${name}.js`))))
-else process.exitCode = exitCode
+// Started through Node, because an install from git also builds on Windows, which cannot execute node_modules/.bin/tsc.
+const { bin } = JSON.parse(readFileSync(join(compiler, 'package.json'), 'utf8'))
+const { status } = spawnSync(process.execPath, [join(compiler, bin.tsc), '-b'], { cwd: root, stdio: 'inherit' })
+if (status === 0) await (await import('./bundle.mjs')).bundlePackage()
+else process.exitCode = status ?? 1

@@ -22,6 +22,8 @@ export interface Manifest {
   readonly version?: string
   readonly exports?: Readonly<Record<string, unknown>>
   readonly dependencies?: Readonly<Record<string, string>>
+  /** Packages that are bundled into this one. */
+  readonly devDependencies?: Readonly<Record<string, string>>
   readonly peerDependencies?: Readonly<Record<string, string>>
 }
 
@@ -91,7 +93,11 @@ function dependencyFault(owner: string, specifier: string, manifests: ReadonlyMa
   if (specifier.startsWith('node:')) return undefined
   const name = specifier.startsWith('@') ? specifier.split('/').slice(0, 2).join('/') : (specifier.split('/')[0] ?? specifier)
   const manifest = manifests.get(owner)
-  const known = { ...manifest?.dependencies, ...manifest?.peerDependencies }
+  const known = {
+    ...manifest?.dependencies,
+    ...manifest?.peerDependencies,
+    ...(name.startsWith('@balsa/') ? manifest?.devDependencies : {}),
+  }
   return Object.hasOwn(known, name) ? undefined : `import of ${specifier}: not a dependency in packages/${owner}/package.json`
 }
 
@@ -107,7 +113,7 @@ export function manifestFaults(folder: string, manifest: Manifest, references: r
   const floor = FLOORS.get(folder)
   if (floor === undefined) find('has no floor')
   const below = new Set<string>()
-  for (const [name, version] of Object.entries(manifest.dependencies ?? {})) {
+  for (const [name, version] of Object.entries({ ...manifest.dependencies, ...manifest.devDependencies })) {
     if (!/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version)) find(`dependency ${name} is not pinned to one version: ${version}`)
     const target = ownPackage(name)?.name
     if (target === undefined) continue

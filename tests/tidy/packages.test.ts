@@ -26,6 +26,7 @@ interface LockedPackage {
 
 interface PackageJson {
   readonly types: string
+  readonly scripts?: Readonly<Record<string, string>>
   readonly exports: Readonly<Record<string, Readonly<Record<string, string>>>>
   readonly bin?: Readonly<Record<string, string>>
 }
@@ -33,7 +34,8 @@ interface PackageJson {
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8')
 const folderOf = (name: string): string => `packages/${name.replace('@balsa/', '')}`
 
-const SHIPPED = /^(package\.json|README\.md|LICENSE|bin\/\w+\.js|dist\/.+\.(js|d\.ts)(\.map)?|src\/.+\.ts|proto\/.+\.proto)$/
+const SHIPPED =
+  /^(package\.json|README\.md|LICENSE|bin\/\w+\.js|dist\/bundle\/node_modules\/@balsa\/\w+\/package\.json|dist\/.+\.(js|d\.ts)(\.map)?|src\/.+\.ts|proto\/.+\.proto)$/
 const NOT_SHIPPED = /\.(test|test-support)\./
 
 /** Files that must not be in the package. */
@@ -77,13 +79,34 @@ describe.each(packed)('package $name', ({ name, files }) => {
   // `module: commonjs` makes the compiler look there, also for the packages that these types name.
   it('tells its types to compilers that do not read exports', () => expect(manifest.types).toBe(manifest.exports['.']?.['types']))
 
-  it('points to entries that the compiler writes', () => {
-    const targets = Object.values(manifest.exports).flatMap((conditions) => Object.values(conditions))
+  it('builds before it is packed', () => expect(manifest.scripts?.['prepack']).toBe('node ../../scripts/build.mjs'))
+
+  it('points to entries that the build writes', () => {
+    const entries = Object.entries(manifest.exports).filter(([entry]) => entry !== './*' && entry !== './package.json')
+    const targets = entries.flatMap(([, conditions]) => Object.values(conditions))
     expect(targets.length).toBeGreaterThan(0)
     for (const target of targets) {
-      const source = target.replace(/^(\.\/)?dist\//, 'src/').replace(/\.(d\.ts|js)$/, '.ts')
+      const source = target.replace(/^(\.\/)?dist\/(bundle\/)?/, 'src/').replace(/\.(d\.ts|js)$/, '.ts')
       expect(existsSync(join(repositoryRoot, folderOf(name), source)), `${name}: ${target} has no source ${source}`).toBe(true)
     }
+  })
+})
+
+describe('the bundled package', () => {
+  const balsa = JSON.parse(read('packages/balsa/package.json'))
+
+  it('depends on every library that the packages bundled into it use', () => {
+    for (const { name } of packed) {
+      const { dependencies = {} } = JSON.parse(read(`${folderOf(name)}/package.json`)) as LockedPackage
+      const libraries = Object.entries(dependencies).filter(([library]) => !library.startsWith('@balsa/'))
+      expect(balsa.dependencies, name).toMatchObject(Object.fromEntries(libraries))
+    }
+  })
+
+  it('is also the root package, which is what an install from git packs', () => {
+    const root = JSON.parse(read('package.json').replaceAll('./packages/balsa/', './'))
+    for (const field of ['name', 'version', 'engines', 'types', 'exports', 'bin', 'dependencies'])
+      expect(root[field], field).toEqual(balsa[field])
   })
 })
 
