@@ -13,7 +13,6 @@ import {
   type MemberId,
   messageOf,
   PEER_MAGIC,
-  PEER_PROTOCOL,
   PeerFrame,
   type PeerHello,
   type PeerRefusal,
@@ -52,6 +51,7 @@ export class PeerAcceptor {
   #timer: Timer | null
   #peer: MemberId | null = null
   #lane: Lane | null = null
+  #version = 0
   #ended = false
   /** The hello was read, and it is not known yet whether it is good. */
   #judging = false
@@ -79,6 +79,11 @@ export class PeerAcceptor {
 
   get lane(): Lane | null {
     return this.#lane
+  }
+
+  /** The highest cluster version that the peer announced; 0 until the handshake. */
+  get version(): number {
+    return this.#version
   }
 
   destroy(): void {
@@ -182,7 +187,10 @@ export class PeerAcceptor {
       const ours = `met member ${formatId(hello.memberId)} with ${text(known)}`
       return this.#refuse({ code: 'DISK_REPLACED', ours, theirs: text(hello.incarnation) }, hello.memberId)
     }
-    const protocol = commonVersion(PEER_PROTOCOL, hello.protocol) ?? PEER_PROTOCOL.min
+    const protocol = commonVersion(this.#context.versions, hello.protocol)
+    // The minimum may have risen while the incarnation was being written.
+    if (protocol === null) return this.#refuse(this.#versionRefusal(hello), hello.memberId)
+    this.#version = hello.protocol.max
     this.#timer?.cancel()
     this.#timer = null
     this.#peer = hello.memberId
@@ -197,15 +205,19 @@ export class PeerAcceptor {
     const refusal = (code: RefusalCode, ours: string, theirs: string): PeerRefusal => ({ code, ours, theirs })
     if (hello.clusterId !== clusterId)
       return refusal('CLUSTER_MISMATCH', `cluster ${formatId(clusterId)}`, `cluster ${formatId(hello.clusterId)}`)
-    if (commonVersion(PEER_PROTOCOL, hello.protocol) === null) {
-      const { min, max } = hello.protocol
-      return refusal('VERSION_MISMATCH', `protocol ${PEER_PROTOCOL.min} to ${PEER_PROTOCOL.max}`, `protocol ${min} to ${max}`)
-    }
+    if (commonVersion(this.#context.versions, hello.protocol) === null) return this.#versionRefusal(hello)
     if (hello.memberId === memberId)
       return refusal('IDENTITY_MISMATCH', `member id ${formatId(memberId)} itself`, `member ${formatId(hello.memberId)}`)
     if (hello.expectedPeer !== memberId)
       return refusal('IDENTITY_MISMATCH', `member id ${formatId(memberId)}`, `expected member ${formatId(hello.expectedPeer)}`)
     return this.#handlers.refusalOf(hello, (host) => this.#context.sockets.isFor(this.#socket, host))
+  }
+
+  /** The advice is part of the text because release 0.1.0 prints nothing else. */
+  #versionRefusal({ protocol }: PeerHello): PeerRefusal {
+    const { min, max } = this.#context.versions
+    const advice = 'upgrade the older member, or raise its maximum cluster version'
+    return { code: 'VERSION_MISMATCH', ours: `cluster versions ${min} to ${max}`, theirs: `${protocol.min} to ${protocol.max}: ${advice}` }
   }
 
   #refuse(refusal: PeerRefusal, peer: MemberId | null): void {

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { BalsaError, Clock, Crc32, Identity, IncarnationTable, Lane, MemberId, Random } from '@balsa/raft'
+import type { BalsaError, Clock, Crc32, Identity, IncarnationTable, Lane, MemberId, Random, VersionRange } from '@balsa/raft'
 import type { PeerSockets } from './peer-sockets.js'
 import type { Resolver } from './resolver.js'
 
@@ -87,6 +87,8 @@ export interface PeerContext {
   /** Of this member's data directory. */
   readonly incarnation: number
   readonly memory: PeerMemory
+  /** The cluster versions that this member accepts now. */
+  versions: VersionRange
   /** Where this member wants to be reached by its peers; empty when it does not say. */
   readonly peerAddress: () => string
   /** Told to peers, who send clients there. */

@@ -13,7 +13,6 @@ import {
   type MemberId,
   messageOf,
   PEER_MAGIC,
-  PEER_PROTOCOL,
   PeerFrame,
   type PeerWelcome,
   refusalError,
@@ -64,6 +63,10 @@ export class PeerLink {
   /** Ends the attempt while connecting, begins the next one while waiting. */
   #timer: Timer | null = null
   #watch: Timer | null = null
+  /** The version agreed in the last handshake. */
+  #version = 0
+  /** The highest version of any message queued since the last handshake. */
+  #queuedVersion = 0
   #attempt = 0
   #failures = 0
   #malformed = 0
@@ -107,12 +110,24 @@ export class PeerLink {
     return this.#lane !== 'snapshot'
   }
 
-  send(message: Uint8Array): void {
-    if (this.#state === 'closed' || !this.#makeRoom(message)) {
+  /** The cluster version of the open connection, or null. */
+  get version(): number | null {
+    return this.#state === 'open' ? this.#version : null
+  }
+
+  /** Ends a connection whose version this member no longer accepts. */
+  enforceVersion(): void {
+    const { min } = this.#context.versions
+    if (this.#state === 'open' && this.#version < min) this.#fail(`the peer does not support cluster version ${min}`, 'soon')
+  }
+
+  send(message: Uint8Array, version = 1): void {
+    if (this.#state === 'closed' || version > (this.version ?? version) || !this.#makeRoom(message)) {
       this.#context.statistics.dropped += 1
       return
     }
     this.#queue.push(message)
+    this.#queuedVersion = Math.max(this.#queuedVersion, version)
     if (this.#state === 'idle') this.#dial()
     else if (this.#state === 'open') this.#scheduleFlush()
   }
@@ -189,7 +204,7 @@ export class PeerLink {
       ...identity,
       expectedPeer: this.#peer,
       lane: this.#lane,
-      protocol: PEER_PROTOCOL,
+      protocol: this.#context.versions,
       clientAddress: this.#context.clientAddress(),
       incarnation: this.#context.incarnation,
       peerAddress: this.#context.peerAddress(),
@@ -226,7 +241,8 @@ export class PeerLink {
     if (frame.type === 'refusal') return this.#refused('peer', refusalError(frame.refusal, this.#peer))
     const problem = this.#problemOf(frame.welcome)
     if (problem !== null) return this.#refused('us', problem)
-    const { incarnation } = frame.welcome
+    const { incarnation, protocol } = frame.welcome
+    this.#version = protocol
     const known = this.#context.memory.meet(this.#peer, incarnation)
     if (typeof known === 'number') return this.#judge(incarnation, known)
     const attempt = this.#attempt
@@ -260,10 +276,11 @@ export class PeerLink {
         `member ${formatId(welcome.memberId)} answers at ${this.#address}, expected was member ${formatId(this.#peer)}`,
       )
     }
-    if (commonVersion(PEER_PROTOCOL, { min: welcome.protocol, max: welcome.protocol }) === null) {
+    const { versions } = this.#context
+    if (commonVersion(versions, { min: welcome.protocol, max: welcome.protocol }) === null) {
       return new BalsaError(
         'VERSION_MISMATCH',
-        `member ${formatId(this.#peer)} wants protocol ${welcome.protocol}, this node speaks ${PEER_PROTOCOL.min} to ${PEER_PROTOCOL.max}`,
+        `member ${formatId(this.#peer)} chose cluster version ${welcome.protocol}, but this member accepts ${versions.min} to ${versions.max}`,
       )
     }
     return null
@@ -283,7 +300,11 @@ export class PeerLink {
     this.#state = 'open'
     this.#malformed = 0
     this.#openedAtMs = this.#context.clock.now()
+    // The peer may have been rolled back since these messages were queued.
+    if (this.#queuedVersion > this.#version) this.#context.statistics.dropped += this.#queue.clear()
+    this.#queuedVersion = 0
     this.#onUp(true)
+    this.enforceVersion()
     this.flush()
   }
 

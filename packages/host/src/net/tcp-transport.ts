@@ -9,11 +9,13 @@ import {
   LANES,
   type Member,
   type MemberId,
+  PEER_PROTOCOL,
   type PeerHello,
   type PeerRefusal,
   type Random,
   type Transport,
   type TransportHandlers,
+  type VersionRange,
 } from '@balsa/raft'
 import { formatAddress, type HostPort, parseAddress } from './address.js'
 import { OpenConnections } from './open-connections.js'
@@ -66,6 +68,8 @@ interface Peer {
   replacedAt: string | null
   /** A guest that has hung up is called once more: it may have removed this member, and this one knows nobody else who would say so. */
   asked: boolean
+  /** The peer's newest incoming connection, while it is open. */
+  lastAccepted: PeerAcceptor | null
   readonly links: ReadonlyMap<Lane, PeerLink>
 }
 
@@ -102,6 +106,7 @@ export class TcpTransport implements Transport {
       identity,
       incarnation: options.incarnation ?? 1 + Math.floor(random.next() * LARGEST_INCARNATION),
       memory: options.memory ?? new ShortMemory(),
+      versions: PEER_PROTOCOL,
       peerAddress: options.peerAddress ?? (() => ''),
       clientAddress: options.clientAddress ?? (() => ''),
       clock,
@@ -210,10 +215,26 @@ export class TcpTransport implements Transport {
     for (const link of peer.links.values()) link.close()
   }
 
-  send(to: MemberId, lane: Lane, message: Uint8Array): void {
+  setVersions(range: VersionRange): void {
+    this.#context.versions = range
+    for (const connection of this.#accepted) if (connection.peer !== null && connection.version < range.min) connection.destroy()
+    for (const { links } of [...this.#peers.values()]) for (const link of links.values()) link.enforceVersion()
+  }
+
+  /** Requires the outgoing control connection, because only outgoing connections are checked for liveness. */
+  peerVersion(id: MemberId): number | null {
+    const peer = this.#peers.get(id)
+    const agreed = peer?.links.get('control')?.version ?? null
+    if (peer === undefined || agreed === null) return null
+    // A welcome never names more than this member's own maximum; the peer's hello does.
+    const announced = peer.lastAccepted?.version ?? agreed
+    return agreed < this.#context.versions.max ? Math.min(agreed, announced) : announced
+  }
+
+  send(to: MemberId, lane: Lane, message: Uint8Array, version = 1): void {
     const link = this.#peers.get(to)?.links.get(lane)
     if (link === undefined) this.#statistics.dropped += 1
-    else link.send(message)
+    else link.send(message, version)
   }
 
   flush(): void {
@@ -246,7 +267,15 @@ export class TcpTransport implements Transport {
   #createPeer(id: MemberId, address: string | null, claimed: string | null): Peer {
     const addresses = this.#addressesOf({ id, address, claimed })
     const link = (lane: Lane) => new PeerLink(this.#context, id, addresses, lane, (up) => this.#count(id, up))
-    return { id, address, claimed, replacedAt: null, asked: false, links: new Map(LANES.map((lane) => [lane, link(lane)])) }
+    return {
+      id,
+      address,
+      claimed,
+      replacedAt: null,
+      asked: false,
+      lastAccepted: null,
+      links: new Map(LANES.map((lane) => [lane, link(lane)])),
+    }
   }
 
   #track(socket: Socket): void {
@@ -270,7 +299,7 @@ export class TcpTransport implements Transport {
       onMessage: (from, message) => this.#handlers?.onMessage(from, message),
       onClosed: (closed) => {
         this.#accepted.delete(closed)
-        if (closed.peer !== null) this.#onGone(closed.peer)
+        if (closed.peer !== null) this.#onGone(closed.peer, closed)
       },
     })
     this.#accepted.add(connection)
@@ -295,7 +324,9 @@ export class TcpTransport implements Transport {
     return guests < MAX_GUESTS ? null : { code: 'UNAVAILABLE', ours: `no such member, and ${guests} others that are none`, theirs }
   }
 
-  #onGone(id: MemberId): void {
+  #onGone(id: MemberId, connection: PeerAcceptor): void {
+    const peer = this.#peers.get(id)
+    if (peer?.lastAccepted === connection) peer.lastAccepted = null
     this.#count(id, false)
     this.#dropGuest(id)
   }
@@ -336,6 +367,8 @@ export class TcpTransport implements Transport {
     this.#connections.isMember(connection.remote)
     this.#clientAddresses.set(peer, clientAddress)
     this.#welcome(peer, peerAddress)
+    const known = this.#peers.get(peer)
+    if (known !== undefined) known.lastAccepted = connection
     // The peer dials again only when it has given up the earlier connection, whether we have noticed or not.
     for (const other of this.#accepted) if (other !== connection && other.peer === peer && other.lane === lane) other.destroy()
     this.#count(peer, true)

@@ -1,7 +1,8 @@
 import { BalsaError } from '../errors.js'
 import type { Clock, Random } from '../ports/clock.js'
-import type { Lane, Transport, TransportHandlers } from '../ports/transport.js'
+import type { Lane, Transport, TransportHandlers, VersionRange } from '../ports/transport.js'
 import type { Member, MemberId } from '../types.js'
+import { commonVersion, PEER_PROTOCOL } from '../wire/handshake.js'
 
 /** What happens to messages on their way. */
 export interface NetworkConditions {
@@ -161,8 +162,15 @@ export class MemoryNetwork {
     return transport === undefined ? undefined : (transport.address ?? '')
   }
 
+  /** @internal What `to` would announce to `sender` in a handshake now. */
+  versionOf(sender: MemoryTransport, to: MemberId): number | null {
+    const target = this.#transports.get(to)
+    if (target === undefined || this.#cuts.has(link(sender.id, to))) return null
+    return commonVersion(sender.versions, target.versions) === null ? null : target.versions.max
+  }
+
   /** @internal */
-  send(from: MemberId, to: MemberId, address: string, lane: Lane, message: Uint8Array): void {
+  send(from: MemberId, to: MemberId, address: string, lane: Lane, message: Uint8Array, version = 1): void {
     const counters = this.#countersOf(from)
     counters.sent += 1
     counters.sentBytes += message.length
@@ -171,7 +179,8 @@ export class MemoryNetwork {
     // All random numbers are drawn for every message, so that a cut does not shift those of other messages.
     const lost = this.#random.next() < this.conditions.dropRate
     const twice = this.#random.next() < this.conditions.duplicateRate
-    if (!reachable || lost) {
+    const versions = this.#transports.get(from)?.versions ?? PEER_PROTOCOL
+    if (!reachable || lost || (commonVersion(versions, target.versions) ?? 0) < version) {
       counters.dropped += 1
       return
     }
@@ -254,6 +263,7 @@ function link(from: MemberId, to: MemberId): string {
 class MemoryTransport implements Transport {
   readonly id: MemberId
   readonly address: string | null
+  versions = PEER_PROTOCOL
   readonly #network: MemoryNetwork
   #peers = new Map<MemberId, string>()
   #removed = new Set<MemberId>()
@@ -279,11 +289,19 @@ class MemoryTransport implements Transport {
     this.#peers = new Map(members.filter((member) => member.id !== this.id).map((member) => [member.id, member.address]))
   }
 
-  send(to: MemberId, lane: Lane, message: Uint8Array): void {
+  setVersions(range: VersionRange): void {
+    this.versions = range
+  }
+
+  peerVersion(peer: MemberId): number | null {
+    return this.#closed ? null : this.#network.versionOf(this, peer)
+  }
+
+  send(to: MemberId, lane: Lane, message: Uint8Array, version = 1): void {
     const caller = this.#callers.has(to) && !this.#removed.has(to)
     const address = this.#peers.get(to) ?? (caller ? this.#network.addressOf(to) : undefined)
     if (this.#closed || this.#handlers === null || address === undefined) return
-    this.#network.send(this.id, to, address, lane, message)
+    this.#network.send(this.id, to, address, lane, message, version)
   }
 
   deliver(from: MemberId, message: Uint8Array): void {

@@ -8,6 +8,12 @@ import type { Member, MemberId } from '../types.js'
 export type Lane = 'control' | 'append' | 'snapshot'
 export const LANES: readonly Lane[] = ['control', 'append', 'snapshot']
 
+/** Both ends are included. */
+export interface VersionRange {
+  readonly min: number
+  readonly max: number
+}
+
 export interface TransportHandlers {
   /** One whole message of a peer, in the order in which its lane delivered it. The bytes belong to the receiver. */
   onMessage(from: MemberId, message: Uint8Array): void
@@ -32,8 +38,21 @@ export interface Transport {
    * it is: whoever lags behind in the log does not know the members that it must listen to (thesis, section 4.1).
    */
   setPeers(members: readonly Member[], removed?: readonly MemberId[]): void
-  /** Queues one message. Dropped when the peer is unknown or its queue is full. The bytes must not change afterwards. */
-  send(to: MemberId, lane: Lane, message: Uint8Array): void
+  /**
+   * Queues one message. Dropped when the peer is unknown, its queue is full, or it does not support cluster `version` (default 1). The
+   * bytes must not change afterwards.
+   */
+  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number): void
+  /**
+   * Sets the cluster versions of this member: it announces `max`, and disconnects and refuses peers that announce less than `min`. Called
+   * before `setPeers` and `start`, and again whenever `min` rises.
+   */
+  setVersions?(range: VersionRange): void
+  /**
+   * The highest cluster version that the peer announced on a live connection; null when there is none. Without this method the replica
+   * assumes that its peers can read forwarded proposals and calls.
+   */
+  peerVersion?(peer: MemberId): number | null
   /**
    * What was queued leaves now, if the implementation gathers what is sent in one turn: the caller has something to do that may take a
    * while.

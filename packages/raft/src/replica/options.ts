@@ -5,10 +5,12 @@ import { checkAgainst } from '../given-options.js'
 import type { Storage } from '../log/storage.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
-import type { Transport } from '../ports/transport.js'
+import type { Transport, VersionRange } from '../ports/transport.js'
 import type { Identity, MemberId } from '../types.js'
+import { PEER_PROTOCOL } from '../wire/handshake.js'
 import type { ApplyLimits } from './apply-loop.js'
 import type { CoreFactory } from './consensus-core.js'
+import { versionTooHigh } from './peer-versions.js'
 import type { ProposalLimits } from './proposals.js'
 import { DEFAULT_SLOWNESS, type SlownessPolicy } from './slowness.js'
 import type { SnapshotPolicy } from './snapshot-taking.js'
@@ -46,6 +48,10 @@ export interface ReplicaOptions<Result, Query, Answer> {
    * under load. Reads wait a third of it, as their rounds need no disk. A lone caller never waits. Default 0: not at all.
    */
   readonly gatherMs?: number
+  /** The highest cluster version that this member announces and uses. Default: the highest that this release supports. */
+  readonly maxClusterVersion?: number
+  /** Members that announce less are refused; see `setMinClusterVersion`. Default 1. */
+  readonly minClusterVersion?: number
   /** Another consensus in place of `RaftCore`: for tests of the replica, and for planted bugs. */
   readonly createCore?: CoreFactory
 }
@@ -56,6 +62,7 @@ export interface ResolvedReplicaOptions {
   readonly limits: ReplicaLimits
   readonly slowness: SlownessPolicy | null
   readonly gatherMs: number
+  readonly versions: VersionRange
 }
 
 const MIB = 1024 * 1024
@@ -89,7 +96,16 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOpt
       hint: 'Point the member at its own data directory.',
     })
   }
-  return { core, snapshots, limits, slowness: resolveSlowness(options.slowness), gatherMs }
+  const versions = resolveVersions(options.minClusterVersion, options.maxClusterVersion)
+  return { core, snapshots, limits, slowness: resolveSlowness(options.slowness), gatherMs, versions }
+}
+
+function resolveVersions(min = PEER_PROTOCOL.min, max = PEER_PROTOCOL.max): VersionRange {
+  const isKnown = Number.isInteger(max) && max >= PEER_PROTOCOL.min && max <= PEER_PROTOCOL.max
+  require(isKnown, `maxClusterVersion must be an integer from ${PEER_PROTOCOL.min} to ${PEER_PROTOCOL.max}, not ${max}`)
+  require(Number.isInteger(min) && min >= PEER_PROTOCOL.min, `minClusterVersion must be a positive integer, not ${min}`)
+  if (min > max) throw versionTooHigh(min, max)
+  return { min, max }
 }
 
 function resolveSlowness(given: Partial<SlownessPolicy> | null | undefined): SlownessPolicy | null {

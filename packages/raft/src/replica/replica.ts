@@ -17,6 +17,7 @@ import { Driver } from './driver.js'
 import type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './events.js'
 import type { ReplicaOptions, ResolvedReplicaOptions } from './options.js'
 import { resolveReplicaOptions } from './options.js'
+import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
 import { startMachine } from './start-place.js'
 import { type AgedAnswer, type ReadOptions, requireReadOptions, tooStale } from './read-options.js'
@@ -87,6 +88,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   readonly closed: Promise<BalsaError | null>
   readonly #ports: Ports<Result, Query, Answer>
   readonly #driver: Driver<Result>
+  readonly #versions: PeerVersions
   readonly #electionTimeoutMs: number
   readonly #leaseReads: boolean
   #state: ReplicaStatus['state'] = 'running'
@@ -101,6 +103,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
     })
+    this.#versions = new PeerVersions(core, ports.transport, options.versions)
     this.#driver = new Driver<Result>({ ...ports, start }, core, options, (error) => this.#failed(error))
   }
 
@@ -301,6 +304,24 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    */
   reportUnfit(reason: string | null): void {
     this.#driver.unfit = reason
+  }
+
+  /** The highest cluster version that a member announced on a live connection (1 for release 0.1.0); null when it is not connected. */
+  peerVersion(id: MemberId): number | null {
+    return this.#versions.of(id)
+  }
+
+  /** The highest cluster version that all members support; null while one is disconnected, or silent towards this leader. */
+  supportedClusterVersion(): number | null {
+    return this.#versions.supportedByAll(this.#ports.clock.now() - this.#electionTimeoutMs)
+  }
+
+  /**
+   * Disconnects and refuses members that do not support `version`. The minimum never falls.
+   * @throws VERSION_MISMATCH when this member does not support it.
+   */
+  setMinClusterVersion(version: number): void {
+    this.#versions.raiseMinimum(version)
   }
 
   status(): ReplicaStatus {

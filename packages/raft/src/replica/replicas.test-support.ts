@@ -55,7 +55,7 @@ export class TestReplicas {
     return cluster
   }
 
-  async #start(id: MemberId, disk: TestDisk): Promise<Pick<TestMember, 'storage' | 'machine' | 'replica'>> {
+  async #start(id: MemberId, disk: TestDisk, options: Partial<Options> = {}): Promise<Pick<TestMember, 'storage' | 'machine' | 'replica'>> {
     const storage = new TestStorage(disk)
     if (this.diskMs > 0) storage.slow = { clock: this.clock, ms: this.diskMs }
     const machine = this.#newMachine(id)
@@ -67,6 +67,7 @@ export class TestReplicas {
       storage,
       stateMachine: machine,
       ...this.#options,
+      ...options,
     })
     return { storage, machine, replica }
   }
@@ -99,9 +100,9 @@ export class TestReplicas {
   }
 
   /** Starts the member again from its disk, and mends every cut of the network. */
-  async restart(member: TestMember): Promise<void> {
+  async restart(member: TestMember, options: Partial<Options> = {}): Promise<void> {
     this.network.heal()
-    Object.assign(member, await this.#start(member.id, member.disk))
+    Object.assign(member, await this.#start(member.id, member.disk, options))
     member.alive = true
   }
 

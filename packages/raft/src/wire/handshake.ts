@@ -4,7 +4,7 @@
  * A connection carries messages in one direction only: from the dialler to the acceptor, of one lane.
  */
 import { BalsaError, type ErrorCode } from '../errors.js'
-import type { Lane } from '../ports/transport.js'
+import type { Lane, VersionRange } from '../ports/transport.js'
 import { asMemberId, formatId, type MemberId } from '../types.js'
 import { ByteReader, ByteWriter } from './bytes.js'
 
@@ -14,13 +14,11 @@ const magic = (letters: string, version: number) =>
 export const PEER_MAGIC: Uint8Array = magic('BALSAP', 1)
 export const CLIENT_MAGIC: Uint8Array = magic('BALSAC', 1)
 
-/** Versions of the messages that this build can speak. The highest one that both sides know is used. */
-export const PEER_PROTOCOL: VersionRange = { min: 1, max: 1 }
-
-export interface VersionRange {
-  readonly min: number
-  readonly max: number
-}
+/**
+ * The cluster versions that this build supports; a connection uses the highest that both sides do. Version 1 is release 0.1.0. Version 2
+ * adds forwarded proposals and calls between members.
+ */
+export const PEER_PROTOCOL: VersionRange = { min: 1, max: 2 }
 
 /**
  * First byte of a frame's body on the peer port. A ping goes with messages and is answered by a pong, so that the dialler notices a

@@ -1,0 +1,42 @@
+import { afterEach, describe, expect, it } from 'vitest'
+import { member, one, TestBench, two, until } from './tcp.test-support.js'
+
+const bench = new TestBench()
+afterEach(() => bench.dispose())
+
+async function pair(maxOfSecond: number) {
+  const [a, b] = [await bench.start(one), await bench.start(two)]
+  b.transport.setVersions({ min: 1, max: maxOfSecond })
+  for (const node of [a, b]) node.transport.setPeers([member(one, a.address), member(two, b.address)])
+  return { a, b }
+}
+
+describe('versions on the peer link', () => {
+  it('knows a version only while the peer is connected', async () => {
+    const { a, b } = await pair(2)
+    expect(a.transport.peerVersion(two)).toBeNull()
+    await until(() => a.transport.peerVersion(two) === 2, 'the announcement')
+    await b.transport.close()
+    await until(() => a.transport.peerVersion(two) === null, 'the announcement to lapse')
+  })
+
+  it('sends an older peer no newer message, even one queued before the handshake', async () => {
+    const { a, b } = await pair(1)
+    a.transport.send(two, 'control', Uint8Array.of(1), 2)
+    await until(() => a.transport.peerVersion(two) === 1 && b.transport.peerVersion(one) === 2, 'the announcements')
+    a.transport.send(two, 'control', Uint8Array.of(2), 2)
+    a.transport.send(two, 'control', Uint8Array.of(3))
+    await until(() => b.received.length > 0, 'a message')
+    expect(b.received.map(({ message }) => message[0])).toEqual([3])
+  })
+
+  it('disconnects an older peer when the minimum rises, and tells it why', async () => {
+    const { a, b } = await pair(1)
+    await until(() => a.transport.peerVersion(two) === 1 && b.transport.peerVersion(one) === 2, 'the announcements')
+    a.transport.setVersions({ min: 2, max: 2 })
+    expect(a.transport.peerVersion(two)).toBeNull()
+    const refusal = () => b.events.find((event) => event.type === 'refused' && event.by === 'peer')
+    await until(() => refusal() !== undefined, 'the refusal')
+    expect(refusal()).toMatchObject({ error: { code: 'VERSION_MISMATCH', message: expect.stringContaining('upgrade the older member') } })
+  })
+})

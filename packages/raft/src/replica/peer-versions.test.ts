@@ -1,0 +1,42 @@
+import { describe, expect, it } from 'vitest'
+import { TestReplicas } from './replicas.test-support.js'
+
+async function withStoppedFollower() {
+  const cluster = await TestReplicas.open(3)
+  const { replica: leader } = await cluster.leader()
+  const follower = cluster.member((leader.id % 3) + 1)
+  expect(leader.supportedClusterVersion()).toBe(2)
+  await cluster.crash(follower)
+  return { cluster, leader, follower }
+}
+
+describe('cluster versions', () => {
+  it('forgets the announcement of a stopped member and sees its rollback', async () => {
+    const { cluster, leader, follower } = await withStoppedFollower()
+    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([null, null])
+    await cluster.restart(follower, { maxClusterVersion: 1 })
+    await cluster.run(follower.replica.waitFor('caught-up'))
+    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([1, 1])
+  })
+
+  it('does not count a member that seems connected but is silent', async () => {
+    const { cluster, leader, follower } = await withStoppedFollower()
+    await cluster.restart(follower)
+    cluster.network.addFilter(({ from }) => from !== follower.id)
+    await cluster.clock.advanceAsync(3000)
+    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([2, null])
+  })
+
+  it('shuts out a member below the minimum, which never falls', async () => {
+    const { cluster, follower } = await withStoppedFollower()
+    for (const version of [2, 1]) for (const { replica } of cluster.alive) replica.setMinClusterVersion(version)
+    await cluster.restart(follower, { maxClusterVersion: 1 })
+    await cluster.clock.advanceAsync(3000)
+    expect(follower.replica.leaderId).toBeNull()
+    expect(() => follower.replica.setMinClusterVersion(2)).toThrow(/at most version 1/)
+  })
+
+  it.each([0, 1.5, 3])('refuses maxClusterVersion %d', async (maxClusterVersion) => {
+    await expect(TestReplicas.open(1, { maxClusterVersion })).rejects.toMatchObject({ code: 'CONFIG' })
+  })
+})
