@@ -10,6 +10,7 @@ import type {
   StateMachine,
   Transport,
   TransportHandlers,
+  VersionRange,
 } from '@balsa/raft'
 import { type MemberMetrics, MESSAGE_TYPES, type MessageTypeName } from './member-metrics.js'
 
@@ -55,11 +56,19 @@ export class MeteredTransport implements Transport {
     this.#inner.setPeers(members, removed)
   }
 
-  send(to: MemberId, lane: Lane, message: Uint8Array): void {
+  setVersions(range: VersionRange): void {
+    this.#inner.setVersions?.(range)
+  }
+
+  peerVersion(peer: MemberId): number | null {
+    return this.#inner.peerVersion?.(peer) ?? null
+  }
+
+  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number): void {
     const labels = { type: typeOf(message), lane }
     this.#metrics.messagesSent.increment(labels)
     this.#metrics.bytesSent.increment(labels, message.length)
-    this.#inner.send(to, lane, message)
+    this.#inner.send(to, lane, message, version)
   }
 
   flush(): void {
