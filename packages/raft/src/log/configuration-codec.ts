@@ -7,8 +7,8 @@
  */
 import { asMemberId, type Configuration, type Member, type MemberId } from '../types.js'
 import { ByteReader, ByteWriter } from '../wire/bytes.js'
+import { CONFIGURATION_FORMAT as FORMAT } from './format-version.js'
 
-const FORMAT = 2
 /** An id and three empty strings. */
 const SMALLEST_MEMBER_BYTES = 4
 const JOINING_BYTES = 2

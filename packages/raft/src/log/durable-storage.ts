@@ -15,11 +15,17 @@ import { FileSnapshotStore, isSnapshotName } from './snapshot-store.js'
 import { SparePool } from './spare-pool.js'
 import type { Storage } from './storage.js'
 import { Wal } from './wal.js'
+import { placeLog, refuseForeignLog } from './wal-directory.js'
 
 export interface DurableStorageOptions {
   readonly fileSystem: FileSystem
   /** Created when it is missing. Must belong to this member alone (the host's data directory guard sees to that). */
   readonly directory: string
+  /**
+   * Absolute path of a separate directory for the log segments. An existing log is moved there. From then on the option is required, and a
+   * missing or foreign directory is an error (DATA_DIRECTORY).
+   */
+  readonly walDirectory?: string | undefined
   readonly identity: Identity
   /** Written when the directory is new; otherwise ignored. All founding members give the same; a member that joins gives an empty one. */
   readonly initialConfiguration: Configuration
@@ -67,23 +73,32 @@ export class DurableStorage implements Storage {
   /**
    * Recovers what is in the directory, or founds it when it is empty. Never deletes anything that could be needed, never starts with less
    * than was acknowledged. Throws, all fatal: CORRUPT (file and offset in the text), MISSING_SEGMENT, IDENTITY_MISMATCH, DISK_FULL,
-   * IO_ERROR, SYNC_FAILED; INVALID (refused) for impossible options.
+   * NEWER_VERSION, DATA_DIRECTORY, IO_ERROR, SYNC_FAILED; INVALID (refused) for impossible options.
    */
   static async open(given: DurableStorageOptions): Promise<DurableStorage> {
     const { fileSystem, identity, crc32 } = given
     const { incarnation, directory, home, isNew } = await locate(given)
-    const options = { ...given, directory }
+    const walDirectory = given.walDirectory === given.directory ? undefined : given.walDirectory
+    if (isNew && walDirectory !== undefined) {
+      await refuseForeignLog(fileSystem, walDirectory)
+      await (await DurableStorage.open({ ...given, walDirectory: undefined })).close()
+      return DurableStorage.open(given)
+    }
+    const logDirectory = await placeLog(fileSystem, directory, { ...identity, incarnation, home }, walDirectory)
+    const options = { ...given, directory: logDirectory }
     const segmentBytes = checkedSegmentBytes(options)
     const cacheBytes = options.cacheBytes ?? DEFAULT_CACHE_BYTES
     const names = await fileSystem.list(directory)
-    if (segmentNumbers(names).length === 0) requireNew(names, directory)
+    const logNames = logDirectory === directory ? names : await fileSystem.list(logDirectory)
+    if (segmentNumbers(logNames).length === 0) requireNew(isNew ? names : [IDENTITY_NAME], logDirectory)
     const snapshots = await FileSnapshotStore.open({ fileSystem, directory, identity, crc32 }, names)
-    const spares = new SparePool(fileSystem, directory, segmentBytes)
+    const spares = new SparePool(fileSystem, logDirectory, segmentBytes)
     let base: Configuration = options.initialConfiguration
     const baseConfiguration = (): Configuration => snapshots.latest?.configuration ?? base
-    const writerOptions: WriterOptions = { fileSystem, directory, identity, incarnation, crc32, segmentBytes, spares, baseConfiguration }
-    const log = await recoverLog({ fileSystem, directory, identity, crc32, cacheBytes, snapshot: snapshots.latest }, names)
-    await spares.adopt(names)
+    const files = { fileSystem, directory: logDirectory, identity, crc32 }
+    const writerOptions: WriterOptions = { ...files, incarnation, segmentBytes, spares, baseConfiguration }
+    const log = await recoverLog({ ...files, cacheBytes, snapshot: snapshots.latest }, logNames)
+    await spares.removeLeftovers(logNames)
     if (log !== null) base = log.headConfiguration
     const opened = log === null ? await foundLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest)
     // Only now: the store that counts is known to be good.
@@ -200,7 +215,7 @@ function checkedSegmentBytes(options: DurableStorageOptions): number {
 function requireNew(names: readonly string[], directory: string): void {
   const witness = names.find((name) => name === IDENTITY_NAME || name.endsWith('.snap'))
   if (witness === undefined) return
-  throw new BalsaError('MISSING_SEGMENT', `${directory} holds ${witness} but no segment of the log`)
+  throw new BalsaError('MISSING_SEGMENT', `${directory} holds no segment of the log, although ${witness} exists`)
 }
 
 function headAt(meta: SnapshotMeta, hardState: LogHead['hardState']): LogHead {

@@ -10,7 +10,8 @@ import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
 import { asMemberId, type Identity } from '../types.js'
-import { getU64, setU64, requireFormat, viewOf } from './record.js'
+import { getU64, setU64, viewOf } from './record.js'
+import { requireFormat } from './format-version.js'
 import { replaceFile } from './replace-file.js'
 
 /** The file that every data directory has, from its first start on. */
@@ -18,6 +19,7 @@ export const IDENTITY_NAME = 'identity'
 const MAGIC = 0x494c4142
 const FORMAT_VERSION = 2
 const FILE_BYTES = 40
+const MAX_FILE_BYTES = 1024 * 1024
 
 export interface StoredIdentity extends Identity {
   /** Which data directory of the member this is; 0 when it was made without. */
@@ -62,9 +64,9 @@ export async function readIdentity(fileSystem: FileSystem, directory: string, cr
   const path = `${directory}/${IDENTITY_NAME}`
   const handle = await fileSystem.open(path, 'read')
   try {
-    const bytes = await handle.read(0, FILE_BYTES + 1)
+    const bytes = await handle.read(0, MAX_FILE_BYTES)
     const view = viewOf(bytes)
-    if (bytes.length !== FILE_BYTES || view.getUint32(4, true) !== MAGIC || view.getUint32(0, true) !== crc32(bytes.subarray(4))) {
+    if (bytes.length < FILE_BYTES || view.getUint32(4, true) !== MAGIC || view.getUint32(0, true) !== crc32(bytes.subarray(4))) {
       throw new BalsaError('CORRUPT', `${path}: the identity file is damaged (byte 0)`)
     }
     requireFormat(view, FORMAT_VERSION, path, 'file')

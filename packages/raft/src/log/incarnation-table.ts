@@ -11,7 +11,8 @@ import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
 import { asMemberId, type MemberId } from '../types.js'
-import { getU64, setU64, requireFormat, viewOf } from './record.js'
+import { getU64, setU64, viewOf } from './record.js'
+import { requireFormat } from './format-version.js'
 import { replaceFile } from './replace-file.js'
 
 export const PEERS_NAME = 'peers'
@@ -135,15 +136,11 @@ async function readTable(path: string, { fileSystem, clusterId, crc32 }: Incarna
   try {
     const bytes = await handle.read(0, HEAD_BYTES + ROW_BYTES * MAX_ROWS)
     const view = viewOf(bytes)
-    const sound =
-      bytes.length >= HEAD_BYTES &&
-      view.getUint32(4, true) === MAGIC &&
-      view.getUint32(0, true) === crc32(bytes.subarray(4)) &&
-      bytes.length === HEAD_BYTES + ROW_BYTES * view.getUint32(12, true)
-    if (!sound) {
-      throw new BalsaError('CORRUPT', `${path}: the table of met members is damaged (byte 0)`)
+    const isIntact = bytes.length >= HEAD_BYTES && view.getUint32(4, true) === MAGIC && view.getUint32(0, true) === crc32(bytes.subarray(4))
+    if (isIntact) requireFormat(view, FORMAT_VERSION, path, 'file')
+    if (!isIntact || bytes.length !== HEAD_BYTES + ROW_BYTES * view.getUint32(12, true)) {
+      throw new BalsaError('CORRUPT', `${path}: the table of known peers is damaged (byte 0)`)
     }
-    requireFormat(view, FORMAT_VERSION, path, 'file')
     const known = new Map<MemberId, number>()
     if (getU64(view, 16) !== clusterId) return known
     for (let at = HEAD_BYTES; at < bytes.length; at += ROW_BYTES) known.set(asMemberId(getU64(view, at)), getU64(view, at + 8))

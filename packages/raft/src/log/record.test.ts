@@ -122,7 +122,7 @@ describe('batches and records', () => {
     const batch = encode([{ type: 'hardState', hardState: hardStateOf(3) }], 4).slice()
     batch[BATCH_HEADER_BYTES + 8] = 9
     expect(() => decodeRecord(batch, BATCH_HEADER_BYTES, null, where)).toThrow(
-      expect.objectContaining({ code: 'CORRUPT', message: expect.stringContaining('unknown record type 9') }),
+      expect.objectContaining({ code: 'NEWER_VERSION', message: expect.stringContaining('unknown record type 9') }),
     )
   })
 

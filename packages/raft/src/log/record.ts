@@ -45,6 +45,7 @@ import {
   type Term,
 } from '../types.js'
 import { decodeConfiguration, encodeConfiguration } from './configuration-codec.js'
+import { CONFIGURATION_FORMAT, newerVersion } from './format-version.js'
 
 export const SECTOR_BYTES = 512
 export const BATCH_HEADER_BYTES = 56
@@ -109,15 +110,6 @@ export const alignToSector = (bytes: number): number => Math.ceil(bytes / SECTOR
 
 /** Bytes of the record of an entry. */
 export const entryRecordBytes = (entry: Entry): number => RECORD_HEADER_BYTES + ENTRY_HEADER_BYTES + entry.payload.length
-
-/** Every file of the log has the version of its format at byte 8. Throws CORRUPT (fatal) for another one than is known here. */
-export function requireFormat(view: DataView, known: number, path: string, what: 'log' | 'snapshot' | 'file'): void {
-  const version = view.getUint32(8, true)
-  if (version === known) return
-  throw new BalsaError('CORRUPT', `${path}: ${what} format ${version}, this version reads ${known} (byte 8)`, {
-    hint: `The ${what} was written by another version of Balsa: start that version.`,
-  })
-}
 
 export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -308,8 +300,8 @@ export function peekRecordBytes(bytes: Uint8Array, at: number): number | null {
 }
 
 /**
- * The record at `at`. Throws CORRUPT (fatal) with `where(at)` in the text: wrong checksum, unknown type (a newer format), content
- * that no version writes. Without `crc32` the checksum is taken as checked.
+ * The record at `at`. Throws CORRUPT (fatal) with `where(at)` in the text: wrong checksum, or content that no version writes.
+ * Throws NEWER_VERSION (fatal) for an unknown type or flag. Without `crc32` the checksum is taken as checked.
  */
 export function decodeRecord(bytes: Uint8Array, at: number, crc32: Crc32 | null, where: (at: number) => string): DecodedRecord {
   const size = peekRecordBytes(bytes, at)
@@ -319,7 +311,7 @@ export function decodeRecord(bytes: Uint8Array, at: number, crc32: Crc32 | null,
     return corrupt('record has a wrong checksum', where(at))
   const type = view.getUint8(at + 8)
   const flags = view.getUint8(at + 9)
-  if (flags > LAST_IN_BATCH) return corrupt(`record has unknown flags ${flags}`, where(at))
+  if (flags > LAST_IN_BATCH) throw newerVersion(where(at), `record has unknown flags ${flags}`)
   return {
     sequence: view.getUint32(at + 12, true) * 0x1_0000 + view.getUint16(at + 10, true),
     lastInBatch: flags === LAST_IN_BATCH,
@@ -335,9 +327,7 @@ function decodeBody(view: DataView, bytes: Uint8Array, type: number, at: number,
     return { type: 'hardState', hardState: decodeHardState(view, at, where) }
   }
   if (type === RecordType.head) return { type: 'head', head: decodeHead(view, bytes, at, length, where) }
-  throw new BalsaError('CORRUPT', `unknown record type ${type} in ${where}`, {
-    hint: 'The log was probably written by a newer version of Balsa: start that version.',
-  })
+  throw newerVersion(where, `unknown record type ${type}`)
 }
 
 function decodeEntry(view: DataView, bytes: Uint8Array, at: number, length: number, where: string): Entry {
@@ -347,7 +337,7 @@ function decodeEntry(view: DataView, bytes: Uint8Array, at: number, length: numb
   const type = view.getUint8(at + 24)
   if (!(index > 0) || !(term >= 0)) return corrupt('entry with an impossible index or term', where)
   if (type !== EntryType.noop && type !== EntryType.command && type !== EntryType.configuration && type !== EntryType.stripped) {
-    return corrupt(`unknown entry type ${type}`, where)
+    throw newerVersion(where, `unknown entry type ${type}`)
   }
   return {
     index: asIndex(index),
@@ -371,7 +361,7 @@ function decodeHead(view: DataView, bytes: Uint8Array, at: number, length: numbe
   const lastIndex = getU64(view, at + 1)
   const lastTerm = getU64(view, at + 9)
   if (origin !== HeadOrigin.initial && origin !== HeadOrigin.continued && origin !== HeadOrigin.installed) {
-    return corrupt(`unknown origin ${origin} of a head`, where)
+    throw newerVersion(where, `unknown origin ${origin} of a head`)
   }
   if (!(lastIndex >= 0) || !(lastTerm >= 0)) return corrupt('head with an impossible index or term', where)
   return {
@@ -386,6 +376,8 @@ function decodeHead(view: DataView, bytes: Uint8Array, at: number, length: numbe
 
 /** A configuration out of the log: what cannot be decoded behind a right checksum is CORRUPT (fatal), not merely malformed. */
 export function configurationAt(bytes: Uint8Array, where: string): Configuration {
+  const format = bytes[0] ?? 0
+  if (format > CONFIGURATION_FORMAT) throw newerVersion(where, `membership format ${format}, this version reads ${CONFIGURATION_FORMAT}`)
   try {
     return decodeConfiguration(bytes)
   } catch (cause) {

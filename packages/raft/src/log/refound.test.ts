@@ -160,7 +160,7 @@ describe('a store as the beginning of a new cluster', () => {
       configuration: configurationOf(1, 2, 3, 4),
       holdsData: true,
     })
-    expect(new Set(operations)).toEqual(new Set(['open', 'read', 'size', 'list']))
+    expect(new Set(operations)).toEqual(new Set(['exists', 'open', 'read', 'size', 'list']))
     await disk.remove(`${DIRECTORY}/wal-0000000000000001.log`).catch(() => undefined)
     const nothing = new MemoryFileSystem()
     await nothing.makeDirectory(DIRECTORY)

@@ -108,11 +108,11 @@ const lastIndexOf = ({ log, snapshot }: ReadStore): LogIndex => (log.discard ? (
 
 async function* entriesBehind({ fileSystem, crc32 }: RefoundOptions, old: ReadStore, index: LogIndex): AsyncGenerator<Entry> {
   const { segments, positions } = old.log.place
-  const source = { fileSystem, directory: old.home, crc32, segments, positions }
+  const source = { fileSystem, directory: old.logDirectory, crc32, segments, positions }
   const last = lastIndexOf(old)
   for (let next: number = index + 1; next <= last; ) {
     const entries = await readEntriesFromDisk(source, asIndex(next), last, READ_BYTES)
-    if (entries.length === 0) throw new BalsaError('CORRUPT', `entry ${next} cannot be found in the log of ${old.home}`)
+    if (entries.length === 0) throw new BalsaError('CORRUPT', `entry ${next} cannot be found in the log of ${old.logDirectory}`)
     yield* entries
     next += entries.length
   }

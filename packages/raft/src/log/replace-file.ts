@@ -16,3 +16,13 @@ export async function replaceFile(fileSystem: FileSystem, directory: string, nam
   await fileSystem.rename(temporary, path)
   await fileSystem.syncDirectory(directory)
 }
+
+/** Reads a whole file into memory. */
+export async function readFile(fileSystem: FileSystem, path: string): Promise<Uint8Array> {
+  const handle = await fileSystem.open(path, 'read')
+  try {
+    return await handle.read(0, await handle.size())
+  } finally {
+    await handle.close()
+  }
+}

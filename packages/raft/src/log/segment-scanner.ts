@@ -2,6 +2,7 @@
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle } from '../ports/file-system.js'
+import { newerVersion } from './format-version.js'
 import { alignToSector, BATCH_HEADER_BYTES, BatchKind, type BatchHeader, decodeBatchHeader, SECTOR_BYTES } from './record.js'
 import { FIRST_BATCH_OFFSET, type SegmentHeader } from './segment.js'
 
@@ -48,7 +49,7 @@ export class SegmentScanner {
     this.nextSequence = segment.firstSequence
   }
 
-  /** The next valid batch, or null at the end; then `stoppedAt` says why. Throws CORRUPT (fatal) for a newer format. */
+  /** The next valid batch, or null at the end; then `stoppedAt` says why. Throws CORRUPT, NEWER_VERSION (fatal). */
   async next(): Promise<ScannedBatch | null> {
     const { offset } = this
     this.resumeSearchAt = offset + SECTOR_BYTES
@@ -59,14 +60,9 @@ export class SegmentScanner {
     if (header.kind === BatchKind.synced) return this.#stop('synced')
     if (header.kind === BatchKind.closed) return this.#stop('closed')
     const total = alignToSector(BATCH_HEADER_BYTES + header.bodyBytes)
-    if (header.kind !== BatchKind.data || header.firstSequence !== this.nextSequence || offset + total > this.#segment.capacity) {
-      throw new BalsaError(
-        'CORRUPT',
-        `${this.#handle.path}: batch ${header.number} of kind ${header.kind} makes no sense (byte ${offset})`,
-        {
-          hint: 'The log was probably written by a newer version of Balsa: start that version.',
-        },
-      )
+    if (header.kind !== BatchKind.data) throw newerVersion(this.#handle.path, `unknown batch kind ${header.kind} (byte ${offset})`)
+    if (header.firstSequence !== this.nextSequence || offset + total > this.#segment.capacity) {
+      throw new BalsaError('CORRUPT', `${this.#handle.path}: batch ${header.number} has an invalid sequence or length (byte ${offset})`)
     }
     this.resumeSearchAt = offset + total
     at = await this.#load(offset, total)

@@ -22,7 +22,8 @@ import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { Identity } from '../types.js'
 import { asMemberId } from '../types.js'
-import { getU64, SECTOR_BYTES, setU64, requireFormat, viewOf } from './record.js'
+import { getU64, SECTOR_BYTES, setU64, viewOf } from './record.js'
+import { requireFormat } from './format-version.js'
 
 const SEGMENT_MAGIC = 0x574c4142
 const FORMAT_VERSION = 1
@@ -73,7 +74,7 @@ export function encodeSegmentHeader(header: SegmentHeader, crc32: Crc32): Uint8A
   return bytes
 }
 
-/** Throws CORRUPT (fatal) naming the file; also for a format of a newer version. */
+/** Throws CORRUPT (fatal) or NEWER_VERSION (fatal), naming the file. */
 export function decodeSegmentHeader(bytes: Uint8Array, path: string, crc32: Crc32): SegmentHeader {
   if (bytes.length < HEADER_BYTES) throw new BalsaError('CORRUPT', `${path}: ${bytes.length} bytes, too short for a log segment (byte 0)`)
   const view = viewOf(bytes)

@@ -7,7 +7,7 @@ const BYTES = 8192
 async function poolOn(disk: MemoryFileSystem): Promise<SparePool> {
   await disk.makeDirectory('/d')
   const pool = new SparePool(disk, '/d', BYTES)
-  await pool.adopt(await disk.list('/d'))
+  await pool.removeLeftovers(await disk.list('/d'))
   return pool
 }
 
@@ -34,16 +34,13 @@ describe('SparePool', () => {
     expect(disk.contents('/d/spare-3.tmp')).toEqual(new Uint8Array(3 * BYTES))
   })
 
-  it('takes over files of the right size from an earlier run, up to a limit, and removes the rest', async () => {
+  it('removes the spares of an earlier run, whose length may not be durable', async () => {
     const disk = new MemoryFileSystem()
-    const first = await poolOn(disk)
-    for (let count = 0; count < 6; count++) await (await first.take(BYTES)).handle.close()
-    await (await first.take(2 * BYTES)).handle.close()
+    await disk.makeDirectory('/d')
+    for (const name of ['spare-7.tmp', 'other']) (await disk.open(`/d/${name}`, 'create')).write(0, new Uint8Array(BYTES))
     const pool = await poolOn(disk)
-    expect(await disk.list('/d')).toEqual(['spare-1.tmp', 'spare-2.tmp', 'spare-3.tmp', 'spare-4.tmp'])
-    expect(pool.room).toBe(0)
-    expect((await pool.take(BYTES)).path).toBe('/d/spare-1.tmp')
-    expect(await pool.retire('/d/spare-1.tmp')).toBe('spare-8.tmp')
+    expect(await disk.list('/d')).toEqual(['other'])
+    expect((await pool.take(BYTES)).path).toBe('/d/spare-8.tmp')
   })
 
   it('a failure in the background shows only when the file is needed, and leaves nothing behind', async () => {

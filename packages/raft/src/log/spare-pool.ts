@@ -49,23 +49,14 @@ export class SparePool {
     return spareName(this.#nextNumber++)
   }
 
-  /** Takes over what an earlier run left behind; files of another size go. */
-  async adopt(names: readonly string[]): Promise<void> {
-    for (const name of names) {
-      if (!isSpareName(name)) continue
-      const number = Number(/\d+/.exec(name)?.[0])
-      this.#nextNumber = Math.max(this.#nextNumber, number + 1)
-      if (this.room > 0 && (await this.#hasRightSize(name))) this.#ready.push(name)
-      else await this.#fileSystem.remove(this.#path(name))
-    }
-  }
-
-  async #hasRightSize(name: string): Promise<boolean> {
-    const handle = await this.#fileSystem.open(this.#path(name), 'read')
-    try {
-      return (await handle.size()) === this.#segmentBytes
-    } finally {
-      await handle.close()
+  /**
+   * Removes the spares of an earlier run. They cannot be reused: after a failed sync the page cache may show a length that the disk does
+   * not have.
+   */
+  async removeLeftovers(names: readonly string[]): Promise<void> {
+    for (const name of names.filter(isSpareName)) {
+      this.#nextNumber = Math.max(this.#nextNumber, Number(/\d+/.exec(name)?.[0]) + 1)
+      await this.#fileSystem.remove(this.#path(name))
     }
   }
 

@@ -16,6 +16,7 @@ import { BalsaError } from '../errors.js'
 import { homeOf, readIdentity, type StoredIdentity } from './identity-file.js'
 import { type RecoveredLog, recoverLog } from './recovery.js'
 import { findNewestSnapshot } from './snapshot-store.js'
+import { findLogDirectory } from './wal-directory.js'
 
 export interface StoreOptions {
   readonly fileSystem: FileSystem
@@ -42,7 +43,7 @@ export interface StoreSurvey {
 /** The files of a store as a start would read them. */
 export interface ReadStore {
   readonly identity: StoredIdentity
-  readonly home: string
+  readonly logDirectory: string
   readonly snapshot: { readonly meta: SnapshotMeta; readonly path: string } | null
   readonly log: RecoveredLog
 }
@@ -61,14 +62,13 @@ export async function readStore({ fileSystem, directory, crc32 }: StoreOptions):
 export async function readHome({ fileSystem, directory: home, crc32 }: StoreOptions, identity: StoredIdentity): Promise<ReadStore> {
   const names = await fileSystem.list(home)
   const snapshot = await findNewestSnapshot({ fileSystem, directory: home, identity, crc32 }, names)
-  const options = { fileSystem, directory: home, identity, crc32, cacheBytes: CACHE_BYTES, snapshot: snapshot?.meta ?? null }
-  const log = await recoverLog(options, names)
+  const logDirectory = await findLogDirectory(fileSystem, home, identity)
+  const options = { fileSystem, directory: logDirectory, identity, crc32, cacheBytes: CACHE_BYTES, snapshot: snapshot?.meta ?? null }
+  const log = await recoverLog(options, await fileSystem.list(logDirectory))
   if (log === null) {
-    throw new BalsaError('MISSING_SEGMENT', `${home} belongs to member ${formatId(identity.memberId)} and holds no segment of the log`, {
-      hint: 'Restore the missing files from a backup of this member.',
-    })
+    throw new BalsaError('MISSING_SEGMENT', `${home} belongs to member ${formatId(identity.memberId)} and holds no segment of the log`)
   }
-  return { identity, home, snapshot, log }
+  return { identity, logDirectory, snapshot, log }
 }
 
 /** Throws CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH, IO_ERROR (all fatal). */

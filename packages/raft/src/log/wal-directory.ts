@@ -1,0 +1,103 @@
+/**
+ * Keeps the log segments in a directory of their own. Two files tie it to the data directory:
+ *
+ *  - `wal-dir`, beside the snapshots, holds its path. Offline tools find the log through it.
+ *  - `owner-<cluster>-<member>-<incarnation>`, an empty file beside the segments, shows that the right volume is mounted.
+ *
+ * A log is always created in the data directory and then moved, so new, restored and existing members share one code path. The move is
+ * claim, copy, record the path, remove. Nothing is appended before the last step is durable, so a crash only repeats steps.
+ */
+import { BalsaError } from '../errors.js'
+import type { FileSystem } from '../ports/file-system.js'
+import { formatId } from '../types.js'
+import { homeOf, type StoredIdentity } from './identity-file.js'
+import { readFile, replaceFile } from './replace-file.js'
+import { isSegmentName, isSpareName } from './segment.js'
+import { syncOrFail } from './spare-pool.js'
+
+const POINTER_NAME = 'wal-dir'
+
+const ownerName = ({ clusterId, memberId, incarnation }: StoredIdentity): string =>
+  `owner-${formatId(clusterId)}-${formatId(memberId)}-${formatId(incarnation)}`
+
+async function recordedPath(fileSystem: FileSystem, home: string): Promise<string | null> {
+  const path = `${home}/${POINTER_NAME}`
+  return (await fileSystem.exists(path)) ? new TextDecoder().decode(await readFile(fileSystem, path)).replace(/\r?\n$/, '') : null
+}
+
+/** The directory that holds the segments of the store in `home`. Changes nothing. Throws DATA_DIRECTORY (fatal) if it is gone. */
+export async function findLogDirectory(fileSystem: FileSystem, home: string, identity: StoredIdentity): Promise<string> {
+  const recorded = await recordedPath(fileSystem, home)
+  if (recorded === null) return home
+  await requireOwner(fileSystem, recorded, recorded, identity)
+  return homeOf(recorded, identity.home)
+}
+
+async function requireOwner(fileSystem: FileSystem, walDirectory: string, recorded: string, identity: StoredIdentity): Promise<void> {
+  if (await fileSystem.exists(`${homeOf(walDirectory, identity.home)}/${ownerName(identity)}`)) return
+  throw new BalsaError('DATA_DIRECTORY', `the WAL directory ${walDirectory} does not hold the log of this member`, {
+    hint: `The log was last in ${recorded}. Mount that volume or correct --wal-dir. If the log is lost, run balsactl member replace.`,
+  })
+}
+
+/** Throws DATA_DIRECTORY (fatal) if `directory` holds a log other than that of `owner`. */
+export async function refuseForeignLog(fileSystem: FileSystem, directory: string, owner = ''): Promise<void> {
+  const names = (await fileSystem.exists(directory)) ? await fileSystem.list(directory) : []
+  const isForeign = (name: string): boolean =>
+    name.startsWith('owner-') ? name !== owner : (isSegmentName(name) || name.endsWith('.wal')) && !names.includes(owner)
+  const foreign = names.find(isForeign)
+  if (foreign === undefined) return
+  throw new BalsaError('DATA_DIRECTORY', `the WAL directory ${directory} belongs to another data directory: it holds ${foreign}`, {
+    hint: 'Check --data-dir, or give this member an empty --wal-dir of its own.',
+  })
+}
+
+/** Returns the directory of the segments, after moving them to `walDirectory` if necessary. Throws DATA_DIRECTORY (fatal). */
+export async function placeLog(fileSystem: FileSystem, home: string, identity: StoredIdentity, walDirectory?: string): Promise<string> {
+  const recorded = await recordedPath(fileSystem, home)
+  if (walDirectory === undefined) {
+    if (recorded === null) return home
+    // Following the path silently would let a copy of the data directory write to the log of the original.
+    throw new BalsaError('DATA_DIRECTORY', `${home} keeps its log in ${recorded}, but no WAL directory is configured`, {
+      hint: `Start the member with --wal-dir ${recorded}.`,
+    })
+  }
+  const target = homeOf(walDirectory, identity.home)
+  if (recorded === null) await claim(fileSystem, target, ownerName(identity))
+  else await requireOwner(fileSystem, walDirectory, recorded, identity)
+  await fileSystem.syncDirectory(target)
+  const names = await fileSystem.list(home)
+  // The owner file is here too if both paths lead to the same directory.
+  const moving = names.includes(ownerName(identity)) ? [] : names.filter((name) => isSegmentName(name) || isSpareName(name))
+  for (const name of moving.filter(isSegmentName)) await copySegment(fileSystem, home, target, name)
+  if (recorded !== walDirectory) await replaceFile(fileSystem, home, POINTER_NAME, new TextEncoder().encode(`${walDirectory}\n`))
+  for (const name of moving) await fileSystem.remove(`${home}/${name}`)
+  await fileSystem.syncDirectory(home)
+  return target
+}
+
+async function claim(fileSystem: FileSystem, directory: string, owner: string): Promise<void> {
+  await refuseForeignLog(fileSystem, directory, owner)
+  await fileSystem.makeDirectory(directory)
+  const path = `${directory}/${owner}`
+  if (!(await fileSystem.exists(path))) await (await fileSystem.open(path, 'create')).close()
+  // Of two members that claim it at the same moment, at least one sees the other now.
+  await refuseForeignLog(fileSystem, directory, owner)
+}
+
+async function copySegment(fileSystem: FileSystem, from: string, to: string, name: string): Promise<void> {
+  // The last sync marker may not be durable. A power loss must not make the original differ from its copy.
+  const original = await fileSystem.open(`${from}/${name}`, 'readwrite')
+  try {
+    await syncOrFail(original)
+  } finally {
+    await original.close()
+  }
+  const bytes = await readFile(fileSystem, `${from}/${name}`)
+  if (!(await fileSystem.exists(`${to}/${name}`))) return replaceFile(fileSystem, to, name, bytes)
+  const copy = await readFile(fileSystem, `${to}/${name}`)
+  if (copy.length === bytes.length && copy.every((byte, at) => byte === bytes[at])) return
+  throw new BalsaError('DATA_DIRECTORY', `${from} and ${to} hold different versions of ${name}`, {
+    hint: 'One of them is an older copy. Keep the segments that the member wrote last and move the others away.',
+  })
+}
