@@ -10,6 +10,8 @@ export interface Proposal {
   readonly ref: number
   readonly type: EntryType
   readonly payload: Uint8Array
+  /** The member that forwarded the command. It answers its client from its own apply. */
+  readonly origin?: MemberId | null
 }
 
 /** Everything that can happen to a member. */

@@ -1,5 +1,6 @@
-import { BalsaError, invariant } from '../errors.js'
+import { invariant } from '../errors.js'
 import { decodeConfiguration, encodeConfiguration } from '../log/configuration-codec.js'
+import { configurationAt } from '../log/record.js'
 import type { Configuration, Entry, LogIndex, MemberId } from '../types.js'
 import { asIndex, EntryType, ZERO_INDEX } from '../types.js'
 import type { Proposal } from './effects.js'
@@ -102,19 +103,9 @@ function append(
 
 /** A configuration holds from the moment it is in the log (thesis, section 4.1). */
 export function adoptConfiguration(state: CoreState, entry: Entry): void {
-  const configuration = readConfiguration(entry)
+  const configuration = configurationAt(entry.payload, `entry ${entry.index}`)
   state.membership.append(entry.index, configuration)
   configurationChanged(state)
-}
-
-function readConfiguration({ index, payload }: Entry): Configuration {
-  try {
-    return decodeConfiguration(payload)
-  } catch (cause) {
-    // What everybody else follows from here on can not be followed by this member, nor skipped.
-    const hint = 'A newer version of Balsa wrote it, or a broken leader: start this member with the version that the leader has.'
-    throw new BalsaError('CORRUPT', `the configuration in entry ${index} cannot be read: ${String(cause)}`, { hint, cause })
-  }
 }
 
 export function configurationChanged(state: CoreState): void {
@@ -152,7 +143,14 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   }
   if (accepted.length === 0) return
   let index: number = append(state, leadership, accepted)
-  for (const { ref } of accepted) state.proposalOutcome({ ref, index: asIndex(index++), term: state.term })
+  for (const { ref, origin = null } of accepted) {
+    const forwarder = origin === null ? undefined : leadership.progress.get(origin)
+    if (forwarder !== undefined) {
+      forwarder.readsUntilMs = state.nowMs + state.options.heartbeatIntervalMs
+      forwarder.forwardedIndex = index
+    }
+    state.proposalOutcome({ ref, index: asIndex(index++), term: state.term })
+  }
   broadcast(state, leadership, false)
 }
 
@@ -249,7 +247,7 @@ export function notifyCommit(state: CoreState, leadership: Leadership): void {
   for (const progress of leadership.peers) {
     if (!lacksCommit(state, progress)) continue
     progress.notifyAtMs = Math.min(progress.notifyAtMs, state.nowMs + newsDelayMs(state, progress))
-    if (state.options.commitNotifyMs === 0) sendHeartbeat(state, progress)
+    if (state.options.commitNotifyMs === 0 || progress.toldCommit < progress.forwardedIndex) sendHeartbeat(state, progress)
   }
 }
 
