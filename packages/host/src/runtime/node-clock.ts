@@ -24,6 +24,15 @@ export class NodeClock implements Clock {
     defer(callback)
   }
 
+  /** Unlike `defer`, does not wait behind deferred work, which may span many iterations. */
+  afterIteration(callback: () => void): void {
+    setImmediate(callback)
+  }
+
+  afterMicrotasks(callback: () => void): void {
+    process.nextTick(callback)
+  }
+
   /** The event loop looks at its sockets again and again instead of waiting for the system to wake it. */
   stayAwake(forMs: number): void {
     this.#awakeUntilMs = performance.now() + forMs

@@ -8,7 +8,7 @@ import type { ClientQuery } from '../protocol/queries.js'
 import type { ReadMode } from '../protocol/read-mode.js'
 import { errorFromWire, type ServerResponse } from '../protocol/responses.js'
 import type { CommandResult } from '../model/result.js'
-import { Turns } from '../scheduling/turns.js'
+import { Scheduler } from '../scheduling/scheduler.js'
 import { WatchStreams } from '../serving/watch-streams.js'
 import type { WatchHub } from '../watch/hub.js'
 import type { WatchRequest } from '../watch/types.js'
@@ -80,7 +80,7 @@ class EmbeddedBackend implements StoreBackend {
       send: (response: ServerResponse) => this.#watched(response),
       writable: () => true,
       now: () => clock.now(),
-      turns: new Turns(clock),
+      turns: Scheduler.of(clock),
     }
     this.#streams = new WatchStreams({ watches: replica.watches, barrier }, connection, Number.POSITIVE_INFINITY)
     void replica.closed?.then((error) => {

@@ -1,32 +1,21 @@
-import { type Clock, Fifo } from '@balsa/raft'
+import type { Clock } from '@balsa/raft'
+import { Scheduler } from './scheduler.js'
 
-/** Whoever has sent so much goes on in a later turn: hundreds of clients may have much to catch up on at the same moment. */
+/** Bytes that one connection may send or receive in one time slice. Hundreds of clients may be catching up at once. */
 export const TURN_BYTES = 64 * 1024
-/** What it costs to look whether a watch has something to send, in bytes that could be sent meanwhile. */
+/** The cost of polling one watch, expressed in bytes that could have been sent instead. */
 export const PULL_BYTES = 256
 
-/**
- * A line of those who have a piece of work of some milliseconds each. One piece is done in a turn of the event loop, however many wait:
- * consensus, which has its turns from the same clock, never waits for more than one of them.
- */
+/** A private queue of time slices, kept for compatibility. New code shares the member's {@link Scheduler}. */
 export class Turns {
-  readonly #clock: Pick<Clock, 'defer'>
-  readonly #waiting = new Fifo<() => void>()
+  readonly #scheduler: Scheduler
 
   constructor(clock: Pick<Clock, 'defer'>) {
-    this.#clock = clock
+    this.#scheduler = Scheduler.of({ now: () => 0, defer: (callback) => clock.defer(callback) })
   }
 
-  /** Resolves in a later turn, which the caller has for itself. */
+  /** Resolves in a later event-loop iteration. */
   next(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#waiting.push(resolve)
-      if (this.#waiting.length === 1) this.#clock.defer(this.#run)
-    })
-  }
-
-  readonly #run = (): void => {
-    this.#waiting.shift()?.()
-    if (this.#waiting.length > 0) this.#clock.defer(this.#run)
+    return this.#scheduler.next()
   }
 }

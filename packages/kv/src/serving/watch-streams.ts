@@ -11,8 +11,8 @@ export interface WatchConnection {
   /** False while what was sent waits to be read: nothing more is sent until `resume`. */
   writable(): boolean
   now(): number
-  /** Of all connections together. */
-  readonly turns: Turns
+  /** The member's scheduler. */
+  readonly turns: Pick<Turns, 'next'>
 }
 
 export interface WatchService {

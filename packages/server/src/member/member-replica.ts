@@ -1,5 +1,6 @@
 import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, MAX_REQUEST_BYTES } from '@balsa/kv'
 import { type Clock, type DurableStorage, type MemberId, type Random, Replica, type Transport } from '@balsa/raft'
+import type { KvReplica } from '@balsa/service'
 import type { MemberSettings } from './member-options.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import { meteredStateMachine, MeteredTransport } from '../base/metrics/metered-ports.js'
@@ -24,8 +25,6 @@ export const ABSENCE_MS = 10_000
 const SNAPSHOT_CHUNK_BYTES = 1024 * 1024
 /** So much of it is under way: enough that its way there and back does not decide how long gigabytes take. */
 const SNAPSHOT_WINDOW_BYTES = 16 * 1024 * 1024
-
-export type KvReplica = Replica<CommandResult, KvQuery, KvAnswer>
 
 const isRead = ({ type }: KvQuery): boolean => type === 'get' || type === 'range' || type === 'scan' || type === 'txn'
 

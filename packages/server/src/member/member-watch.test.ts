@@ -10,8 +10,9 @@ import {
   type ReplicaEventType,
 } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
+import { withNames } from '@balsa/service'
 import { SILENT_LOGGER } from '../base/logger.js'
-import { explained, Fate, logOvergrown, transportLog, watchRemoval, watchReplica, withNames } from './member-watch.js'
+import { explained, Fate, logOvergrown, transportLog, watchRemoval, watchReplica } from './member-watch.js'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 
 const id = asMemberId(0xabc)

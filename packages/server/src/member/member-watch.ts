@@ -1,18 +1,9 @@
-import { sweepEvery } from '../base/sweeper.js'
+import { sweepEvery, withNames } from '@balsa/service'
+import type { Overgrown, TransportEvent } from '@balsa/host'
+import { BalsaError, type Clock, type FileSystem, IDENTITY_NAME, type MemberId, type Replica, type Timer } from '@balsa/raft'
 import { formatId } from '../base/ids.js'
 import { errorFields, type Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
-import type { Overgrown, TransportEvent } from '@balsa/host'
-import {
-  BalsaError,
-  type Clock,
-  type Configuration,
-  type FileSystem,
-  IDENTITY_NAME,
-  type MemberId,
-  type Replica,
-  type Timer,
-} from '@balsa/raft'
 
 const TRANSFER_TEXTS = {
   begun: 'this leader is slow or wrong: its leadership is being handed over',
@@ -21,10 +12,6 @@ const TRANSFER_TEXTS = {
 } as const
 
 type Watched = Pick<Replica, 'on' | 'status' | 'id'>
-
-/** Consensus knows members by id, in decimal or as people are shown it; people know them by name. */
-export const withNames = ({ members }: Configuration, text: string): string =>
-  members.reduce((said, { id, name }) => (name === '' ? said : said.replaceAll(String(id), name).replaceAll(formatId(id), name)), text)
 
 /** Counts and logs what the replica tells. Answers the set of connected peers, which it keeps current. */
 export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): ReadonlySet<MemberId> {

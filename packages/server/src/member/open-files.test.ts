@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { DEFAULT_CLIENT_LIMITS } from '../client-port/client-limits.js'
+import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 
 describe('openFileLimit', () => {

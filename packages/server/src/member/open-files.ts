@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { BalsaError } from '@balsa/raft'
-import type { ClientLimits } from '../client-port/client-limits.js'
+import type { ClientLimits } from '@balsa/service'
 
 /** Log, snapshots, tables, connections to other members, and what the runtime holds itself. */
 const OWN_FILES = 96

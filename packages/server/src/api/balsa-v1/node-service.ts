@@ -11,10 +11,10 @@ import {
   TransferEvent_Outcome,
 } from '@balsa/proto/balsa-v1'
 import type { AlarmMember } from '@balsa/proto/etcdserverpb'
+import { kindOf } from '@balsa/service'
 import { type Endpoint, serverStream, type Sink, unary } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { untilEnd } from '../etcd/stream-end.js'
-import { kindOf } from '../../member/member-status.js'
 import { rethrow } from './errors.js'
 
 type EventContent = NonNullable<EventInit['event']>

@@ -57,49 +57,40 @@ describe('the view of a member', () => {
 
   function view(answers: Readonly<Record<string, () => Promise<ReturnType<typeof status>>>>) {
     const clock = new ManualClock()
-    const counts = { asked: 0, closed: 0 }
+    const counts = { asked: 0 }
     const watched = new ClusterView({
       clock,
       status: () => status(1),
       readiness: () => ({ ready: true, reason: 'follower in term 2' }),
       stats: () => ({ noSpace: true, alarms: [] }),
       divergence: () => null,
-      local: { handle: (): Promise<AdminAnswer> => Promise.reject(new BalsaError('NOT_LEADER', 'it does not lead')) },
-      link: () => ({
-        status: (address) => {
+      local: (): Promise<AdminAnswer> => Promise.reject(new BalsaError('NOT_LEADER', 'it does not lead')),
+      peers: {
+        status: (id) => {
           counts.asked++
-          return answers[address]?.() ?? Promise.reject(new BalsaError('DEADLINE', 'the time was over'))
+          return answers[`c:${id}`]?.() ?? Promise.reject(new BalsaError('DEADLINE', 'the time was over'))
         },
-        admin: () => Promise.reject(new BalsaError('NOT_LEADER', 'who are you?')),
-        close: () => void counts.closed++,
-      }),
+        admin: () => Promise.reject(new BalsaError('NOT_LEADER', 'it does not lead')),
+      },
     })
     return { watched, clock, counts }
   }
 
   it('says why a member says nothing, and does without what the leader refuses', async () => {
-    const { watched } = view({ 'c:2': () => Promise.resolve(status(3)) })
+    const { watched } = view({ 'c:2': () => Promise.resolve(status(3)), 'c:4': () => Promise.resolve(status(4)) })
     const { members, alarms } = await watched.report()
-    expect(members.map(({ error }) => error)).toEqual([
-      null,
-      'another member answers at c:2',
-      'no answer within 1 s',
-      'its client address is not known here',
-    ])
+    expect(members.map(({ error }) => error)).toEqual([null, 'another member answers at c:2', 'no answer within 1 s', null])
     expect(members.map(({ toLeader }) => toLeader)).toEqual([null, null, null, null])
     expect(alarms).toEqual([{ kind: 'full', member: 'n2', byHand: false }])
   })
 
-  it('asks once for all who look at the same time, and hangs up when nobody looks any more', async () => {
+  it('asks once for all who look at the same time', async () => {
     const { watched, clock, counts } = view({})
     await Promise.all([watched.report(), watched.report()])
     await watched.report()
-    expect(counts).toEqual({ asked: 2, closed: 0 })
+    expect(counts).toEqual({ asked: 3 })
     clock.advance(600)
     await watched.report()
-    expect(counts).toEqual({ asked: 4, closed: 0 })
-    clock.advance(20_000)
-    expect(counts.closed).toBe(2)
-    watched.close()
+    expect(counts).toEqual({ asked: 6 })
   })
 })

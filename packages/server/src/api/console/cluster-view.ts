@@ -1,15 +1,22 @@
 /**
  * The whole cluster as one member sees it, for the console. A browser may talk to nobody but the member that gave it the page, so that
- * member asks the others, as their client.
+ * member asks the others.
  */
-import type { AlarmDetail, AlarmKind, KvStats, MemberDetail, MembershipRole, MembersView, MemberStatus, MemberSummary } from '@balsa/kv'
-import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import type { AdminRequests } from '../../client-port/admin-requests.js'
-import { allAlarms } from '../../member/alarms.js'
-import type { Divergence } from '../../member/divergence-watch.js'
-import type { Readiness } from '../../listener/http.js'
+import type {
+  AdminAnswer,
+  AdminRequest,
+  AlarmDetail,
+  AlarmKind,
+  KvStats,
+  MemberDetail,
+  MembershipRole,
+  MemberStatus,
+  MemberSummary,
+  MembersView,
+} from '@balsa/kv'
+import { asMemberId, BalsaError, type Clock } from '@balsa/raft'
+import { allAlarms, type Divergence, type PeerClient, type Readiness, type RoutedCallOptions } from '@balsa/service'
 import { formatId } from '../../base/ids.js'
-import type { MemberLink } from '../../store/member-link.js'
 
 /** What a member says of itself. */
 export type OwnWords = Omit<MemberStatus, 'clusterId' | 'memberId' | 'leaderId' | 'leaderAddress' | 'members' | 'name'> & {
@@ -49,54 +56,31 @@ export interface ClusterViewOptions {
   readonly readiness: () => Readiness
   readonly stats: () => Pick<KvStats, 'noSpace' | 'alarms'>
   readonly divergence: () => Divergence | null
-  /** Answers as this member, which may lead. */
-  readonly local: Pick<AdminRequests, 'handle'>
-  /** One for each member, because a link keeps one connection. */
-  readonly link: () => Pick<MemberLink, 'status' | 'admin' | 'close'>
+  /** Runs an admin call on this member. */
+  readonly local: (request: AdminRequest, options: RoutedCallOptions) => Promise<AdminAnswer>
+  readonly peers: Pick<PeerClient, 'status' | 'admin'>
 }
 
 /** A member that needs longer is shown as one that does not answer. */
-const PATIENCE_MS = 1000
+const TIMEOUT_MS = 1000
 /** Whoever asks again within this time gets the same answer: many open pages cost the cluster as much as one. */
 const REUSE_MS = 500
-/** Connections are kept for as long as somebody looks. */
-const IDLE_MS = 10_000
 
 export class ClusterView {
   readonly #options: ClusterViewOptions
-  readonly #links = new Map<string, ReturnType<ClusterViewOptions['link']>>()
   #latest: Promise<ClusterReport> | null = null
-  #forget: Timer | null = null
-  #hangUp: Timer | null = null
-  #closed = false
+  #expiresMs = Number.POSITIVE_INFINITY
 
   constructor(options: ClusterViewOptions) {
     this.#options = options
   }
 
   report(): Promise<ClusterReport> {
-    if (this.#latest !== null) return this.#latest
     const { clock } = this.#options
-    this.#hangUp?.cancel()
-    this.#hangUp = clock.setTimer(IDLE_MS, () => this.#closeLinks())
-    const latest = this.#ask().finally(() => {
-      if (this.#closed) this.#closeLinks()
-      else this.#forget = clock.setTimer(REUSE_MS, () => (this.#latest = null))
-    })
-    this.#latest = latest
-    return latest
-  }
-
-  close(): void {
-    this.#closed = true
-    this.#forget?.cancel()
-    this.#closeLinks()
-  }
-
-  #closeLinks(): void {
-    this.#hangUp?.cancel()
-    for (const link of this.#links.values()) link.close()
-    this.#links.clear()
+    if (this.#latest !== null && clock.now() < this.#expiresMs) return this.#latest
+    this.#expiresMs = Number.POSITIVE_INFINITY
+    this.#latest = this.#ask().finally(() => (this.#expiresMs = clock.now() + REUSE_MS))
+    return this.#latest
   }
 
   async #ask(): Promise<ClusterReport> {
@@ -127,9 +111,8 @@ export class ClusterView {
   async #reportOf({ id, name, role, address, clientAddress }: MemberSummary, own: MemberStatus) {
     const known = { id, name, kind: role, peerAddress: address, clientAddress }
     if (id === own.memberId) return { ...known, status: ownWords(own), error: null }
-    if (clientAddress === '') return { ...known, status: null, error: 'its client address is not known here' }
     try {
-      const status = await this.#link(clientAddress).status(clientAddress, this.#deadline())
+      const status = await this.#options.peers.status(asMemberId(id), this.#deadline())
       // At an address that it has left there may be another one by now.
       if (status.memberId !== id) return { ...known, status: null, error: `another member answers at ${clientAddress}` }
       return { ...known, status: ownWords(status), error: null }
@@ -139,13 +122,13 @@ export class ClusterView {
   }
 
   /** Null when nobody leads, or the leader does not say: the rest of the report is worth showing without. */
-  async #leadersView({ memberId, leaderId, leaderAddress }: MemberStatus): Promise<MembersView | null> {
+  async #leadersView({ memberId, leaderId }: MemberStatus): Promise<MembersView | null> {
     try {
-      if (leaderId === null || leaderAddress === '') return null
+      if (leaderId === null) return null
       const answer =
         leaderId === memberId
-          ? await this.#options.local.handle({ type: 'members' })
-          : await this.#link(leaderAddress).admin(leaderAddress, { type: 'members' }, this.#deadline())
+          ? await this.#options.local({ type: 'members' }, { ...this.#deadline(), forward: false })
+          : await this.#options.peers.admin(asMemberId(leaderId), { type: 'members' }, this.#deadline())
       return answer.type === 'members' ? answer.view : null
     } catch (error) {
       if (error instanceof BalsaError) return null
@@ -154,15 +137,7 @@ export class ClusterView {
   }
 
   #deadline(): { readonly untilMs: number } {
-    return { untilMs: this.#options.clock.now() + PATIENCE_MS }
-  }
-
-  #link(address: string): ReturnType<ClusterViewOptions['link']> {
-    const known = this.#links.get(address)
-    if (known !== undefined) return known
-    const link = this.#options.link()
-    this.#links.set(address, link)
-    return link
+    return { untilMs: this.#options.clock.now() + TIMEOUT_MS }
   }
 }
 
@@ -180,7 +155,7 @@ function toLeaderOf(row: MemberDetail | undefined): MemberReport['toLeader'] {
 /** Throws what is no refusal of a member. */
 function reasonOf(error: unknown, address: string): string {
   if (!(error instanceof BalsaError)) throw error
-  if (error.code === 'DEADLINE' || error.code === 'OUTCOME_UNKNOWN') return `no answer within ${PATIENCE_MS / 1000} s`
+  if (error.code === 'DEADLINE' || error.code === 'OUTCOME_UNKNOWN') return `no answer within ${TIMEOUT_MS / 1000} s`
   if (error.message.includes('ECONNREFUSED')) return 'connection refused, nothing listens there'
   return error.message.replace(`${address}: `, '')
 }

@@ -1,7 +1,7 @@
 import { Permission_Type } from '@balsa/proto/authpb'
 import { AuthService as AuthMethods } from '@balsa/proto/etcdserverpb'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { GuardedStore } from '../../auth/guarded-store.js'
+import { GuardedStore } from '@balsa/service'
 import { AuthService } from './auth-service.js'
 import type { UnaryEndpoint } from './endpoint.js'
 import { ETCD_ERRORS } from './errors.js'

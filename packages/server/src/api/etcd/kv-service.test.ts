@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { BalsaError, ManualClock } from '@balsa/raft'
-import { DEFAULT_REQUEST_LIMITS } from '../../client-port/request-limits.js'
-import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
+import { DEFAULT_REQUEST_LIMITS } from '@balsa/service'
 import {
   Compare_CompareResult as Result,
   Compare_CompareTarget as Target,
   decodeDeleteRangeRequest,
+  decodeDeleteRangeResponse,
   decodePutRequest,
   decodePutResponse,
   decodeRangeRequest,
@@ -14,7 +14,6 @@ import {
   decodeTxnResponse,
   type DeleteRangeRequestInit,
   type DeleteRangeResponse,
-  decodeDeleteRangeResponse,
   encodeDeleteRangeRequest,
   encodeDeleteRangeResponse,
   encodePutRequest,
@@ -26,15 +25,16 @@ import {
   KVService,
   type PutRequestInit,
   type PutResponse,
+  RangeRequest_SortOrder as Order,
+  RangeRequest_SortTarget as Sort,
   type RangeRequestInit,
   type RangeResponse,
   type RangeResponseInit,
-  RangeRequest_SortOrder as Order,
-  RangeRequest_SortTarget as Sort,
   type RequestOpInit,
   type TxnRequestInit,
   type TxnResponse,
 } from '@balsa/proto/etcdserverpb'
+import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { EncodedAnswer, type UnaryEndpoint } from './endpoint.js'
 import { ETCD_ERRORS, type EtcdErrorName } from './errors.js'
 import { KvService } from './kv-service.js'
@@ -116,7 +116,7 @@ describe('very many pairs', () => {
   })
 
   it('of a transaction become a message in several turns of the event loop', async () => {
-    const turns = vi.spyOn(member.turns, 'next')
+    const turns = vi.spyOn(member.turns, 'next').mockClear()
     const { responses } = await clock.settled(txn({ success: [opRange(all)] }))
     const [found] = responses.map(({ response }) => response)
     expect(found?.case === 'responseRange' && found.value.kvs).toEqual((await range(all)).kvs)
@@ -131,7 +131,7 @@ describe('very many pairs', () => {
   })
 
   it('of a stream have a turn for each part', async () => {
-    const turns = vi.spyOn(member.turns, 'next')
+    const turns = vi.spyOn(member.turns, 'next').mockClear()
     const sink = new TestSink<{ readonly rangeResponse: RangeResponseInit }>()
     await clock.settled(kv.rangeStream(decodeRangeRequest(encodeRangeRequest(all)), sink))
     const parts = sink.messages.map(({ rangeResponse }) => encodeRangeResponse(rangeResponse))

@@ -1,9 +1,8 @@
 /** A member without a cluster: commands are applied at once. For tests of what stands before a store. */
 import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine, type MemberStatus } from '@balsa/kv'
 import { type AgedAnswer, asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
+import { type ClientCommand, DEFAULT_REQUEST_LIMITS, type MemberStore, type ReadOptions } from '@balsa/service'
 import { Doorkeeper } from '../../auth/doorkeeper.js'
-import { DEFAULT_REQUEST_LIMITS } from '../../client-port/request-limits.js'
-import type { ClientCommand, MemberStore, ReadOptions } from '../../store/member-store.js'
 import { EtcdMember, type EtcdMemberOptions } from './member.js'
 
 const CLUSTER = 0x1000

@@ -2,26 +2,31 @@
 import {
   type AdminAnswer,
   type AdminRequest,
-  type CommandResult,
-  type KvQuery,
   type AnswerOf,
   type BackendDisk,
+  type CommandResult,
   type Guard,
   type KeyEntry,
+  type KvQuery,
   type Principal,
   type QueryCaller,
   type RangeAnswer,
   type RangeRequest,
-  Turns,
+  Scheduler,
   type WriteCommand,
 } from '@balsa/kv'
 import { type AgedAnswer, BalsaError, type Clock, type Random, type ReplicaEvent, type Timer } from '@balsa/raft'
 import { type AlarmMember, AlarmType, type ResponseHeaderInit } from '@balsa/proto/etcdserverpb'
-import { allAlarms } from '../../member/alarms.js'
+import {
+  allAlarms,
+  type ClientCommand,
+  type Divergence,
+  isElection,
+  type MemberStore,
+  type RequestLimits,
+  type StoreCallOptions,
+} from '@balsa/service'
 import type { Doorkeeper } from '../../auth/doorkeeper.js'
-import type { Divergence } from '../../member/divergence-watch.js'
-import { excessOf, type RequestLimits } from '../../client-port/request-limits.js'
-import { type ClientCommand, isElection, type MemberStore, type StoreCallOptions } from '../../store/member-store.js'
 import { rethrow, statusOfCode, statusOfError } from './errors.js'
 
 export interface EtcdMemberOptions {
@@ -45,7 +50,7 @@ export interface EtcdMemberOptions {
   /** How URLs of members begin. */
   readonly schemes: { readonly peer: 'http' | 'https'; readonly client: 'http' | 'https' }
   /** Of operators; any member takes them. */
-  readonly admin: (request: AdminRequest, options: StoreCallOptions) => Promise<AdminAnswer>
+  readonly admin: (request: AdminRequest, options: StoreCallOptions, principal: Principal) => Promise<AdminAnswer>
   readonly snapshot: () => AsyncIterable<Uint8Array>
   /** Where this member keeps the state. */
   readonly disk: BackendDisk
@@ -64,8 +69,7 @@ const PATIENCE = 3
 export class EtcdMember {
   readonly store: MemberStore
   readonly clock: Clock
-  /** Of all clients together. */
-  readonly turns: Turns
+  readonly turns: Scheduler
   /** Long answers that are being made, of all clients together. */
   readonly answers: { bytes: number }
   readonly random: Random
@@ -94,7 +98,7 @@ export class EtcdMember {
     this.requestLimits = options.requestLimits
     this.schemes = options.schemes
     this.clock = options.clock
-    this.turns = options.sameAs?.turns ?? new Turns(options.clock)
+    this.turns = Scheduler.of(options.clock)
     this.answers = options.sameAs?.answers ?? { bytes: 0 }
     this.random = options.random
     this.electionTimeoutMs = options.electionTimeoutMs
@@ -231,10 +235,7 @@ export class EtcdMember {
     type: Type,
     answerOf: (result: ResultOf<Type>) => Answer,
   ): Promise<Answer> {
-    return this.#execute(command).then((result) => {
-      if (this.#isCaughtUp(result)) return answerOf(fitting(result, type))
-      return this.#catchUp(result).then((late) => answerOf(fitting(late, type)))
-    }, rethrow)
+    return this.execute(command).then((result) => answerOf(fitting(result, type)), rethrow)
   }
 
   /**
@@ -267,28 +268,12 @@ export class EtcdMember {
    * there as well. Rejects with BalsaError; a refusal of the state machine is a result.
    */
   execute(command: ClientCommand): Promise<CommandResult> {
-    return this.#execute(command).then((result) => (this.#isCaughtUp(result) ? result : this.#catchUp(result)))
-  }
-
-  #execute(command: ClientCommand): Promise<CommandResult> {
-    const excess = excessOf(command, this.requestLimits)
-    if (excess !== null) return Promise.reject(excess)
     return this.store.execute(command, { untilMs: this.untilMs() })
-  }
-
-  /** A compaction has no revision of its own to wait for. */
-  #isCaughtUp(result: CommandResult): boolean {
-    return result.type !== 'compacted' && revisionOf(result) <= this.store.revision()
-  }
-
-  #catchUp(result: CommandResult): Promise<CommandResult> {
-    const caughtUp = (): CommandResult => result
-    return this.synchronise().then(caughtUp, caughtUp)
   }
 
   /** Any member takes it; the leader answers. Rejects with BalsaError. */
   admin(request: AdminRequest): Promise<AdminAnswer> {
-    return this.#options.admin(request, { untilMs: this.untilMs() })
+    return this.#options.admin(request, { untilMs: this.untilMs() }, this.principal)
   }
 
   /** The whole state as this member would send it to another one. */
@@ -316,8 +301,5 @@ function fitting<Type extends CommandResult['type']>(result: CommandResult, type
   if (result.type !== type) throw statusOfCode('OUTCOME_UNKNOWN', 'an answer that does not fit')
   return result as ResultOf<Type>
 }
-
-const revisionOf = (result: CommandResult): number =>
-  result.type === 'written' ? result.metadata.modRevision : 'revision' in result ? result.revision : 0
 
 const ALARMS = { noSpace: AlarmType.NOSPACE, corrupt: AlarmType.CORRUPT, full: AlarmType.NOSPACE } as const

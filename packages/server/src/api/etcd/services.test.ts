@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import type { BackendDisk } from '@balsa/kv'
 import { asMemberId, BalsaError, SeededRandom } from '@balsa/raft'
-import type { Divergence, Suspect } from '../../member/divergence-watch.js'
+import type { Divergence, Suspect } from '@balsa/service'
 import { AlarmRequest_AlarmAction, AlarmType, DowngradeRequest_DowngradeAction, newPutRequest } from '@balsa/proto/etcdserverpb'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { ClusterService } from './cluster-service.js'

@@ -1,10 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { type AuthChange, ROOT, type WatchDelivery } from '@balsa/kv'
 import { BalsaError, type ManualClock } from '@balsa/raft'
-import type { MemberStore } from '../../store/member-store.js'
-import { Doorkeeper } from '../../auth/doorkeeper.js'
-import { GuardedStore } from '../../auth/guarded-store.js'
-import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
+import { GuardedStore, type MemberStore } from '@balsa/service'
 import {
   decodeWatchRequest,
   encodeWatchRequest,
@@ -12,6 +9,8 @@ import {
   type WatchRequest,
   type WatchResponseInit,
 } from '@balsa/proto/etcdserverpb'
+import { Doorkeeper } from '../../auth/doorkeeper.js'
+import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { etcdMember, LocalStore } from './local-store.test-support.js'
 import type { EtcdMember } from './member.js'
 import { TestSink } from './sink.test-support.js'

@@ -1,0 +1,167 @@
+import type { Server as HttpServer } from 'node:http'
+import { freeDiskBytes } from '@balsa/host'
+import { type MemberService, type Readiness, statusJson } from '@balsa/service'
+import type { Doorkeeper } from '../auth/doorkeeper.js'
+import { ClientPort } from '../listener/client-port.js'
+import { createHttpServer } from '../listener/http.js'
+import { ClusterView } from '../api/console/cluster-view.js'
+import { EtcdFront } from '../api/etcd/front.js'
+import { etcdMetrics } from '../api/etcd/metrics.js'
+import { collectMetrics } from '../base/metrics/collect.js'
+import type { Parts } from './member-parts.js'
+
+/** What the health pages report beyond the service's own state. */
+export interface MemberHealth {
+  readonly readiness: () => Readiness
+  /** The code of the error that stopped the member, or null. */
+  readonly fatal: () => string | null
+}
+
+const DRAIN_TIMEOUT_MS = 2000
+
+/** The client port of a member and the adapters behind it: native protocol, gRPC, JSON gateway, console, health and metrics. */
+export class ClientEndpoint {
+  readonly #parts: Parts
+  readonly #service: MemberService
+  readonly #health: MemberHealth
+  readonly #etcd: EtcdFront
+  readonly #port: ClientPort
+  readonly #stopCollecting: () => void
+
+  constructor(parts: Parts, service: MemberService, doorkeeper: Doorkeeper, health: MemberHealth) {
+    this.#parts = parts
+    this.#service = service
+    this.#health = health
+    this.#etcd = this.#createEtcd(doorkeeper)
+    this.#port = this.#createPort()
+    this.#stopCollecting = this.#collect()
+  }
+
+  /** `host:port`; empty unless listening. */
+  get address(): string {
+    return this.#port.address ?? ''
+  }
+
+  listen(): Promise<void> {
+    return this.#port.listen()
+  }
+
+  /** Gives requests in flight time to finish, then closes all connections. */
+  async close(): Promise<void> {
+    await this.#port.drain(DRAIN_TIMEOUT_MS)
+    await this.#port.close()
+    this.#stopCollecting()
+  }
+
+  #createEtcd(doorkeeper: Doorkeeper): EtcdFront {
+    const { options, clock, random, machine, logger } = this.#parts
+    return new EtcdFront({
+      store: this.#service.store,
+      storeFor: (principal) => this.#service.storeFor(principal),
+      guard: machine.guard,
+      doorkeeper,
+      clock,
+      random,
+      // As etcd has it.
+      requestTimeoutMs: options.requestTimeoutMs + 2 * options.electionTimeoutMs,
+      requestLimits: options,
+      quotaBytes: options.quotaBackendBytes,
+      electionTimeoutMs: options.electionTimeoutMs,
+      watchProgressIntervalMs: options.watchProgressIntervalMs,
+      // Its own console, under the name that it is known by.
+      corsOrigins: [...options.corsOrigins, ...(options.advertiseClient === undefined ? [] : [`http://${options.advertiseClient}`])],
+      schemes: { peer: options.peerTls ? 'https' : 'http', client: options.clientTls ? 'https' : 'http' },
+      admin: (request, call, principal) => this.#service.admin(request, call, principal),
+      snapshot: () => machine.snapshotAtRest(),
+      disk: machine.disk,
+      divergence: () => this.#service.divergence,
+      ready: () => this.#health.readiness().ready,
+      events: (signal) => this.#parts.replica.events({ signal }),
+      logger,
+    })
+  }
+
+  #createClusterView(): ClusterView {
+    const { clock, machine } = this.#parts
+    return new ClusterView({
+      clock,
+      status: () => this.#service.status(),
+      readiness: () => this.#health.readiness(),
+      stats: () => machine.query({ type: 'stats' }),
+      divergence: () => this.#service.divergence,
+      local: (request, call) => this.#service.admin(request, call),
+      peers: this.#service.peers,
+    })
+  }
+
+  #createPort(): ClientPort {
+    const { options, clock, metrics, logger } = this.#parts
+    return new ClientPort({
+      listen: options.listenClient,
+      insecure: options.insecure,
+      tls: options.clientTls,
+      clock,
+      metrics,
+      logger,
+      native: this.#service.native,
+      grpc: this.#etcd,
+      http: this.#createHttp(),
+      httpInFlight: () => this.#etcd.httpInFlight,
+    })
+  }
+
+  #etcdMetrics(): string {
+    const { replica, machine, metrics } = this.#parts
+    const failed = (['refused', 'unknown', 'fatal'] as const).reduce((sum, outcome) => sum + metrics.proposals.get({ outcome }), 0)
+    return etcdMetrics({
+      status: this.#service.status(),
+      stats: machine.query({ type: 'stats' }),
+      pendingProposals: replica.status().pendingProposals,
+      failedProposals: failed,
+      leaderChanges: metrics.leaderChanges.get({}),
+      watchers: machine.watches.size,
+      disk: machine.disk,
+    })
+  }
+
+  #collect(): () => void {
+    const { clock, replica, machine, peersUp, storage } = this.#parts
+    return collectMetrics(this.#parts.metrics, {
+      clock,
+      status: () => replica.status(),
+      store: () => machine.query({ type: 'stats' }),
+      ready: () => this.#health.readiness().ready,
+      connections: (protocol) => this.#port.connections(protocol),
+      inFlight: () => this.#service.native.inFlight,
+      peersUp: () => peersUp.size,
+      diskFreeBytes: () => freeDiskBytes(this.#parts.directory.path),
+      snapshotBytes: () => storage.snapshots.latest?.sizeBytes ?? 0,
+      bufferedChanges: () => machine.disk.bufferedChanges ?? 0,
+      diverged: () => this.#service.divergence?.members.length ?? 0,
+    })
+  }
+
+  #createHttp(): HttpServer {
+    const { replica, clock, metrics } = this.#parts
+    const startedMs = clock.now()
+    const cluster = this.#createClusterView()
+    const source = {
+      ...this.#health,
+      scheduler: this.#service.native.scheduler,
+      alarm: () => this.#service.divergence?.text ?? null,
+      status: () => ({
+        ...statusJson(
+          this.#service.status(),
+          this.#health.readiness(),
+          replica.status(),
+          clock.now() - startedMs,
+          this.#service.divergence,
+        ),
+        diskFreeBytes: freeDiskBytes(this.#parts.directory.path),
+      }),
+      metricsText: () => metrics.registry.render() + this.#etcdMetrics(),
+      cluster: () => cluster.report(),
+    }
+    return createHttpServer(source, metrics, this.#etcd)
+  }
+}

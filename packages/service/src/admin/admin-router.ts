@@ -1,0 +1,65 @@
+import { type AdminAnswer, type AdminRequest, type Guard, type Principal, refusalError } from '@balsa/kv'
+import { BalsaError, type Clock, type Replica } from '@balsa/raft'
+import type { PeerClient } from '../peers/peer-client.js'
+import { errorFields, type Logger } from '../ports/logger.js'
+import type { RoutedCallOptions } from '../store/member-store.js'
+import { TRANSIENT } from '../store/replica-store.js'
+import { type AdminRequests, describeAdmin } from './admin-requests.js'
+
+export interface AdminRouterOptions {
+  readonly replica: Pick<Replica, 'id' | 'leaderId'>
+  readonly clock: Clock
+  readonly guard: Guard
+  readonly logger: Logger
+  readonly local: Pick<AdminRequests, 'handle'>
+  readonly peers: Pick<PeerClient, 'admin'>
+}
+
+const RETRY_DELAY_MS = 50
+
+/** Authorizes and logs admin calls, and takes them to the leader. */
+export class AdminRouter {
+  readonly #options: AdminRouterOptions
+
+  constructor(options: AdminRouterOptions) {
+    this.#options = options
+  }
+
+  /** Any authenticated user may inspect the cluster; only root may change it. At the deadline, rejects with the last refusal. */
+  async call(request: AdminRequest, options: RoutedCallOptions, principal: Principal): Promise<AdminAnswer> {
+    const { guard, logger } = this.#options
+    const change = describeAdmin(request)
+    const refusal = change === null ? guard.authorizer.ofUser(principal) : guard.authorizer.ofRoot(principal)
+    if (refusal !== null) throw refusalError(refusal)
+    if (change === null) return this.#route(request, options)
+    logger.info(change, 'admin request received')
+    try {
+      const answer = await this.#route(request, options)
+      logger.info(change, 'admin request completed')
+      return answer
+    } catch (error) {
+      logger.info({ ...change, ...errorFields(error) }, 'admin request failed')
+      throw error
+    }
+  }
+
+  async #route(request: AdminRequest, options: RoutedCallOptions): Promise<AdminAnswer> {
+    const { replica, clock, local, peers } = this.#options
+    if (options.forward === false || request.type === 'stateHashes') return local.handle(request)
+    for (;;) {
+      const { id, leaderId } = replica
+      try {
+        return await (leaderId === null || leaderId === id ? local.handle(request) : peers.admin(leaderId, request, options))
+      } catch (error) {
+        if (!isWorthRetrying(error, request) || clock.now() + RETRY_DELAY_MS >= options.untilMs) throw error
+      }
+      await new Promise<void>((resolve) => void clock.setTimer(RETRY_DELAY_MS, resolve))
+    }
+  }
+}
+
+/** Promoting a learner that lags is refused with UNAVAILABLE too. That can last, so the caller is told at once. */
+function isWorthRetrying(error: unknown, request: AdminRequest): boolean {
+  if (!(error instanceof BalsaError) || !TRANSIENT.has(error.code)) return false
+  return !(error.code === 'UNAVAILABLE' && request.type === 'change' && request.changes.some(({ type }) => type === 'promote'))
+}

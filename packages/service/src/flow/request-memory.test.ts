@@ -1,0 +1,19 @@
+import { ManualClock } from '@balsa/raft'
+import { expect, it } from 'vitest'
+import { RequestMemory } from './request-memory.js'
+
+it('refuses a newcomer while the others are young; then as many of the oldest give way as it takes', () => {
+  const clock = new ManualClock()
+  const memory = new RequestMemory(100, clock)
+  const evicted: string[] = []
+  const holder = (name: string) => ({ evict: () => void evicted.push(name) })
+  const [a, b, c, late] = [holder('a'), holder('b'), holder('c'), holder('late')]
+  expect([a, b, c].map((each) => memory.hold(each, 30))).toEqual([true, true, true])
+  clock.advance(4999)
+  expect([memory.hold(late, 50), memory.hold(late, 0), memory.bytes]).toEqual([false, true, 90])
+  // A byte now and then does not make it young.
+  memory.hold(a, 31)
+  clock.advance(1)
+  expect([memory.hold(late, 50), evicted, memory.bytes]).toEqual([true, ['a', 'b'], 80])
+  expect([memory.hold(c, 60), evicted]).toEqual([false, ['a', 'b']])
+})

@@ -1,0 +1,175 @@
+import type { AdminAnswer, AdminRequest, MemberStatus, Principal } from '@balsa/kv'
+import type { MemberId } from '@balsa/raft'
+import { AdminRequests } from './admin/admin-requests.js'
+import { AdminRouter } from './admin/admin-router.js'
+import { memberStatus, withNames } from './admin/member-status.js'
+import { type Readiness, ReadinessTracker } from './admin/readiness.js'
+import type { Divergence } from './background/divergence-watch.js'
+import { type Duties, startDuties } from './background/duties.js'
+import type { ClientInfo } from './native/client-session.js'
+import type { RequestHandler } from './native/handler.js'
+import { NativeServer } from './native/native-server.js'
+import { type Forwarding, Redirects } from './native/redirects.js'
+import { type HandlerOptions, MemberRequests, type MemberRequestsOptions } from './native/request-handler.js'
+import { LegacyLink } from './peers/legacy-link.js'
+import { PeerClient } from './peers/peer-client.js'
+import type { ClientStream, ClientStreamHandlers } from './ports/client-stream.js'
+import { type ServiceOptions, type ServiceSettings, serviceSettings } from './service-options.js'
+import { GuardedStore } from './store/guarded-store.js'
+import type { MemberStore, RoutedCallOptions } from './store/member-store.js'
+import { ReplicaStore } from './store/replica-store.js'
+import { WriteAdmission } from './store/write-admission.js'
+
+export interface AcceptOptions extends ClientInfo {
+  /** Default 'fallback'. */
+  readonly forwarding?: Forwarding
+}
+
+/** How many election timeouts `catchUp` waits at most. */
+const CATCH_UP_TIMEOUTS = 4
+
+/**
+ * The request path of one member, for every protocol. A write passes limits and authorization (GuardedStore), routing and
+ * metrics (ReplicaStore) and admission (WriteAdmission) on its way to the replica. The service also takes admin calls, serves
+ * the native protocol and runs the background duties.
+ */
+export class MemberService {
+  /** The store with the member's own, unrestricted rights. */
+  readonly store: MemberStore
+  readonly native: NativeServer
+  readonly peers: PeerClient
+  readonly #settings: ServiceSettings
+  readonly #requests: MemberRequestsOptions
+  readonly #legacy: LegacyLink | null
+  readonly #duties: Duties | null
+  readonly #unsubscribe: () => void
+  #tracker: ReadinessTracker | null
+
+  constructor(options: ServiceOptions) {
+    const settings = serviceSettings(options)
+    const { replica, machine, dialer, background } = settings
+    const { guard } = machine
+    const status = (): MemberStatus => this.status()
+    const clientAddressOf = (id: MemberId): string => this.#clientAddressOf(id)
+    this.#settings = settings
+    this.#legacy = dialer === null ? null : new LegacyLink({ ...settings, dialer })
+    const peers = new PeerClient({ ...settings, legacy: this.#legacy, clientAddressOf })
+    this.peers = peers
+    const admission = new WriteAdmission(settings)
+    const store = new ReplicaStore({ ...settings, admission, peers, status })
+    this.store = new GuardedStore({ store, guard, principal: '' })
+    const local = new AdminRequests({
+      ...settings,
+      store: this.store,
+      status,
+      hashMarks: () => machine.hashMarks,
+      divergence: () => this.divergence,
+    })
+    this.#requests = {
+      ...settings,
+      store,
+      guard,
+      admin: new AdminRouter({ ...settings, guard, local, peers }),
+      redirects: new Redirects({ ...settings, clientAddressOf }),
+      requestLimits: settings,
+      withNames: (text) => withNames(replica.status().configuration, text),
+    }
+    this.native = new NativeServer({ ...settings, limits: settings.clientLimits, handler: this.handler() })
+    this.#unsubscribe = this.#subscribe()
+    this.#duties = background ? startDuties(settings, this.store, peers) : null
+    this.#tracker = background ? new ReadinessTracker(replica) : null
+    void replica.closed.then(() => this.#duties?.stop())
+  }
+
+  /** The store for a client: with the request limits, and with the rights that `principal` has. Null is an anonymous client. */
+  storeFor(principal: Principal): MemberStore {
+    const { store, guard, requestLimits } = this.#requests
+    return new GuardedStore({ store, guard, principal, limits: requestLimits })
+  }
+
+  /** Runs an admin call on the leader. By default it has the member's own rights. */
+  admin(request: AdminRequest, options: RoutedCallOptions, principal: Principal = ''): Promise<AdminAnswer> {
+    return this.#requests.admin.call(request, options, principal)
+  }
+
+  /** Serves the native protocol on a connection. The transport reports the connection's events to the returned handlers. */
+  accept(stream: ClientStream, { forwarding = 'fallback', ...client }: AcceptOptions = {}): ClientStreamHandlers {
+    return this.native.accept(stream, client, this.handler({ forwarding, principal: client.trusted === true ? '' : null }))
+  }
+
+  /** Serves decoded requests of the native protocol, for adapters that need no framing. */
+  handler(options: HandlerOptions = {}): RequestHandler {
+    return new MemberRequests(this.#requests, options)
+  }
+
+  status(): MemberStatus {
+    const { clusterId, name, version, peerClientAddress, replica, machine } = this.#settings
+    const clientAddress = this.#clientAddressOf(replica.id)
+    const store = machine.query({ type: 'stats' })
+    return memberStatus({ clusterId, name, version, clientAddress, peerClientAddress, replica: replica.status(), store })
+  }
+
+  get readiness(): Readiness {
+    const { current } = this.#readinessTracker
+    const { divergence } = this
+    return current.ready && divergence?.suspect === 'this' ? { ready: false, reason: divergence.text } : current
+  }
+
+  /** Resolves when the member is first ready. Never settles if it stops before that. */
+  whenReady(): Promise<void> {
+    return this.#readinessTracker.first
+  }
+
+  /** Null unless the state of some member is known to differ from this one at the same log index. */
+  get divergence(): Divergence | null {
+    return this.#duties?.divergence() ?? null
+  }
+
+  /** Tries to apply everything that was committed before the call. Gives up without an error if no leader confirms that in time. */
+  async catchUp(): Promise<void> {
+    const { clock, replica, electionTimeoutMs } = this.#settings
+    if (replica.leaderId === null) return
+    await replica.readIndex({ untilMs: clock.now() + CATCH_UP_TIMEOUTS * electionTimeoutMs }).catch(() => undefined)
+  }
+
+  /** The first step of a graceful stop: reports "not ready" and ends the background duties, but still serves requests. */
+  beginShutdown(): void {
+    this.#tracker?.stop()
+    this.#duties?.stop()
+  }
+
+  /** Closes all connections and cancels all timers. The caller closes the replica. */
+  close(): void {
+    this.beginShutdown()
+    this.#unsubscribe()
+    this.native.close()
+    this.#legacy?.close()
+  }
+
+  /** Tracking costs a ReadIndex round per term, so a service without background duties starts it on first use. */
+  get #readinessTracker(): ReadinessTracker {
+    this.#tracker ??= new ReadinessTracker(this.#settings.replica)
+    return this.#tracker
+  }
+
+  #clientAddressOf(id: MemberId): string {
+    const { replica, clientAddress, peerClientAddress } = this.#settings
+    const announced = id === replica.id ? clientAddress() : peerClientAddress(id)
+    return announced || (replica.status().configuration.members.find((member) => member.id === id)?.clientAddress ?? '')
+  }
+
+  #subscribe(): () => void {
+    const { replica, machine } = this.#settings
+    const subscriptions = [
+      replica.on('role', ({ leaderId }) => leaderId !== null && this.#legacy?.leaderChanged(() => this.status().leaderAddress)),
+    ]
+    const unwatchAuth = machine.guard.onChange(() => {
+      this.#legacy?.retire()
+      this.native.recheck()
+    })
+    return () => {
+      unwatchAuth()
+      for (const subscription of subscriptions) subscription[Symbol.dispose]()
+    }
+  }
+}

@@ -1,0 +1,479 @@
+import {
+  CLIENT_PROTOCOL,
+  type Credentials,
+  type DecodedRequest,
+  decodeRequest,
+  type QueryCaller,
+  refusalError,
+  requestIdOf,
+  type Scheduler,
+  type ServerResponse,
+  type WatchService,
+  WatchStreams,
+  type Welcome,
+  wireError,
+  writeResponse,
+} from '@balsa/kv'
+import {
+  BalsaError,
+  ByteWriter,
+  CLIENT_MAGIC,
+  type Clock,
+  commonVersion,
+  type Crc32,
+  FrameDecoder,
+  type Random,
+  type Timer,
+} from '@balsa/raft'
+import { ReadThrottle } from '../flow/read-throttle.js'
+import type { RequestHolder, RequestMemory } from '../flow/request-memory.js'
+import type { ClientLimits } from './client-limits.js'
+import { WaitingClient } from './waiting-client.js'
+import type { CutReason, Outcome, RequestKind, ServiceMetrics } from '../ports/metrics.js'
+import type { Logger } from '../ports/logger.js'
+import type { ClientStream, ClientStreamHandlers } from '../ports/client-stream.js'
+import type { MemberAnswer, MemberRequest, MemberWatches, RequestHandler } from './handler.js'
+
+/** What the sessions of one member share. */
+export interface SessionHost {
+  readonly clock: Clock
+  readonly random: Random
+  readonly crc32: Crc32
+  readonly limits: ClientLimits
+  readonly metrics: ServiceMetrics
+  readonly logger: Logger
+  readonly scheduler: Scheduler
+  /** Unanswered requests on all connections. */
+  inFlight: number
+  readonly partialFrames: RequestMemory
+  /** New requests are refused. */
+  readonly draining: boolean
+  /** Schedules a call of `session.flush`. */
+  needsFlush(session: ClientSession): void
+  closed(session: ClientSession): void
+}
+
+/** What the transport knows about a client. */
+export interface ClientInfo {
+  /** For logs, and for fairness between logins. */
+  readonly address?: string
+  /** The common name of its verified certificate. */
+  readonly certificateName?: string
+  /** When the connection was accepted. Default: now. */
+  readonly openedMs?: number
+  /** The client is the application that embeds this member. It has every right, and is never disconnected for being slow or idle. */
+  readonly trusted?: boolean
+}
+
+/** A hello is a few bytes: until it came, nobody may make the server hold more. */
+const MAX_HELLO_BYTES = 256
+/** Above this a buffer is given away with its content instead of being kept for the next answers. */
+const KEPT_BUFFER_BYTES = 64 * 1024
+
+/** Where users have to log in. A turn's worth of bytes is thousands of small frames, and each refusal costs more than an answer. */
+const STRANGER_FRAMES_PER_TURN = 16
+/** More than a login needs. What is longer is refused unread: a transaction of one frame may take a third of a second to decode. */
+const STRANGER_FRAME_BYTES = 8 * 1024
+/** After a protocol error the client has this long to read the reason. */
+const LINGER_MS = 1000
+const NOTHING = new Uint8Array(0)
+
+/** No more events are given to a connection while so much waits for its client: they are in the history. */
+const UNREAD_EVENTS_BYTES = 128 * 1024
+
+/** His client connects anew, and says who he is now. */
+const DISMISSED = new BalsaError('UNAVAILABLE', 'the users have changed: this connection ends')
+
+const isUnproved = (answer: MemberAnswer): boolean =>
+  answer.type === 'error'
+    ? answer.error.code === 'UNAUTHENTICATED'
+    : answer.type === 'result' && answer.result.type === 'refused' && answer.result.code === 'UNAUTHENTICATED'
+
+function requestKind(request: MemberRequest): RequestKind {
+  if (request.type === 'get') return request.consistency === 'stale' ? 'getStale' : 'get'
+  if (request.type === 'status' || request.type === 'admin') return request.type
+  if (request.type === 'query') return request.query.type
+  const { type } = request.parsed
+  return type === 'openSession' || type === 'closeSession' || type === 'keepAlive' ? 'session' : 'write'
+}
+
+const outcomeOf = (answer: MemberAnswer): Outcome => {
+  if (answer.type === 'error') return answer.error.family
+  return answer.type === 'result' && answer.result.type === 'refused' ? 'refused' : 'ok'
+}
+
+/** One connection that speaks the Balsa client protocol: frames in, requests to the member, answers out in one write per turn. */
+export class ClientSession implements ClientStreamHandlers, QueryCaller, RequestHolder {
+  readonly #stream: ClientStream
+  readonly #address: string
+  readonly #trusted: boolean
+  readonly #host: SessionHost
+  readonly #throttle: ReadThrottle
+  readonly #decoder: FrameDecoder
+  readonly #writer = new ByteWriter(1024)
+  readonly #openedMs: number
+  readonly #streams: WatchStreams
+  /** Queries of which the client was told that they go on, by id: those he may cancel. */
+  readonly #longQueries = new Map<number, WaitingClient>()
+  /** Answers whoever has proved to be on the other side. */
+  #handler: RequestHandler
+  #token: string
+  readonly #challenge: string
+  /** Of the login that is under way: aborted when the connection has gone. */
+  #loggingIn: AbortController | null = null
+  /** Whoever is on the other side is not who he was. */
+  #dismissed = false
+  #welcomed = false
+  #closed = false
+  #ending = false
+  #inFlight = 0
+  #partialSinceMs: number | null = null
+  #lastRequestMs: number
+  /** Since when answers wait without any progress, and how much waited then. */
+  #stuckSinceMs: number | null = null
+  #stuckBytes = 0
+  #linger: Timer | null = null
+  #flushScheduled = false
+
+  constructor(stream: ClientStream, host: SessionHost, initial: RequestHandler, client: ClientInfo) {
+    this.#stream = stream
+    this.#host = host
+    this.#address = client.address ?? ''
+    this.#trusted = client.trusted ?? false
+    this.#challenge = drawChallenge(host.random)
+    this.#throttle = new ReadThrottle(stream, host.scheduler, (data) => this.#read(data))
+    this.#openedMs = client.openedMs ?? host.clock.now()
+    this.#lastRequestMs = this.#openedMs
+    this.#decoder = new FrameDecoder({ crc32: host.crc32, maxBodyBytes: MAX_HELLO_BYTES, magic: CLIENT_MAGIC })
+    const connection = {
+      send: (response: ServerResponse) => this.#send(response),
+      writable: () => !this.#closed && this.#queuedBytes < UNREAD_EVENTS_BYTES,
+      now: () => host.clock.now(),
+      turns: host.scheduler,
+    }
+    const { handler, token } = initial.admit(client.certificateName ?? '')
+    this.#handler = handler
+    this.#token = token
+    const watching = (): MemberWatches => this.#handler.watching
+    const service: WatchService = {
+      get watches() {
+        return watching().watches
+      },
+      barrier: (fresh) => watching().barrier(fresh),
+    }
+    this.#streams = new WatchStreams(service, connection, host.limits.maxWatchesPerConnection)
+    // Leaves with the first answer.
+    this.#writer.raw(CLIENT_MAGIC)
+  }
+
+  /** The client speaks first. */
+  onOpen(): void {}
+
+  get cancelled(): object | null {
+    return this.#closed ? this : null
+  }
+
+  /** Their clients go on elsewhere. */
+  endWatches(error: BalsaError): void {
+    this.#streams.end(error)
+  }
+
+  onData(data: Uint8Array): void {
+    if (this.#closed) return
+    this.#host.metrics.clientBytesReceived.increment({}, data.length)
+    this.#throttle.receive(data)
+  }
+
+  #read(data: Uint8Array): void {
+    if (this.#closed) return
+    const isStranger = !this.#trusted && this.#token === '' && !this.#handler.stillHolds('')
+    let left = isStranger ? STRANGER_FRAMES_PER_TURN : Infinity
+    try {
+      this.#decoder.push(data)
+      for (; left > 0 && !this.#closed; left--) {
+        const body = this.#decoder.next()
+        if (body === null) break
+        if (isStranger && body.length > STRANGER_FRAME_BYTES) this.#turnAway(body)
+        else this.#frame(body)
+      }
+    } catch (error) {
+      this.#protocolError(error, 0)
+    }
+    if (this.#closed) return
+    if (left === 0) this.#throttle.yield(() => this.#read(NOTHING))
+    this.#countPartial(data.length)
+    if (left > 0) this.#endIfDone()
+  }
+
+  #countPartial(arrived: number): void {
+    const { partialFrames, clock } = this.#host
+    const bytes = this.#decoder.bufferedBytes
+    if (bytes === 0 && this.#partialSinceMs === null) return
+    // Bytes that only add to a frame do not begin its time anew.
+    if (this.#partialSinceMs === null || bytes <= arrived) {
+      partialFrames.hold(this, 0)
+      this.#partialSinceMs = bytes === 0 ? null : clock.now()
+    }
+    if (!partialFrames.hold(this, bytes)) this.evict()
+  }
+
+  evict(): void {
+    this.#cut('memory', 'partial frames of all connections take too much memory')
+  }
+
+  #turnAway(body: Uint8Array): void {
+    this.#send({ type: 'error', id: requestIdOf(body), error: wireError(this.#dismissed ? DISMISSED : refusalError('UNAUTHENTICATED')) })
+  }
+
+  #frame(body: Uint8Array): void {
+    let request: DecodedRequest
+    try {
+      request = decodeRequest(body)
+    } catch (error) {
+      this.#undecodable(error, body)
+      return
+    }
+    if (request.type === 'hello') this.#hello(request.protocol)
+    else if (!this.#welcomed) throw new BalsaError('MALFORMED', 'the first frame must be a hello')
+    else if (request.type === 'watch') this.#watch(request)
+    else if (request.type === 'credit') this.#streams.credit(request.id, request.bytes)
+    else if (request.type === 'cancel') this.#cancel(request.id)
+    else if (request.type === 'login') this.#login(request)
+    else this.#request(request)
+  }
+
+  #undecodable(error: unknown, body: Uint8Array): void {
+    const known = error instanceof BalsaError && this.#welcomed
+    // A command of a newer version is not broken: the connection can go on.
+    if (known && error.code === 'VERSION_MISMATCH') this.#send({ type: 'error', id: requestIdOf(body), error: wireError(error) })
+    else this.#protocolError(error, this.#welcomed ? requestIdOf(body) : 0)
+  }
+
+  #hello(theirs: { readonly min: number; readonly max: number }): void {
+    if (this.#welcomed) throw new BalsaError('MALFORMED', 'a second hello')
+    const protocol = commonVersion(CLIENT_PROTOCOL, theirs)
+    if (protocol === null) {
+      const text = `this member speaks versions ${CLIENT_PROTOCOL.min} to ${CLIENT_PROTOCOL.max} of the client protocol, the client ${theirs.min} to ${theirs.max}`
+      this.#protocolError(new BalsaError('VERSION_MISMATCH', text), 0)
+      return
+    }
+    this.#welcomed = true
+    const { maxFrameBytes, maxInFlightPerConnection } = this.#host.limits
+    this.#decoder.maxBodyBytes = maxFrameBytes
+    const welcome: Welcome = {
+      ...this.#handler.greeting(),
+      protocol,
+      maxFrameBytes,
+      maxInFlight: maxInFlightPerConnection,
+      challenge: this.#challenge,
+    }
+    this.#send({ type: 'welcome', welcome })
+  }
+
+  #login({ id, ...credentials }: Credentials & { readonly id: number }): void {
+    this.#lastRequestMs = this.#host.clock.now()
+    if (this.#loggingIn !== null)
+      return this.#send({ type: 'error', id, error: wireError(new BalsaError('OVERLOADED', 'a login is under way on this connection')) })
+    this.#loggingIn = new AbortController()
+    this.#handler.login(credentials, this.#challenge, this.#address, this.#loggingIn.signal).then(
+      ({ handler, token }) => {
+        this.#loggingIn = null
+        this.#handler = handler
+        this.#token = token
+        if (!this.#closed) this.#send({ type: 'login', id, token })
+      },
+      (error: unknown) => {
+        this.#loggingIn = null
+        if (!this.#closed) this.#send({ type: 'error', id, error: wireError(error) })
+      },
+    )
+  }
+
+  /** After a change of users: whoever is not who he was has to say so anew. What is under way is still answered. */
+  recheck(): void {
+    if (this.#trusted || this.#handler.stillHolds(this.#token)) return
+    this.#dismissed = true
+    this.#streams.end(DISMISSED)
+    this.onEnd()
+  }
+
+  #watch({ id, watch, credit }: DecodedRequest & { readonly type: 'watch' }): void {
+    const { draining, clock } = this.#host
+    this.#lastRequestMs = clock.now()
+    if (this.#streams.has(id)) throw new BalsaError('MALFORMED', `watch ${id} is under way already`)
+    if (!draining && !this.#dismissed) return this.#streams.open(id, watch, credit)
+    const error = wireError(
+      this.#dismissed ? DISMISSED : new BalsaError('STOPPED', 'this member is stopping', { hint: 'Ask another member.' }),
+    )
+    this.#send({ type: 'error', id, error })
+  }
+
+  #cancel(id: number): void {
+    this.#streams.cancel(id)
+    this.#longQueries.get(id)?.giveUp()
+  }
+
+  #request(request: MemberRequest): void {
+    const host = this.#host
+    const kind = requestKind(request)
+    const startMs = host.clock.now()
+    this.#lastRequestMs = startMs
+    this.#inFlight++
+    host.inFlight++
+    let answered = false
+    const answer = (given: MemberAnswer): void => {
+      if (answered) return
+      // Nobody had asked him who he is when he sent it.
+      const response =
+        this.#dismissed && isUnproved(given) ? ({ type: 'error', id: request.id, error: wireError(DISMISSED) } as const) : given
+      answered = true
+      if (request.type === 'query') this.#longQueries.delete(request.id)
+      this.#inFlight--
+      host.inFlight--
+      host.metrics.requests.increment({ type: kind, outcome: outcomeOf(response) })
+      host.metrics.requestDuration.observe((host.clock.now() - startMs) / 1000)
+      if (this.#closed) return
+      this.#send(this.#bounded(response))
+      this.#endIfDone()
+    }
+    const refusal = this.#refusal()
+    if (refusal !== null) return answer({ type: 'error', id: request.id, error: wireError(refusal) })
+    if (request.type !== 'query') return this.#handler.handle(request, answer, this)
+    const caller: WaitingClient = new WaitingClient(this, host.clock, () => {
+      if (answered) return
+      this.#longQueries.set(request.id, caller)
+      this.#send({ type: 'working', id: request.id })
+    })
+    this.#handler.handle(request, answer, caller)
+  }
+
+  #refusal(): BalsaError | null {
+    if (this.#dismissed) return DISMISSED
+    const { limits, inFlight, draining } = this.#host
+    if (draining) return new BalsaError('STOPPED', 'this member is stopping', { hint: 'Ask another member.' })
+    if (this.#inFlight > limits.maxInFlightPerConnection) {
+      return new BalsaError('OVERLOADED', `more than ${limits.maxInFlightPerConnection} requests wait on this connection`)
+    }
+    if (inFlight > limits.maxInFlight) return new BalsaError('OVERLOADED', `more than ${limits.maxInFlight} requests wait at this member`)
+    return null
+  }
+
+  /** A value that a slow reader would make the server keep is refused instead; answers to writes are small and never held back. */
+  #bounded(response: MemberAnswer): MemberAnswer {
+    if ((response.type !== 'value' && response.type !== 'answer') || this.#queuedBytes <= this.#host.limits.maxQueuedBytes) return response
+    const error = new BalsaError('OVERLOADED', 'answers wait for this connection to read them', {
+      hint: 'Read answers while sending requests.',
+    })
+    return { type: 'error', id: response.id, error: wireError(error) }
+  }
+
+  get #queuedBytes(): number {
+    return this.#stream.bufferedBytes + this.#writer.length
+  }
+
+  #send(response: ServerResponse): void {
+    writeResponse(this.#writer, response, this.#host.crc32)
+    if (this.#flushScheduled) return
+    this.#flushScheduled = true
+    this.#host.needsFlush(this)
+  }
+
+  /** Everything that was answered in this turn, in one write. */
+  flush(): void {
+    this.#flushScheduled = false
+    if (this.#closed || this.#writer.length === 0) return
+    const bytes = this.#writer.length > KEPT_BUFFER_BYTES ? this.#writer.detach() : this.#writer.take()
+    this.#host.metrics.clientBytesSent.increment({}, bytes.length)
+    this.#stream.write(bytes)
+    if (this.#stream.bufferedBytes > this.#host.limits.pauseAboveBytes) this.#throttle.hold()
+    else this.#streams.resume()
+  }
+
+  onDrain(): void {
+    this.#stuckSinceMs = null
+    if (this.#closed) return
+    this.#throttle.release()
+    this.#streams.resume()
+  }
+
+  /** Says what was wrong, then ends the connection: nothing that follows can be trusted. */
+  #protocolError(error: unknown, id: number): void {
+    if (!(error instanceof BalsaError) || error.family !== 'refused') throw error
+    this.#send({ type: 'error', id, error: wireError(error) })
+    this.flush()
+    this.#cut(error.code === 'VERSION_MISMATCH' ? 'version' : 'malformed', error.message)
+  }
+
+  /** Cuts the connection when it is over one of its times. */
+  sweep(nowMs: number): void {
+    if (this.#closed) return
+    // Not every stream reports that it has drained.
+    if (this.#stream.bufferedBytes === 0) this.onDrain()
+    this.#streams.progress()
+    if (this.#trusted) return
+    const { limits } = this.#host
+    const cut = (reason: CutReason, detail: string): void => this.#cut(reason, detail)
+    if (!this.#welcomed && nowMs - this.#openedMs >= limits.handshakeTimeoutMs) return cut('handshakeTimeout', 'no handshake in time')
+    if (this.#partialSinceMs !== null && nowMs - this.#partialSinceMs >= limits.frameTimeoutMs && !this.#throttle.isPaused) {
+      return cut('frameTimeout', 'a frame did not become whole in time')
+    }
+    if (this.#isStuck(nowMs)) return cut('slowReader', `${this.#stream.bufferedBytes} bytes of answers were not read in time`)
+    if (this.#inFlight + this.#streams.size === 0 && nowMs - this.#lastRequestMs >= limits.idleTimeoutMs)
+      cut('idle', 'no request for a long time')
+  }
+
+  #isStuck(nowMs: number): boolean {
+    const waiting = this.#stream.bufferedBytes
+    if (waiting === 0 || this.#stuckSinceMs === null || waiting < this.#stuckBytes) {
+      this.#stuckSinceMs = waiting === 0 ? null : nowMs
+      this.#stuckBytes = waiting
+      return false
+    }
+    this.#stuckBytes = waiting
+    return nowMs - this.#stuckSinceMs >= this.#host.limits.slowReaderTimeoutMs
+  }
+
+  /** The other side sends nothing more; what it asked for is still answered. */
+  onEnd(): void {
+    this.#ending = true
+    this.#endIfDone()
+  }
+
+  #endIfDone(): void {
+    if (this.#ending && this.#inFlight === 0 && !this.#throttle.hasBacklog) this.end()
+  }
+
+  /** Sends what is left and closes. */
+  end(): void {
+    if (this.#closed) return
+    this.flush()
+    this.#closed = true
+    this.#stream.close()
+  }
+
+  #cut(reason: CutReason, detail: string): void {
+    this.#host.metrics.connectionsCut.increment({ reason })
+    this.#host.logger.debug({ remote: this.#address, reason, detail }, 'closed a client connection')
+    if (reason === 'malformed' || reason === 'version' || this.#stream.destroy === undefined) {
+      this.#linger ??= this.#host.clock.setTimer(LINGER_MS, () => this.#stream.destroy?.())
+      return this.end()
+    }
+    this.#closed = true
+    this.#stream.destroy()
+  }
+
+  onClose(): void {
+    this.#closed = true
+    this.#linger?.cancel()
+    this.#loggingIn?.abort()
+    this.#streams.close()
+    this.#host.partialFrames.hold(this, 0)
+    this.#host.closed(this)
+  }
+}
+
+const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
+
+/** 132 bits. The challenge must be unpredictable, so a real member needs a cryptographic `Random`. */
+const drawChallenge = (random: Random): string =>
+  Array.from({ length: 22 }, () => BASE64URL.charAt(Math.floor(random.next() * BASE64URL.length))).join('')

@@ -1,0 +1,30 @@
+import type { Credentials, DecodedRequest, QueryCaller, ServerResponse, WatchService, Welcome } from '@balsa/kv'
+
+/** A request that gets exactly one response. */
+export type MemberRequest = Extract<DecodedRequest, { readonly type: 'get' | 'query' | 'write' | 'status' | 'admin' }>
+export type MemberAnswer = Extract<ServerResponse, { readonly type: 'value' | 'answer' | 'result' | 'status' | 'admin' | 'error' }>
+
+export interface MemberWatches extends WatchService {
+  /** Without a leader the member's state grows stale, and its watchers cannot tell. */
+  hasLeader(): boolean
+}
+
+/** The handler for an authenticated client, and a token with which it can authenticate again. The token is empty for anonymous clients. */
+export interface Admission {
+  readonly handler: RequestHandler
+  readonly token: string
+}
+
+/** Serves the requests of one principal. */
+export interface RequestHandler {
+  readonly watching: MemberWatches
+  greeting(): Pick<Welcome, 'clusterId' | 'memberId' | 'leaderAddress'>
+  /** Calls `answer` exactly once, possibly before it returns, and at the latest after the request timeout. */
+  handle(request: MemberRequest, answer: (answer: MemberAnswer) => void, caller?: QueryCaller): void
+  /** Authenticates by the common name of a verified certificate; empty for none. */
+  admit(certificateName: string): Admission
+  /** Authenticates by password or token; see `Authenticator.login`. */
+  login(credentials: Credentials, challenge: string, from: string, signal: AbortSignal): Promise<Admission>
+  /** See `Authenticator.stillHolds`. */
+  stillHolds(token: string): boolean
+}

@@ -1,0 +1,221 @@
+import {
+  clientAnswer,
+  type ClientQuery,
+  type ClientQueryAnswer,
+  type Command,
+  type CommandResult,
+  type Credentials,
+  type Guard,
+  keyRefusal,
+  MAX_MEMBER_FRAME_BYTES,
+  MAX_PAGE_BYTES,
+  outcomeBytes,
+  type Principal,
+  type QueryCaller,
+  rangeRefusal,
+  type ReadMode,
+  type Refusal,
+  refusalError,
+  refusalOf,
+  wireError,
+  type WriteRequest,
+} from '@balsa/kv'
+import { BalsaError, type Clock } from '@balsa/raft'
+import type { AdminRouter } from '../admin/admin-router.js'
+import type { Authenticator } from '../ports/authenticator.js'
+import { GuardedStore } from '../store/guarded-store.js'
+import type { MemberStore, ReadOptions } from '../store/member-store.js'
+import { excessOfTxn, type RequestLimits } from '../store/request-limits.js'
+import type { Admission, MemberAnswer, MemberRequest, MemberWatches, RequestHandler } from './handler.js'
+import type { Forwarding, Redirects } from './redirects.js'
+
+export interface MemberRequestsOptions {
+  /** Without authorization. */
+  readonly store: MemberStore
+  readonly guard: Guard
+  readonly authenticator: Authenticator
+  readonly admin: Pick<AdminRouter, 'call'>
+  readonly redirects: Redirects
+  readonly clock: Clock
+  /** After this time a request fails with DEADLINE (refused) or OUTCOME_UNKNOWN. */
+  readonly requestTimeoutMs: number
+  readonly requestLimits: RequestLimits
+  /** Replaces the member ids in a message with names. */
+  readonly withNames: (text: string) => string
+}
+
+/** On whose behalf a handler works. */
+export interface HandlerOptions {
+  /** A user name, '' for the member's own unrestricted rights, or null (default) for an anonymous client. */
+  readonly principal?: Principal
+  /** Default 'fallback'. */
+  readonly forwarding?: Forwarding
+  /** The caller is another member. Its commands already name their user, and go into the log unchanged. */
+  readonly isRelay?: boolean
+}
+
+/** A member knows the leader by itself, and its requests must not travel in a circle. */
+export const RELAY: HandlerOptions = { principal: '', forwarding: 'never', isRelay: true }
+
+type Answer = (answer: MemberAnswer) => void
+
+const ELSEWHERE_HINT = "This member does not know the leader's client address. List all members in the endpoints."
+
+/** Translates requests of the native protocol into calls of the store and the admin router. */
+export class MemberRequests implements RequestHandler {
+  readonly watching: MemberWatches
+  readonly #options: MemberRequestsOptions
+  readonly #principal: Principal
+  readonly #forwarding: Forwarding
+  readonly #store: MemberStore
+
+  constructor(options: MemberRequestsOptions, { principal = null, forwarding = 'fallback', isRelay = false }: HandlerOptions = {}) {
+    this.#options = options
+    this.#principal = principal
+    this.#forwarding = forwarding
+    const store = isRelay ? options.store : new GuardedStore({ ...options, principal, limits: options.requestLimits })
+    this.#store = store
+    this.watching = {
+      watches: store.watches,
+      barrier: async (fresh) => {
+        await store.readWithAge({ type: 'stats' }, { consistency: fresh ? 'linearizable' : 'stale', untilMs: this.#deadline() })
+      },
+      hasLeader: () => store.status().leaderId !== null,
+    }
+  }
+
+  greeting(): ReturnType<RequestHandler['greeting']> {
+    const { clusterId, memberId, leaderAddress } = this.#store.status()
+    return { clusterId, memberId, leaderAddress }
+  }
+
+  admit(certificateName: string): Admission {
+    const token = this.#options.authenticator.tokenOfCertificate(certificateName)
+    return token === '' ? { token, handler: this } : this.#admission(certificateName, token)
+  }
+
+  async login(credentials: Credentials, challenge: string, from: string, signal: AbortSignal): Promise<Admission> {
+    const token = await this.#options.authenticator.login(credentials, challenge, from, signal)
+    // The user may have changed during the await.
+    if (token !== '' && !this.stillHolds(token)) throw refusalError('UNAUTHENTICATED')
+    return this.#admission(credentials.user, token)
+  }
+
+  #admission(user: string, token: string): Admission {
+    // While authentication is disabled, a login proves nothing.
+    const principal = token === '' ? null : user
+    return { token, handler: new MemberRequests(this.#options, principal === '' ? RELAY : { principal, forwarding: this.#forwarding }) }
+  }
+
+  stillHolds(token: string): boolean {
+    return this.#options.authenticator.stillHolds(token)
+  }
+
+  handle(request: MemberRequest, answer: Answer, caller?: QueryCaller): void {
+    const { id } = request
+    const fail = (error: unknown): void => answer(this.#failure(id, error))
+    switch (request.type) {
+      case 'get':
+        return this.#get(request, answer, fail)
+      case 'query':
+        return void this.#query(request, caller).then(answer, fail)
+      case 'write':
+        return void this.#write(request, caller).then((result) => answer({ type: 'result', id, result }), fail)
+      case 'status':
+        return answer({ type: 'status', id, status: this.#store.status() })
+      case 'admin': {
+        const call = { untilMs: this.#deadline(), forward: this.#options.redirects.shouldForward(this.#forwarding, caller) }
+        this.#options.admin.call(request.admin, call, this.#principal).then((admin) => answer({ type: 'admin', id, admin }), fail)
+      }
+    }
+  }
+
+  #deadline(): number {
+    return this.#options.clock.now() + this.#options.requestTimeoutMs
+  }
+
+  #readOptions({ consistency, maxStaleMs }: ReadMode): ReadOptions {
+    return { untilMs: this.#deadline(), consistency, ...(maxStaleMs === undefined ? {} : { maxStaleMs }) }
+  }
+
+  #failure(id: number, error: unknown): MemberAnswer {
+    const { redirects, withNames } = this.#options
+    const wire = wireError(redirects.withLeaderAddress(error))
+    const hint = wire.code === 'NOT_LEADER' && wire.leaderAddress === '' ? ELSEWHERE_HINT : wire.hint
+    return { type: 'error', id, error: { ...wire, message: withNames(wire.message), hint } }
+  }
+
+  #get(request: MemberRequest & { readonly type: 'get' }, answer: Answer, fail: (error: unknown) => void): void {
+    const { id, key } = request
+    const refusal = asError(keyRefusal(key))
+    if (refusal !== null) return fail(refusal)
+    // The key is a view of the received bytes, which stay unchanged until the store has read it.
+    this.#store
+      .readWithAge({ type: 'get', key }, this.#readOptions(request))
+      .then(({ answer: { revision, record }, ageMs }) => answer({ type: 'value', id, revision, ageMs, record }), fail)
+  }
+
+  async #query(request: MemberRequest & { readonly type: 'query' }, caller: QueryCaller | undefined): Promise<MemberAnswer> {
+    const refusal = queryRefusal(request.query, this.#options.requestLimits)
+    if (refusal !== null) throw refusal
+    const query = { ...withinFrame(request.query), caller }
+    const { answer, ageMs } = await this.#store.readWithAge(query, this.#readOptions(request))
+    return { type: 'answer', id: request.id, ageMs, answer: sendable(await clientAnswer(answer)) }
+  }
+
+  #write({ command, parsed }: WriteRequest, caller: QueryCaller | undefined): Promise<CommandResult> {
+    const refusal = asError(refusalOf(parsed)) ?? this.#impersonation(parsed)
+    if (refusal !== null) return Promise.reject(refusal)
+    const forward = this.#options.redirects.shouldForward(this.#forwarding, caller)
+    return this.#store.execute(parsed, { untilMs: this.#deadline(), forward, encoded: command })
+  }
+
+  /** Only members may name the user of a command. */
+  #impersonation({ type, user }: Command): BalsaError | null {
+    if (type === 'space') return new BalsaError('INVALID', 'write rejected: the space command is internal')
+    if (user === undefined || this.#principal === '') return null
+    if (this.#options.guard.authorizer.enabled) return new BalsaError('INVALID', 'write rejected: only members may write for another user')
+    // The sender is probably a member that has already applied the command that enables authentication.
+    return new BalsaError('UNAVAILABLE', 'authentication is not enabled on this member yet', { hint: 'Retry shortly.' })
+  }
+}
+
+const asError = (refusal: Refusal | null): BalsaError | null => (refusal === null ? null : new BalsaError(refusal.code, refusal.message))
+
+function queryRefusal(query: ClientQuery, limits: RequestLimits): BalsaError | null {
+  if (query.type === 'range') return asError(rangeRefusal(query.request))
+  return query.type === 'txn' ? excessOfTxn(query.txn, limits) : null
+}
+
+/** Nothing is gathered that cannot be sent. */
+function withinFrame(query: ClientQuery): ClientQuery {
+  if (query.type === 'range') return { ...query, maxBytes: Math.min(query.maxBytes, MAX_PAGE_BYTES) }
+  if (query.type !== 'txn') return query
+  let all = 0
+  return { ...query, found: (bytes) => requireSendable((all += bytes)) }
+}
+
+/** An entry costs so much beside its key and value, at most. */
+const ENTRY_BYTES = 48
+
+/** Answers in the order of keys are cut into pages; what cannot be cut must fit as it is: TOO_LARGE. */
+function sendable(answer: ClientQueryAnswer): ClientQueryAnswer {
+  requireSendable(sizeOf(answer))
+  return answer
+}
+
+function requireSendable(bytes: number): void {
+  if (bytes < MAX_MEMBER_FRAME_BYTES - ENTRY_BYTES) return
+  throw new BalsaError('TOO_LARGE', `the answer has ${bytes} bytes or more, and cannot be given in parts`, {
+    hint: 'Set a limit, or read in the order of the keys.',
+  })
+}
+
+function sizeOf(answer: ClientQueryAnswer): number {
+  if (answer.type === 'leases') return 8 * answer.leases.length
+  let bytes = 0
+  if (answer.type === 'txn') bytes += answer.outcome === null ? 0 : outcomeBytes(answer.outcome)
+  if (answer.type === 'range') for (const { key, value } of answer.result?.entries ?? []) bytes += key.length + value.length + ENTRY_BYTES
+  if (answer.type === 'lease') for (const key of answer.lease?.keys ?? []) bytes += key.length + 4
+  return bytes
+}

@@ -1,0 +1,119 @@
+import { ServerConnection } from '@balsa/client'
+import type { AdminRequest, StoreAnswer } from '@balsa/kv'
+import { BalsaError, type Clock, type Crc32, type Dialer, formatId, type Timer } from '@balsa/raft'
+import type { Authenticator } from '../ports/authenticator.js'
+
+export interface LegacyLinkOptions {
+  readonly dialer: Dialer
+  readonly clock: Clock
+  readonly crc32: Crc32
+  readonly authenticator: Pick<Authenticator, 'memberCredentials'>
+  readonly clusterId: number
+}
+
+/** What one member asks of another. */
+export type PeerRequest =
+  | { readonly type: 'write'; readonly command: Uint8Array }
+  | { readonly type: 'admin'; readonly admin: AdminRequest }
+  | { readonly type: 'status' }
+
+const CONNECT_TIMEOUT_MS = 2000
+/** A former leader that is alive learns of its successor within this time, and reports the outcome of its pending requests. */
+const FORMER_LEADER_GRACE_MS = 1000
+const MAX_BUFFERED_BYTES = 64 * 1024 * 1024
+
+interface Link {
+  readonly connection: ServerConnection
+  pending: number
+  /** Takes no new requests, and closes after the last response. */
+  retired: boolean
+}
+
+/** Calls members at their client port. Release 0.1.0 takes no requests over the peer link, so a rolling upgrade needs this route. */
+export class LegacyLink {
+  readonly #options: LegacyLinkOptions
+  readonly #links = new Set<Link>()
+  #graceTimer: Timer | null = null
+  #closed = false
+
+  constructor(options: LegacyLinkOptions) {
+    this.#options = options
+  }
+
+  /** One attempt. Refused: the member's own refusals, UNAVAILABLE, CLUSTER_MISMATCH, DEADLINE, STOPPED. Otherwise the outcome is unknown. */
+  request(address: string, request: PeerRequest, untilMs: number): Promise<StoreAnswer> {
+    if (this.#closed) return Promise.reject(new BalsaError('STOPPED', 'this member is stopping'))
+    const { clock } = this.#options
+    const link = this.#linkTo(address)
+    link.pending += 1
+    let timer: Timer | undefined
+    return new Promise<StoreAnswer>((resolve, reject) => {
+      const sent = link.connection.request(request, { onAnswer: resolve, onError: (error) => reject(asRetryable(error)) })
+      timer = clock.setTimer(untilMs - clock.now(), () => {
+        const code = sent.cancel() ? 'DEADLINE' : 'OUTCOME_UNKNOWN'
+        reject(new BalsaError(code, `${request.type} request to the member at ${address} timed out`))
+      })
+    }).finally(() => {
+      timer?.cancel()
+      link.pending -= 1
+      closeIfUnused(link)
+    })
+  }
+
+  /** Makes later requests open new connections and log in again. */
+  retire(): void {
+    for (const link of [...this.#links]) {
+      link.retired = true
+      closeIfUnused(link)
+    }
+  }
+
+  /** Fails the requests that still wait for a former leader. Its host may be gone, and nothing else would end them before their deadline. */
+  leaderChanged(leaderAddress: () => string): void {
+    if (this.#links.size === 0) return
+    this.#graceTimer?.cancel()
+    this.#graceTimer = this.#options.clock.setTimer(FORMER_LEADER_GRACE_MS, () => {
+      const current = leaderAddress()
+      if (current === '') return
+      for (const { connection } of [...this.#links]) if (connection.endpoint !== current) connection.close('the leader has changed')
+    })
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#graceTimer?.cancel()
+    for (const { connection } of [...this.#links]) connection.close('this member is stopping')
+  }
+
+  #linkTo(address: string): Link {
+    for (const link of this.#links) if (!link.retired && link.connection.endpoint === address && link.connection.usable) return link
+    const { dialer, clock, crc32, clusterId, authenticator } = this.#options
+    const connection = new ServerConnection({
+      endpoint: address,
+      dialer,
+      clock,
+      crc32,
+      connectTimeoutMs: CONNECT_TIMEOUT_MS,
+      maxBufferedBytes: MAX_BUFFERED_BYTES,
+      credentials: (challenge) => authenticator.memberCredentials(address, challenge),
+      onWelcome: (welcome) => {
+        if (welcome.clusterId !== clusterId)
+          throw new BalsaError('CLUSTER_MISMATCH', `${address} belongs to cluster ${formatId(welcome.clusterId)}`)
+      },
+      onClosed: () => void this.#links.delete(link),
+    })
+    const link: Link = { connection, pending: 0, retired: false }
+    this.#links.add(link)
+    return link
+  }
+}
+
+function closeIfUnused({ retired, pending, connection }: Link): void {
+  if (retired && pending === 0) connection.close('the connection is no longer used')
+}
+
+/** A member's login fails only while one of the two members has not applied the latest authentication change. */
+const asRetryable = (error: BalsaError): BalsaError =>
+  error.code === 'UNAUTHENTICATED'
+    ? new BalsaError('UNAVAILABLE', `an authentication change has not reached all members yet: ${error.message}`, { cause: error })
+    : error

@@ -1,0 +1,24 @@
+import { type Credentials, type Guard, refusalError } from '@balsa/kv'
+
+/** Establishes who a client is. What that user may do is decided by the replicated state. */
+export interface Authenticator {
+  /**
+   * Resolves to a token, which is empty while authentication is disabled. The user '' is another member. `from` is the client's
+   * address, and `signal` is aborted when it disconnects. Rejects with UNAUTHENTICATED or another refusal.
+   */
+  login(credentials: Credentials, challenge: string, from: string, signal: AbortSignal): Promise<string>
+  /** A token for the user that a verified client certificate names. Empty if there is no such user or authentication is disabled. */
+  tokenOfCertificate(name: string): string
+  /** Whether a connection that authenticated with `token` may continue. An anonymous connection has the empty token. */
+  stillHolds(token: string): boolean
+  /** The credentials with which this member logs in at the client port of a 0.1.0 member. */
+  memberCredentials(address: string, challenge: string): Credentials
+}
+
+/** The default: accepts every client while authentication is disabled, and none once it is enabled. */
+export const anonymousOnly = (guard: Guard): Authenticator => ({
+  login: () => (guard.authorizer.enabled ? Promise.reject(refusalError('UNAUTHENTICATED')) : Promise.resolve('')),
+  tokenOfCertificate: () => '',
+  stillHolds: () => !guard.authorizer.enabled,
+  memberCredentials: () => ({ user: '', password: '', token: '' }),
+})

@@ -1,0 +1,82 @@
+import { Client } from '@balsa/client'
+import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine } from '@balsa/kv'
+import {
+  asMemberId,
+  crc32,
+  DurableStorage,
+  foundingConfiguration,
+  invariant,
+  ManualClock,
+  MemoryFileSystem,
+  MemoryNetwork,
+  MemoryStreams,
+  Replica,
+  SeededRandom,
+} from '@balsa/raft'
+import { MemberService } from './member-service.js'
+import type { KvReplica } from './service-options.js'
+import type { StoreCallOptions } from './store/member-store.js'
+
+export interface TestMember {
+  readonly service: MemberService
+  readonly replica: KvReplica
+  readonly machine: KvStateMachine
+}
+
+const describe = (id: number) => ({ id: asMemberId(id), name: `n${id}`, address: `peer:${id}`, clientAddress: `client:${id}` })
+
+/** Services on real replicas, with in-memory disks and network, in virtual time. */
+export class ServiceCluster {
+  readonly clock = new ManualClock()
+  readonly random = new SeededRandom(1)
+  readonly network = new MemoryNetwork(this.clock, this.random.fork(), { minDelayMs: 1, maxDelayMs: 3 })
+  readonly streams = new MemoryStreams(this.clock, this.random.fork(), { delayMs: 1 })
+  readonly members: TestMember[] = []
+
+  static async start(): Promise<ServiceCluster> {
+    const cluster = new ServiceCluster()
+    for (const id of [1, 2, 3]) await cluster.open(id, [1, 2, 3])
+    await cluster.run(Promise.all(cluster.members.map(({ service }) => service.whenReady())))
+    return cluster
+  }
+
+  async open(number: number, initialMembers: readonly number[]): Promise<TestMember> {
+    const { clock, random } = this
+    const { id, clientAddress } = describe(number)
+    const storage = await DurableStorage.open({
+      fileSystem: new MemoryFileSystem(),
+      directory: '/data',
+      crc32,
+      identity: { clusterId: 7, memberId: id },
+      incarnation: id,
+      initialConfiguration: foundingConfiguration(initialMembers.map(describe)),
+    })
+    const machine = new KvStateMachine({ clock })
+    const ports = { clock, random, storage, transport: this.network.transport(id) }
+    const replica = await Replica.open<CommandResult, KvQuery, KvAnswer>({ id, ...ports, stateMachine: machine })
+    const service = new MemberService({ replica, machine, clock, random, crc32, clusterId: 7, dialer: this.streams.dialer() })
+    this.streams.listen(clientAddress, (connection) => service.accept(connection))
+    const member = { service, replica, machine }
+    this.members.push(member)
+    return member
+  }
+
+  withRole(role: 'leader' | 'follower'): TestMember {
+    const member = this.members.find(({ replica }) => replica.role === role)
+    invariant(member !== undefined, 'a member has the role')
+    return member
+  }
+
+  clientOf({ replica }: TestMember): Client {
+    const { clock, random } = this
+    return Client.open({ endpoints: [`client:${replica.id}`], dialer: this.streams.dialer(), clock, random, crc32 })
+  }
+
+  get deadline(): StoreCallOptions {
+    return { untilMs: this.clock.now() + 5000 }
+  }
+
+  run<T>(work: Promise<T>): Promise<T> {
+    return this.clock.settled(work)
+  }
+}

@@ -1,0 +1,67 @@
+import type { CommandResult, KvAnswer, KvQuery, KvStateMachine } from '@balsa/kv'
+import { type Clock, type Crc32, DEFAULT_ELECTION_TIMEOUT_MS, type Dialer, type MemberId, type Random, type Replica } from '@balsa/raft'
+import type { AutoCompactionSetting } from './background/auto-compaction.js'
+import type { ClientLimits } from './native/client-limits.js'
+import { anonymousOnly, type Authenticator } from './ports/authenticator.js'
+import { type Logger, SILENT_LOGGER } from './ports/logger.js'
+import { NO_METRICS, type ServiceMetrics } from './ports/metrics.js'
+import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from './store/request-limits.js'
+
+export type KvReplica = Replica<CommandResult, KvQuery, KvAnswer>
+
+export interface ServiceOptions extends Partial<RequestLimits> {
+  readonly replica: KvReplica
+  /** The replica's state machine. */
+  readonly machine: KvStateMachine
+  readonly clock: Clock
+  /** Login challenges are drawn from it, so a real member needs a cryptographic source. */
+  readonly random: Random
+  readonly crc32: Crc32
+  readonly clusterId: number
+  /** The member's name and release, as reported by `status`. */
+  readonly name?: string
+  readonly version?: string
+  readonly authenticator?: Authenticator
+  readonly logger?: Logger
+  readonly metrics?: ServiceMetrics
+  /** This member's advertised client address. If empty, the one in the configuration counts. */
+  readonly clientAddress?: () => string
+  /** The client address that another member has announced. If empty, the one in the configuration counts. */
+  readonly peerClientAddress?: (id: MemberId) => string
+  /** Reaches the client ports of 0.1.0 members. Without it, nothing can be forwarded to such a member. */
+  readonly dialer?: Dialer | null
+  /** Default 5000. */
+  readonly requestTimeoutMs?: number
+  /** The replica's election timeout. */
+  readonly electionTimeoutMs?: number
+  readonly clientLimits?: Partial<ClientLimits>
+  /** Above this size on disk, writes that add data are refused with NO_SPACE. Default: no limit. */
+  readonly quotaBackendBytes?: number
+  readonly autoCompaction?: AutoCompactionSetting | null
+  /** The interval of the state hash comparison; null disables it. Default 5000. */
+  readonly divergenceCheckMs?: number | null
+  /** False disables all background duties, so that the service sends nothing unless it is called. Default true. */
+  readonly background?: boolean
+}
+
+export type ServiceSettings = Required<ServiceOptions>
+
+export const serviceSettings = (options: ServiceOptions): ServiceSettings => ({
+  ...DEFAULT_REQUEST_LIMITS,
+  name: '',
+  version: '',
+  authenticator: anonymousOnly(options.machine.guard),
+  logger: SILENT_LOGGER,
+  metrics: NO_METRICS,
+  clientAddress: () => '',
+  peerClientAddress: () => '',
+  dialer: null,
+  requestTimeoutMs: 5000,
+  electionTimeoutMs: DEFAULT_ELECTION_TIMEOUT_MS,
+  clientLimits: {},
+  quotaBackendBytes: Number.POSITIVE_INFINITY,
+  autoCompaction: null,
+  divergenceCheckMs: 5000,
+  background: true,
+  ...options,
+})

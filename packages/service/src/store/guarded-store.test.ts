@@ -1,0 +1,82 @@
+/** Whoever has proved himself, and what ends it. */
+import { type AuthChange, ROOT } from '@balsa/kv'
+import { beforeEach, expect, it } from 'vitest'
+import { DirectStore } from './direct-store.test-support.js'
+import { GuardedStore } from './guarded-store.js'
+
+const NONE = new Uint8Array(0)
+const call = { untilMs: 1000 }
+const KEYS = { key: Buffer.from('k'), rangeEnd: Buffer.from('l') }
+let store: DirectStore
+const change = (made: AuthChange) => store.execute({ type: 'auth', change: made, user: ROOT })
+const annsStore = () => new GuardedStore({ store, guard: store.machine.guard, principal: 'ann' })
+const watchOf = (guarded: GuardedStore) =>
+  guarded.watches.open({ ...KEYS, startRevision: 0, previous: false, noPut: false, noDelete: false }, () => undefined)
+
+beforeEach(async () => {
+  store = new DirectStore()
+  for (const user of [ROOT, 'ann']) await change({ type: 'addUser', user, passwordHash: NONE })
+  await change({ type: 'grantRole', user: ROOT, role: ROOT })
+  await change({ type: 'addRole', role: 'keys' })
+  await change({ type: 'grant', role: 'keys', permission: { ...KEYS, access: 'readWrite' } })
+  await change({ type: 'grantRole', user: 'ann', role: 'keys' })
+  await change({ type: 'enable', secret: new Uint8Array(32) })
+})
+
+it.each([
+  ['another secret of the members', [{ type: 'enable', secret: new Uint8Array(32).fill(1) }]],
+  ['another password', [{ type: 'setPassword', user: 'ann', passwordHash: NONE }]],
+  [
+    'another user of the same name',
+    [
+      { type: 'deleteUser', user: 'ann' },
+      { type: 'addUser', user: 'ann', passwordHash: NONE },
+      { type: 'grantRole', user: 'ann', role: 'keys' },
+    ],
+  ],
+] as const)('%s ends what was proved before: reads, writes, and watches that are open or are opened', async (_what, changes) => {
+  const guarded = annsStore()
+  const put = { type: 'put', stamp: null, key: Buffer.from('k1'), value: NONE } as const
+  const watch = watchOf(guarded)
+  expect(await guarded.execute(put, call)).toMatchObject({ type: 'written' })
+  expect(watch.pull(1000)).toMatchObject({ type: 'events' })
+  for (const made of changes) await change(made)
+  expect(watch.pull(1000)).toEqual({ type: 'refused', code: 'UNAUTHENTICATED' })
+  expect(watchOf(guarded).pull(1000)).toEqual({ type: 'refused', code: 'UNAUTHENTICATED' })
+  await expect(guarded.execute(put, call)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
+  await expect(guarded.readWithAge({ type: 'get', key: put.key }, { ...call, consistency: 'stale' })).rejects.toMatchObject({
+    code: 'UNAUTHENTICATED',
+  })
+  expect(await annsStore().execute(put, call)).toMatchObject({ type: 'written' })
+})
+
+it('a right that was granted at another member holds here, too, for whoever does not ask for an old state', async () => {
+  const key = Buffer.from('x')
+  const get = (consistency: 'linearizable' | 'stale') => annsStore().readWithAge({ type: 'get', key }, { ...call, consistency })
+  const grant = { type: 'grant', role: 'keys', permission: { key, rangeEnd: NONE, access: 'read' } } as const
+  store.late = [{ type: 'auth', change: grant, user: ROOT }]
+  await expect(get('stale')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+  expect(await get('linearizable')).toMatchObject({ answer: { record: null } })
+  await change({ type: 'revoke', role: 'keys', range: grant.permission })
+  await expect(get('linearizable')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+})
+
+it('what a member asks for somebody has that one’s rights, and only a member says for whom it asks', async () => {
+  const members = new GuardedStore({ store, guard: store.machine.guard, principal: '' })
+  const put = { type: 'put', stamp: null, key: Buffer.from('secret'), value: NONE } as const
+  expect(await members.execute({ ...put, user: 'ann' }, call)).toMatchObject({ code: 'PERMISSION_DENIED' })
+  expect(await annsStore().execute({ ...put, user: ROOT }, call)).toMatchObject({ code: 'PERMISSION_DENIED' })
+  expect(await members.execute(put, call)).toMatchObject({ type: 'written' })
+})
+
+it('a watch that is refused looks at nothing: its position would tell when keys were written', async () => {
+  const stranger = new GuardedStore({ store, guard: store.machine.guard, principal: null })
+  const [never, noLonger] = [watchOf(stranger), watchOf(annsStore())]
+  await change({ type: 'revoke', role: 'keys', range: KEYS })
+  expect(store.machine.watches.isAwaited).toBe(false)
+  await store.execute({ type: 'put', stamp: null, key: Buffer.from('other'), value: NONE, user: ROOT })
+  expect([never, noLonger].map(({ position, refusal }) => [position, refusal])).toEqual([
+    [0, 'UNAUTHENTICATED'],
+    [0, 'PERMISSION_DENIED'],
+  ])
+})

@@ -1,0 +1,171 @@
+import {
+  type AnswerOf,
+  type CommandResult,
+  encodeCommand,
+  type KvAnswer,
+  type KvQuery,
+  type KvStateMachine,
+  type MemberStatus,
+  type RangeQuery,
+  type RangeRequest,
+  type WatchHub,
+} from '@balsa/kv'
+import { type AgedAnswer, BalsaError, type Clock, invariant, type MemberId, type Replica } from '@balsa/raft'
+import type { PeerClient } from '../peers/peer-client.js'
+import type { ServiceMetrics } from '../ports/metrics.js'
+import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
+import { overloaded, type WriteAdmission } from './write-admission.js'
+
+export interface ReplicaStoreOptions {
+  readonly clusterId: number
+  readonly replica: Pick<Replica<CommandResult, KvQuery, KvAnswer>, 'id' | 'term' | 'leaderId' | 'readWithAge' | 'waitFor'>
+  readonly machine: Pick<KvStateMachine, 'watches' | 'revision'>
+  readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
+  readonly peers: Pick<PeerClient, 'write'>
+  readonly clock: Clock
+  readonly metrics: Pick<ServiceMetrics, 'proposals' | 'commitLatency'>
+  readonly status: () => MemberStatus
+}
+
+/** A range of at most this many entries, with nothing to count or sort, is read at once. Others are read in time slices. */
+const SMALL_RANGE_ENTRIES = 128
+const RETRY_DELAY_MS = 20
+/** Large writes wait at the leader and occupy request slots of the connection. Half of the slots stay free for lease renewals. */
+const MAX_LARGE_RELAYED = 2048
+
+/** Refusals that clear up by themselves, so that a retry is safe and useful. */
+export const TRANSIENT: ReadonlySet<string> = new Set(['NOT_LEADER', 'NO_LEADER', 'TRANSFER_IN_PROGRESS', 'UNAVAILABLE', 'SUPERSEDED'])
+
+/** Reads from the replica, and routes writes to the log. It does not authorize: see GuardedStore. */
+export class ReplicaStore implements MemberStore {
+  readonly clusterId: number
+  readonly memberId: number
+  readonly watches: WatchHub
+  readonly #options: ReplicaStoreOptions
+  #largeRelayed = 0
+
+  constructor(options: ReplicaStoreOptions) {
+    this.#options = options
+    this.clusterId = options.clusterId
+    this.memberId = options.replica.id
+    this.watches = options.machine.watches
+  }
+
+  term(): number {
+    return this.#options.replica.term
+  }
+
+  revision(): number {
+    return this.#options.machine.revision
+  }
+
+  status(): MemberStatus {
+    return this.#options.status()
+  }
+
+  readWithAge<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
+    if (options.patient === undefined) return this.#read(query, options)
+    const { patient, ...others } = options
+    return patient ? this.#readAcrossElections(query, others) : this.#read(query, others)
+  }
+
+  async #readAcrossElections<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
+    for (;;) {
+      try {
+        return await this.#read(query, options)
+      } catch (error) {
+        if (!isElection(error)) throw error
+        await this.#beforeRetry(error, options)
+      }
+    }
+  }
+
+  #read<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
+    const isQuick = query.type !== 'range' || isSmall(query.request)
+    const answer = isQuick ? this.#options.replica.readWithAge(query, options) : this.#scan(query, options)
+    return answer as Promise<AgedAnswer<AnswerOf<Q>>>
+  }
+
+  async #scan(query: RangeQuery, options: ReadOptions): Promise<AgedAnswer<KvAnswer>> {
+    const { answer, ageMs } = await this.#options.replica.readWithAge({ ...query, type: 'scan' }, options)
+    invariant(answer.type === 'scan', 'the state machine answers a scan with a scan')
+    return { answer: await answer.answer, ageMs }
+  }
+
+  execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult> {
+    try {
+      return this.#attempt(command, options.encoded ?? encodeCommand(command), options)
+    } catch (error) {
+      return rejected(error)
+    }
+  }
+
+  /** Adds only one promise to the replica's own: thousands of writes wait at a time, and the garbage collector copies what they hold. */
+  #attempt(command: ClientCommand, encoded: Uint8Array, options: WriteOptions): Promise<CommandResult> {
+    const { clock, metrics } = this.#options
+    const startMs = clock.now()
+    return this.#send(command, encoded, options).then(
+      ({ result }) => {
+        metrics.proposals.increment({ outcome: 'ok' })
+        metrics.commitLatency.observe((clock.now() - startMs) / 1000)
+        return result
+      },
+      async (error: unknown) => {
+        metrics.proposals.increment({ outcome: error instanceof BalsaError ? error.family : 'unknown' })
+        if (options.forward === false || !(error instanceof BalsaError) || !TRANSIENT.has(error.code)) throw error
+        await this.#beforeRetry(error, options)
+        return this.#attempt(command, encoded, options)
+      },
+    )
+  }
+
+  #send(command: ClientCommand, encoded: Uint8Array, { untilMs, forward = true }: WriteOptions): Promise<{ result: CommandResult }> {
+    const { replica, admission } = this.#options
+    const { id, leaderId } = replica
+    if (forward && leaderId !== null && leaderId !== id) return this.#relay(leaderId, command, encoded, untilMs)
+    return admission.propose(encoded, { untilMs }, command)
+  }
+
+  /** Has the leader run the write and return the result. */
+  async #relay(leaderId: MemberId, command: ClientCommand, encoded: Uint8Array, untilMs: number): Promise<{ result: CommandResult }> {
+    const { admission, peers, replica } = this.#options
+    const slots = admission.isCheap(command) ? 0 : 1
+    if (this.#largeRelayed + slots > MAX_LARGE_RELAYED) throw overloaded()
+    this.#largeRelayed += slots
+    const result = await peers.write(leaderId, encoded, { untilMs }).finally(() => (this.#largeRelayed -= slots))
+    // The caller's next local read must see the write. If catching up fails, the write has succeeded all the same.
+    if (!isVisibleAt(this.revision(), result)) await replica.readWithAge({ type: 'stats' }, { untilMs }).catch(() => undefined)
+    return { result }
+  }
+
+  /** Rejects with DEADLINE when no time is left. */
+  async #beforeRetry(reason: BalsaError, { untilMs }: StoreCallOptions): Promise<void> {
+    const { replica, clock } = this.#options
+    const leftMs = untilMs - clock.now()
+    if (leftMs <= 0) throw new BalsaError('DEADLINE', `no leader accepted the request in time: ${reason.message}`, { cause: reason })
+    if (reason.code === 'NO_LEADER') return replica.waitFor('leader-known', { untilMs })
+    await new Promise<void>((resolve) => void clock.setTimer(Math.min(RETRY_DELAY_MS, leftMs), resolve))
+  }
+}
+
+/** A compaction has no revision of its own by which to tell. */
+function isVisibleAt(revision: number, result: CommandResult): boolean {
+  if (result.type === 'written') return result.metadata.modRevision <= revision
+  return result.type !== 'compacted' && !('revision' in result && result.revision > revision)
+}
+
+/** Whether a read was refused only because of a leader election. */
+export const isElection = (error: unknown): error is BalsaError =>
+  error instanceof BalsaError && (error.code === 'NO_LEADER' || error.code === 'NOT_LEADER')
+
+function isSmall(request: RangeRequest): boolean {
+  if (request.rangeEnd.length === 0) return true
+  const { limit, counted, countOnly, sortTarget, revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
+  const filtered = minModRevision > 0 || maxModRevision > 0 || minCreateRevision > 0 || maxCreateRevision > 0
+  const bounded = limit > 0 && limit <= SMALL_RANGE_ENTRIES
+  return bounded && !counted && !countOnly && sortTarget === 'key' && revision === 0 && !filtered
+}
+
+const rejected = async (error: unknown): Promise<never> => {
+  throw error
+}
