@@ -1,6 +1,6 @@
 import { crc32, dialerFor, NodeFileSystem } from '@balsa/host'
 import type { Credentials, MemberStatus } from '@balsa/kv'
-import { BalsaError, type MemberId, type Timer } from '@balsa/raft'
+import type { BalsaError, MemberId, Timer } from '@balsa/raft'
 import { DEFAULT_CLIENT_LIMITS, type Divergence, type KvReplica, MemberService, type MemberStore, type Readiness } from '@balsa/service'
 import { Doorkeeper } from '../auth/doorkeeper.js'
 import { formatId } from '../base/ids.js'

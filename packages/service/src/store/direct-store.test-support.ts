@@ -1,5 +1,5 @@
 import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine, type MemberStatus } from '@balsa/kv'
-import { type AgedAnswer, asIndex, asTerm } from '@balsa/raft'
+import { type AgedAnswer, asIndex, asTerm, invariant } from '@balsa/raft'
 import type { ClientCommand, MemberStore, ReadOptions } from './member-store.js'
 
 /** A store without consensus: commands are applied at once. */
@@ -21,6 +21,8 @@ export class DirectStore implements MemberStore {
 
   async execute(command: ClientCommand): Promise<CommandResult> {
     const entry = { index: asIndex(this.machine.appliedIndex + 1), term: asTerm(1), timeMs: 1, command: encodeCommand(command) }
-    return this.machine.applyAtOnce([entry])[0] as CommandResult
+    const [result] = this.machine.applyAtOnce([entry])
+    invariant(result !== undefined, 'every command has a result')
+    return result
   }
 }
