@@ -11,10 +11,11 @@ export const FLOORS: ReadonlyMap<string, number> = new Map([
   ['proto', 1],
   ['host', 2],
   ['client', 2],
-  ['server', 3],
-  ['sim', 3],
-  ['console', 4],
-  ['balsa', 5],
+  ['service', 3],
+  ['server', 4],
+  ['sim', 4],
+  ['console', 5],
+  ['balsa', 6],
 ])
 
 export interface Manifest {

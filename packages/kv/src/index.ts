@@ -65,6 +65,7 @@ export {
 export * from './protocol/index.js'
 export * from './model/result.js'
 export { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from './machine/snapshot-head.js'
+export { Scheduler, type SchedulerClock, type WorkClass } from './scheduling/scheduler.js'
 export { PULL_BYTES, TURN_BYTES, Turns } from './scheduling/turns.js'
 export { type WatchConnection, type WatchService, WatchStreams } from './serving/watch-streams.js'
 export * from './machine/maintenance.js'

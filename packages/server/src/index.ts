@@ -1,8 +1,8 @@
-export { type ClientLimits, DEFAULT_CLIENT_LIMITS } from './client-port/client-limits.js'
+export { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 export { DEFAULT_IDENTITY, memberNameFault, parseConfig, type ServerConfig, soleMember } from './config/config.js'
 export type { ClusterReport, MemberReport } from './api/console/cluster-view.js'
 export { describeFlags, environmentName, FLAG_NAMES, type FlagName } from './config/flags.js'
-export type { Readiness } from './listener/http.js'
+export type { Readiness } from '@balsa/service'
 export { clusterIdOf, drawId, formatId, type FoundingMember, memberIdOf, parseId } from './base/ids.js'
 export {
   createLogger,

@@ -76,9 +76,9 @@ export const clients = [
   {
     key: 'G7',
     title: 'a write that was handed to the leader is handed on again, whatever became of it',
-    patches: [['server/store/member-store', '!PASSING.has(error.code)', 'false']],
+    patches: [['service/store/replica-store', '!TRANSIENT.has(error.code)', 'false']],
     swarm: [],
-    tests: ['packages/server/src/store/member-store.test.ts'],
+    tests: ['packages/service/src/store/replica-store.test.ts'],
   },
   {
     key: 'G8',

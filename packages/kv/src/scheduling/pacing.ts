@@ -1,5 +1,5 @@
 import type { Clock } from '@balsa/raft'
-import { Turns } from './turns.js'
+import { Scheduler } from './scheduler.js'
 
 /**
  * Work before other work gets its turn: a share of the time that the others took since the last time, so that it comes to an end also when
@@ -12,14 +12,14 @@ const LONGEST_SLICE_MS = 4
 /** Works that take several turns of the event loop: one slice in each turn, however many are under way. */
 export class Pacing {
   readonly #clock: Clock | null
-  readonly #turns: Turns | null
+  readonly #scheduler: Scheduler | null
   /** What first steps have taken in this turn of the event loop. */
   #begunMs = 0
 
   /** Without a clock everything is done at once. */
   constructor(clock: Clock | null) {
     this.#clock = clock
-    this.#turns = clock === null ? null : new Turns(clock)
+    this.#scheduler = clock === null ? null : Scheduler.of(clock)
   }
 
   /** The first step of a piece of work, which does not wait for its turn. */
@@ -36,20 +36,20 @@ export class Pacing {
 
   /** Hundreds may begin in one turn. Null = there is time for another first step; else a turn to wait for. */
   turnToBegin(): Promise<void> | null {
-    return this.#turns === null || this.#begunMs < LONGEST_SLICE_MS ? null : this.#turns.next()
+    return this.#scheduler === null || this.#begunMs < LONGEST_SLICE_MS ? null : this.#scheduler.next('machine')
   }
 
   /** For one piece of work: answers a promise to wait for whenever a slice is over. */
   pacer(shortestMs: number = SHORTEST_SLICE_MS): () => Promise<void> | null {
     const clock = this.#clock
-    const turns = this.#turns
-    if (clock === null || turns === null) return () => null
+    const scheduler = this.#scheduler
+    if (clock === null || scheduler === null) return () => null
     let sliceStartMs = clock.now()
     let sliceMs = shortestMs
     return () => {
       const nowMs = clock.now()
       if (nowMs - sliceStartMs < sliceMs) return null
-      return turns.next().then(() => {
+      return scheduler.next('machine').then(() => {
         sliceStartMs = clock.now()
         sliceMs = Math.min(LONGEST_SLICE_MS, Math.max(shortestMs, SLICE_SHARE * (sliceStartMs - nowMs)))
       })

@@ -1,18 +1,7 @@
-import { BalsaError } from '@balsa/raft'
+import type { Logger } from '@balsa/service'
 import { pino } from 'pino'
 
-/** What Balsa asks of a logger: pino has this shape, and so has any object with these four methods. Fields first, then the message. */
-export interface Logger {
-  debug(fields: object, message: string): void
-  info(fields: object, message: string): void
-  warn(fields: object, message: string): void
-  error(fields: object, message: string): void
-}
-
-const ignore = (): void => undefined
-
-/** Says nothing: the default of the library. */
-export const SILENT_LOGGER: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+export { errorFields, type Logger, SILENT_LOGGER } from '@balsa/service'
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
@@ -49,20 +38,6 @@ export function createLogger(options: LoggerOptions): Logger {
     warn: (fields, message) => logger.warn(bounded(fields), bound(message)),
     error: (fields, message) => logger.error(bounded(fields), bound(message)),
   }
-}
-
-/** The loggable side of an error: never its properties, which may hold configuration or payloads. */
-export function errorFields(error: unknown): {
-  readonly code: string
-  readonly error: string
-  readonly hint?: string
-  readonly stack?: string
-} {
-  if (!(error instanceof Error)) return { code: 'UNKNOWN', error: String(error) }
-  if (!(error instanceof BalsaError))
-    return { code: 'UNKNOWN', error: error.message, ...(error.stack === undefined ? {} : { stack: error.stack }) }
-  const stack = error.code === 'INVARIANT' && error.stack !== undefined ? { stack: error.stack } : {}
-  return { code: error.code, error: error.message, ...(error.hint === undefined ? {} : { hint: error.hint }), ...stack }
 }
 
 const bound = (text: string): string => (text.length > MAX_TEXT ? `${text.slice(0, MAX_TEXT)}… (${text.length} characters)` : text)

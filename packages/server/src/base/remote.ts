@@ -1,6 +1,12 @@
 import type { Socket } from 'node:net'
 import { certificateNameOf } from '@balsa/host'
-import type { Remote } from '../transport/http2/stream.js'
+
+/** The client, as the transport knows it. */
+export interface Remote {
+  readonly address: string
+  /** Common name of the certificate that it has proved to have; empty: none. */
+  readonly certificateName: string
+}
 
 const IPV6_GROUPS = 8
 

@@ -1,7 +1,6 @@
 import { formatAddress, type HostPort, isLocalHost, parseAddress } from '@balsa/host'
 import { BalsaError, type Member, type MemberId } from '@balsa/raft'
-import type { AutoCompactionSetting } from '../member/auto-compaction.js'
-import type { ClientLimits } from '../client-port/client-limits.js'
+import type { AutoCompactionSetting, ClientLimits } from '@balsa/service'
 import { parseDuration } from './duration.js'
 import {
   booleanFlag,

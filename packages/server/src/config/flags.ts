@@ -1,7 +1,7 @@
 /** The flags of `balsad` as data: parsing, `--help` and the documents all come from this table. */
 import { DEFAULT_TXN_OPERATIONS, MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS } from '@balsa/kv'
 import { BalsaError, DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS, nearest } from '@balsa/raft'
-import { DEFAULT_CLIENT_LIMITS } from '../client-port/client-limits.js'
+import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 import { LOG_FORMATS, LOG_LEVELS } from '../base/logger.js'
 import { type ForeignFlag, foreignFlag, NEW_NAMES } from './foreign-flags.js'
 

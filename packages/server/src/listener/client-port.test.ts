@@ -1,13 +1,20 @@
 import type { Server } from 'node:http'
 import { crc32 } from '@balsa/host'
 import { type Credentials, encodeCommand, type KeyMetadata, KvStateMachine, type QueryCaller, wireError } from '@balsa/kv'
-import { BalsaError, CLIENT_MAGIC, ManualClock } from '@balsa/raft'
+import { BalsaError, CLIENT_MAGIC, ManualClock, SeededRandom } from '@balsa/raft'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../client-port/client-limits.js'
+import {
+  type Admission,
+  type ClientLimits,
+  DEFAULT_CLIENT_LIMITS,
+  type MemberAnswer,
+  type MemberRequest,
+  NativeServer,
+  type RequestHandler,
+  WORKING_EVERY_MS,
+} from '@balsa/service'
 import { ClientPort } from './client-port.js'
-import type { Admission, MemberAnswer, MemberRequest, RequestHandler } from '../client-port/client-session.js'
 import { createGrpcServer, type GrpcServer } from '../transport/grpc/grpc-server.js'
-import { WORKING_EVERY_MS } from '../client-port/waiting-client.js'
 import { createHttpServer } from './http.js'
 import { SILENT_LOGGER } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
@@ -80,18 +87,21 @@ let handler: ScriptedHandler
 let http: Server
 let grpc: GrpcServer
 let port: ClientPort
+let native: NativeServer
 let clients: RawClient[] = []
 
+const nativeServer = (limits: Partial<ClientLimits> = {}): NativeServer =>
+  new NativeServer({ clock, random: new SeededRandom(1), crc32, limits, metrics, logger: SILENT_LOGGER, handler })
+
 async function open(limits: Partial<ClientLimits> = {}): Promise<string> {
+  native = nativeServer({ ...LIMITS, ...limits })
   port = new ClientPort({
     listen: { host: '127.0.0.1', port: 0 },
     insecure: false,
     clock,
-    crc32,
-    limits: { ...LIMITS, ...limits },
     metrics,
     logger: SILENT_LOGGER,
-    handler,
+    native,
     grpc,
     http,
     httpInFlight: () => 0,
@@ -225,11 +235,11 @@ describe('the Balsa protocol', () => {
     const made = await client(await open(), 'balsa')
     made.send(frames(get(1), get(2), write(3)))
     await until(() => handler.waiting.length === 3)
-    expect(port.inFlight).toBe(3)
+    expect(native.inFlight).toBe(3)
     for (const { request, answer } of handler.waiting.splice(0).reverse()) answer(handler.answerTo(request))
     await made.until(() => made.responses.length === 4)
     expect(made.responses.slice(1).map((response) => 'id' in response && response.id)).toEqual([3, 2, 1])
-    expect(port.inFlight).toBe(0)
+    expect(native.inFlight).toBe(0)
   })
 
   it('answers what is under way to a client that has closed its side', async () => {
@@ -252,7 +262,7 @@ describe('the Balsa protocol', () => {
     await made.closed
     handler.releaseAll()
     await until(() => port.connections('balsa') === 0)
-    expect(port.inFlight).toBe(0)
+    expect(native.inFlight).toBe(0)
   })
 })
 
@@ -388,19 +398,19 @@ describe('limits', () => {
     const address = await open({ maxPartialBytes: 100_000 })
     const [one, two] = [await client(address, 'balsa'), await client(address, 'balsa')]
     one.send(header(1_000_000, 60_000))
-    await until(() => port.partialFrames.bytes >= 60_000)
+    await until(() => native.partialFrames.bytes >= 60_000)
     two.send(header(1_000_000, 60_000))
     await two.closed
     expect(cut('memory')).toBe(1)
     expect(one.isClosed).toBe(false)
-    await until(() => port.partialFrames.bytes < 100_000)
+    await until(() => native.partialFrames.bytes < 100_000)
   })
 
   it('cuts those instead who have held theirs for seconds', async () => {
     const address = await open({ maxPartialBytes: 100_000, frameTimeoutMs: 20_000 })
     const [silent, late] = [await client(address, 'balsa'), await client(address, 'balsa')]
     silent.send(header(1_000_000, 60_000))
-    await until(() => port.partialFrames.bytes >= 60_000)
+    await until(() => native.partialFrames.bytes >= 60_000)
     clock.advance(5000)
     late.send(header(1_000_000, 60_000))
     await Promise.race([silent.closed, late.closed])
@@ -411,11 +421,11 @@ describe('limits', () => {
     const made = await client(await open({ maxPartialBytes: 100_000 }), 'balsa')
     // Of somebody who is being cut.
     const other = { evict: () => undefined }
-    port.partialFrames.hold(other, 100_001)
+    native.partialFrames.hold(other, 100_001)
     made.send(frames(get(1)))
     await made.until(() => made.responses.length === 2)
     expect(cut('memory')).toBe(0)
-    port.partialFrames.hold(other, 0)
+    native.partialFrames.hold(other, 0)
   })
 
   it('refuses requests above those in flight of a connection, and of all, as OVERLOADED', async () => {
@@ -561,7 +571,7 @@ describe('a login', () => {
     unknown.send(frames(get(1)))
     while (handler.waiting.length === 0) await new Promise((resolve) => setImmediate(resolve))
     handler.hasUsers = true
-    port.recheck()
+    native.recheck()
     unknown.send(frames(get(2)))
     await unknown.until(() => unknown.responses.length === 2)
     expect(unknown.responses[1]).toMatchObject({ id: 2, type: 'error', error: { code: 'UNAVAILABLE' } })
@@ -579,7 +589,7 @@ it('whoever was not asked who he is when he sent something may say so, and send 
   handler.held = true
   unknown.send(frames(get(1), write(2)))
   while (handler.waiting.length < 2) await new Promise((resolve) => setImmediate(resolve))
-  port.recheck()
+  native.recheck()
   const [read, written] = handler.waiting
   read?.answer({ type: 'error', id: 1, error: wireError(new BalsaError('UNAUTHENTICATED', 'nobody knows who asks')) })
   written?.answer({ type: 'result', id: 2, result: { type: 'refused', code: 'UNAUTHENTICATED' } })
@@ -590,7 +600,7 @@ it('whoever was not asked who he is when he sent something may say so, and send 
 describe('listening', () => {
   it('refuses an address beyond loopback unless told that it is meant', async () => {
     const listen = { host: '0.0.0.0', port: 0 }
-    const options = { listen, clock, crc32, metrics, logger: SILENT_LOGGER, handler, grpc, http, httpInFlight: () => 0 }
+    const options = { listen, clock, metrics, logger: SILENT_LOGGER, native: nativeServer(), grpc, http, httpInFlight: () => 0 }
     port = new ClientPort({ ...options, insecure: false })
     await expect(port.listen()).rejects.toMatchObject({
       code: 'CONFIG',
@@ -607,10 +617,9 @@ describe('listening', () => {
       listen: { host: '127.0.0.1', port: Number(address.split(':')[1]) },
       insecure: false,
       clock,
-      crc32,
       metrics,
       logger: SILENT_LOGGER,
-      handler,
+      native,
       grpc,
       http,
       httpInFlight: () => 0,

@@ -1,7 +1,6 @@
 import type { Server as HttpServer } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import {
-  certificateNameOf,
   createTlsServer,
   formatAddress,
   type HostPort,
@@ -11,17 +10,13 @@ import {
   SOCKET_OPTIONS,
   type TlsSource,
 } from '@balsa/host'
-import { Turns } from '@balsa/kv'
-import { BalsaError, type Clock, type Crc32, type Timer } from '@balsa/raft'
-import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../client-port/client-limits.js'
-import { ClientSession, type RequestHandler, type SessionHost } from '../client-port/client-session.js'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { type ClientLimits, type ClientStream, type NativeServer, sweepEvery } from '@balsa/service'
 import type { GrpcServer } from '../transport/grpc/grpc-server.js'
 import { PREFACE } from '../transport/http2/frames.js'
 import type { Logger } from '../base/logger.js'
-import type { CutReason, MemberMetrics } from '../base/metrics/member-metrics.js'
-import { RequestMemory } from '../transport/request-memory.js'
-import { addressOf } from '../base/remote.js'
-import { sweepEvery } from '../base/sweeper.js'
+import type { MemberMetrics } from '../base/metrics/member-metrics.js'
+import { addressOf, remoteOf } from '../base/remote.js'
 
 /** How clients and a member prove to each other who they are. */
 export interface ClientTls {
@@ -37,11 +32,10 @@ export interface ClientPortOptions {
   /** Allows an address beyond loopback although anybody who reaches it gets in. */
   readonly insecure: boolean
   readonly clock: Clock
-  readonly crc32: Crc32
-  readonly limits?: Partial<ClientLimits>
   readonly metrics: MemberMetrics
   readonly logger: Logger
-  readonly handler: RequestHandler
+  /** Gets every connection of the native protocol, and has the limits. Closed with the port. */
+  readonly native: NativeServer
   /** Gets every connection that begins as HTTP/2 does. Closed with the port. */
   readonly grpc: Pick<GrpcServer, 'attach' | 'drain' | 'close'>
   /** Gets every connection that is neither that nor begins with the letters of the Balsa protocol. Closed with the port. */
@@ -57,8 +51,6 @@ const HTTP2_START = Buffer.from(PREFACE).subarray(0, 'PRI * HTTP/2.0'.length)
 /** How long a connection may take to take over the last answers before it is destroyed. */
 const LINGER_MS = 1000
 const REFUSED_TOLD_EVERY_MS = 60_000
-/** Watches of a member that knows no leader end after this time. */
-const LEADERLESS_MS = 3000
 
 type Kind = 'new' | 'balsa' | 'grpc' | 'http'
 
@@ -66,7 +58,6 @@ interface Client {
   readonly socket: Socket
   readonly sinceMs: number
   kind: Kind
-  session: ClientSession | null
 }
 
 /** `new`: too few bytes to tell. */
@@ -85,16 +76,10 @@ function kindOf(head: Buffer): Kind {
  * One TCP port for clients and operators: the first bytes of a connection tell the Balsa protocol, HTTP/2 and HTTP/1.1 from each other.
  * Nothing that a client does, sends or leaves undone may cost more than its limits.
  */
-export class ClientPort implements SessionHost {
+export class ClientPort {
   readonly clock: Clock
-  readonly crc32: Crc32
   readonly limits: ClientLimits
   readonly metrics: MemberMetrics
-  readonly handler: RequestHandler
-  readonly turns: Turns
-  readonly intakeTurns: Turns
-  inFlight = 0
-  readonly partialFrames: RequestMemory
   draining = false
   readonly #options: ClientPortOptions
   readonly #server: Server
@@ -102,9 +87,6 @@ export class ClientPort implements SessionHost {
   readonly #sockets = new Set<Socket>()
   readonly #clients = new Set<Client>()
   readonly #byAddress = new Map<string, number>()
-  #dirty: ClientSession[] = []
-  /** When this member was last seen to know a leader. */
-  #ledAtMs: number
   #toldOfRefusedMs = Number.NEGATIVE_INFINITY
   #sweeper: Timer | null = null
   #closing: Promise<void> | null = null
@@ -112,14 +94,8 @@ export class ClientPort implements SessionHost {
   constructor(options: ClientPortOptions) {
     this.#options = options
     this.clock = options.clock
-    this.crc32 = options.crc32
-    this.limits = { ...DEFAULT_CLIENT_LIMITS, ...options.limits }
-    this.partialFrames = new RequestMemory(this.limits.maxPartialBytes, options.clock)
+    this.limits = options.native.limits
     this.metrics = options.metrics
-    this.handler = options.handler
-    this.turns = new Turns(options.clock)
-    this.intakeTurns = new Turns(options.clock)
-    this.#ledAtMs = options.clock.now()
     this.#server = options.tls ? this.#tlsServer(options.tls) : this.#plainServer()
     // Before anything that TLS does: a connection too many costs no handshake.
     this.#server.prependListener('connection', (socket: Socket) => this.#admit(socket))
@@ -177,33 +153,14 @@ export class ClientPort implements SessionHost {
     return count
   }
 
-  needsFlush(session: ClientSession): void {
-    this.#dirty.push(session)
-    // Behind everything that this turn has already caused: answers that were settled together leave together.
-    if (this.#dirty.length === 1) process.nextTick(() => this.#flush())
-  }
-
-  cut(session: ClientSession, reason: CutReason, detail: string): void {
-    this.metrics.connectionsCut.increment({ reason })
-    this.#options.logger.debug({ remote: addressOf(session.socket), reason, detail }, 'client connection cut')
-    if (reason !== 'malformed' && reason !== 'version') return session.destroy()
-    session.end()
-    this.#linger(session.socket)
-  }
-
-  /** To be called after a change of users. */
-  recheck(): void {
-    for (const { session } of this.#clients) session?.recheck()
-  }
-
   /** Takes no connections and no requests any more, and waits until those under way are answered, or for `timeoutMs`. */
   async drain(timeoutMs: number): Promise<void> {
     this.draining = true
     this.#server.close()
     const untilMs = this.clock.now() + timeoutMs
-    this.#endWatches(new BalsaError('STOPPED', 'this member is stopping', { hint: 'Watch another member.' }))
+    this.#options.native.drain()
     const grpc = this.#options.grpc.drain(timeoutMs)
-    const waiting = (): number => this.inFlight + this.#options.httpInFlight()
+    const waiting = (): number => this.#options.native.inFlight + this.#options.httpInFlight()
     while (waiting() > 0 && this.clock.now() < untilMs) await new Promise<void>((resolve) => void this.clock.setTimer(5, resolve))
     await grpc
   }
@@ -218,10 +175,10 @@ export class ClientPort implements SessionHost {
     this.draining = true
     this.#sweeper?.cancel()
     const listener = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    const sockets = [...this.#clients].map(({ socket, session, kind }) => {
+    this.#options.native.close()
+    const sockets = [...this.#clients].map(({ socket, kind }) => {
       const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
-      if (session !== null) session.end()
-      else if (kind !== 'grpc') socket.destroy()
+      if (kind === 'new' || kind === 'http') socket.destroy()
       this.#linger(socket)
       return closed
     })
@@ -254,7 +211,7 @@ export class ClientPort implements SessionHost {
   #accept(socket: Socket): void {
     if (socket.destroyed) return
     if (this.#options.tls) this.#logErrors(socket)
-    const client: Client = { socket, sinceMs: this.clock.now(), kind: 'new', session: null }
+    const client: Client = { socket, sinceMs: this.clock.now(), kind: 'new' }
     this.#clients.add(client)
     socket.once('close', () => this.#clients.delete(client))
     this.#sniff(client)
@@ -298,9 +255,26 @@ export class ClientPort implements SessionHost {
     socket.on('data', onData)
   }
 
-  #openSession(client: Client, head: Uint8Array): void {
-    client.session = new ClientSession(client.socket, this, client.sinceMs, certificateNameOf(client.socket))
-    client.session.receive(head)
+  #openSession({ socket, sinceMs }: Client, head: Uint8Array): void {
+    const stream: ClientStream = {
+      write: (bytes) => socket.write(bytes),
+      get bufferedBytes() {
+        return socket.writableLength
+      },
+      pause: () => socket.pause(),
+      resume: () => socket.resume(),
+      destroy: () => socket.destroy(),
+      close: () => {
+        socket.destroySoon()
+        this.#linger(socket, this.limits.slowReaderTimeoutMs)
+      },
+    }
+    const session = this.#options.native.accept(stream, { ...remoteOf(socket), openedMs: sinceMs })
+    socket.on('data', (data: Uint8Array) => session.onData(data))
+    socket.on('drain', () => session.onDrain())
+    socket.on('end', () => session.onEnd())
+    socket.on('close', () => session.onClose('closed'))
+    session.onData(head)
   }
 
   #handToHttp(client: Client, head: Buffer): void {
@@ -310,39 +284,19 @@ export class ClientPort implements SessionHost {
     client.socket.resume()
   }
 
-  #flush(): void {
-    const dirty = this.#dirty
-    this.#dirty = []
-    for (const session of dirty) session.flush()
-  }
-
   #sweep(): void {
     const nowMs = this.clock.now()
-    this.#checkWatches(nowMs)
     for (const client of this.#clients) {
-      if (client.session !== null) client.session.sweep(nowMs)
-      else if (client.kind === 'new' && !client.socket.destroyed && nowMs - client.sinceMs >= this.limits.handshakeTimeoutMs) {
+      if (client.kind === 'new' && !client.socket.destroyed && nowMs - client.sinceMs >= this.limits.handshakeTimeoutMs) {
         this.metrics.connectionsCut.increment({ reason: 'handshakeTimeout' })
         client.socket.destroy()
       }
     }
   }
 
-  /** A member that is cut off hears of nothing: those who watch it go on elsewhere. */
-  #checkWatches(nowMs: number): void {
-    if (this.handler.watching.hasLeader()) this.#ledAtMs = nowMs
-    if (nowMs - this.#ledAtMs < LEADERLESS_MS) return
-    this.#ledAtMs = nowMs
-    this.#endWatches(new BalsaError('NO_LEADER', 'this member has not known a leader for long', { hint: 'Watch another member.' }))
-  }
-
-  #endWatches(error: BalsaError): void {
-    for (const { session } of this.#clients) session?.endWatches(error)
-  }
-
   /** A socket that was ended but whose peer takes nothing would stay for ever. */
-  #linger(socket: Socket): void {
-    const timer = this.clock.setTimer(LINGER_MS, () => socket.destroy())
+  #linger(socket: Socket, timeoutMs = LINGER_MS): void {
+    const timer = this.clock.setTimer(timeoutMs, () => socket.destroy())
     socket.once('close', () => timer.cancel())
   }
 }

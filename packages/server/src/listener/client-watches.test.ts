@@ -1,10 +1,9 @@
 import { crc32 } from '@balsa/host'
 import { encodeCommand, KvStateMachine, type WatchRequest } from '@balsa/kv'
-import { asIndex, asTerm, BalsaError, ManualClock } from '@balsa/raft'
+import { asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { ClientLimits } from '../client-port/client-limits.js'
+import { type ClientLimits, NativeServer, type RequestHandler } from '@balsa/service'
 import { ClientPort } from './client-port.js'
-import type { RequestHandler } from '../client-port/client-session.js'
 import { createGrpcServer } from '../transport/grpc/grpc-server.js'
 import { createHttpServer } from './http.js'
 import { SILENT_LOGGER } from '../base/logger.js'
@@ -69,11 +68,9 @@ async function open(limits: Partial<ClientLimits> = {}): Promise<void> {
     listen: { host: '127.0.0.1', port: 0 },
     insecure: false,
     clock,
-    crc32,
-    limits,
     metrics,
     logger: SILENT_LOGGER,
-    handler,
+    native: new NativeServer({ clock, random: new SeededRandom(1), crc32, limits, metrics, logger: SILENT_LOGGER, handler }),
     grpc: createGrpcServer({ methods: new Map(), clock }),
     http: createHttpServer(source, metrics),
     httpInFlight: () => 0,

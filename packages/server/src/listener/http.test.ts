@@ -4,9 +4,10 @@ import { once } from 'node:events'
 import { type Server, ServerResponse } from 'node:http'
 import { Duplex } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createHttpServer, type HttpFront, type HttpLimits, type HttpSource } from './http.js'
+import { createHttpServer, type HttpLimits, type HttpSource } from './http.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { RawClient } from '../socket.test-support.js'
+import type { HttpFront } from '../transport/http-front.js'
 
 let fatal: string | null
 let alarm: string | null

@@ -2,19 +2,17 @@ import { createServer, type IncomingMessage, type RequestListener, type Server, 
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { messageOf } from '@balsa/raft'
+import { Scheduler } from '@balsa/kv'
+import { NodeClock } from '@balsa/host'
+import type { Readiness } from '@balsa/service'
 import { CONSOLE_HEADERS, CONSOLE_HTML } from '../api/console/page.js'
 import type { HttpPath, MemberMetrics } from '../base/metrics/member-metrics.js'
-import { TurnBudget } from '../transport/turn-budget.js'
-
-/** Whether the member may be sent traffic, and why not. */
-export interface Readiness {
-  readonly ready: boolean
-  /** For people and logs; one line. */
-  readonly reason: string
-}
+import type { HttpFront } from '../transport/http-front.js'
 
 /** What the pages show. Asked for every request anew. */
 export interface HttpSource {
+  /** The member's scheduler. Default: one for this server alone. */
+  readonly scheduler?: Scheduler
   /** Why the process is beyond help, or null. */
   fatal(): string | null
   readiness(): Readiness
@@ -25,12 +23,6 @@ export interface HttpSource {
   metricsText(): string
   /** What all members say of themselves, as JSON without secrets. */
   cluster(): Promise<object>
-}
-
-/** Answers requests of other interfaces on the same server. */
-export interface HttpFront {
-  /** True = it is one of its paths, and the request will be answered. */
-  handle(path: string, query: string, request: IncomingMessage, response: ServerResponse): boolean
 }
 
 export interface HttpLimits {
@@ -99,7 +91,7 @@ export function createHttpServer(
       requireHostHeader: false,
       joinDuplicateHeaders: false,
     },
-    oneAtATime(answers, (request, response) => {
+    oneAtATime(answers, source.scheduler ?? Scheduler.of(new NodeClock()), (request, response) => {
       const [path = '', query = ''] = (request.url ?? '').split('?', 2)
       if (request.headers.host === undefined && request.httpVersion === '1.1') response.writeHead(400, { Connection: 'close' }).end()
       else if (front?.handle(path, query, request, response) === true) metrics.httpRequests.increment({ path: 'etcd' })
@@ -129,9 +121,8 @@ type Answers = WeakMap<Duplex, ServerResponse>
  * A client may send a thousand requests in one packet, and Node.js hands them over in one go: whoever else is connected would wait for all
  * of their answers, and so would consensus. Here each waits until the one before it has left, and others have had their turn.
  */
-function oneAtATime(answers: Answers, handle: RequestListener): RequestListener {
+function oneAtATime(answers: Answers, scheduler: Scheduler, handle: RequestListener): RequestListener {
   const waiting = new WeakMap<Duplex, (() => void)[]>()
-  const budget = new TurnBudget(() => performance.now())
   const next = (socket: Duplex): void => {
     const begin = waiting.get(socket)?.shift()
     if (begin === undefined) waiting.delete(socket)
@@ -146,7 +137,7 @@ function oneAtATime(answers: Answers, handle: RequestListener): RequestListener 
     response.once('close', () => setImmediate(next, socket))
     const begin = (): void => {
       answers.set(socket, response)
-      if (budget.isSpent) budget.wait(() => socket.destroyed || handle(request, response))
+      if (scheduler.isOverBudget) scheduler.enqueue(() => socket.destroyed || handle(request, response))
       else handle(request, response)
     }
     const line = waiting.get(socket)

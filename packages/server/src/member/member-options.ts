@@ -7,12 +7,10 @@ import {
   type Member as ConfiguredMember,
   type MemberId,
 } from '@balsa/raft'
+import { type AutoCompactionSetting, type ClientLimits, DEFAULT_REQUEST_LIMITS, type RequestLimits } from '@balsa/service'
 import { DEFAULT_SNAPSHOT_BYTES_PER_SECOND } from '../config/flags.js'
-import type { AutoCompactionSetting } from './auto-compaction.js'
-import type { ClientLimits } from '../client-port/client-limits.js'
 import type { ClientTls } from '../listener/client-port.js'
 import { type Logger, SILENT_LOGGER } from '../base/logger.js'
-import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from '../client-port/request-limits.js'
 
 /** What a member needs to run; a `ServerConfig` has all of it. Times in ms, sizes in bytes. */
 export interface MemberOptions extends Partial<RequestLimits> {

@@ -4,28 +4,29 @@
 import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from 'node:http2'
 import { type IncomingMessage, request as httpRequest } from 'node:http'
 import { type AddressInfo, createServer, type Server } from 'node:net'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { NodeClock } from '@balsa/host'
 import type { AuthChange } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { createHttpServer } from '../../listener/http.js'
-import { SILENT_LOGGER } from '../../base/logger.js'
-import { createMemberMetrics } from '../../base/metrics/member-metrics.js'
 import {
   decodePutResponse,
   decodeRangeResponse,
+  decodeWatchResponse,
   encodePutRequest,
   encodeRangeRequest,
-  type PutRequestInit,
-  decodeWatchResponse,
   encodeWatchRequest,
+  type PutRequestInit,
 } from '@balsa/proto/etcdserverpb'
+import { DEFAULT_REQUEST_LIMITS, GuardedStore } from '@balsa/service'
+import { createHttpServer } from '../../listener/http.js'
+import { SILENT_LOGGER } from '../../base/logger.js'
+import { createMemberMetrics } from '../../base/metrics/member-metrics.js'
 import { ETCD_ERRORS } from './errors.js'
 import { EtcdFront } from './front.js'
-import { LocalStore, localOptions } from './local-store.test-support.js'
+import { localOptions, LocalStore } from './local-store.test-support.js'
 import { EtcdMember } from './member.js'
 
 const b = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -48,7 +49,9 @@ const portOf = (server: Server): number => (server.address() as AddressInfo).por
 
 beforeEach(async () => {
   store = new LocalStore()
-  front = new EtcdFront({ ...localOptions(store), clock: new NodeClock(), corsOrigins: [], logger: SILENT_LOGGER })
+  const storeFor = (principal: string | null) =>
+    new GuardedStore({ store, guard: store.machine.guard, principal, limits: DEFAULT_REQUEST_LIMITS })
+  front = new EtcdFront({ ...localOptions(store), storeFor, clock: new NodeClock(), corsOrigins: [], logger: SILENT_LOGGER })
   const source = {
     fatal: () => null,
     readiness: () => ({ ready: true, reason: '' }),

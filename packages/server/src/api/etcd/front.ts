@@ -1,14 +1,12 @@
 /** What stands before a member for clients of etcd: gRPC, and JSON over HTTP/1.1. */
-import { type Principal, saysFull } from '@balsa/kv'
-import { BalsaError } from '@balsa/raft'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { type Principal, saysFull } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
+import type { MemberStore } from '@balsa/service'
 import { createGrpcServer, type GrpcServer } from '../../transport/grpc/grpc-server.js'
 import { balsaEndpoints } from '../balsa-v1/services.js'
-import { adminRefusal } from '../../auth/admin-rights.js'
 import { guardedEndpoints } from '../guarded-endpoints.js'
-import { GuardedStore } from '../../auth/guarded-store.js'
-import type { HttpFront } from '../../listener/http.js'
 import { errorFields, type Logger } from '../../base/logger.js'
 import { type Endpoint, grpcMethods } from './endpoint.js'
 import { statusOfError } from './errors.js'
@@ -16,11 +14,14 @@ import { Gateway } from './gateway.js'
 import { EtcdMember, type EtcdMemberOptions } from './member.js'
 import { etcdEndpoints } from './services.js'
 import { ETCD_API_VERSION } from './version.js'
+import type { HttpFront } from '../../transport/http-front.js'
 
 /** Of one connection. Clients of etcd put everything on one: a call for each lock that they wait for, and none may keep the others out. */
 const MAX_CONCURRENT_STREAMS = 10_000
 
 export interface EtcdFrontOptions extends Omit<EtcdMemberOptions, 'principal' | 'sameAs'> {
+  /** The store with the limits and rights of a client. `store` has the member's own rights. */
+  readonly storeFor: (principal: Principal) => MemberStore
   /** Of web pages that browsers may let in to the gateway; `*` = all. */
   readonly corsOrigins: readonly string[]
   readonly logger: Logger
@@ -57,18 +58,8 @@ export class EtcdFront implements HttpFront {
   }
 
   #endpointsFor(principal: Principal, options: EtcdFrontOptions): readonly Endpoint[] {
-    const { store, guard, admin } = options
     // Made anew for each user whenever rights change, so nothing may keep the one before.
-    const member = new EtcdMember({
-      ...options,
-      principal,
-      sameAs: this.#member,
-      store: new GuardedStore({ store, guard, principal }),
-      admin: (request, call) => {
-        const refusal = adminRefusal(guard, principal, request)
-        return refusal === null ? admin(request, call) : Promise.reject(refusal)
-      },
-    })
+    const member = new EtcdMember({ ...options, principal, sameAs: this.#member, store: options.storeFor(principal) })
     return etcdEndpoints(member, balsaEndpoints(member))
   }
 

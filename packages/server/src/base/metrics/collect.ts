@@ -1,8 +1,7 @@
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { type KvStats, saysFull } from '@balsa/kv'
 import type { Clock, ReplicaStatus } from '@balsa/raft'
-import { sweepEvery } from '../sweeper.js'
-import { kindOf } from '../../member/member-status.js'
+import { kindOf, sweepEvery } from '@balsa/service'
 import { CONNECTION_PROTOCOLS, type MemberMetrics, MEMBERSHIP_KINDS, ROLES } from './member-metrics.js'
 
 export interface CollectSources {

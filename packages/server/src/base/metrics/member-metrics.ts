@@ -1,31 +1,13 @@
 /** Every metric of a member, declared in one place; docs/metrics.md is tested against it. */
-import type { ErrorFamily, Role } from '@balsa/raft'
+import type { Role } from '@balsa/raft'
+import { CUT_REASONS, OUTCOMES, REQUEST_TYPES } from '@balsa/service'
 import { exponentialBounds, Registry } from './registry.js'
 
 export const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']
 /** What a member can be in a configuration. */
 export const MEMBERSHIP_KINDS = ['voter', 'learner', 'witness', 'none'] as const
-export const REQUEST_TYPES = ['get', 'getStale', 'range', 'lease', 'leases', 'txn', 'write', 'session', 'status', 'admin'] as const
-export type RequestKind = (typeof REQUEST_TYPES)[number]
-/** How a request ended: with an answer, or with an error of this family. */
-export const OUTCOMES = ['ok', 'refused', 'unknown', 'fatal'] as const satisfies readonly ('ok' | ErrorFamily)[]
-export type Outcome = (typeof OUTCOMES)[number]
-
 export const CONNECTION_PROTOCOLS = ['balsa', 'grpc', 'http'] as const
 export const REFUSED_CONNECTIONS = ['total', 'perAddress', 'closing'] as const
-/** Why the server ended a connection. */
-export const CUT_REASONS = [
-  'tls',
-  'handshakeTimeout',
-  'malformed',
-  'version',
-  'slowReader',
-  'frameTimeout',
-  'idle',
-  'memory',
-  'stopping',
-] as const
-export type CutReason = (typeof CUT_REASONS)[number]
 
 /** Position = first byte of an encoded message between members; the rest of the names is for bytes that no version knows. */
 export const MESSAGE_TYPES = [
@@ -56,16 +38,6 @@ export interface MemberMetrics extends ReturnType<typeof createMemberMetrics> {}
 export function createMemberMetrics() {
   const registry = new Registry()
   return { registry, ...consensusMetrics(registry), ...storageMetrics(registry), ...clientMetrics(registry), ...processMetrics(registry) }
-}
-
-/** A command that this member has proposed, whatever protocol it came by. */
-export function countProposal(
-  { proposals, commitLatency }: Pick<MemberMetrics, 'proposals' | 'commitLatency'>,
-  outcome: (typeof OUTCOMES)[number],
-  tookMs: number,
-): void {
-  proposals.increment({ outcome })
-  if (outcome === 'ok') commitLatency.observe(tookMs / 1000)
 }
 
 function consensusMetrics(r: Registry) {

@@ -1,5 +1,5 @@
 import type { Clock } from '@balsa/raft'
-import { RequestMemory } from '../request-memory.js'
+import { RequestMemory } from '@balsa/service'
 import type { GrpcLimits } from './limits.js'
 import { GrpcCode, GrpcError } from './status.js'
 

@@ -1,14 +1,12 @@
 import type { Socket } from 'node:net'
-import { Turns } from '@balsa/kv'
 import type { Clock, Timer } from '@balsa/raft'
+import { sweepEvery } from '@balsa/service'
 import { Http2Connection, type Http2Handler } from '../http2/connection.js'
 import { Http2Code } from '../http2/errors.js'
 import type { HeaderBlock } from '../http2/header-block.js'
 import type { Http2Stream } from '../http2/stream.js'
 import { Http2Transport, type TransportEvents } from '../http2/transport.js'
 import { remoteOf } from '../../base/remote.js'
-import { sweepEvery } from '../../base/sweeper.js'
-import { TurnBudget } from '../turn-budget.js'
 import { GrpcCall } from './call.js'
 import { CallHost } from './call-host.js'
 import { DEFAULT_GRPC_LIMITS, type GrpcLimits } from './limits.js'
@@ -49,8 +47,6 @@ const TOO_MANY_CALLS = trailersOnly(GrpcCode.RESOURCE_EXHAUSTED, 'too many calls
 const MOST_WAITING_STREAMS = 2 ** 17
 
 class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
-  readonly intakeTurns: Turns
-  readonly turnBudget = new TurnBudget(() => this.#clock.now())
   readonly #options: GrpcServerOptions
   readonly #limits: GrpcLimits
   readonly #clock: Clock
@@ -67,7 +63,6 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     this.#options = options
     this.#limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits }
     this.#clock = options.clock
-    this.intakeTurns = new Turns(this.#clock)
     this.#host = new CallHost(options.clock, this.#limits, options.onError ?? (() => undefined))
     this.#host.onQueued = (bytes) => this.#queued(bytes)
   }

@@ -1,6 +1,7 @@
 import type { Fifo } from '@balsa/raft'
 import type { HeaderBlock } from './header-block.js'
 import type { FlatFields } from './hpack/decoder.js'
+import type { Remote } from '../../base/remote.js'
 
 /** Who gets what arrives on a stream. Nothing is called any more after `onClosed`. */
 export interface StreamConsumer {
@@ -19,12 +20,7 @@ export interface StreamConsumer {
   onClosed(code: number): void
 }
 
-/** The client, as the transport knows it. */
-export interface Remote {
-  readonly address: string
-  /** Common name of the certificate that it has proved to have; empty: none. */
-  readonly certificateName: string
-}
+export type { Remote }
 
 /** The connection of a stream, as the stream needs it. */
 export interface StreamOwner {

@@ -1,11 +1,8 @@
 import type { Socket } from 'node:net'
-import type { Turns } from '@balsa/kv'
+import { Scheduler } from '@balsa/kv'
 import type { Clock, Timer } from '@balsa/raft'
-import { Intake } from '../read-throttle.js'
-import type { TurnBudget } from '../turn-budget.js'
+import { ReadThrottle } from '@balsa/service'
 import type { Http2Connection } from './connection.js'
-
-const LATE_BYTES = 8 * 1024
 
 export interface TransportLimits {
   /** Responses that wait for the client above which its requests are no longer read. */
@@ -17,9 +14,6 @@ export interface TransportLimits {
 }
 
 export interface TransportEvents {
-  /** Of connections that send much. */
-  readonly intakeTurns: Turns
-  readonly turnBudget: TurnBudget
   /** There is something to send at the end of this turn. */
   needsFlush(transport: Http2Transport): void
   /** The socket is closed. Called once. */
@@ -33,14 +27,12 @@ export interface TransportEvents {
 export class Http2Transport {
   readonly connection: Http2Connection
   readonly #socket: Socket
-  readonly #intake: Intake
+  readonly #throttle: ReadThrottle<Buffer>
   readonly #clock: Clock
   readonly #limits: TransportLimits
   readonly #events: TransportEvents
   #flushScheduled = false
   #blocked = false
-  /** Read, and waiting for a turn. */
-  #late: Buffer | null = null
   /** Since when the socket has taken nothing, and what it held then. */
   #stuckSinceMs: number | null = null
   #stuckBytes = 0
@@ -49,7 +41,7 @@ export class Http2Transport {
 
   constructor(socket: Socket, connection: Http2Connection, clock: Clock, limits: TransportLimits, events: TransportEvents) {
     this.#socket = socket
-    this.#intake = new Intake(socket, events.intakeTurns)
+    this.#throttle = new ReadThrottle(socket, Scheduler.of(clock), (chunk) => this.#take(chunk))
     this.connection = connection
     this.#clock = clock
     this.#limits = limits
@@ -63,26 +55,12 @@ export class Http2Transport {
   }
 
   receive(chunk: Buffer): void {
-    if (this.#late !== null) this.#late = Buffer.concat([this.#late, chunk])
-    else if (this.#events.turnBudget.isSpent) this.#putOff(chunk)
-    else this.#take(chunk)
-  }
-
-  /** While requests are costly, a turn has room for a part of what was read: some hundred of them, if they are small. */
-  #putOff(chunk: Buffer): void {
-    this.#late = chunk
-    this.#intake.standInLine(this.#events.turnBudget, () => {
-      const late = this.#late ?? chunk
-      this.#late = null
-      this.#take(late.subarray(0, LATE_BYTES))
-      if (late.length > LATE_BYTES) this.#putOff(late.subarray(LATE_BYTES))
-    })
+    this.#throttle.receive(chunk)
   }
 
   #take(chunk: Buffer): void {
     this.connection.receive(chunk, this.#clock.now())
     this.#afterInput()
-    this.#intake.took(chunk.length)
   }
 
   tick(nowMs: number): void {
@@ -120,7 +98,7 @@ export class Http2Transport {
   #afterInput(): void {
     const { connection } = this
     this.touch()
-    if (this.#blocked && connection.queuedBytes + this.#socket.writableLength > this.#limits.pauseAboveBytes) this.#intake.hold()
+    if (this.#blocked && connection.queuedBytes + this.#socket.writableLength > this.#limits.pauseAboveBytes) this.#throttle.hold()
   }
 
   #continue(): void {
@@ -137,7 +115,7 @@ export class Http2Transport {
     this.#blocked = false
     this.#stuckSinceMs = null
     this.connection.setBlocked(false)
-    this.#intake.release()
+    this.#throttle.release()
     this.touch()
   }
 
@@ -161,7 +139,7 @@ export class Http2Transport {
     this.#ended = true
     this.#socket.end()
     // Read on and thrown away: unread input would make the kernel drop the last words.
-    this.#intake.release()
+    this.#throttle.release()
     this.#linger = this.#clock.setTimer(this.#limits.lingerMs, () => this.#socket.destroy())
   }
 
