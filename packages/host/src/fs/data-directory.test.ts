@@ -5,7 +5,7 @@ import { Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { openDataDirectory } from './data-directory.js'
 
 let root = ''
@@ -17,6 +17,12 @@ afterEach(() => {
   for (const child of children.splice(0)) child.kill('SIGKILL')
   fs.rmSync(root, { recursive: true, force: true })
 })
+
+function pretendPlatform(value: string): void {
+  const { platform } = process
+  Object.defineProperty(process, 'platform', { value })
+  onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }))
+}
 
 const noPause = { pause: async () => undefined }
 
@@ -60,39 +66,30 @@ describe('openDataDirectory', () => {
     await (await openDataDirectory(path)).close()
   })
 
-  it('refuses a directory that others can write to, with the command that repairs it', async () => {
-    for (const mode of [0o777, 0o770, 0o702]) {
-      const path = join(root, `open to ${mode}`)
-      fs.mkdirSync(path)
-      fs.chmodSync(path, mode)
-      await expect(openDataDirectory(path)).rejects.toMatchObject({ code: 'DATA_DIRECTORY', hint: `Run: chmod 700 '${path}'` })
-    }
+  it('locks a long path without /proc, as on macOS', async () => {
+    pretendPlatform('darwin')
+    const path = join(root, 'x'.repeat(150))
+    const directory = await openDataDirectory(path)
+    await expect(openDataDirectory(path, noPause)).rejects.toMatchObject({ code: 'LOCKED' })
+    await directory.close()
+    expect(fs.readdirSync(path)).toEqual([])
   })
 
-  it('refuses a symbolic link, a file, and a path below a file', async () => {
-    fs.mkdirSync(join(root, 'real'), { mode: 0o700 })
-    fs.symlinkSync(join(root, 'real'), join(root, 'link'))
-    fs.writeFileSync(join(root, 'file'), '')
-    await expect(openDataDirectory(join(root, 'link'))).rejects.toMatchObject({
-      code: 'DATA_DIRECTORY',
-      message: expect.stringContaining('symbolic link'),
+  it('locks with a named pipe and ignores modes, as on Windows', async () => {
+    pretendPlatform('win32')
+    const listen = Reflect.get(Server.prototype, 'listen') as (options: object, done: unknown) => Server
+    // A socket file stands in for the pipe: both refuse a second listener.
+    const spy = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server, { path }: { path: string }, done) {
+      expect(path.startsWith('\\\\.\\pipe\\')).toBe(true)
+      return listen.call(this, { path: join(root, path.slice(-16)) }, done)
     })
-    await expect(openDataDirectory(join(root, 'file'))).rejects.toMatchObject({
-      code: 'DATA_DIRECTORY',
-      message: expect.stringContaining('not a directory'),
-    })
-    await expect(openDataDirectory(join(root, 'file/data'))).rejects.toMatchObject({ family: 'fatal' })
-  })
-
-  it.runIf(process.getuid?.() === 0)("refuses another user's directory", async () => {
-    const path = join(root, 'other')
-    fs.mkdirSync(path, { mode: 0o700 })
-    fs.chownSync(path, 12345, 12345)
-    await expect(openDataDirectory(path)).rejects.toMatchObject({
-      code: 'DATA_DIRECTORY',
-      message: expect.stringContaining('12345'),
-      hint: expect.stringMatching(/^Run as that user: sudo -u '#12345' .* chown/),
-    })
+    onTestFinished(() => spy.mockRestore())
+    fs.chmodSync(root, 0o777)
+    const directory = await openDataDirectory(root, { onWarning: (message) => expect.fail(message) })
+    await expect(openDataDirectory(root)).rejects.toMatchObject({ code: 'LOCKED' })
+    await (await openDataDirectory(join(root, 'other'))).close()
+    await directory.close()
+    await (await openDataDirectory(root)).close()
   })
 
   it('refuses a second use in the same process', async () => {

@@ -1,5 +1,5 @@
 /**
- * A data directory belongs to one user and one process.
+ * A data directory is used by one process at a time.
  *
  * The lock. Node has no flock, and a file with a process id can be fooled: ids are used again, and "read it, see that the owner is dead,
  * replace it" lets two starters replace each other. So:
@@ -14,15 +14,17 @@
  *  between bind and listen. The latter lists after it listens, hence after the remover made its claim: it sees the remover,
  *  or, when that one has already gone, that its own claim is missing; in both cases it gives up.
  *  Two that start at once may both see each other: each gives up and tries again a few times after a random pause.
+ * On Windows, where Node listens only on named pipes, the lock is one pipe named after the directory: a second listener is refused.
  * Not covered: two machines that share a directory over a network. A log does not belong on a network file system.
  */
-import { randomBytes } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import * as fs from 'node:fs/promises'
 import { connect, createServer, type Server } from 'node:net'
-import { join, relative, resolve } from 'node:path'
-import { BalsaError, shellWord } from '@balsa/raft'
+import { join, resolve } from 'node:path'
+import { BalsaError } from '@balsa/raft'
 import { codeOf } from '../runtime/code-of.js'
-import { fileError, NodeFileSystem } from './node-file-system.js'
+import { fileError } from './node-file-system.js'
+import { resolveDirectory, restrictAccess } from './directory-access.js'
 
 const CLAIM_NAME = /^lock-(\d+)-[0-9a-f]{16}\.sock$/
 const ATTEMPTS = 4
@@ -30,7 +32,6 @@ const LONGEST_PAUSE_MS = 40
 /** What fits into sockaddr_un on every system that Node runs on (macOS 104, Linux 108, with the final zero). */
 const MAX_SOCKET_PATH_BYTES = 103
 const MAX_PID_DIGITS = 10
-const WRITABLE_BY_OTHERS = 0o022
 
 export interface DataDirectory {
   /** Absolute. */
@@ -42,103 +43,106 @@ export interface DataDirectory {
 export interface DataDirectoryOptions {
   /** Waits between two attempts when two processes start at the same moment. Default: setTimeout. For tests. */
   readonly pause?: (ms: number) => Promise<void>
+  /** Receives warnings about permissions that could not be restricted. Default: `process.emitWarning`. */
+  readonly onWarning?: ((message: string) => void) | undefined
+  /** Only takes the lock: the directory must exist, and its permissions stay as they are. */
+  readonly inspectOnly?: boolean
 }
 
 /**
- * Creates the directory when it is missing (0700), makes sure that nobody else can write to it, and locks it until `close` or the end of
- * the process. Throws, all fatal: DATA_DIRECTORY (with the command that repairs it), LOCKED (names the process), DISK_FULL, IO_ERROR.
+ * Creates the directory if it is missing (mode 0700), makes Balsa's files in it private, and locks it until `close` or process exit.
+ * @throws DATA_DIRECTORY, LOCKED, DISK_FULL or IO_ERROR (all fatal).
  */
 export async function openDataDirectory(path: string, options: DataDirectoryOptions = {}): Promise<DataDirectory> {
-  const directory = resolve(path)
-  await guard(directory)
+  const { inspectOnly = false, onWarning = (message: string) => process.emitWarning(message, 'BalsaWarning') } = options
+  const directory = await resolveDirectory(resolve(path), { create: !inspectOnly })
+  const close = await (process.platform === 'win32' ? lockByPipe(directory) : lockBySocket(directory, options))
+  try {
+    if (!inspectOnly) for (const warning of await restrictAccess(directory)) onWarning(warning)
+    return { path: directory, close }
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+type Release = () => Promise<void>
+
+async function lockBySocket(directory: string, options: DataDirectoryOptions): Promise<Release> {
   const pause = options.pause ?? ((ms) => new Promise<void>((wake) => setTimeout(wake, ms)))
   for (let attempt = 1; ; attempt++) {
     const claim = await Claim.make(directory)
     const owner = await claim.findOther()
-    if (owner === null) return { path: directory, close: () => claim.release() }
+    if (owner === null) return () => claim.release()
     await claim.release()
-    if (attempt === ATTEMPTS) {
-      throw new BalsaError('LOCKED', `${directory} is in use by process ${owner}`, {
-        hint:
-          owner === String(process.pid)
-            ? 'That is this process: open the directory once and share what it gives, or close that before you open it again.'
-            : 'One process per data directory: stop that one first, or give this member a directory of its own.',
-      })
-    }
+    if (attempt === ATTEMPTS) throw locked(directory, owner)
     await pause(Math.random() * LONGEST_PAUSE_MS)
   }
 }
 
-async function guard(directory: string): Promise<void> {
-  const refuse = (what: string, hint: string): never => {
-    throw new BalsaError('DATA_DIRECTORY', `${directory} ${what}`, { hint })
+async function lockByPipe(directory: string): Promise<Release> {
+  try {
+    const canonical = (await fs.realpath(directory)).toLowerCase()
+    const server = await listen(`\\\\.\\pipe\\balsa-${createHash('sha256').update(canonical).digest('hex')}`, false)
+    return () => new Promise((closed) => server.close(() => closed()))
+  } catch (cause) {
+    throw codeOf(cause) === 'EADDRINUSE' ? locked(directory, null) : lockFailure(directory, cause)
   }
-  const before = await fs.lstat(directory).catch((cause: unknown) => {
-    if (codeOf(cause) === 'ENOENT') return null
-    throw new BalsaError('DATA_DIRECTORY', `${directory}: ${String(cause)}`, { cause, hint: 'Check the path and its permissions.' })
+}
+
+function locked(directory: string, owner: string | null): BalsaError {
+  return new BalsaError('LOCKED', `${directory} is in use${owner === null ? '' : ` by process ${owner}`}`, {
+    hint:
+      owner === String(process.pid)
+        ? 'It is already open in this process: reuse that instance, or close it first.'
+        : 'One process per data directory: stop the other process, or use a different directory.',
   })
-  if (before === null) await new NodeFileSystem().makeDirectory(directory)
-  // Looked at again, not assumed: somebody else may have made it in between.
-  const stats = before ?? (await fs.lstat(directory))
-  if (stats.isSymbolicLink())
-    refuse('is a symbolic link', `Give the real path: ${await fs.realpath(directory).catch(() => 'the link leads nowhere')}`)
-  if (!stats.isDirectory()) refuse('is not a directory', 'Give a directory, or a path that does not exist yet.')
-  const user = process.getuid?.()
-  if (user !== undefined && stats.uid !== user) {
-    const give = `chown -R ${user} ${shellWord(directory)}`
-    // Repairs are often made by root, members seldom run as root: the directory belongs to whoever is not.
-    const hint =
-      stats.uid === 0
-        ? `Root made it: ${give}`
-        : `Run as that user: sudo -u '#${stats.uid}' COMMAND. Or, if the member is his no more: ${give}`
-    refuse(`belongs to user ${stats.uid}, this process runs as user ${user}`, hint)
-  }
-  if ((stats.mode & WRITABLE_BY_OTHERS) !== 0) {
-    refuse(
-      `can be written by other users (mode ${(stats.mode & 0o7777).toString(8).padStart(4, '0')})`,
-      `Run: chmod 700 ${shellWord(directory)}`,
-    )
-  }
+}
+
+function lockFailure(directory: string, cause: unknown): BalsaError {
+  const error = fileError('lock', directory, cause)
+  if (error.code === 'DISK_FULL') return error
+  return new BalsaError('DATA_DIRECTORY', `${directory} cannot be locked: ${String(cause)}`, {
+    cause,
+    hint: 'The directory must be writable and on a local file system that supports Unix sockets.',
+  })
+}
+
+function listen(path: string, writableAll: boolean): Promise<Server> {
+  // A lock must not keep the process alive.
+  const server = createServer((socket) => socket.destroy()).unref()
+  return new Promise((listening, failed) => {
+    server.once('error', failed)
+    // In a worker of `node:cluster` the socket would be the primary's otherwise, and closed when the worker is told to disconnect.
+    server.listen({ path, exclusive: true, writableAll }, () => listening(server))
+  })
 }
 
 class Claim {
   readonly #directory: string
   readonly #name: string
   readonly #server: Server
-  /** Open when the path is too long for a socket: then the sockets are reached through this descriptor. */
-  readonly #handle: fs.FileHandle | null
+  readonly #alias: Alias
 
-  private constructor(directory: string, name: string, server: Server, handle: fs.FileHandle | null) {
+  private constructor(directory: string, name: string, server: Server, alias: Alias) {
     this.#directory = directory
     this.#name = name
     this.#server = server
-    this.#handle = handle
+    this.#alias = alias
   }
 
   static async make(directory: string): Promise<Claim> {
     const name = `lock-${process.pid}-${randomBytes(8).toString('hex')}.sock`
-    // The claims of others must be reached too, and their process ids may be longer: a path that is cut short looks like a dead owner.
-    const needsHandle = Buffer.byteLength(join(directory, name)) + MAX_PID_DIGITS > MAX_SOCKET_PATH_BYTES
-    const handle = needsHandle ? await fs.open(directory, 'r') : null
-    const server = createServer((socket) => socket.destroy())
-    // A lock must not keep the process alive.
-    server.unref()
+    let alias: Alias | undefined
     try {
-      await new Promise<void>((listening, failed) => {
-        server.once('error', failed)
-        // In a worker of `node:cluster` the socket would be the primary's otherwise, and closed when the worker is told to disconnect.
-        server.listen({ path: socketPath(directory, name, handle), exclusive: true }, listening)
-      })
+      alias = await shortAlias(directory, name)
+      // After a crash, the next user of a shared volume needs write permission on the socket to find out that it is dead.
+      const isShared = (await fs.stat(directory)).uid !== process.geteuid?.()
+      return new Claim(directory, name, await listen(join(alias.path, name), isShared), alias)
     } catch (cause) {
-      await handle?.close()
-      const error = fileError('lock', directory, cause)
-      if (error.code === 'DISK_FULL') throw error
-      throw new BalsaError('DATA_DIRECTORY', `${directory} cannot be locked: ${String(cause)}`, {
-        cause,
-        hint: 'The directory must be writable and on a local file system that can hold sockets.',
-      })
+      await alias?.close()
+      throw lockFailure(directory, cause)
     }
-    return new Claim(directory, name, server, handle)
   }
 
   /** The process id of another living claim, or null. Removes the claims of the dead. */
@@ -149,8 +153,9 @@ class Claim {
     for (const name of names) {
       const owner = CLAIM_NAME.exec(name)?.[1]
       if (owner === undefined || name === this.#name) continue
-      if (await answers(socketPath(this.#directory, name, this.#handle))) return owner
-      await fs.rm(join(this.#directory, name), { force: true })
+      if (await answers(join(this.#alias.path, name))) return owner
+      // A sticky directory protects another user's dead claim, which does no harm.
+      await fs.unlink(join(this.#directory, name)).catch(() => undefined)
     }
     return null
   }
@@ -158,15 +163,28 @@ class Claim {
   async release(): Promise<void> {
     await new Promise<void>((closed) => this.#server.close(() => closed()))
     await fs.rm(join(this.#directory, this.#name), { force: true })
-    await this.#handle?.close()
+    await this.#alias.close()
   }
 }
 
-function socketPath(directory: string, name: string, handle: fs.FileHandle | null): string {
-  if (handle === null) return join(directory, name)
-  if (process.platform === 'linux') return `/proc/self/fd/${handle.fd}/${name}`
-  // Elsewhere a relative path may be short enough; if not, listening fails with the reason.
-  return join(relative(process.cwd(), directory), name)
+/** A path to the directory that is short enough for a socket address. */
+interface Alias {
+  readonly path: string
+  readonly close: Release
+}
+
+async function shortAlias(directory: string, claimName: string): Promise<Alias> {
+  // The claims of others must be reached too, and their process ids may be longer: a truncated path looks like a dead owner.
+  if (Buffer.byteLength(join(directory, claimName)) + MAX_PID_DIGITS <= MAX_SOCKET_PATH_BYTES)
+    return { path: directory, close: async () => undefined }
+  if (process.platform === 'linux') {
+    const handle = await fs.open(directory, 'r')
+    return { path: `/proc/self/fd/${handle.fd}`, close: () => handle.close() }
+  }
+  // Not os.tmpdir(): on macOS that alone takes half of a socket address.
+  const path = `/tmp/balsa-${randomBytes(12).toString('hex')}`
+  await fs.symlink(directory, path)
+  return { path, close: () => fs.unlink(path).catch(() => undefined) }
 }
 
 /** Whether somebody listens. Only a clear "nobody" counts as dead: with any other answer the owner is taken to live. */

@@ -41,11 +41,11 @@ export function fileError(operation: string, path: string, cause: unknown): Bals
   if (NO_SPACE.has(code)) {
     return new BalsaError('DISK_FULL', `${operation} ${path}: no space left (${code})`, {
       cause,
-      hint: 'Free space on this disk, then start the member again.',
+      hint: 'Free space on this disk, then start the member again if it has stopped.',
     })
   }
   const hints: Readonly<Record<string, string>> = {
-    EROFS: 'The file system is read-only, as it becomes when its disk fails: look at the log of the system, and at its mount.',
+    EROFS: 'The file system is read-only. Check its mount options, and the system log for disk errors.',
     EACCES: 'Check owner and permissions.',
     EMFILE: 'Raise the limit of open files (ulimit -n).',
     ELOOP: 'Symbolic links are not followed here: give the real path.',
@@ -225,6 +225,8 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async syncDirectory(directory: string): Promise<void> {
+    // Windows refuses to flush a directory handle; NTFS journals directory changes.
+    if (process.platform === 'win32') return
     await attempt('sync directory', directory, async () => {
       const descriptor = await open(directory, O_RDONLY | O_DIRECTORY)
       try {

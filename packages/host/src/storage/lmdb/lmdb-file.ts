@@ -140,6 +140,7 @@ export class LmdbFile {
       const options = {
         path,
         noSubdir: true,
+        permissionsMode: 0o600,
         maxDbs: MAX_DATABASES,
         maxReaders: MAX_READERS,
         mapSize: mapBytes,

@@ -1,0 +1,80 @@
+import * as fs from 'node:fs'
+import { join } from 'node:path'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { newDirectory } from '../storage/lmdb-backend.test-support.js'
+import { openDataDirectory } from './data-directory.js'
+
+const modeOf = (path: string): number => fs.statSync(path).mode & 0o777
+
+async function warningsOf(path: string): Promise<string[]> {
+  const warnings: string[] = []
+  await (await openDataDirectory(path, { onWarning: (message) => warnings.push(message) })).close()
+  return warnings
+}
+
+/** A used data directory after Kubernetes has applied fsGroup. */
+async function volume(): Promise<{ readonly root: string; readonly modes: () => number[] }> {
+  const root = await newDirectory()
+  const directories = ['.', 'tables', 'lost+found'].map((name) => join(root, name))
+  const files = ['identity', 'tables/CURRENT'].map((name) => join(root, name))
+  for (const path of directories) fs.mkdirSync(path, { recursive: true })
+  for (const path of files) fs.writeFileSync(path, '')
+  for (const path of directories) fs.chmodSync(path, 0o2770)
+  for (const path of files) fs.chmodSync(path, 0o660)
+  return { root, modes: () => [...directories, ...files].map(modeOf) }
+}
+
+it('makes its own directory and files private again', async () => {
+  const { root, modes } = await volume()
+  expect(await warningsOf(root)).toEqual([])
+  expect(modes()).toEqual([0o700, 0o700, 0o770, 0o600, 0o600])
+})
+
+it('keeps the mode of a directory that holds other files, and warns', async () => {
+  const { root, modes } = await volume()
+  fs.writeFileSync(join(root, 'notes.txt'), '')
+  expect(await warningsOf(root)).toEqual([expect.stringContaining('mode 2770')])
+  expect(modes()).toEqual([0o770, 0o700, 0o770, 0o600, 0o600])
+})
+
+it("accepts another user's volume and warns about what it cannot restrict", async () => {
+  const { root, modes } = await volume()
+  const user = vi.spyOn(process as { geteuid: () => number }, 'geteuid').mockReturnValue(54_321)
+  onTestFinished(() => user.mockRestore())
+  expect(await warningsOf(root)).toEqual([expect.stringContaining('other users can delete'), expect.stringContaining('3 data file(s)')])
+  expect(modes()).toEqual([0o770, 0o770, 0o770, 0o660, 0o660])
+})
+
+it('neither creates nor changes a directory that is only inspected', async () => {
+  const { root, modes } = await volume()
+  await (await openDataDirectory(root, { inspectOnly: true })).close()
+  expect(modes()).toEqual([0o770, 0o770, 0o770, 0o660, 0o660])
+  await expect(openDataDirectory(join(root, 'typo'), { inspectOnly: true })).rejects.toThrow('does not exist')
+})
+
+it('follows a symbolic link and shares the lock with its target', async () => {
+  const [target, link] = [await newDirectory(), join(await newDirectory(), 'link')]
+  fs.symlinkSync(target, link)
+  const directory = await openDataDirectory(link)
+  expect(directory.path).toBe(fs.realpathSync(target))
+  await expect(openDataDirectory(target)).rejects.toMatchObject({ code: 'LOCKED' })
+  await directory.close()
+})
+
+it.each([
+  ['dangling', 'symbolic link'],
+  ['file', 'not a directory'],
+  ['file/data', 'ENOTDIR'],
+])('refuses the path %s', async (name, reason) => {
+  const root = await newDirectory()
+  fs.symlinkSync(join(root, 'unmounted'), join(root, 'dangling'))
+  fs.writeFileSync(join(root, 'file'), '')
+  await expect(warningsOf(join(root, name))).rejects.toMatchObject({ code: 'DATA_DIRECTORY', message: expect.stringContaining(reason) })
+})
+
+it("keeps root from writing into another user's data", async ({ skip }) => {
+  skip(process.getuid?.() !== 0, 'chown needs root')
+  const { root } = await volume()
+  fs.chownSync(join(root, 'identity'), 12_345, 12_345)
+  await expect(warningsOf(root)).rejects.toMatchObject({ code: 'DATA_DIRECTORY', hint: expect.stringContaining("sudo -u '#12345'") })
+})
