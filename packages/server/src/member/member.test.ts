@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs'
-import { chmod, mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { NodeFileSystem } from '@balsa/host'
@@ -333,12 +333,10 @@ describe('starting', () => {
     // What others have left may still go meanwhile.
     await vi.waitFor(() => expect(timers()).toBeLessThanOrEqual(before.timers))
     await vi.waitFor(() => expect(files()).toBeLessThanOrEqual(before.files))
-    await chmod(dataDir, 0o777)
-    await expect(Member.start({ ...own, dataDir })).rejects.toMatchObject({
+    await expect(Member.start({ ...own, dataDir: process.execPath })).rejects.toMatchObject({
       code: 'DATA_DIRECTORY',
-      message: expect.stringContaining('0777'),
+      message: expect.stringContaining('not a directory'),
     })
-    await chmod(dataDir, 0o700)
     // The taken port has founded nothing: with another one it may be another cluster.
     const again = await Member.start({ ...own, dataDir, clusterId: own.clusterId + 1 })
     await again.close()
