@@ -46,6 +46,12 @@ const ENTRY_OVERHEAD_BYTES = 32
 
 const NO_ENTRIES: readonly Entry[] = []
 
+/** Commands that this member forwarded, which wait for its own apply. */
+interface ForwardedCommands<Result> {
+  readonly pending: number
+  applied(entry: Entry, result: Result): void
+}
+
 interface PendingRestore {
   readonly meta: SnapshotMeta
   /** Resolves when storage has installed the file. */
@@ -63,6 +69,7 @@ export class ApplyLoop<Result> {
   readonly #machine: StateMachine<Result>
   readonly #clock: Clock
   readonly #proposals: ProposalTable<Result>
+  readonly #forwarded: ForwardedCommands<Result> | undefined
   readonly #limits: ApplyLimits
   readonly #hooks: ApplyHooks
 
@@ -94,6 +101,7 @@ export class ApplyLoop<Result> {
     readonly machine: StateMachine<Result>
     readonly clock: Clock
     readonly proposals: ProposalTable<Result>
+    readonly forwarded?: ForwardedCommands<Result>
     readonly limits: ApplyLimits
     readonly hooks: ApplyHooks
     /** Where the state machine begins: all of it up to there is in it. */
@@ -104,6 +112,7 @@ export class ApplyLoop<Result> {
     this.#machine = options.machine
     this.#clock = options.clock
     this.#proposals = options.proposals
+    this.#forwarded = options.forwarded
     this.#limits = options.limits
     this.#hooks = options.hooks
     this.#place = options.start
@@ -295,12 +304,14 @@ export class ApplyLoop<Result> {
 
   /** Tells those who wait for these entries. Most members have nobody who waits. */
   #settle(entries: readonly Entry[], results: readonly Result[]): void {
-    if (!this.#proposals.hasAccepted) return
+    const forwarded = this.#forwarded?.pending === 0 ? undefined : this.#forwarded
+    if (!this.#proposals.hasAccepted && forwarded === undefined) return
     let position = 0
     for (const entry of entries) {
       // Nobody waits for an entry that is no command, but one may stand where somebody's command was to stand.
       const result = entry.type === EntryType.command ? results[position++] : undefined
       this.#proposals.settle(entry.index, entry.term, result as Result)
+      forwarded?.applied(entry, result as Result)
     }
   }
 
@@ -382,7 +393,7 @@ export class ApplyLoop<Result> {
   }
 }
 
-const DISK_CODES: ReadonlySet<string> = new Set(['CORRUPT', 'DISK_FULL', 'IO_ERROR'])
+const DISK_CODES: ReadonlySet<string> = new Set(['CORRUPT', 'DISK_FULL', 'IO_ERROR', 'NEWER_VERSION'])
 
 function placeOf(entry: Entry | undefined): Place | null {
   return entry === undefined ? null : { index: entry.index, term: entry.term, timeMs: entry.timeMs }

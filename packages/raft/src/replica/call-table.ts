@@ -34,6 +34,10 @@ export class CallTable<Value> {
     this.#mayStill = mayStill
   }
 
+  get size(): number {
+    return this.#pending.size
+  }
+
   /** `begin` hands the call to the core under the number that it is given. */
   add(options: CallOptions, begin: (ref: number) => void): Promise<Value> {
     const refusal = this.#guards.refusal(options)

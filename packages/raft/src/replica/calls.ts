@@ -13,12 +13,18 @@ export interface CallOptions {
   readonly untilMs?: number
 }
 
-const OPTIONS: OptionKinds<ReadOptions> = {
+export interface ProposeOptions extends CallOptions {
+  /** Whether a member that does not lead forwards this command to the leader. Default: the replica's `forwarding` option. */
+  readonly forward?: boolean
+}
+
+const OPTIONS: OptionKinds<ReadOptions & ProposeOptions> = {
   signal: 'signal',
   timeoutMs: 'number',
   untilMs: 'number',
   consistency: 'string',
   maxStaleMs: 'number',
+  forward: 'boolean',
 }
 
 export type CancelReason = 'ABORTED' | 'DEADLINE'

@@ -6,6 +6,7 @@ import type { StateMachine } from '../ports/state-machine.js'
 import type { Transport } from '../ports/transport.js'
 import type { LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { decodeMessage, encodeMessage, laneOf } from '../wire/message-codec.js'
+import { decodeReplicaMessage, isReplicaMessage, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
 import { ApplyLoop, type Place } from './apply-loop.js'
 import { AutomaticTransfer } from './automatic-transfer.js'
 import { CallGuards } from './calls.js'
@@ -13,8 +14,11 @@ import { ChangeTable } from './changes.js'
 import type { ConsensusCore } from './consensus-core.js'
 import { DurableEnd } from './durable-end.js'
 import { EventHub } from './events.js'
+import { ForwardReceiver } from './forward-receiver.js'
+import { ForwardSender } from './forward-sender.js'
 import { Gather } from './gather.js'
 import type { ResolvedReplicaOptions } from './options.js'
+import { PeerCalls } from './peer-calls.js'
 import { ProposalTable } from './proposals.js'
 import { ReadTable } from './reads.js'
 import { SnapshotTaker } from './snapshot-taking.js'
@@ -35,6 +39,16 @@ const READ_SHARE = 3
 /** From the last turn in which a lone read waited, in ms: its answer comes in that time, and mostly the next read of the same caller. */
 const AWAKE_MS = 0.3
 
+interface DriverPorts<Result> {
+  readonly clock: Clock
+  readonly random: Random
+  readonly storage: Storage
+  readonly transport: Transport
+  readonly machine: StateMachine<Result>
+  /** Where the state machine stands. */
+  readonly start: Place
+}
+
 /**
  * Joins the pure core with the world. One loop: everything that arrived is stepped, then the effects are taken once and carried out.
  * So commands that arrive together are written, sent and applied together, by load and without a timer (group commit). Every `await` of the
@@ -45,6 +59,9 @@ export class Driver<Result> {
   readonly events: EventHub
   readonly guards: CallGuards
   readonly proposals: ProposalTable<Result>
+  readonly forwardSender: ForwardSender<Result>
+  readonly forwardReceiver: ForwardReceiver<Result>
+  readonly calls: PeerCalls
   readonly reads: ReadTable
   readonly transfers: TransferTable
   readonly changes: ChangeTable
@@ -80,7 +97,9 @@ export class Driver<Result> {
   #gatherTimer: Timer | null = null
   #lastTerm: Term
   readonly #machine: StateMachine<Result>
-  readonly #heartbeatIntervalMs: number
+  readonly #options: ResolvedReplicaOptions
+  /** The last term in which this process led. */
+  #ledTerm: Term | null = null
   /** Until then the leader knows that somebody watches here. */
   #hasteUntilMs = -Infinity
   /** The transport still knows members that an uncommitted change leaves out. */
@@ -90,26 +109,14 @@ export class Driver<Result> {
   #waitingForIdle: (() => void)[] = []
   readonly #onFailure: (error: BalsaError) => void
 
-  constructor(
-    ports: {
-      readonly clock: Clock
-      readonly random: Random
-      readonly storage: Storage
-      readonly transport: Transport
-      readonly machine: StateMachine<Result>
-      /** Where the state machine stands. */
-      readonly start: Place
-    },
-    core: ConsensusCore,
-    { core: { heartbeatIntervalMs }, limits, snapshots: policy, slowness, gatherMs }: ResolvedReplicaOptions,
-    onFailure: (error: BalsaError) => void,
-  ) {
+  constructor(ports: DriverPorts<Result>, core: ConsensusCore, options: ResolvedReplicaOptions, onFailure: (error: BalsaError) => void) {
     const { clock, storage, machine } = ports
+    const { limits, snapshots: policy, slowness, gatherMs } = options
     this.core = core
     this.#clock = clock
     this.#storage = storage
     this.#machine = machine
-    this.#heartbeatIntervalMs = heartbeatIntervalMs
+    this.#options = options
     this.#transport = ports.transport
     this.#lastTerm = core.term
     const state = machine.durable ?? null
@@ -118,6 +125,10 @@ export class Driver<Result> {
     this.events = new EventHub(clock)
     this.guards = new CallGuards(clock)
     this.proposals = new ProposalTable(limits, this.guards)
+    const shared = { ...ports, core, options, guards: this.guards, proposals: this.proposals, schedule: () => this.schedule() }
+    this.forwardSender = new ForwardSender(shared)
+    this.forwardReceiver = new ForwardReceiver(shared)
+    this.calls = new PeerCalls({ ...shared, id: core.id, maxVersion: options.versions.max })
     this.#gather = new Gather(gatherMs)
     this.#readGather = new Gather(gatherMs / READ_SHARE)
     this.reads = new ReadTable({ maxPending: limits.maxPendingReads, guards: this.guards, clock, onTurn: () => this.#readOn() })
@@ -135,6 +146,7 @@ export class Driver<Result> {
       clock,
       limits,
       proposals: this.proposals,
+      forwarded: this.forwardSender,
       hooks: {
         ...hooks,
         applied: (index, bytes) => this.#applied(index, bytes),
@@ -174,6 +186,7 @@ export class Driver<Result> {
       onPeerState: (id, up) => {
         if (!this.#running) return
         if (!up) this.input({ type: 'peerLost', peer: id })
+        if (!up) this.calls.peerLost(id)
         this.events.emit({ type: 'peer', id, up })
       },
       onExpelled: (error) => this.fail(error),
@@ -240,6 +253,9 @@ export class Driver<Result> {
     this.#sender.stop()
     this.#receiver.stop()
     this.proposals.stop(cause)
+    this.forwardSender.stop(cause)
+    this.forwardReceiver.close()
+    this.calls.stop()
     this.reads.stop(cause)
     this.transfers.stop(cause)
     this.changes.stop(cause)
@@ -256,6 +272,7 @@ export class Driver<Result> {
   #receive(from: MemberId, bytes: Uint8Array): void {
     if (!this.#running) return
     try {
+      if (isReplicaMessage(bytes) && this.#options.versions.max >= REPLICA_MESSAGE_VERSION) return this.#receiveForReplica(from, bytes)
       const message = decodeMessage(bytes)
       if (message.from === from && message.to === this.core.id) this.input({ type: 'message', message })
       else this.droppedMessages++
@@ -264,6 +281,14 @@ export class Driver<Result> {
       if (error instanceof BalsaError && error.family === 'refused') this.droppedMessages++
       else this.fail(error)
     }
+  }
+
+  #receiveForReplica(from: MemberId, bytes: Uint8Array): void {
+    const message = decodeReplicaMessage(bytes)
+    if (message.type === 'forward') this.forwardReceiver.receive(from, message)
+    else if (message.type === 'forwardResponse') this.forwardSender.acknowledge(from, message, this.applyLoop.appliedIndex)
+    else return this.calls.receive(from, message)
+    this.schedule()
   }
 
   readonly #turn = (): void => {
@@ -283,6 +308,8 @@ export class Driver<Result> {
       }
       this.#stepping = false
       if (!this.#running) return
+      this.forwardSender.flush(nowMs)
+      this.forwardReceiver.flush()
       this.#automatic?.turned(nowMs)
       // Not beside commands: the threads that write them need the processors.
       if (this.#vigil.isKept(this.reads.pending, nowMs) && this.proposals.pending === 0) this.#clock.stayAwake?.(AWAKE_MS)
@@ -307,7 +334,9 @@ export class Driver<Result> {
       this.#inbox = []
       for (const input of inbox) core.step(input, nowMs)
     }
+    if (core.role === 'leader' && core.term !== this.#ledTerm) this.#beginLeading()
     if (this.proposals.hasQueued && !this.#holds(this.#gather, this.proposals, nowMs)) {
+      this.proposals.refuseOtherTerms(core.term)
       const proposals = this.proposals.take()
       if (proposals.length > 0) {
         core.step({ type: 'propose', proposals }, nowMs)
@@ -332,12 +361,21 @@ export class Driver<Result> {
     return stepped
   }
 
+  #beginLeading(): void {
+    this.#ledTerm = this.core.term
+    this.forwardReceiver.lead(this.core.term)
+    const command = this.#options.firstCommand?.({ index: this.core.lastIndex }) ?? null
+    if (command !== null) this.proposals.addFirst(command)
+  }
+
   #holds(gather: Gather, { queued, pending }: { readonly queued: number; readonly pending: number }, nowMs: number): boolean {
     return gather.holds(queued, pending - queued, nowMs)
   }
 
   #dispatch(effects: Effects): void {
     for (const event of effects.events) this.#coreEvent(event)
+    if (effects.proposals.length > 0) this.proposals.outcomes(effects.proposals, this.core.term, this.leaderAddress)
+    this.forwardReceiver.flush()
     // Messages that may leave at once leave before the disk is asked: the leader replicates while its own disk works.
     for (const message of effects.messages) {
       this.#transport.send(message.to, laneOf(message), encodeMessage(message))
@@ -393,7 +431,6 @@ export class Driver<Result> {
 
   #answerCallers(effects: Effects): void {
     const { core, proposals } = this
-    if (effects.proposals.length > 0) proposals.outcomes(effects.proposals, core.term, this.leaderAddress)
     if (effects.transfers.length > 0) this.transfers.outcomes(effects.transfers, core.leaderId, this.leaderAddress)
     if (effects.changes.length > 0) this.changes.outcomes(effects.changes, this.leaderAddress)
     if (effects.reads.length > 0) this.reads.outcomes(effects.reads, this.leaderAddress)
@@ -482,13 +519,14 @@ export class Driver<Result> {
     if (this.core.role !== 'follower' || this.#machine.isWatched?.() !== true) return
     const nowMs = this.#clock.now()
     if (nowMs < this.#hasteUntilMs) return
-    this.#hasteUntilMs = nowMs + this.#heartbeatIntervalMs / 2
+    this.#hasteUntilMs = nowMs + this.#options.core.heartbeatIntervalMs / 2
     // Whether it is answered does not matter.
     this.reads.add({}, () => null).catch(() => undefined)
     this.schedule()
   }
 
   #restored(meta: SnapshotMeta): void {
+    this.forwardSender.skipped(meta.index)
     this.taker.restored(meta)
     this.#receiver.restored()
     this.events.emit({ type: 'restored', meta })

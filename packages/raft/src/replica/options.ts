@@ -6,7 +6,7 @@ import type { Storage } from '../log/storage.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
 import type { Transport, VersionRange } from '../ports/transport.js'
-import type { Identity, MemberId } from '../types.js'
+import type { Identity, LogIndex, MemberId } from '../types.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
 import type { ApplyLimits } from './apply-loop.js'
 import type { CoreFactory } from './consensus-core.js'
@@ -21,6 +21,8 @@ export interface ReplicaLimits extends ProposalLimits, ApplyLimits {
   /** To all peers together. Infinity: no limit. */
   readonly snapshotBytesPerSecond: number
 }
+
+type FirstCommand = (context: { readonly index: LogIndex }) => Uint8Array | null
 
 export interface ReplicaOptions<Result, Query, Answer> {
   readonly id: MemberId
@@ -48,6 +50,13 @@ export interface ReplicaOptions<Result, Query, Answer> {
    * under load. Reads wait a third of it, as their rounds need no disk. A lone caller never waits. Default 0: not at all.
    */
   readonly gatherMs?: number
+  /** Lets `propose` work on followers and learners, which forward commands to the leader over the transport. Default false. */
+  readonly forwarding?: boolean
+  /**
+   * Called when this member becomes leader, with the index of its no-op entry. A returned command is appended ahead of every other
+   * proposal of that term; its result is discarded.
+   */
+  readonly firstCommand?: FirstCommand
   /** The highest cluster version that this member announces and uses. Default: the highest that this release supports. */
   readonly maxClusterVersion?: number
   /** Members that announce less are refused; see `setMinClusterVersion`. Default 1. */
@@ -62,6 +71,8 @@ export interface ResolvedReplicaOptions {
   readonly limits: ReplicaLimits
   readonly slowness: SlownessPolicy | null
   readonly gatherMs: number
+  readonly forwarding: boolean
+  readonly firstCommand: FirstCommand | null
   readonly versions: VersionRange
 }
 
@@ -89,7 +100,7 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOpt
   require(snapshots.maxLogBytes === -1 ||
     snapshots.maxLogBytes >= 0, `maxLogBytes must be -1 (never) or at least 0, not ${snapshots.maxLogBytes}`)
   require(snapshots.trailingEntries >= 0, `trailingEntries must not be negative, not ${snapshots.trailingEntries}`)
-  const { identity, gatherMs = 0 } = options
+  const { identity, gatherMs = 0, forwarding = false, firstCommand = null } = options
   require(gatherMs >= 0, `gatherMs must not be negative, not ${gatherMs}`)
   if (identity !== undefined && identity.memberId !== options.id) {
     throw new BalsaError('IDENTITY_MISMATCH', `the storage belongs to member ${identity.memberId}, this replica is member ${options.id}`, {
@@ -97,7 +108,7 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOpt
     })
   }
   const versions = resolveVersions(options.minClusterVersion, options.maxClusterVersion)
-  return { core, snapshots, limits, slowness: resolveSlowness(options.slowness), gatherMs, versions }
+  return { core, snapshots, limits, slowness: resolveSlowness(options.slowness), gatherMs, forwarding, firstCommand, versions }
 }
 
 function resolveVersions(min = PEER_PROTOCOL.min, max = PEER_PROTOCOL.max): VersionRange {

@@ -1,6 +1,7 @@
 import { BalsaError } from '../errors.js'
 import type { Transport, VersionRange } from '../ports/transport.js'
 import type { MemberId } from '../types.js'
+import { PEER_PROTOCOL } from '../wire/handshake.js'
 import type { ConsensusCore } from './consensus-core.js'
 
 /** The cluster versions that this member accepts, and those that its peers have announced. */
@@ -46,6 +47,10 @@ export class PeerVersions {
     this.#transport.setVersions?.(this.#range)
   }
 }
+
+/** The version to assume when sending. Peers behind a transport without announcements are taken to run this release. */
+export const assumedVersion = (transport: Transport, peer: MemberId): number | null =>
+  transport.peerVersion === undefined ? PEER_PROTOCOL.max : transport.peerVersion(peer)
 
 export const versionTooHigh = (version: number, max: number): BalsaError =>
   new BalsaError('VERSION_MISMATCH', `the cluster is at version ${version}, but this member supports at most version ${max}`, {

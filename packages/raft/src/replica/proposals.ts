@@ -29,6 +29,17 @@ export interface ProposalLimits {
   readonly maxPendingProposals: number
 }
 
+/** A command that another member forwarded to this one. */
+interface Forwarded {
+  readonly origin: MemberId
+  /** The only term in which it may be appended: the origin relies on that to prove that it was not. */
+  readonly term: Term
+  /** Called once, with its index or with the reason why it has none. */
+  readonly decided: (outcome: LogIndex | BalsaError) => void
+  /** Called once, when it was applied here or given up. */
+  readonly ended: (() => void) | null
+}
+
 /** queued -> handed (to the core) -> accepted (has an index) -> done. */
 type Stage = 'queued' | 'handed' | 'accepted' | 'done'
 
@@ -40,6 +51,8 @@ class PendingProposal<Result> implements Proposal, Cancellable {
   index: LogIndex = ZERO_INDEX
   term: Term = ZERO_TERM
   guard: Guard | null = null
+  forwarded: Forwarded | null = null
+  origin: MemberId | null = null
   readonly #table: ProposalTable<Result>
   readonly resolve: (proposed: Proposed<Result>) => void
   readonly reject: (error: unknown) => void
@@ -108,7 +121,7 @@ export class ProposalTable<Result> {
   }
 
   add(payload: Uint8Array, options: CallOptions): Promise<Proposed<Result>> {
-    const refusal = this.#refusal(payload, options)
+    const refusal = this.refusal(payload, options)
     if (refusal !== null) return Promise.reject(refusal)
     return new Promise((resolve, reject) => {
       this.#enqueue(new PendingProposal<Result>(this, payload, resolve, reject, null), options)
@@ -117,14 +130,42 @@ export class ProposalTable<Result> {
 
   /** Resolves when the core has taken the command or refused it for want of leadership; promises nothing. */
   addStart(payload: Uint8Array): Promise<Started> {
-    const refusal = this.#refusal(payload, {})
+    const refusal = this.refusal(payload, null)
     if (refusal !== null) return Promise.reject(refusal)
     return new Promise((resolve, reject) => {
       this.#enqueue(new PendingProposal<Result>(this, payload, ignore, reject, resolve), {})
     })
   }
 
-  #refusal(payload: Uint8Array, options: CallOptions): BalsaError | null {
+  /** Queues another member's command. The caller has checked `refusal`. */
+  addForwarded(payload: Uint8Array, forwarded: Forwarded): void {
+    const ended = forwarded.ended ?? ignore
+    const proposal = new PendingProposal<Result>(this, payload, ended, ended, null)
+    proposal.forwarded = forwarded
+    proposal.origin = forwarded.origin
+    this.#queue.push(proposal)
+    this.#queued++
+  }
+
+  /** Queues a command ahead of all others, with no caller. */
+  addFirst(payload: Uint8Array): void {
+    this.#queue.unshift(new PendingProposal<Result>(this, payload, ignore, ignore, null))
+    this.#queued++
+  }
+
+  /** Refuses queued commands that were forwarded for another term. Must precede every `take`. */
+  refuseOtherTerms(term: Term): void {
+    for (const proposal of this.#queue) {
+      if (proposal.forwarded === null || proposal.forwarded.term === term || proposal.stage !== 'queued') continue
+      this.#reject(
+        proposal,
+        new BalsaError('NO_LEADER', 'the leader changed before the command was appended', { hint: 'It is safe to retry.' }),
+      )
+    }
+  }
+
+  /** Why a command cannot be taken now, or null. `elsewhere` counts commands that share the limit but wait outside this table. */
+  refusal(payload: Uint8Array, options: CallOptions | null, elsewhere = 0): BalsaError | null {
     const { maxCommandBytes, maxPendingProposals } = this.#limits
     if (!isBytes(payload)) {
       return new BalsaError('INVALID', 'a command must be a Uint8Array', { hint: 'Encode a text first: new TextEncoder().encode(text).' })
@@ -132,8 +173,8 @@ export class ProposalTable<Result> {
     if (payload.length > maxCommandBytes) {
       return new BalsaError('TOO_LARGE', `a command of ${payload.length} bytes exceeds the limit of ${maxCommandBytes}`)
     }
-    if (this.pending >= maxPendingProposals) return overloaded(`${maxPendingProposals} commands wait already`)
-    return this.#guards.refusal(options)
+    if (this.pending + elsewhere >= maxPendingProposals) return overloaded(`${maxPendingProposals} commands wait already`)
+    return options === null ? null : this.#guards.refusal(options)
   }
 
   #enqueue(proposal: PendingProposal<Result>, options: CallOptions): void {
@@ -188,6 +229,7 @@ export class ProposalTable<Result> {
     proposal.index = index
     proposal.term = term
     this.#accepted.set(index, proposal)
+    proposal.forwarded?.decided(index)
   }
 
   #refuse(
@@ -271,6 +313,7 @@ export class ProposalTable<Result> {
   #reject(proposal: PendingProposal<Result>, error: BalsaError): void {
     if (proposal.stage === 'queued') this.#queued--
     if (proposal.stage === 'accepted') this.#accepted.delete(proposal.index)
+    else proposal.forwarded?.decided(error)
     this.#finish(proposal)
     proposal.reject(error)
   }
@@ -285,7 +328,7 @@ export class ProposalTable<Result> {
 const superseded = (index: LogIndex): BalsaError =>
   new BalsaError('SUPERSEDED', `another leader's entry stands at index ${index}: the command will never be applied`)
 
-const overloaded = (why: string): BalsaError =>
+export const overloaded = (why: string): BalsaError =>
   new BalsaError('OVERLOADED', `too much is waiting: ${why}`, { hint: 'Wait a little, then try again.' })
 
 /** What the core refused, as an error for the caller, with the leader to ask instead. */

@@ -9,14 +9,16 @@ import type { Transport } from '../ports/transport.js'
 import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { ZERO_INDEX } from '../types.js'
 import type { Place } from './apply-loop.js'
-import type { CallOptions, CancelReason } from './calls.js'
+import type { CallOptions, CancelReason, ProposeOptions } from './calls.js'
 import { stopped } from './calls.js'
 import { malformedChanges, type MembershipChanged } from './changes.js'
 import type { ConsensusCore, PeerProgress } from './consensus-core.js'
 import { Driver } from './driver.js'
 import type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './events.js'
+import type { ForwardAdmission } from './forward-receiver.js'
 import type { ReplicaOptions, ResolvedReplicaOptions } from './options.js'
 import { resolveReplicaOptions } from './options.js'
+import type { PeerCallHandler } from './peer-calls.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
 import { startMachine } from './start-place.js'
@@ -91,6 +93,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   readonly #versions: PeerVersions
   readonly #electionTimeoutMs: number
   readonly #leaseReads: boolean
+  readonly #forwarding: boolean
   #state: ReplicaStatus['state'] = 'running'
   #closing: Promise<void> | null = null
   #failure: BalsaError | null = null
@@ -100,6 +103,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     this.#ports = ports
     this.#electionTimeoutMs = options.core.electionTimeoutMs
     this.#leaseReads = options.core.leaseReads !== null
+    this.#forwarding = options.forwarding
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
     })
@@ -140,11 +144,37 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * Refused (never applied): NOT_LEADER (with the leader's id and client address), NO_LEADER, OVERLOADED, INVALID (no bytes), TOO_LARGE,
    * TRANSFER_IN_PROGRESS, STOPPED, ABORTED, DEADLINE, SUPERSEDED. Unknown (may be applied): LEADERSHIP_LOST, OUTCOME_UNKNOWN.
    */
-  propose(command: Uint8Array, options: CallOptions = {}): Promise<Proposed<Result>> {
+  propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Proposed<Result>> {
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
-    const proposed = this.#driver.proposals.add(command, options)
+    const { forwardSender, proposals } = this.#driver
+    const leader = (options?.forward ?? this.#forwarding) ? forwardSender.target : null
+    const proposed = leader === null ? proposals.add(command, options) : forwardSender.add(leader, command, options)
     this.#driver.schedule()
     return proposed
+  }
+
+  /** True when another member leads, is connected and supports forwarding, and this member is not a witness. */
+  get canForward(): boolean {
+    return this.#driver.forwardSender.target !== null
+  }
+
+  /** Sets the hook that admits, delays or refuses forwarded commands while this member leads. Without one, all are admitted. */
+  admitForwarded(admission: ForwardAdmission): Disposable {
+    return this.#driver.forwardReceiver.setAdmission(admission)
+  }
+
+  /**
+   * Calls a handler on a member (possibly this one) over the transport. Needs no leader and is never retried. Request and response may
+   * have 8 MiB each; the default timeout is 5 s.
+   * @throws The handler's `BalsaError`. Refused: UNAVAILABLE, UNSUPPORTED, TOO_LARGE, OVERLOADED, INVALID, STOPPED. Unknown: OUTCOME_UNKNOWN.
+   */
+  callPeer(to: MemberId, method: string, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
+    return this.#driver.calls.call(to, method, request, options)
+  }
+
+  /** Answers {@link callPeer} for one method, until disposed. */
+  handlePeerCalls(method: string, handler: PeerCallHandler): Disposable {
+    return this.#driver.calls.handle(method, handler)
   }
 
   /**
@@ -285,7 +315,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
 
   /** As `status()` says it, at no cost. */
   get pendingProposals(): number {
-    return this.#driver.proposals.pending
+    return this.#driver.proposals.pending + this.#driver.forwardSender.pending
   }
 
   /** As `status()` says it, at no cost. */
@@ -325,7 +355,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   status(): ReplicaStatus {
-    const { core, applyLoop, proposals, reads, droppedMessages } = this.#driver
+    const { core, applyLoop, reads, droppedMessages } = this.#driver
     const { lastIndex } = core
     return {
       state: this.#state,
@@ -341,7 +371,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       configuration: core.configuration,
       peers: core.peers().map((peer) => ({ ...peer, lag: Math.max(0, lastIndex - peer.matchIndex) })),
       logBytes: this.#ports.storage.logBytes,
-      pendingProposals: proposals.pending,
+      pendingProposals: this.pendingProposals,
       pendingReads: reads.pending,
       droppedMessages,
     }
@@ -461,6 +491,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     const isIdle = (): boolean => this.pendingProposals === 0 && this.pendingReads === 0
     const idle = timeoutMs <= 0 || isIdle() ? null : this.#until(isIdle, { timeoutMs })
     this.#state = 'closing'
+    this.#driver.forwardReceiver.close()
     // When its time is over, the others are told below.
     if (idle !== null) await idle.catch(() => undefined)
     if (transferLeadership && this.#driver.core.role === 'leader') {

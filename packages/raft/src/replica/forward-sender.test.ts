@@ -1,0 +1,85 @@
+import { describe, expect, it } from 'vitest'
+import { asMemberId } from '../types.js'
+import { MESSAGE_TYPE_CODES } from '../wire/message-codec.js'
+import { replicaMessageType } from '../wire/replica-messages.js'
+import { forwardingCluster } from './forwarding.test-support.js'
+import { bytesOf } from './word-list.test-support.js'
+
+describe('a member that forwards', () => {
+  it('sends one message for a burst and answers from its own apply, with no ReadIndex', async () => {
+    const { cluster, origin, propose } = await forwardingCluster()
+    const types: unknown[] = []
+    cluster.network.addFilter(({ message }) => types.push(replicaMessageType(message) ?? message[0]) > 0)
+    expect(await cluster.run(Promise.all(['a', 'b', 'c'].map((word) => propose(word))))).toEqual([1, 2, 3])
+    expect(origin.machine.words).toEqual(['a', 'b', 'c'])
+    expect(types.filter((type) => typeof type === 'string')).toEqual(['forward', 'forwardResponse'])
+    expect(types).not.toContain(MESSAGE_TYPE_CODES.readIndexRequest)
+  })
+
+  it('waits four network hops and no replication delay, on either follower', async () => {
+    const { cluster, leader } = await forwardingCluster({ core: { commitNotifyMs: 20, spareDelayMs: 40 } })
+    cluster.network.conditions = { ...cluster.network.conditions, minDelayMs: 1, maxDelayMs: 1 }
+    await cluster.clock.advanceAsync(10)
+    for (const { replica } of cluster.members.filter((member) => member !== leader)) {
+      for (let round = 0; round < 5; round++) {
+        const startMs = cluster.clock.now()
+        expect(await cluster.run(replica.propose(bytesOf('a')).then(() => cluster.clock.now() - startMs))).toBeCloseTo(4)
+      }
+    }
+  })
+
+  it('forwards only when asked to, and never at cluster version 1', async () => {
+    const off = await forwardingCluster({ forwarding: false })
+    expect(await off.cluster.run(Promise.all([off.propose('a'), off.propose('b', { forward: true })]))).toEqual(['NOT_LEADER', 1])
+    const old = await forwardingCluster({ maxClusterVersion: 1 })
+    expect([old.origin.replica.canForward, await old.cluster.run(old.propose('a'))]).toEqual([false, 'NOT_LEADER'])
+  })
+
+  it.each(['forward', 'forwardResponse'] as const)('gets the exact result after losing %s messages', async (type) => {
+    const { cluster, leader, propose, drop } = await forwardingCluster()
+    const mend = drop(type)
+    const result = propose('a')
+    await cluster.clock.advanceAsync(1000)
+    mend()
+    expect(await cluster.run(result)).toBe(1)
+    expect(leader.machine.words).toEqual(['a'])
+  })
+
+  it('refuses what a dead leader never appended, but not what it did', async () => {
+    const { cluster, leader, origin, propose, drop } = await forwardingCluster()
+    drop('forwardResponse')
+    const appended = propose('a')
+    await cluster.until(() => origin.machine.words.length === 1)
+    drop('forward')
+    const lost = propose('b')
+    await cluster.crash(leader)
+    expect(await cluster.run(Promise.all([appended, lost]))).toEqual(['LEADERSHIP_LOST', 'SUPERSEDED'])
+  })
+
+  it('ends without a deadline when cut off, and tells unsent from sent when cancelled', async () => {
+    const { cluster, origin, propose } = await forwardingCluster()
+    const controller = new AbortController()
+    const results = [propose('a'), propose('b', { timeoutMs: 50 }), propose('c', { signal: controller.signal })]
+    controller.abort()
+    cluster.network.isolate(origin.id)
+    expect(await cluster.run(Promise.all(results))).toEqual(['LEADERSHIP_LOST', 'OUTCOME_UNKNOWN', 'ABORTED'])
+    expect(origin.replica.pendingProposals).toBe(0)
+  })
+
+  it('applies its own limits first', async () => {
+    const { cluster, propose } = await forwardingCluster({ limits: { maxPendingProposals: 1, maxCommandBytes: 2 } })
+    expect(await cluster.run(Promise.all(['abc', 'a', 'b'].map((word) => propose(word))))).toEqual(['TOO_LARGE', 1, 'OVERLOADED'])
+  })
+
+  it.each([
+    [false, { result: 1 }],
+    [true, { code: 'NOT_LEADER' }],
+  ])('may be a learner but not a witness (witness: %s)', async (witness, expected) => {
+    const { cluster, leader } = await forwardingCluster()
+    const { id, replica } = await cluster.join(asMemberId(4))
+    const member = { id, name: 'd', address: 'd:1', clientAddress: '' }
+    await cluster.run(leader.replica.changeMembership([{ type: 'add', member, promote: witness, witness }]))
+    await cluster.clock.advanceAsync(500)
+    expect(await cluster.run(replica.propose(bytesOf('a')).catch((error: unknown) => error))).toMatchObject(expected)
+  })
+})

@@ -1,0 +1,53 @@
+import { describe, expect, it } from 'vitest'
+import { BalsaError } from '../errors.js'
+import { forwardingCluster } from './forwarding.test-support.js'
+import { MAX_CALL_BYTES, MAX_CALLS_PER_PEER } from './peer-calls.js'
+import { bytesOf, textOf } from './word-list.test-support.js'
+
+async function setUp() {
+  const { cluster, leader, origin } = await forwardingCluster()
+  const call = (method: string, request = bytesOf('x')) =>
+    leader.replica.callPeer(origin.id, method, request).then(textOf, (error: BalsaError) => error.code)
+  return { cluster, caller: leader, callee: origin, call }
+}
+
+describe('calls between members', () => {
+  it('runs a duplicated call once, and lets a member call itself', async () => {
+    const { cluster, caller, callee, call } = await setUp()
+    cluster.network.conditions = { ...cluster.network.conditions, duplicateRate: 1, ordered: false }
+    const callers: number[] = []
+    callee.replica.handlePeerCalls('count', (request, from) => bytesOf(`${textOf(request)}${callers.push(from)}`))
+    expect(await cluster.run(call('count'))).toBe('x1')
+    await cluster.clock.advanceAsync(20)
+    expect(textOf(await cluster.run(callee.replica.callPeer(callee.id, 'count', bytesOf('y'))))).toBe('y2')
+    expect(callers).toEqual([caller.id, callee.id])
+  })
+
+  it('reports refusals as refusals and other failures as unknown', async () => {
+    const { cluster, callee, call } = await setUp()
+    const huge = new Uint8Array(MAX_CALL_BYTES + 1)
+    callee.replica.handlePeerCalls('deny', () => Promise.reject(new BalsaError('PERMISSION_DENIED', 'no')))
+    callee.replica.handlePeerCalls('bug', () => Promise.reject(new TypeError('oops')))
+    callee.replica.handlePeerCalls('huge', () => huge)
+    callee.replica.handlePeerCalls('gone', () => huge)[Symbol.dispose]()
+    const codes = await cluster.run(Promise.all([call('deny'), call('bug'), call('huge'), call('gone'), call('deny', huge)]))
+    expect(codes).toEqual(['PERMISSION_DENIED', 'OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN', 'UNSUPPORTED', 'TOO_LARGE'])
+  })
+
+  it('bounds calls in time and number, on both sides', async () => {
+    const { cluster, callee, call } = await setUp()
+    callee.replica.handlePeerCalls('hang', () => new Promise(() => undefined))
+    const calls = Array.from({ length: MAX_CALLS_PER_PEER }, () => call('hang'))
+    expect(await call('hang')).toBe('OVERLOADED')
+    expect(new Set(await cluster.run(Promise.all(calls)))).toEqual(new Set(['OUTCOME_UNKNOWN']))
+    expect(await cluster.run(call('hang'))).toBe('OVERLOADED')
+  })
+
+  it('refuses at once when the peer is down or at version 1', async () => {
+    const { cluster, callee, call } = await setUp()
+    await cluster.crash(callee)
+    expect(await call('any')).toBe('UNAVAILABLE')
+    await cluster.restart(callee, { maxClusterVersion: 1 })
+    expect(await call('any')).toBe('UNSUPPORTED')
+  })
+})

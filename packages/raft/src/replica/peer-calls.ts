@@ -1,0 +1,157 @@
+import { BalsaError, messageOf } from '../errors.js'
+import type { Clock, Random } from '../ports/clock.js'
+import type { Transport } from '../ports/transport.js'
+import { formatId, type MemberId } from '../types.js'
+import { type Call, type CallResponse, encodeReplicaMessage, newStreamId, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
+import { CallTable } from './call-table.js'
+import { type CallGuards, type CallOptions, isBytes, stopped } from './calls.js'
+import { assumedVersion } from './peer-versions.js'
+import { overloaded } from './proposals.js'
+
+/** Answers one call of another member. A thrown `BalsaError` reaches the caller with its code. */
+export type PeerCallHandler = (request: Uint8Array, from: MemberId) => Uint8Array | Promise<Uint8Array>
+
+export const MAX_CALL_BYTES = 8 * 1024 * 1024
+export const MAX_CALLS_PER_PEER = 256
+const DEFAULT_TIMEOUT_MS = 5000
+/** Larger messages take the append lane, so that they never delay heartbeats. */
+const MAX_CONTROL_BYTES = 16 * 1024
+/** A call that arrives this many calls late is dropped as a possible duplicate. */
+const DUPLICATE_WINDOW = 1024
+/** A caller starts a new stream each time it restarts. */
+const MAX_STREAMS = 16
+
+interface Parts {
+  readonly id: MemberId
+  readonly clock: Clock
+  readonly random: Random
+  readonly transport: Transport
+  readonly guards: CallGuards
+  readonly maxVersion: number
+}
+
+interface Peer {
+  readonly outgoing: CallTable<Uint8Array>
+  /** For each of the peer's streams, the newest sequence number seen in each slot of the duplicate window. */
+  readonly seen: Map<number, number[]>
+  /** Handlers that are running for this peer. */
+  running: number
+}
+
+/** Bounded request/response calls between members. A call is sent once, and the process that receives it runs it at most once. */
+export class PeerCalls {
+  readonly #parts: Parts
+  readonly #handlers = new Map<string, PeerCallHandler>()
+  readonly #peers = new Map<MemberId, Peer>()
+  #stream: number | null = null
+  #stopped = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  handle(method: string, handler: PeerCallHandler): Disposable {
+    if (this.#handlers.has(method)) throw new BalsaError('INVALID', `handlePeerCalls: "${method}" already has a handler`)
+    this.#handlers.set(method, handler)
+    return {
+      [Symbol.dispose]: () => {
+        if (this.#handlers.get(method) === handler) this.#handlers.delete(method)
+      },
+    }
+  }
+
+  call(to: MemberId, method: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const refusal = this.#refusal(to, method, request)
+    if (refusal !== null) return Promise.reject(refusal)
+    this.#stream ??= newStreamId(this.#parts.random)
+    const stream = this.#stream
+    const limited = (options.timeoutMs ?? options.untilMs) === undefined ? { ...options, timeoutMs: DEFAULT_TIMEOUT_MS } : options
+    return this.#peer(to).outgoing.add(limited, (sequence) => this.#send(to, { type: 'call', stream, sequence, method, request }))
+  }
+
+  receive(from: MemberId, message: Call | CallResponse): void {
+    if (this.#stopped) return
+    const peer = this.#peer(from)
+    const { stream, sequence } = message
+    if (message.type === 'call') {
+      if (!isFirstCopy(peer, message)) return
+      void this.#run(peer, from, message).then((response) => this.#send(from, { type: 'callResponse', stream, sequence, response }))
+    } else if (stream === this.#stream) {
+      if (message.response instanceof BalsaError) peer.outgoing.fail(sequence, message.response)
+      else peer.outgoing.resolve(sequence, message.response)
+    }
+  }
+
+  peerLost(id: MemberId): void {
+    this.#peers.get(id)?.outgoing.failAll(new BalsaError('OUTCOME_UNKNOWN', `the connection was lost: ${mayHaveRun(id)}`))
+  }
+
+  stop(): void {
+    this.#stopped = true
+    for (const [id, { outgoing }] of this.#peers)
+      outgoing.failAll(new BalsaError('OUTCOME_UNKNOWN', `this replica stopped: ${mayHaveRun(id)}`))
+  }
+
+  #refusal(to: MemberId, method: string, request: Uint8Array): BalsaError | null {
+    const { id, transport, maxVersion } = this.#parts
+    if (this.#stopped) return stopped()
+    if (!Number.isSafeInteger(to) || typeof method !== 'string' || !isBytes(request)) {
+      return new BalsaError('INVALID', 'callPeer takes a member id, a method name and a Uint8Array')
+    }
+    const cannot = `cannot call "${method}" on member ${formatId(to)}`
+    if (request.length > MAX_CALL_BYTES) return new BalsaError('TOO_LARGE', `${cannot}: ${request.length} bytes exceed ${MAX_CALL_BYTES}`)
+    if (to !== id) {
+      const version = assumedVersion(transport, to)
+      if (version === null) return new BalsaError('UNAVAILABLE', `${cannot}: it is not connected`)
+      if (Math.min(version, maxVersion) < REPLICA_MESSAGE_VERSION) {
+        return new BalsaError('UNSUPPORTED', `${cannot}: both members must support cluster version ${REPLICA_MESSAGE_VERSION}`)
+      }
+    }
+    return this.#peer(to).outgoing.size < MAX_CALLS_PER_PEER ? null : overloaded(`${MAX_CALLS_PER_PEER} calls to one member are in flight`)
+  }
+
+  async #run(peer: Peer, from: MemberId, { method, request }: Call): Promise<CallResponse['response']> {
+    const handler = this.#handlers.get(method)
+    const member = `member ${formatId(this.#parts.id)}`
+    if (handler === undefined) return new BalsaError('UNSUPPORTED', `${member} has no handler for "${method}"`)
+    if (peer.running >= MAX_CALLS_PER_PEER) return overloaded(`${member} is running ${MAX_CALLS_PER_PEER} calls of this member`)
+    peer.running++
+    try {
+      const response = await handler(request, from)
+      if (isBytes(response) && response.length <= MAX_CALL_BYTES) return response
+      return new BalsaError(
+        'OUTCOME_UNKNOWN',
+        `"${method}" ran on ${member}, but returned no Uint8Array of at most ${MAX_CALL_BYTES} bytes`,
+      )
+    } catch (error) {
+      return error instanceof BalsaError ? error : new BalsaError('OUTCOME_UNKNOWN', `"${method}" failed on ${member}: ${messageOf(error)}`)
+    } finally {
+      peer.running--
+    }
+  }
+
+  #send(to: MemberId, message: Call | CallResponse): void {
+    const { id, clock, transport } = this.#parts
+    if (this.#stopped) return
+    if (to === id) return clock.defer(() => this.receive(id, message))
+    const bytes = encodeReplicaMessage(message)
+    transport.send(to, bytes.length > MAX_CONTROL_BYTES ? 'append' : 'control', bytes, REPLICA_MESSAGE_VERSION)
+  }
+
+  #peer(id: MemberId): Peer {
+    const peer = this.#peers.get(id) ?? { outgoing: new CallTable(this.#parts.guards, mayHaveRun(id)), seen: new Map(), running: 0 }
+    this.#peers.set(id, peer)
+    return peer
+  }
+}
+
+const mayHaveRun = (id: MemberId): string => `member ${formatId(id)} may have run the call`
+
+function isFirstCopy({ seen }: Peer, { stream, sequence }: Call): boolean {
+  const slots = seen.get(stream) ?? []
+  seen.set(stream, slots)
+  for (const oldest of seen.keys()) if (seen.size > MAX_STREAMS) seen.delete(oldest)
+  if (sequence <= (slots[sequence % DUPLICATE_WINDOW] ?? 0)) return false
+  slots[sequence % DUPLICATE_WINDOW] = sequence
+  return true
+}

@@ -1,0 +1,162 @@
+/**
+ * Messages between replicas that the consensus core never sees. They need cluster version 2, and share the transport with the core's
+ * messages, whose type bytes are below 64.
+ *
+ *   forward          64 | term | stream | floor | count | (sequence | bytes command)*
+ *   forwardResponse  65 | term | stream | count | (sequence | index | error, if index is 0)*
+ *   call             66 | stream | sequence | string method | bytes request
+ *   callResponse     67 | stream | sequence | boolean ok | bytes response, or error
+ *   error            string code | string message | string hint | leaderId, or 0 | string leaderAddress
+ *
+ * Numbers are varints. `stream` is a random number that distinguishes the sender's sequence numbers from those before its restart.
+ */
+import { BalsaError, isErrorCode } from '../errors.js'
+import type { Random } from '../ports/clock.js'
+import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
+import { ByteReader, ByteWriter } from './bytes.js'
+
+/** The cluster version that introduced these messages. */
+export const REPLICA_MESSAGE_VERSION = 2
+
+export interface Forward {
+  readonly type: 'forward'
+  /** The only term in which the commands may be appended. */
+  readonly term: Term
+  readonly stream: number
+  /** The origin waits for no response below this sequence number. */
+  readonly floor: number
+  readonly commands: readonly { readonly sequence: number; readonly payload: Uint8Array }[]
+}
+
+/** The index at which the leader appended a command, or why it never will. */
+export type ForwardOutcome = LogIndex | BalsaError
+
+export interface ForwardResponse {
+  readonly type: 'forwardResponse'
+  readonly term: Term
+  readonly stream: number
+  readonly outcomes: readonly { readonly sequence: number; readonly outcome: ForwardOutcome }[]
+}
+
+export interface Call {
+  readonly type: 'call'
+  readonly stream: number
+  readonly sequence: number
+  readonly method: string
+  readonly request: Uint8Array
+}
+
+export interface CallResponse {
+  readonly type: 'callResponse'
+  readonly stream: number
+  readonly sequence: number
+  readonly response: Uint8Array | BalsaError
+}
+
+export type ReplicaMessage = Forward | ForwardResponse | Call | CallResponse
+
+const FIRST_TYPE_CODE = 64
+/** The position is part of the protocol: only ever append. */
+const TYPES = ['forward', 'forwardResponse', 'call', 'callResponse'] as const
+const MAX_ERROR_TEXT = 1000
+const writer = new ByteWriter()
+
+export const newStreamId = (random: Random): number => Math.floor(random.next() * 2 ** 48)
+
+/** Whether these bytes from a transport are for the replica rather than for `decodeMessage`. */
+export const isReplicaMessage = (bytes: Uint8Array): boolean => (bytes[0] ?? 0) >= FIRST_TYPE_CODE
+
+/** The type of an encoded replica message; null for any other message. */
+export const replicaMessageType = (bytes: Uint8Array): ReplicaMessage['type'] | null =>
+  isReplicaMessage(bytes) ? (TYPES[(bytes[0] ?? 0) - FIRST_TYPE_CODE] ?? null) : null
+
+export function encodeReplicaMessage(message: ReplicaMessage): Uint8Array {
+  writer.reset()
+  writer.u8(FIRST_TYPE_CODE + TYPES.indexOf(message.type))
+  if ('term' in message) writer.varint(message.term)
+  writer.varint(message.stream)
+  switch (message.type) {
+    case 'forward':
+      writer.varint(message.floor)
+      writer.varint(message.commands.length)
+      for (const { sequence, payload } of message.commands) {
+        writer.varint(sequence)
+        writer.bytes(payload)
+      }
+      break
+    case 'forwardResponse':
+      writer.varint(message.outcomes.length)
+      for (const { sequence, outcome } of message.outcomes) {
+        writer.varint(sequence)
+        writer.varint(typeof outcome === 'number' ? outcome : 0)
+        if (typeof outcome !== 'number') writeError(outcome)
+      }
+      break
+    case 'call':
+      writer.varint(message.sequence)
+      writer.string(message.method)
+      writer.bytes(message.request)
+      break
+    case 'callResponse':
+      writer.varint(message.sequence)
+      writer.boolean(!(message.response instanceof BalsaError))
+      if (message.response instanceof BalsaError) writeError(message.response)
+      else writer.bytes(message.response)
+  }
+  return writer.detach()
+}
+
+function writeError({ code, message, hint = '', leaderId = 0, leaderAddress = '' }: BalsaError): void {
+  writer.string(code)
+  writer.string(message.slice(0, MAX_ERROR_TEXT))
+  writer.string(hint.slice(0, MAX_ERROR_TEXT))
+  writer.varint(leaderId)
+  writer.string(leaderAddress)
+}
+
+/** The result may hold views of `bytes`. Throws MALFORMED (refused). */
+export function decodeReplicaMessage(bytes: Uint8Array): ReplicaMessage {
+  const reader = new ByteReader(bytes, 'replica message')
+  const message = readMessage(reader)
+  reader.end()
+  return message
+}
+
+function readMessage(reader: ByteReader): ReplicaMessage {
+  const code = reader.u8('type')
+  const type = TYPES[code - FIRST_TYPE_CODE] ?? reader.fail('type', `${code} is unknown`)
+  if (type === 'call' || type === 'callResponse') {
+    const stream = reader.varint('stream')
+    const sequence = reader.varint('sequence')
+    if (type === 'call') return { type, stream, sequence, method: reader.string('method'), request: reader.bytes('request') }
+    return { type, stream, sequence, response: reader.boolean('ok') ? reader.bytes('response') : readError(reader) }
+  }
+  const term = asTerm(reader.varint('term'))
+  const stream = reader.varint('stream')
+  if (type === 'forward') return { type, term, stream, floor: reader.varint('floor'), commands: readList(reader, readCommand) }
+  return { type, term, stream, outcomes: readList(reader, readOutcome) }
+}
+
+function readList<Item>(reader: ByteReader, read: (reader: ByteReader) => Item): Item[] {
+  const items: Item[] = []
+  for (let left = reader.count('count', 2); left > 0; left--) items.push(read(reader))
+  return items
+}
+
+const readCommand = (reader: ByteReader) => ({ sequence: reader.varint('sequence'), payload: reader.bytes('command') })
+
+function readOutcome(reader: ByteReader): ForwardResponse['outcomes'][number] {
+  const sequence = reader.varint('sequence')
+  const index = reader.varint('index')
+  return { sequence, outcome: index === 0 ? readError(reader) : asIndex(index) }
+}
+
+/** A code from a newer release says nothing here about the outcome. */
+function readError(reader: ByteReader): BalsaError {
+  const code = reader.string('code')
+  return new BalsaError(isErrorCode(code) ? code : 'OUTCOME_UNKNOWN', reader.string('message'), {
+    hint: reader.string('hint') || undefined,
+    leaderId: reader.varint('leaderId') || undefined,
+    leaderAddress: reader.string('leaderAddress') || undefined,
+  })
+}
