@@ -6,7 +6,10 @@ import { type Bounds, boundsOf, type KeyRange } from '../mvcc/range.js'
 import type { Txn, TxnOperation } from '../mvcc/txn.js'
 import type { RefusalCode } from '../model/result.js'
 import { type AuthState, isRoot, NO_AUTH } from './auth-state.js'
-import { covers, type Intervals, merged } from './intervals.js'
+import { covers, type Intervals, lastFrom, merged } from './intervals.js'
+import type { TableReader } from '../backend/backend.js'
+import { pageOfLeases } from '../mvcc/lease-pages.js'
+import { keysOfLease as leasedKeys } from '../mvcc/leases.js'
 
 /** Whoever asks: the name of a user, '' for the members themselves, null for somebody who has not proved anything. */
 export type Principal = string | null
@@ -30,8 +33,11 @@ const ALL_RIGHTS: Rights = { root: true, read: [], write: [] }
 export class Authorizer {
   readonly #state: AuthState
   readonly #rights = new Map<string, Rights>()
+  readonly #tables: TableReader | null
 
-  constructor(state: AuthState = NO_AUTH) {
+  /** `tables`: the applied state, which tells whose keys the listed leases hold. */
+  constructor(state: AuthState = NO_AUTH, tables: TableReader | null = null) {
+    this.#tables = tables
     this.#state = state
   }
 
@@ -39,14 +45,20 @@ export class Authorizer {
     return this.#state.enabled
   }
 
-  /** Null = it may be done. */
-  ofCommand(command: Command, keysOfLease: KeysOfLease): RefusalCode | null {
+  /**
+   * Null = it may be done. With tables for `leases`, the rules of cluster version 2 apply: renewing a lease needs write permission on its
+   * keys, and a lease may have any number of keys.
+   */
+  ofCommand(command: Command, leases: KeysOfLease | TableReader): RefusalCode | null {
     // Upkeep is proposed by leaders, never taken from clients.
-    if (!this.enabled || command.type === 'advance' || command.type === 'space') return null
+    if (!this.enabled || command.type === 'advance' || command.type === 'space' || command.type === 'epoch') return null
     const rights = this.#of(command.user ?? null)
     if (rights === null) return 'UNAUTHENTICATED'
-    if (rights.root || mayChange(rights, command, leaseCheck(rights, keysOfLease))) return null
-    return 'PERMISSION_DENIED'
+    if (rights.root) return null
+    const isVersion1 = typeof leases === 'function'
+    if (isVersion1 && command.type === 'leaseKeepAlive') return null
+    const mayEnd = isVersion1 ? leaseCheck(rights, leases) : leaseCoverage(rights.write, leases)
+    return mayChange(rights, command, mayEnd) ? null : 'PERMISSION_DENIED'
   }
 
   /** Null = it may be answered. What is known of the keys of a lease comes with the answer: `ofLeaseKeys`. */
@@ -55,7 +67,7 @@ export class Authorizer {
     if (!this.enabled || query.type === 'stats') return null
     const rights = this.#of(principal)
     if (rights === null) return 'UNAUTHENTICATED'
-    return rights.root || mayAsk(rights, query) ? null : 'PERMISSION_DENIED'
+    return rights.root || mayAsk(rights, query, this.#tables) ? null : 'PERMISSION_DENIED'
   }
 
   ofLeaseKeys(principal: Principal, keys: readonly ByteString[]): RefusalCode | null {
@@ -124,26 +136,48 @@ function leaseCheck({ write }: Rights, keysOfLease: KeysOfLease): MayEnd {
   }
 }
 
+/** Lookups for one request. Each permission that holds keys of a lease costs one. */
+const MAX_LEASE_LOOKUPS = 32_768
+
+/** Tells whether all keys of a lease are permitted. It skips to the end of each permitted interval, so the number of keys is irrelevant. */
+function leaseCoverage(permitted: Intervals, tables: TableReader): MayEnd {
+  const covered = new Set<bigint>()
+  let left = MAX_LEASE_LOOKUPS
+  return (lease) => {
+    for (let from: ByteString | null = ''; from !== null && !covered.has(lease); left--) {
+      const key: ByteString | undefined = leasedKeys(tables, lease, from, 1)[0]
+      if (key === undefined) break
+      if (left <= 0 || !covers(permitted, only(key))) return false
+      from = lastFrom(permitted, key)?.to ?? null
+    }
+    covered.add(lease)
+    return true
+  }
+}
+
 function mayChange(rights: Rights, command: Command, mayEnd: MayEnd): boolean {
   switch (command.type) {
     case 'openSession':
     case 'closeSession':
     case 'keepAlive':
     case 'leaseGrant':
-    case 'leaseKeepAlive':
       return true
     case 'put':
     case 'append':
     case 'delete':
       return covers(rights.write, ofKey(command.key))
     case 'compareAndPut':
+    case 'increment':
       return covers(rights.write, ofKey(command.key)) && covers(rights.read, ofKey(command.key))
     case 'txn':
       return mayRun(rights, command.txn, mayEnd)
-    // It deletes its keys.
+    // Both decide when the lease's keys are deleted.
+    case 'leaseKeepAlive':
     case 'leaseRevoke':
       return mayEnd(command.lease)
     case 'compact':
+    case 'bumpRevision':
+    case 'epoch':
     case 'alarm':
     case 'auth':
     case 'advance':
@@ -179,7 +213,7 @@ function mayDo(rights: Rights, operation: TxnOperation, mayEnd: MayEnd): boolean
   }
 }
 
-function mayAsk(rights: Rights, query: KvQuery): boolean {
+function mayAsk(rights: Rights, query: KvQuery, tables: TableReader | null): boolean {
   switch (query.type) {
     case 'get':
       return covers(rights.read, ofKey(query.key))
@@ -188,8 +222,9 @@ function mayAsk(rights: Rights, query: KvQuery): boolean {
       return covers(rights.read, boundsOf(query.request))
     case 'txn':
       return mayRun(rights, query.txn, () => false)
-    case 'lease':
     case 'leases':
+      return tables === null || pageOfLeases(tables, query.from).leases.every(leaseCoverage(rights.read, tables))
+    case 'lease':
     case 'stats':
       return true
   }

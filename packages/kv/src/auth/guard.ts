@@ -18,6 +18,7 @@ export class Guard {
   #bytes = 0
   #authorizer = new Authorizer()
   #unsaved = false
+  #tables: TableReader | null = null
   readonly #listeners = new Set<() => void>()
 
   get state(): AuthState {
@@ -37,6 +38,7 @@ export class Guard {
 
   /** Takes what the tables hold. */
   load(tables: TableReader): void {
+    this.#tables = tables
     const state = readAuth(tables)
     this.#take(state, this.#bytesWith(state))
     this.#unsaved = false
@@ -44,9 +46,9 @@ export class Guard {
   }
 
   /** Why a command is not executed for whoever asks, or null. */
-  refusalOf(command: Command, keysOfLease: KeysOfLease, sessions: SessionTable): RefusalCode | null {
+  refusalOf(command: Command, leases: KeysOfLease | TableReader, sessions: SessionTable): RefusalCode | null {
     if (!this.#authorizer.enabled) return null
-    const refusal = this.#authorizer.ofCommand(command, keysOfLease)
+    const refusal = this.#authorizer.ofCommand(command, leases)
     if (refusal !== null) return refusal
     const session = 'session' in command ? command.session : 'stamp' in command ? command.stamp?.session : undefined
     return session === undefined || sessions.isOf(session, command.user ?? '') ? null : 'SESSION_EXPIRED'
@@ -82,6 +84,6 @@ export class Guard {
     if (state === this.#state) return
     this.#bytes = bytes
     this.#state = state
-    this.#authorizer = new Authorizer(state)
+    this.#authorizer = new Authorizer(state, this.#tables)
   }
 }

@@ -17,12 +17,17 @@ export function merged(all: readonly Bounds[]): Intervals {
 /** Whether all of these keys are in the set. No keys at all are in every set. */
 export function covers(intervals: Intervals, { from, to }: Bounds): boolean {
   if (to !== null && to <= from) return true
+  const found = lastFrom(intervals, from)
+  return found !== undefined && (found.to === null || (to !== null && to <= found.to))
+}
+
+/** The last interval that starts at or before the key. */
+export function lastFrom(intervals: Intervals, from: string): Bounds | undefined {
   let [low, high] = [0, intervals.length]
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((intervals[middle] as Bounds).from <= from) low = middle + 1
     else high = middle
   }
-  const found = intervals[low - 1]
-  return found !== undefined && (found.to === null || (to !== null && to <= found.to))
+  return intervals[low - 1]
 }

@@ -23,5 +23,5 @@ it('applies one command however late it is, and does not look at those that it l
   const ofNewerFormat = { ...putAt(2), command: Uint8Array.of(255, 4) }
   const machine = new KvStateMachine()
   expect(machine.apply([putAt(1), ofNewerFormat], () => true)).toHaveLength(1)
-  expect(() => machine.apply([ofNewerFormat])).toThrow('cannot be applied by this version')
+  expect(() => machine.apply([ofNewerFormat])).toThrow('written by a newer version')
 })

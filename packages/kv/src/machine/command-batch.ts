@@ -20,21 +20,23 @@ export class CommandBatch {
   next: DecodedEntry | null
   readonly #entries: readonly AppliedCommand[]
   readonly #isTimeUp: (() => boolean) | undefined
+  readonly #maxVersion: number | undefined
 
   /** Throws as `answer` does. */
-  constructor(entries: readonly AppliedCommand[], isTimeUp?: () => boolean) {
+  constructor(entries: readonly AppliedCommand[], isTimeUp?: () => boolean, maxVersion?: number) {
+    this.#maxVersion = maxVersion
     this.#entries = entries
     this.#isTimeUp = isTimeUp
     this.lastIndex = entries.at(-1)?.index ?? 0
-    this.next = decoded(entries[0])
+    this.next = decoded(entries[0], maxVersion)
   }
 
-  /** Of `next`. Throws STATE_MACHINE_FAILED (fatal) when the command behind it is of a newer format. */
+  /** Of `next`. Throws NEWER_VERSION (fatal) when the command behind it is of a newer format. */
   answer(result: CommandResult): void {
     const answered = this.results.push(result)
-    this.next = answered === this.#entries.length || this.#isTimeUp?.() === true ? null : decoded(this.#entries[answered])
+    this.next = answered === this.#entries.length || this.#isTimeUp?.() === true ? null : decoded(this.#entries[answered], this.#maxVersion)
   }
 }
 
-const decoded = (entry: AppliedCommand | undefined): DecodedEntry | null =>
-  entry === undefined ? null : { entry, command: decodeOrStop(entry) }
+const decoded = (entry: AppliedCommand | undefined, maxVersion?: number): DecodedEntry | null =>
+  entry === undefined ? null : { entry, command: decodeOrStop(entry, maxVersion) }

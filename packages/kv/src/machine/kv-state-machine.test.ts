@@ -123,8 +123,8 @@ describe('limits and bad commands', () => {
     const [format = 0] = encodeCommand(put('k', 'v'))
     expect(machine.applyAtOnce([entry(1, Uint8Array.of(format, 4, 0, 99))])).toEqual([{ type: 'refused', code: 'INVALID' }])
     expect(machine.applyAtOnce([entry(2, new Uint8Array(0))])).toEqual([{ type: 'refused', code: 'INVALID' }])
-    expect(await codeOf(() => machine.applyAtOnce([entry(3, Uint8Array.of(format + 1, 4))]))).toBe('STATE_MACHINE_FAILED')
-    expect(await codeOf(() => machine.applyAtOnce([entry(3, Uint8Array.of(format, 200))]))).toBe('STATE_MACHINE_FAILED')
+    expect(await codeOf(() => machine.applyAtOnce([entry(3, Uint8Array.of(format + 1, 4))]))).toBe('NEWER_VERSION')
+    expect(await codeOf(() => machine.applyAtOnce([entry(3, Uint8Array.of(format, 200))]))).toBe('NEWER_VERSION')
   })
 
   it('refuses an index twice', async () => {
@@ -263,7 +263,10 @@ describe('snapshot', () => {
     for (let at = 0; at < whole.length; at++) {
       const damaged = Uint8Array.from(whole)
       damaged[at] = (damaged[at] ?? 0) ^ (1 << (at % 8))
-      expect(['CORRUPT', 'no error']).toContain(await codeOf(() => new KvStateMachine().restore(pieces([damaged]))))
+      // Byte 5 is the format. The storage that holds a stream verifies its checksum.
+      expect(at === 5 ? ['NEWER_VERSION'] : ['CORRUPT', 'no error']).toContain(
+        await codeOf(() => new KvStateMachine().restore(pieces([damaged]))),
+      )
     }
   })
 

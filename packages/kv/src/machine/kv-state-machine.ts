@@ -1,9 +1,9 @@
-import { type AppliedCommand, type Clock, type DurableState, invariant, type StateMachine } from '@balsa/raft'
+import { type AppliedCommand, type BalsaError, type Clock, type DurableState, invariant, type StateMachine } from '@balsa/raft'
 import { Guard } from '../auth/guard.js'
 import type { Backend, BackendDisk, WriteBatch } from '../backend/backend.js'
 import { keyToString } from '../backend/byte-string.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { type Command, refusalOf, type TxnCommand, type WriteCommand, type WriteStamp } from '../model/command.js'
+import { type Command, refusalOf, requiredVersion, type TxnCommand, type WriteCommand, type WriteStamp } from '../model/command.js'
 import { CommandBatch, type DecodedEntry } from './command-batch.js'
 import { durableState } from './durable-state.js'
 import { type HashMark, HashMarks } from './hash-marks.js'
@@ -24,71 +24,37 @@ import type {
   StatsQuery,
   TxnAnswer,
   TxnQuery,
-  TxnReading,
 } from '../model/kv-queries.js'
-import { LEASE_KEYS_ENDED_PER_COMMAND, MAX_HISTORY_REVISIONS, MAX_SORT_BYTES } from '../model/limits.js'
+import { LEASE_KEYS_ENDED_PER_COMMAND, MAX_SORT_BYTES } from '../model/limits.js'
 import { loadMachine, type MachineState, saveMachine, saveSessions } from './machine-tables.js'
 import type { RaisedAlarm } from '../mvcc/alarms.js'
-import { pageOfLeaseKeys, pageOfLeases } from '../mvcc/lease-pages.js'
-import { keysOfLease, livingLease } from '../mvcc/leases.js'
+import { pageOfLeases } from '../mvcc/lease-pages.js'
+import { keysOfLease } from '../mvcc/leases.js'
 import { MvccStore, type StoreWrites } from '../mvcc/mvcc-store.js'
 import { STEP_KEYS } from '../mvcc/execute-txn.js'
-import { PageCounts } from '../mvcc/page-counts.js'
-import { type RangeRequest, RangeScan, revisionToScan } from '../mvcc/range.js'
-import { readTxn } from '../mvcc/read-txn.js'
-import type { VersionReader } from '../mvcc/reader.js'
-import { operationsIn, txnRefusal } from '../mvcc/txn.js'
+import { operationsIn } from '../mvcc/txn.js'
 import { isHeavy, keysInRanges, mayBeHeavy } from '../mvcc/txn-weight.js'
 import { Pacing } from '../scheduling/pacing.js'
 import { type CommandResult, hashResult, keptResult, type RefusalCode } from '../model/result.js'
 import { SessionTable } from './sessions.js'
-import { readInSlices, takenOrNot } from './sliced-reads.js'
+import { takenOrNot } from './sliced-reads.js'
 import type { Steps } from '../scheduling/steps.js'
 import { decodeSnapshot, encodeSnapshot } from './snapshot-codec.js'
 import { StateHash } from './state-hash.js'
 import { EventJournal } from '../watch/events.js'
 import { WatchHub, type WatchLimits } from '../watch/hub.js'
+import { requireSupported } from '../model/cluster-version.js'
+import { checkHistory, type Epoch, type HistoryPosition, type HistoryVerdict } from '../mvcc/cluster-state.js'
+import { endsHeavyLeases } from '../mvcc/lease-writes.js'
+import { type KvStateMachineOptions, type LongCommands, maxClusterVersionOf } from './machine-options.js'
+import { StoreReads } from './store-reads.js'
+import { admissionRefusal } from './admission.js'
 
-/** How a command about very many keys is spread over turns of the event loop. What it does and answers does not depend on it. */
-export interface LongCommands {
-  /** A command about more keys than that is long; 4 KiB of the values that it reads weigh as much as a key. Default 1024: some ms. */
-  readonly keys?: number
-  /** Keys between two places where it may be interrupted, about. Default 256. */
-  readonly stepKeys?: number
-  /** Asked there: whether it is the turn of others. Default: by the clock. For simulations, in which a turn takes no time. */
-  readonly isTurnOver?: () => boolean
-}
-
-export interface KvStateMachineOptions {
-  /**
-   * Lets the event loop breathe while a snapshot is streamed or restored. Without it only the other side of the stream decides the pace.
-   */
-  readonly clock?: Clock
-  /** Used by nobody else. One that survives the process is gone on with where it is. Default: in memory. */
-  readonly backend?: Backend
-  /**
-   * Superseded revisions that are kept until they are compacted anyway; 0 = none, so that the state is the living keys alone. The same on
-   * all members: it decides what commands do. Default 100,000.
-   */
-  readonly maxHistoryRevisions?: number
-  /** Asks for a snapshot after this many bytes of commands; never when absent. */
-  readonly snapshotAfterBytes?: number
-  readonly watch?: WatchLimits
-  /**
-   * A read that is sorted by something else than keys, and has to hold more than that in memory, is refused with TOO_LARGE: keys, values
-   * (unless it wants keys only, and sorts by something else) and 160 bytes each. With a limit, up to twice as many entries and 4096 more,
-   * of 32 MiB together, are held; without one all. Default 512 MiB.
-   */
-  readonly maxSortBytes?: number
-  /** Only with a clock; else every command is done in one turn. */
-  readonly longCommands?: LongCommands
-}
+export type { KvStateMachineOptions, LongCommands }
 
 /** At least that is given to a long command: all other writes wait for it. */
 const LONG_COMMAND_SLICE_MS = 4
 const LONG_COMMAND_KEYS = 1024
-/** Keys that a scan looks at before it asks how long it has been at it. */
-const SCAN_STEP_KEYS = 512
 
 const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
 
@@ -105,7 +71,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   readonly #pacing: Pacing
   readonly #snapshotAfterBytes: number
   readonly #backend: Backend
-  readonly #maxHistoryRevisions: number
+  readonly #maxHistoryRevisions: number | null
+  /** The highest cluster version that this member supports, and announces to its peers. */
+  readonly maxClusterVersion: number
   readonly #maxSortBytes: number
   /** Users, roles, and who may do what. */
   readonly guard = new Guard()
@@ -118,7 +86,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   #sessions = new SessionTable()
   #stateHash = new StateHash()
   readonly #hashMarks = new HashMarks()
-  readonly #pageCounts = new PageCounts()
+  #reads: StoreReads
   #appliedIndex = 0
   #bytesSinceSnapshot = 0
   readonly #longCommands: LongCommands
@@ -132,11 +100,13 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#clock = options.clock ?? null
     this.#pacing = new Pacing(this.#clock)
     this.#backend = options.backend ?? new MemoryBackend()
-    this.#maxHistoryRevisions = options.maxHistoryRevisions ?? MAX_HISTORY_REVISIONS
+    this.#maxHistoryRevisions = options.maxHistoryRevisions ?? null
     this.#maxSortBytes = options.maxSortBytes ?? MAX_SORT_BYTES
     this.#longCommands = options.longCommands ?? {}
-    this.#store = this.#newStore()
+    this.maxClusterVersion = maxClusterVersionOf(options)
     this.#take(loadMachine(this.#backend))
+    this.#store = this.#newStore()
+    this.#reads = new StoreReads(this.#store, this.#pacing, this.#maxSortBytes)
     this.durable = this.#backend.persistent ? durableState(this.#backend) : null
     this.watches = this.#newHub(options.watch ?? {})
     this.#snapshotAfterBytes = options.snapshotAfterBytes ?? Number.POSITIVE_INFINITY
@@ -161,6 +131,32 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   get revision(): number {
     return this.#store.revision
+  }
+
+  /** As applied on this member. After a restart it can lag until the log is replayed. */
+  get clusterVersion(): number {
+    return this.#store.counters.cluster.version
+  }
+
+  /** The current epoch, the same object until it changes; null at cluster version 1. */
+  get epoch(): Epoch | null {
+    return this.#store.counters.cluster.epochs.at(-1) ?? null
+  }
+
+  /** Tells whether what a client has seen is part of this cluster's history. */
+  checkHistory(seen: HistoryPosition): HistoryVerdict {
+    return checkHistory(this.#store.counters.cluster, this.revision, seen)
+  }
+
+  /** `cutRevision`: how far the size limit has compacted in this process. `isSweeping`: compacted revisions still take space. */
+  get history(): { compactedRevision: number; cutRevision: number; maxBytes: number; isSweeping: boolean } {
+    const { compactedRevision, cutRevision, cluster, sweepFrom } = this.#store.counters
+    return { compactedRevision, cutRevision, maxBytes: cluster.maxHistoryBytes, isSweeping: sweepFrom !== null }
+  }
+
+  /** Returns why a client's command must not enter the log, or null. A lagging member should catch up before it reports the error. */
+  admit(command: Command): BalsaError | null {
+    return admissionRefusal(command, this.#store, this.guard.authorizer)
   }
 
   /** What the state takes where it lives: pages of a file, or about so much memory. */
@@ -202,11 +198,11 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /**
    * A promise when a command is about very many keys or bytes, and there is a clock: it is done in several turns of the event loop, and
    * until its end everybody sees the state as it was before. Stops behind the command after which `isTimeUp` says so. Throws
-   * STATE_MACHINE_FAILED (fatal) for a command of a newer format.
+   * NEWER_VERSION (fatal) for a command of a newer format.
    */
   apply(entries: readonly AppliedCommand[], isTimeUp?: () => boolean): readonly CommandResult[] | Promise<readonly CommandResult[]> {
     this.#demandRest()
-    const batch = new CommandBatch(entries, isTimeUp)
+    const batch = new CommandBatch(entries, isTimeUp, this.maxClusterVersion)
     this.#applyUntilLong(batch)
     return batch.next === null ? batch.results : this.#applyInTurns(batch)
   }
@@ -214,7 +210,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** As `apply`, all of it in this turn. */
   applyAtOnce(entries: readonly AppliedCommand[]): readonly CommandResult[] {
     this.#demandRest()
-    const batch = new CommandBatch(entries)
+    const batch = new CommandBatch(entries, undefined, this.maxClusterVersion)
     while (batch.next !== null) this.#applyShort(batch)
     return batch.results
   }
@@ -250,13 +246,17 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   /** What is there is decided by the state at the time of the command: so nothing comes before it in one batch of the tables. */
   #mayBeLong({ entry, command }: DecodedEntry): boolean {
-    return this.#clock !== null && ((command?.type === 'txn' && mayBeHeavy(command.txn)) || this.#sessions.sweepsAt(entry.timeMs))
+    if (this.#clock === null) return false
+    if (command?.type === 'txn' && mayBeHeavy(command.txn)) return true
+    return this.#sessions.sweepsAt(entry.timeMs) || this.#store.mayEndWholeLease(command, entry.timeMs)
   }
 
-  /** By itself, or because very many sessions end with it. */
+  /** By itself, or because very many sessions or leased keys end with it. */
   #isLong(next: DecodedEntry): boolean {
     if (!this.#mayBeLong(next)) return false
-    return this.#isLongTxn(next.command) || this.#sessions.endsMoreThan(this.#mostKeys, next.entry.timeMs)
+    const [{ command }, { timeMs }] = [next, next.entry]
+    if (this.#isLongTxn(command) || this.#sessions.endsMoreThan(this.#mostKeys, timeMs)) return true
+    return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(this.#backend, command, timeMs, this.#mostKeys)
   }
 
   #isLongTxn(command: Command | null): command is TxnCommand {
@@ -267,7 +267,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   keysConcerned(command: Command, most: number): number {
     if (command.type === 'txn') return operationsIn(command.txn) + keysInRanges(this.#backend, command.txn, most)
     if (command.type !== 'leaseRevoke') return 1
-    return keysOfLease(this.#backend, command.lease, '', Math.min(most + 1, LEASE_KEYS_ENDED_PER_COMMAND)).length
+    const limit = this.clusterVersion < 2 ? Math.min(most + 1, LEASE_KEYS_ENDED_PER_COMMAND) : most + 1
+    return keysOfLease(this.#backend, command.lease, '', limit).length
   }
 
   get #mostKeys(): number {
@@ -284,7 +285,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       if (pausing !== null) await pausing
     }
     this.#finish(entry, next.value, writes.revision)
-    commit((tables) => this.#save(tables))
+    commit((tables) => this.#save(tables, writes.cluster.version))
     this.#held = null
     this.guard.saved()
     this.watches.appliedUnwritten(changed)
@@ -310,13 +311,13 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       case 'get':
         return { type: 'get', revision: this.#store.revision, record: this.#store.get(query.key) ?? null }
       case 'range':
-        return this.#range(query)
+        return this.#reads.range(query)
       case 'scan':
         return { type: 'scan', answer: takenOrNot(this.scan(query)) }
       case 'txn':
-        return { type: 'txn', answer: takenOrNot(this.#readTxn(query)) }
+        return { type: 'txn', answer: takenOrNot(this.#reads.txn(query)) }
       case 'lease':
-        return this.#lease(query)
+        return this.#reads.lease(query, this.timeMs, (this.#clock?.now() ?? 0) - this.#timeSeenAtMs)
       case 'leases':
         return { type: 'leases', revision: this.#store.revision, ...pageOfLeases(this.#backend, query.from) }
       case 'stats':
@@ -324,49 +325,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     }
   }
 
-  #range({ request, maxBytes }: RangeQuery): RangeAnswer {
-    const { revision, reader } = this.#store
-    const refusal = this.#store.revisionRefusal(request.revision)
-    if (refusal !== null) return { type: 'range', revision, refusal, result: null }
-    const scan = this.#scanOf(reader, request, maxBytes)
-    while (!scan.step(SCAN_STEP_KEYS)) continue
-    return rangeAnswer(revision, scan)
-  }
-
-  #scanOf(reader: VersionReader, request: RangeRequest, maxBytes: number, knownCount: number | null = null): RangeScan {
-    const revision = revisionToScan(request.revision, this.#store.revision)
-    return new RangeScan(reader, request, revision, maxBytes, this.#maxSortBytes, knownCount)
-  }
-
   /** As the query, for ranges of any size: nobody else has to wait for it. */
-  async scan({ request, maxBytes, visit, caller }: ScanQuery): Promise<RangeAnswer> {
-    const { revision } = this.#store
-    const refusal = this.#store.revisionRefusal(request.revision)
-    if (refusal !== null) return { type: 'range', revision, refusal, result: null }
-    const at = request.revision === 0 ? revision : request.revision
-    const known = this.#pageCounts.find(at, request)
-    const steps = (reader: VersionReader) => toItsEnd(this.#scanOf(reader, request, maxBytes, known), visit)
-    const scan = await readInSlices(this.#backend, this.#pacing, steps, caller)
-    if (!scan.isTooLarge) this.#pageCounts.note(at, request, scan)
-    return rangeAnswer(revision, scan)
-  }
-
-  async #readTxn({ txn, found, caller }: TxnQuery): Promise<TxnReading> {
-    const { revision, compactedRevision } = this.#store
-    const refusal = txnRefusal(txn)
-    if (refusal !== null) return { revision, refusal: refusal.code, outcome: null }
-    const steps = (reader: VersionReader) =>
-      readTxn(reader, { revision, compactedRevision }, txn, SCAN_STEP_KEYS, this.#maxSortBytes, found)
-    const outcome = await readInSlices(this.#backend, this.#pacing, steps, caller)
-    return typeof outcome === 'string' ? { revision, refusal: outcome, outcome: null } : { revision, refusal: null, outcome }
-  }
-
-  #lease({ lease: id, withKeys, keysFrom }: LeaseQuery): LeaseAnswer {
-    const { timeMs } = this
-    const found = livingLease(this.#backend, id, timeMs)
-    if (found === undefined) return { type: 'lease', revision: this.#store.revision, lease: null }
-    const page = withKeys ? pageOfLeaseKeys(this.#backend, id, keysFrom) : { keys: [], more: false }
-    return { type: 'lease', revision: this.#store.revision, lease: { ttlMs: found.ttlMs, remainingMs: found.deadlineMs - timeMs, ...page } }
+  scan(query: ScanQuery): Promise<RangeAnswer> {
+    return this.#reads.scan(query)
   }
 
   #stats(): KvStats {
@@ -409,9 +370,10 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#demandRest()
     this.watches.replacing()
     try {
-      const restored = await decodeSnapshot(chunks, this.#backend, this.#pacing.pacer())
+      const restored = await decodeSnapshot(chunks, this.#backend, this.#pacing.pacer(), this.maxClusterVersion)
       if (restored === null) return
       this.#store = this.#newStore()
+      this.#reads = new StoreReads(this.#store, this.#pacing, this.#maxSortBytes)
       this.#take(restored)
       this.#hashMarks.clear()
       this.#bytesSinceSnapshot = 0
@@ -420,7 +382,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     }
   }
 
-  #take({ appliedIndex, stateHash, sessions }: MachineState): void {
+  #take({ clusterVersion, appliedIndex, stateHash, sessions }: MachineState): void {
+    requireSupported('the key/value state', clusterVersion, this.maxClusterVersion)
+    this.#timeSeenAtMs = this.#clock?.now() ?? 0
     this.#sessions = sessions
     this.#stateHash = stateHash
     this.#appliedIndex = appliedIndex
@@ -428,11 +392,11 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   /** With a batch goes what else it has changed. */
-  #save(batch: WriteBatch): void {
+  #save(batch: WriteBatch, clusterVersion = this.clusterVersion): void {
     this.guard.save(batch)
     this.#saveSessions(batch)
     if (!this.#backend.persistent) return
-    saveMachine(batch, { appliedIndex: this.#appliedIndex, stateHash: this.#stateHash, sessions: this.#sessions })
+    saveMachine(batch, { clusterVersion, appliedIndex: this.#appliedIndex, stateHash: this.#stateHash, sessions: this.#sessions })
   }
 
   #saveSessions(batch: WriteBatch): void {
@@ -463,7 +427,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   #applyOne(writes: StoreWrites, { entry, command }: DecodedEntry): CommandResult {
-    this.#prepare(writes, entry)
+    this.#prepare(writes, entry, command)
     const result = command === null ? refused('INVALID') : this.#execute(writes, command, entry.index)
     this.#finish(entry, result, writes.revision)
     return result
@@ -478,23 +442,39 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       this.#saveSessions(batch)
       yield
     }
-    writes.prepare(this.#sessions.timeMs)
+    this.#enterEpoch(writes, entry, command)
+    yield* writes.prepareInSteps(this.#sessions.timeMs, command, stepKeys)
     if (command === null) return refused('INVALID')
-    if (!this.#isLongTxn(command)) return this.#execute(writes, command, entry.index)
+    if (command.type !== 'leaseRevoke' && !this.#isLongTxn(command)) return this.#execute(writes, command, entry.index)
     const refusal = this.#guarded(writes, command)
     if (refusal !== null) return refused(refusal)
-    const { stamp, txn } = command
+    const { stamp } = command
     const answered = this.#answered(stamp)
     if (answered !== null) return answered
-    const result = yield* writes.executeTxn(txn, this.#sessions.timeMs, stepKeys)
+    const result = yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys)
     if (stamp !== null) this.#sessions.record(stamp, keptResult(result))
     return result
   }
 
-  #prepare(writes: StoreWrites, entry: AppliedCommand): void {
+  #prepare(writes: StoreWrites, entry: AppliedCommand, command: Command | null): void {
     this.#demandNext(entry)
     this.#sessions.advance(entry.timeMs)
-    writes.prepare(this.#sessions.timeMs)
+    this.#enterEpoch(writes, entry, command)
+    writes.prepare(this.#sessions.timeMs, command)
+  }
+
+  /**
+   * Runs before leases expire, so that no revision of a new leader counts towards the previous epoch. A leader that is still replaying its
+   * log may propose its epoch late; until then its commands get an epoch whose id is derived from the log.
+   */
+  #enterEpoch(writes: StoreWrites, entry: AppliedCommand, command: Command | null): void {
+    if (command?.type === 'epoch') return writes.beginEpoch(command, entry.term, entry.timeMs)
+    const { version, epochs, maxHistoryBytes } = writes.cluster
+    if (version < 2 || epochs[epochs.length - 1]?.term === entry.term) return
+    const hash = this.#stateHash.clone()
+    hash.bytes(entry.command)
+    hash.number(entry.timeMs)
+    writes.beginEpoch({ clusterVersion: version, id: hash.id, maxHistoryBytes, restarted: false }, entry.term, entry.timeMs)
   }
 
   #demandNext({ index }: AppliedCommand): void {
@@ -516,6 +496,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   /** Decided here, by the state at this place of the log: what a member knew that took the command may be older. */
   #guarded(writes: StoreWrites, command: Command): RefusalCode | null {
+    if (writes.cluster.version >= 2) return this.guard.refusalOf(command, writes.tables, this.#sessions)
+    if (requiredVersion(command) > 1) return 'FEATURE_UNAVAILABLE'
     return this.guard.refusalOf(command, (lease) => writes.keysOfLease(lease), this.#sessions)
   }
 
@@ -523,8 +505,13 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     const refusal = this.#guarded(writes, command)
     if (refusal !== null) return refused(refusal)
     switch (command.type) {
-      case 'openSession':
-        return this.#sessions.open(index, command.ttlMs, keyToString(command.clientNonce), command.user)
+      case 'openSession': {
+        const epoch = writes.cluster.epochs.at(-1)
+        const id = epoch === undefined ? index : this.#sessions.uniqueId(command.clientNonce, epoch.id, index)
+        return this.#sessions.open(id, command.ttlMs, keyToString(command.clientNonce), command.user)
+      }
+      case 'epoch':
+        return { type: 'advanced' }
       case 'auth':
         return this.guard.change(command.change)
       case 'closeSession':
@@ -568,20 +555,6 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return () => (isTurnOver() ? new Promise((resolve) => clock.defer(resolve)) : null)
   }
 }
-
-function* toItsEnd(scan: RangeScan, visit?: ScanQuery['visit']): Steps<RangeScan> {
-  for (let isOver = false; !isOver; ) {
-    isOver = scan.step(SCAN_STEP_KEYS)
-    visit?.(scan.takeFound())
-    if (!isOver) yield
-  }
-  return scan
-}
-
-const rangeAnswer = (revision: number, scan: RangeScan): RangeAnswer =>
-  scan.isTooLarge
-    ? { type: 'range', revision, refusal: 'TOO_LARGE', result: null }
-    : { type: 'range', revision, refusal: null, result: scan.result() }
 
 async function* paced(chunks: Iterable<Uint8Array>, pause: () => Promise<void> | null): AsyncGenerator<Uint8Array, void, undefined> {
   for (const chunk of chunks) {

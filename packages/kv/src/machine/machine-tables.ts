@@ -4,7 +4,7 @@
  *     sessions   u64be id                     16 bytes nonce | varint ttlMs | varint lastActiveMs | varint firstUnanswered | varint place among the others |
  *                                             string user, if somebody had to say who he is
  *     answers    u64be id | u64be sequence    result (result.ts)
- *     meta       'machine'                    u8 format (2) | varint appliedIndex | u32 u32 state hash | varint timeMs | varint sweptMs
+ *     meta       'machine'                    u8 format | varint appliedIndex | u32 u32 state hash | varint timeMs | varint sweptMs
  *
  * Written with the batch that changed it, so it always belongs to the keys beside it. In memory nobody would ever read it: there it is left
  * out.
@@ -18,8 +18,11 @@ import { u64At, u64Key } from '../mvcc/table-keys.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'
 import { type PlacedSession, SessionTable } from './sessions.js'
 import { StateHash } from './state-hash.js'
+import { MAX_CLUSTER_VERSION, newerVersion } from '../model/cluster-version.js'
+import { readCluster } from '../mvcc/cluster-state.js'
 
-const FORMAT = 2
+/** The layout is the same in both formats. The number keeps release 0.1.0 from opening a state that follows newer rules. */
+const formatOf = (clusterVersion: number): number => 1 + clusterVersion
 /** Behind the counters of the store: a replacement is written in ascending order. */
 const MACHINE_KEY = 'machine'
 const PAGE_ENTRIES = 256
@@ -27,6 +30,7 @@ const NUMBER_BYTES = 8
 const writer = new ByteWriter(512)
 
 export interface MachineState {
+  readonly clusterVersion: number
   readonly appliedIndex: number
   readonly stateHash: StateHash
   readonly sessions: SessionTable
@@ -63,23 +67,35 @@ export async function saveAll(replacement: BackendReplacement, state: MachineSta
   sessions.takeChanges()
 }
 
+/**
+ * The cluster version of the state in these tables.
+ *
+ * @throws NEWER_VERSION (fatal) if this release cannot read them.
+ */
+export function storedClusterVersion(tables: Pick<TableReader, 'get'>): number {
+  const [format, max] = [tables.get('meta', MACHINE_KEY)?.[0] ?? 0, formatOf(MAX_CLUSTER_VERSION)]
+  if (format > max) throw newerVersion('the key/value state', `its table format is ${format}, and this release reads up to ${max}`)
+  return readCluster(tables).version
+}
+
 /** What a backend holds; an empty one holds nothing yet. Throws CORRUPT (fatal). */
 export function loadMachine(tables: TableReader): MachineState {
+  const clusterVersion = storedClusterVersion(tables)
   const bytes = tables.get('meta', MACHINE_KEY)
-  if (bytes === undefined) return { appliedIndex: 0, stateHash: new StateHash(), sessions: new SessionTable() }
+  if (bytes === undefined) return { clusterVersion, appliedIndex: 0, stateHash: new StateHash(), sessions: new SessionTable() }
   try {
-    return readMachine(tables, bytes)
+    return readMachine(tables, bytes, clusterVersion)
   } catch (cause) {
     if (cause instanceof BalsaError && cause.code !== 'MALFORMED') throw cause
     const reason = messageOf(cause)
-    throw new BalsaError('CORRUPT', `what the state machine keeps of itself cannot be read: ${reason}`, { cause })
+    throw new BalsaError('CORRUPT', `cannot read the state machine's metadata or sessions: ${reason}`, { cause })
   }
 }
 
-function readMachine(tables: TableReader, bytes: Uint8Array): MachineState {
+function readMachine(tables: TableReader, bytes: Uint8Array, clusterVersion: number): MachineState {
   const reader = new ByteReader(bytes, 'machine')
   const format = reader.u8('format')
-  if (format !== FORMAT) reader.fail('format', `${format} is not known here, only ${FORMAT}`)
+  if (format !== formatOf(clusterVersion)) reader.fail('format', `${format} does not match cluster version ${clusterVersion}`)
   const appliedIndex = reader.varint('appliedIndex')
   const stateHash = new StateHash(reader.u32('state hash'), reader.u32('state hash'))
   const sessions = new SessionTable()
@@ -87,7 +103,7 @@ function readMachine(tables: TableReader, bytes: Uint8Array): MachineState {
   reader.end()
   for (const session of readSessions(tables).sort((a, b) => a.place - b.place)) sessions.load(session, session.place)
   sessions.takeChanges()
-  return { appliedIndex, stateHash, sessions }
+  return { clusterVersion, appliedIndex, stateHash, sessions }
 }
 
 function readSessions(tables: TableReader): PlacedSession[] {
@@ -135,10 +151,10 @@ function putAnswer(to: Target, key: string, result: CommandResult): void {
 }
 
 /** All but the sessions. */
-export function saveMachine(to: Target, { appliedIndex, stateHash, sessions }: MachineState): void {
+export function saveMachine(to: Target, { clusterVersion, appliedIndex, stateHash, sessions }: MachineState): void {
   const [high, low] = stateHash.words
   writer.reset()
-  writer.u8(FORMAT)
+  writer.u8(formatOf(clusterVersion))
   writer.varint(appliedIndex)
   writer.u32(high)
   writer.u32(low)

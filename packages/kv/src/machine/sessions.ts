@@ -2,6 +2,7 @@ import type { WriteStamp } from '../model/command.js'
 import { MAX_RESULTS, MAX_SESSION_RESULTS, MAX_SESSION_TTL_MS, MAX_SESSIONS, MIN_SESSION_TTL_MS } from '../model/limits.js'
 import type { CommandResult, RefusalCode } from '../model/result.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
+import { StateHash } from './state-hash.js'
 
 /**
  * Who asked what, and what was answered (thesis, section 6.3): a repeated write finds its first answer here instead of being applied again.
@@ -9,7 +10,7 @@ import { type Steps, toEnd } from '../scheduling/steps.js'
  */
 
 export interface SessionState {
-  /** Log index of the command that opened it. */
+  /** See {@link SessionTable.uniqueId}. At cluster version 1, the log index of the command that opened it. */
   readonly id: number
   /** The client's random bytes as a key string. */
   readonly nonce: string
@@ -49,6 +50,7 @@ const DEFAULT_LIMITS: SessionLimits = { sessions: MAX_SESSIONS, sessionResults: 
 
 /** Expired sessions answer as such at once; their memory is freed in one pass per this much cluster time. */
 const SWEEP_INTERVAL_MS = 1000
+const FIRST_UNIQUE_ID = 2 ** 52
 
 /** The table at one moment. Nothing in it changes any more. */
 export interface SessionsCut {
@@ -168,8 +170,21 @@ export class SessionTable {
     return session === undefined || session.user === user
   }
 
-  /** Answers this user's living session with this nonce, or a new one whose id is `index`. In a full table another one ends. */
-  open(index: number, ttlMs: number, nonce: string, user = ''): CommandResult {
+  /**
+   * An id that no other history gives to another client, as log indexes do when a cluster is re-created. It is above every log index. The
+   * index is mixed in so that a delayed duplicate of `openSession` cannot revive an ended session without its results.
+   */
+  uniqueId(nonce: Uint8Array, epochId: number, index: number): number {
+    const hash = new StateHash()
+    hash.bytes(nonce)
+    hash.number(epochId)
+    do hash.number(index)
+    while (this.#sessions.has(FIRST_UNIQUE_ID + hash.id))
+    return FIRST_UNIQUE_ID + hash.id
+  }
+
+  /** Answers this user's living session with this nonce, or a new one with this id. In a full table another one ends. */
+  open(id: number, ttlMs: number, nonce: string, user = ''): CommandResult {
     // Of two with one name the earlier has expired, so it comes first.
     this.#byName ??= new Map([...this.#sessions.values()].map((session) => [nameOf(session), session.id]))
     const known = this.#byName.get(nameOf({ nonce, user }))
@@ -179,7 +194,7 @@ export class SessionTable {
     const granted = Math.min(MAX_SESSION_TTL_MS, Math.max(MIN_SESSION_TTL_MS, ttlMs))
     this.#add({
       owner: this.#owner,
-      id: index,
+      id,
       nonce,
       ttlMs: granted,
       lastActiveMs: this.#timeMs,
@@ -188,7 +203,7 @@ export class SessionTable {
       user,
       place: 0,
     })
-    return { type: 'sessionOpened', session: index, ttlMs: granted }
+    return { type: 'sessionOpened', session: id, ttlMs: granted }
   }
 
   /** The longest idle one of the user who has most: anybody may open sessions, and must not end those of all others by it. */

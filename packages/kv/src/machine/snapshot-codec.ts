@@ -1,7 +1,8 @@
 /**
  * The state machine's bytes in a snapshot: a sequence of blocks, each `u32le length | u8 kind | body`.
  *
- *     header   u8 format (3) | varint appliedIndex | u32 u32 state hash | varint timeMs | varint sweptMs | bytes counters (mvcc/counters.ts)
+ *     header   u8 format (3, or 4 at cluster version 2) | varint appliedIndex | u32 u32 state hash | varint timeMs | varint sweptMs |
+ *              in format 4: bytes cluster (mvcc/cluster-state.ts) | bytes counters (mvcc/counters.ts)
  *     sessions per session: varint id | 16 bytes nonce | varint ttlMs | varint lastActiveMs | varint firstUnanswered |
  *              varint count | count x (varint sequence | result), ascending; longest idle session first
  *     guard    when there are users: bytes users and roles (auth/auth-codec.ts) | per session of a user: varint id | string user
@@ -30,13 +31,15 @@ import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { CLIENT_NONCE_BYTES, MAX_KEPT_ANSWER_BYTES, MAX_SESSION_RESULTS } from '../model/limits.js'
 import { loadMachine, type MachineState, saveAll } from './machine-tables.js'
 import { checkEntry } from '../mvcc/check-entry.js'
-import { decodeCounters, loadCounters, readCounters, writeCounterBytes } from '../mvcc/counters.js'
+import { readCounters, writeCounters } from '../mvcc/counters.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'
 import { type SessionState, type SessionsCut, SessionTable } from './sessions.js'
 import { StateHash } from './state-hash.js'
+import { requireSupported } from '../model/cluster-version.js'
+import { writeCluster } from '../mvcc/cluster-state.js'
+import { encodeHeaderBlock, HEADER_KIND, readHeader } from './snapshot-head.js'
 
-export const SNAPSHOT_FORMAT = 3
-const Kind = { header: 1, sessions: 2, table: 3, end: 4, reference: 5, guard: 6 } as const
+const Kind = { header: HEADER_KIND, sessions: 2, table: 3, end: 4, reference: 5, guard: 6 } as const
 /** The tables that a snapshot carries, by their number in it. */
 const SNAPSHOT_TABLES = [
   'current',
@@ -90,9 +93,8 @@ export function* encodeSnapshot(cut: StateCut): Generator<Uint8Array, void, unde
 
 function* encodeBlocks(cut: StateCut): Generator<Uint8Array, void, undefined> {
   const block = new BlockWriter()
-  block.begin(Kind.header)
-  writeHeader(block.writer, cut)
-  yield* block.take()
+  const { timeMs, sweptMs } = cut.sessions
+  yield encodeHeaderBlock({ appliedIndex: cut.appliedIndex, stateHash: cut.stateHash, timeMs, sweptMs, counters: readCounters(cut.tables) })
   for (const session of cut.sessions.sessions) {
     block.begin(Kind.sessions)
     writeSession(block.writer, session)
@@ -153,17 +155,6 @@ class BlockWriter {
   }
 }
 
-function writeHeader(writer: ByteWriter, cut: StateCut): void {
-  const [high, low] = cut.stateHash.words
-  writer.u8(SNAPSHOT_FORMAT)
-  writer.varint(cut.appliedIndex)
-  writer.u32(high)
-  writer.u32(low)
-  writer.varint(cut.sessions.timeMs)
-  writer.varint(cut.sessions.sweptMs)
-  writeCounterBytes(writer, readCounters(cut.tables))
-}
-
 function writeSession(writer: ByteWriter, session: SessionState): void {
   writer.varint(session.id)
   writer.raw(keyFromString(session.nonce))
@@ -196,15 +187,16 @@ function readSession(reader: ByteReader): SessionState {
 /**
  * Rebuilds the state from a stream, whatever the size of its pieces: the tables in the backend, which it replaces as a whole at the end. No
  * piece at all is the empty state. `pause` is awaited between blocks. Throws CORRUPT (fatal) when the stream is incomplete or makes no
- * sense, and when its format is newer than this version; then the backend keeps what it had. Null = it is a reference to what the backend
+ * sense, NEWER_VERSION when it is above `maxVersion`; then the backend keeps what it had. Null = it is a reference to what the backend
  * has; when that was received as it is, it is taken over first.
  */
 export async function decodeSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   backend: Backend,
   pause: () => Promise<void> | null,
+  maxVersion: number,
 ): Promise<MachineState | null> {
-  const restoring = new Restoring(backend, pause)
+  const restoring = new Restoring(backend, pause, maxVersion)
   try {
     const blocks = new BlockReader()
     for await (const chunk of chunks) {
@@ -230,8 +222,10 @@ class Restoring {
   readonly #pause: () => Promise<void> | null
   #state: { readonly replacement: BackendReplacement; readonly decoder: SnapshotDecoder } | null = null
   #referred: number | null = null
+  readonly #maxVersion: number
 
-  constructor(backend: Backend, pause: () => Promise<void> | null) {
+  constructor(backend: Backend, pause: () => Promise<void> | null, maxVersion: number) {
+    this.#maxVersion = maxVersion
     this.#backend = backend
     this.#pause = pause
   }
@@ -262,7 +256,7 @@ class Restoring {
   #begin(): { readonly replacement: BackendReplacement; readonly decoder: SnapshotDecoder } {
     if (this.#state === null) {
       const replacement = this.#backend.replace()
-      this.#state = { replacement, decoder: new SnapshotDecoder(replacement) }
+      this.#state = { replacement, decoder: new SnapshotDecoder(replacement, this.#maxVersion) }
     }
     return this.#state
   }
@@ -346,8 +340,11 @@ class SnapshotDecoder {
   #table = -1
   #lastKey = ''
   #entries = 0
+  #clusterVersion = 1
+  readonly #maxVersion: number
 
-  constructor(replacement: BackendReplacement) {
+  constructor(replacement: BackendReplacement, maxVersion: number) {
+    this.#maxVersion = maxVersion
     this.#replacement = replacement
   }
 
@@ -367,20 +364,20 @@ class SnapshotDecoder {
   finish(nothingLeft: boolean): MachineState {
     if (this.#headerSeen && !this.#endSeen) throw corrupt('the end is missing')
     if (!nothingLeft) throw corrupt('an incomplete block')
-    return { appliedIndex: this.#appliedIndex, stateHash: this.#stateHash, sessions: this.#sessions }
+    return { clusterVersion: this.#clusterVersion, appliedIndex: this.#appliedIndex, stateHash: this.#stateHash, sessions: this.#sessions }
   }
 
   #header(reader: ByteReader): void {
     if (this.#headerSeen) reader.fail('kind', 'a second header')
-    const format = reader.u8('format')
-    if (format !== SNAPSHOT_FORMAT) reader.fail('format', `${format} is not known here, only ${SNAPSHOT_FORMAT}`)
-    this.#appliedIndex = reader.varint('appliedIndex')
-    this.#stateHash = new StateHash(reader.u32('state hash'), reader.u32('state hash'))
-    this.#sessions.loadTimes(reader.varint('timeMs'), reader.varint('sweptMs'))
-    const counters = reader.bytes('counters')
-    reader.end()
-    this.#revision = decodeCounters(counters).revision
-    loadCounters(this.#replacement, counters)
+    const { appliedIndex, stateHash, timeMs, sweptMs, counters } = readHeader(reader)
+    requireSupported('the snapshot', counters.cluster.version, this.#maxVersion)
+    this.#clusterVersion = counters.cluster.version
+    this.#appliedIndex = appliedIndex
+    this.#stateHash = stateHash
+    this.#sessions.loadTimes(timeMs, sweptMs)
+    this.#revision = counters.revision
+    writeCluster(this.#replacement, counters.cluster)
+    writeCounters(this.#replacement, counters)
     this.#headerSeen = true
   }
 

@@ -18,6 +18,6 @@ describe('the head of a snapshot', () => {
       break
     }
     expect(() => readSnapshotHead(new Uint8Array(20))).toThrow()
-    expect(() => readSnapshotHead(new Uint8Array(20).fill(255))).toThrow(/longer/)
+    expect(() => readSnapshotHead(new Uint8Array(20).fill(255))).toThrow(/too long/)
   })
 })

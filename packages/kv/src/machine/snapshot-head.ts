@@ -1,6 +1,9 @@
-import { ByteReader } from '@balsa/raft'
-import { decodeCounters } from '../mvcc/counters.js'
-import { SNAPSHOT_FORMAT } from './snapshot-codec.js'
+/** The header block of a state stream; snapshot-codec.ts has the format. */
+import { ByteReader, ByteWriter } from '@balsa/raft'
+import { MAX_CLUSTER_VERSION, newerVersion } from '../model/cluster-version.js'
+import { decodeCluster, encodeCluster, INITIAL_CLUSTER } from '../mvcc/cluster-state.js'
+import { type Counters, decodeCounters, writeCounterBytes } from '../mvcc/counters.js'
+import { StateHash } from './state-hash.js'
 
 /** What a snapshot of the state machine says of itself at its beginning. */
 export interface SnapshotHead {
@@ -15,22 +18,62 @@ export interface SnapshotHead {
 
 /** As many bytes are enough for `readSnapshotHead`, in any case. */
 export const SNAPSHOT_HEAD_BYTES = 64 * 1024
-const HEADER_KIND = 1
+export const HEADER_KIND = 1
 
-/** Of the first bytes of a snapshot. MALFORMED (refused): it is none, or of another format. */
-export function readSnapshotHead(bytes: Uint8Array): SnapshotHead {
+export interface Header {
+  readonly appliedIndex: number
+  readonly stateHash: StateHash
+  readonly timeMs: number
+  readonly sweptMs: number
+  readonly counters: Counters
+}
+
+const formatOf = (clusterVersion: number): number => 2 + clusterVersion
+
+export function encodeHeaderBlock({ appliedIndex, stateHash, timeMs, sweptMs, counters }: Header): Uint8Array {
+  const writer = new ByteWriter(256)
+  writer.u32(0)
+  writer.u8(HEADER_KIND)
+  writer.u8(formatOf(counters.cluster.version))
+  writer.varint(appliedIndex)
+  for (const word of stateHash.words) writer.u32(word)
+  writer.varint(timeMs)
+  writer.varint(sweptMs)
+  if (counters.cluster.version >= 2) writer.bytes(encodeCluster(counters.cluster))
+  writeCounterBytes(writer, counters)
+  writer.patchU32(0, writer.length - 4)
+  return writer.take()
+}
+
+/** Reads the block's body, after its kind. */
+export function readHeader(reader: ByteReader): Header {
+  const [format, max] = [reader.u8('format'), formatOf(MAX_CLUSTER_VERSION)]
+  if (format > max) throw newerVersion('the snapshot', `its format is ${format}, and this release reads up to ${max}`)
+  if (format < formatOf(1)) reader.fail('format', `${format} is older than any release`)
+  const appliedIndex = reader.varint('appliedIndex')
+  const stateHash = new StateHash(reader.u32('state hash'), reader.u32('state hash'))
+  const [timeMs, sweptMs] = [reader.varint('timeMs'), reader.varint('sweptMs')]
+  const cluster = format === formatOf(1) ? INITIAL_CLUSTER : decodeCluster(reader.bytes('cluster'))
+  const counters = decodeCounters(reader.bytes('counters'), cluster)
+  reader.end()
+  return { appliedIndex, stateHash, timeMs, sweptMs, counters }
+}
+
+export function splitHeader(bytes: Uint8Array): { readonly header: Header; readonly rest: Uint8Array } {
   const outer = new ByteReader(bytes, 'snapshot')
-  const lengthBytes = outer.raw('length', 4)
-  const length = new DataView(lengthBytes.buffer, lengthBytes.byteOffset, 4).getUint32(0, true)
-  if (length > outer.remaining) outer.fail('length', 'longer than a header is')
+  const length = outer.u32('length')
+  if (length > outer.remaining) outer.fail('length', 'too long for a header')
   const reader = new ByteReader(outer.raw('header', length), 'snapshot header')
   if (reader.u8('kind') !== HEADER_KIND) reader.fail('kind', 'no header')
-  const format = reader.u8('format')
-  if (format !== SNAPSHOT_FORMAT) reader.fail('format', `${format} is not known here, only ${SNAPSHOT_FORMAT}`)
-  const appliedIndex = reader.varint('appliedIndex')
-  reader.raw('state hash', 8)
-  const timeMs = reader.varint('timeMs')
-  reader.varint('sweptMs')
-  const { revision, keys, dataBytes } = decodeCounters(reader.bytes('counters'))
-  return { appliedIndex, timeMs, revision, keys, dataBytes }
+  return { header: readHeader(reader), rest: outer.raw('blocks', outer.remaining) }
+}
+
+/**
+ * Reads the first bytes of a snapshot.
+ *
+ * @throws MALFORMED (refused) if they are not a snapshot; NEWER_VERSION (fatal) if a newer release wrote it.
+ */
+export function readSnapshotHead(bytes: Uint8Array): SnapshotHead {
+  const { appliedIndex, timeMs, counters } = splitHeader(bytes).header
+  return { appliedIndex, timeMs, revision: counters.revision, keys: counters.keys, dataBytes: counters.dataBytes }
 }

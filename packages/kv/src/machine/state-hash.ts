@@ -41,6 +41,11 @@ export class StateHash {
     return hexOf(this.#a) + hexOf(this.#b)
   }
 
+  /** 52 of the 64 bits, as a safe integer. */
+  get id(): number {
+    return (this.#a >>> 12) * TWO_32 + (this.#b >>> 0)
+  }
+
   clone(): StateHash {
     return new StateHash(this.#a, this.#b)
   }

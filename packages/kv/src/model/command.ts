@@ -1,7 +1,7 @@
 /**
  * The replicated commands as bytes in the log.
  *
- *     u8 format (9) | u8 kind | body
+ *     u8 format (9, or 10 for the kinds of cluster version 2) | u8 kind | body
  *     openSession   varint ttlMs | 16 bytes client nonce
  *     closeSession  varint session
  *     keepAlive     varint session
@@ -16,21 +16,25 @@
  *     space         u8 full: while it is, what would add is refused
  *     alarm         u8 raise | u8 alarm (1 noSpace, 2 corrupt) | 8 bytes member
  *     auth          change of users and roles (auth/auth-codec.ts)
+ *     epoch         (10) varint clusterVersion | varint id | varint maxHistoryBytes | u8 restarted
+ *     increment     (10) stamp | bytes key | signed by | varint ttlMs
+ *     bumpRevision  (10) stamp | varint by | varint atLeast | u8 markCompacted
  *     as            string user | u8 kind | body: any of these, asked for by a user ('' = by the members themselves)
  *     stamp         varint session (0 = none) | when there is one: varint sequence | varint firstUnanswered
  *
- * Every change of layout or meaning takes a new format number. A member that meets a format or kind that it does not know must stop: it
- * can not know what the newer members did with it, and to skip it would be a silent divergence.
+ * A command is always written in the oldest format that can express it, so that new clients work with old members. A member that meets
+ * an unknown format or kind must stop: skipping the command would be a silent divergence.
  */
-import { type AppliedCommand, BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
+import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { readAuthChange, writeAuthChange } from '../auth/auth-codec.js'
 import type { AuthChange } from '../auth/auth-state.js'
 import { CLIENT_NONCE_BYTES, MAX_LEASE_TTL_MS, MAX_REQUEST_BYTES } from './limits.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../mvcc/alarms.js'
-import { readLease, readTxn, writeLease, writeTxn } from '../mvcc/txn-codec.js'
+import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from '../mvcc/txn-codec.js'
 import { keyRefusal, type Refusal, type Txn, txnRefusal, txnBytes } from '../mvcc/txn.js'
+import { MAX_CLUSTER_VERSION, newerVersion, requireSupported } from './cluster-version.js'
 
-const COMMAND_FORMAT = 9
+const formatOf = (clusterVersion: number): number => 8 + clusterVersion
 
 const Kind = {
   openSession: 1,
@@ -50,6 +54,9 @@ const Kind = {
   alarm: 15,
   auth: 16,
   as: 17,
+  epoch: 18,
+  increment: 19,
+  bumpRevision: 20,
 } as const
 
 /**
@@ -154,19 +161,74 @@ export interface AuthCommand {
   readonly change: AuthChange
 }
 
+/** Proposed by each new leader, and when all members support a higher cluster version. Never accepted from a client. */
+export interface EpochCommand {
+  readonly type: 'epoch'
+  readonly clusterVersion: number
+  /** Random, below 2^52. */
+  readonly id: number
+  readonly maxHistoryBytes: number
+  /** The leader has seen no other leader since its process started. */
+  readonly restarted: boolean
+}
+
+/** Adds to a value that holds a decimal integer. An absent key counts as 0; an existing key keeps its lease. */
+export interface IncrementCommand extends Write {
+  readonly type: 'increment'
+  readonly by: number
+  /** If not 0, a key that this command creates gets a new lease with this TTL. */
+  readonly ttlMs: number
+}
+
+/** Moves the revision to `max(revision + by, atLeast)` without changing any key. Needs the root role. */
+export interface BumpRevisionCommand extends Stamped {
+  readonly type: 'bumpRevision'
+  readonly by: number
+  readonly atLeast: number
+  readonly markCompacted: boolean
+}
+
 /** Writes of one key. */
 export type KeyWriteCommand = PutCommand | DeleteCommand | CompareAndPutCommand
 /** Everything that may carry a stamp. */
-export type WriteCommand = KeyWriteCommand | TxnCommand | CompactCommand | LeaseGrantCommand | LeaseCommand
+export type WriteCommand =
+  | KeyWriteCommand
+  | TxnCommand
+  | CompactCommand
+  | LeaseGrantCommand
+  | LeaseCommand
+  | IncrementCommand
+  | BumpRevisionCommand
 export type ModelCommand = Exclude<WriteCommand, KeyWriteCommand> | AdvanceCommand | SpaceCommand | AlarmCommand
-export type Command = (OpenSessionCommand | SessionCommand | WriteCommand | AdvanceCommand | SpaceCommand | AlarmCommand | AuthCommand) & {
+export type Command = (
+  | OpenSessionCommand
+  | SessionCommand
+  | WriteCommand
+  | AdvanceCommand
+  | SpaceCommand
+  | AlarmCommand
+  | AuthCommand
+  | EpochCommand
+) & {
   /** Who asked for it, as a member has made sure; '' = the members themselves. Only looked at while there are users. */
   readonly user?: string
 }
 
-const NO_WRITES: ReadonlySet<Command['type']> = new Set(['openSession', 'closeSession', 'keepAlive', 'advance', 'space', 'alarm', 'auth'])
+const NO_WRITES: ReadonlySet<Command['type']> = new Set([
+  'openSession',
+  'closeSession',
+  'keepAlive',
+  'advance',
+  'space',
+  'alarm',
+  'auth',
+  'epoch',
+])
 
 export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES.has(command.type)
+
+/** The lowest cluster version whose members can apply the command. */
+export const requiredVersion = ({ type }: Command): number => (type === 'increment' || type === 'bumpRevision' || type === 'epoch' ? 2 : 1)
 
 const FLAG_REVISION = 1
 const FLAG_VALUE = 2
@@ -201,7 +263,7 @@ function taken(): Uint8Array {
  */
 export function encodeCommand(command: Command): Uint8Array {
   writer.reset()
-  writer.u8(COMMAND_FORMAT)
+  writer.u8(formatOf(requiredVersion(command)))
   if (command.user !== undefined) {
     writer.u8(Kind.as)
     writer.string(command.user)
@@ -230,6 +292,12 @@ export function encodeCommand(command: Command): Uint8Array {
     case 'auth':
       writeAuthChange(writer, command.change)
       break
+    case 'epoch':
+      writer.varint(command.clusterVersion)
+      writer.varint(command.id)
+      writer.varint(command.maxHistoryBytes)
+      writer.boolean(command.restarted)
+      break
     default:
       encodeWrite(command)
   }
@@ -244,6 +312,11 @@ function encodeWrite(command: WriteCommand): void {
   }
   if (command.type === 'txn') return writeTxn(writer, command.txn)
   if (command.type === 'compact') return writer.varint(command.revision)
+  if (command.type === 'bumpRevision') {
+    writer.varint(command.by)
+    writer.varint(command.atLeast)
+    return writer.boolean(command.markCompacted)
+  }
   if ('lease' in command) {
     writeLease(writer, command.lease)
     if (command.type === 'leaseGrant') writer.varint(command.ttlMs)
@@ -251,6 +324,10 @@ function encodeWrite(command: WriteCommand): void {
   }
   writer.bytes(command.key)
   if (command.type === 'delete') return
+  if (command.type === 'increment') {
+    writeSigned(writer, command.by)
+    return writer.varint(command.ttlMs)
+  }
   if (command.type === 'compareAndPut') {
     const { modRevision, value } = command.expected
     writer.u8((modRevision === null ? 0 : FLAG_REVISION) | (value === null ? 0 : FLAG_VALUE))
@@ -267,23 +344,19 @@ function encodeWrite(command: WriteCommand): void {
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new ByteReader(bytes, 'command')
   const format = reader.u8('format')
-  if (format !== COMMAND_FORMAT) {
-    throw new BalsaError('VERSION_MISMATCH', `command format ${format} is not known here, only ${COMMAND_FORMAT}`, {
-      hint: 'Run one version on all members.',
-    })
-  }
-  const kind = reader.u8('kind')
-  const command = kind === Kind.as ? decodeAs(reader) : decodeBody(reader, kind)
+  if (format < formatOf(1) || format > formatOf(MAX_CLUSTER_VERSION)) throw unsupported(`command format ${format}`)
+  const first = reader.u8('kind')
+  const user = first === Kind.as ? reader.string('user') : undefined
+  const kind = user === undefined ? first : reader.u8('kind')
+  if (kind === Kind.as) reader.fail('kind', 'one user in place of another')
+  // Each kind has one format. A client's bytes enter the log as they are, so an old kind in a new format would stop older members.
+  const command = format === formatOf(1) ? decodeBody(reader, kind) : decodeVersion2(reader, kind)
   reader.end()
-  return command
+  return user === undefined ? command : { ...command, user }
 }
 
-function decodeAs(reader: ByteReader): Command {
-  const user = reader.string('user')
-  const kind = reader.u8('kind')
-  if (kind === Kind.as) reader.fail('kind', 'one user in place of another')
-  return { ...decodeBody(reader, kind), user }
-}
+const unsupported = (subject: string): BalsaError =>
+  new BalsaError('VERSION_MISMATCH', `${subject} is not supported by this release`, { hint: 'Upgrade all members of the cluster.' })
 
 function decodeBody(reader: ByteReader, kind: number): Command {
   switch (kind) {
@@ -326,9 +399,38 @@ function decodeBody(reader: ByteReader, kind: number): Command {
     case Kind.auth:
       return { type: 'auth', change: readAuthChange(reader) }
     default:
-      throw new BalsaError('VERSION_MISMATCH', `command kind ${kind} is not known in format ${COMMAND_FORMAT}`, {
-        hint: 'Run one version on all members.',
-      })
+      throw unsupported(`command kind ${kind} in format ${formatOf(1)}`)
+  }
+}
+
+function decodeVersion2(reader: ByteReader, kind: number): Command {
+  switch (kind) {
+    case Kind.epoch:
+      return {
+        type: 'epoch',
+        clusterVersion: reader.varint('clusterVersion'),
+        id: reader.varint('id'),
+        maxHistoryBytes: reader.varint('maxHistoryBytes'),
+        restarted: reader.boolean('restarted'),
+      }
+    case Kind.increment:
+      return {
+        type: 'increment',
+        stamp: decodeStamp(reader),
+        key: reader.bytes('key'),
+        by: readSigned(reader, 'by'),
+        ttlMs: reader.varint('ttlMs'),
+      }
+    case Kind.bumpRevision:
+      return {
+        type: 'bumpRevision',
+        stamp: decodeStamp(reader),
+        by: reader.varint('by'),
+        atLeast: reader.varint('atLeast'),
+        markCompacted: reader.boolean('markCompacted'),
+      }
+    default:
+      throw unsupported(`command kind ${kind} in format ${formatOf(2)}`)
   }
 }
 
@@ -369,7 +471,10 @@ export function refusalOf(command: Command): Refusal | null {
     case 'compact':
       return command.revision === 0 ? { code: 'INVALID', message: 'there is no revision 0' } : null
     case 'leaseGrant':
-      return command.ttlMs > MAX_LEASE_TTL_MS ? { code: 'INVALID', message: `the time to live is limited to ${MAX_LEASE_TTL_MS} ms` } : null
+      return ttlRefusal(command.ttlMs)
+    case 'increment':
+      return keyRefusal(command.key) ?? ttlRefusal(command.ttlMs)
+    case 'bumpRevision':
     case 'leaseRevoke':
     case 'leaseKeepAlive':
       return null
@@ -377,6 +482,9 @@ export function refusalOf(command: Command): Refusal | null {
       return keyWriteRefusal(command)
   }
 }
+
+const ttlRefusal = (ttlMs: number): Refusal | null =>
+  ttlMs > MAX_LEASE_TTL_MS ? { code: 'INVALID', message: `the time to live is limited to ${MAX_LEASE_TTL_MS} ms, got ${ttlMs}` } : null
 
 function keyWriteRefusal(command: KeyWriteCommand): Refusal | null {
   const refusal = keyRefusal(command.key)
@@ -393,15 +501,20 @@ export function payloadBytes(command: Command): number {
   return 'key' in command ? command.key.length + ('value' in command ? command.value.length : 0) : 0
 }
 
-/** Null when the bytes are no command: every member of this version sees that in the same way, so it may be answered. */
-export function decodeOrStop(entry: AppliedCommand): Command | null {
+/**
+ * Returns null for malformed bytes: every member sees them the same way, so they can be refused.
+ *
+ * @throws NEWER_VERSION (fatal) for a command that needs a cluster version above `maxVersion`.
+ */
+export function decodeOrStop(entry: AppliedCommand, maxVersion: number = MAX_CLUSTER_VERSION): Command | null {
+  let command: Command
   try {
-    return decodeCommand(entry.command)
+    command = decodeCommand(entry.command)
   } catch (error) {
     if (error instanceof BalsaError && error.code === 'MALFORMED') return null
-    throw new BalsaError('STATE_MACHINE_FAILED', `command at index ${entry.index} cannot be applied by this version`, {
-      cause: error,
-      hint: 'The cluster has written commands of a newer version. Upgrade this member; its data is intact.',
-    })
+    throw newerVersion(`the command at index ${entry.index}`, messageOf(error))
   }
+  const version = Math.max(requiredVersion(command), command.type === 'epoch' ? command.clusterVersion : 0)
+  if (version > maxVersion) requireSupported(`the command at index ${entry.index}`, version, maxVersion)
+  return command
 }

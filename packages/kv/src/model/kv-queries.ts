@@ -105,7 +105,7 @@ export interface LeaseAnswer {
   /** Null = there is no such lease (any more). */
   readonly lease: {
     readonly ttlMs: number
-    /** Cluster time that is left as far as the log tells: a lease never ends before that. */
+    /** An estimate: the time left at the last applied command, minus the time that has passed on this member since. */
     readonly remainingMs: number
     /** Empty unless asked for. At most {@link MAX_LEASE_PAGE}, and about {@link MAX_PAGE_BYTES}. */
     readonly keys: readonly ByteString[]

@@ -1,6 +1,6 @@
 /**
  * Limits of the replicated data model. They decide what a command does, so they are part of the command format: every member must have the
- * same ones, and a change of any of them needs a new format (see command.ts).
+ * same ones, and a change of any of them needs a new cluster version (see cluster-version.ts).
  */
 
 /**
@@ -70,15 +70,15 @@ export const MAX_LEASE_TTL_MS = 9_000_000_000_000
 /** Overdue leases that one command ends at most, before its own effect. */
 export const LEASES_ENDED_PER_COMMAND = 16
 /**
- * Keys of one lease that vanish in one command at most; the others go with the commands that follow. A command that has deleted so many
- * begins with no further lease.
+ * A command that has deleted this many keys of overdue leases starts on no further lease. At cluster version 1 it is also the most keys
+ * of one lease that a command deletes.
  */
 export const LEASE_KEYS_ENDED_PER_COMMAND = 256
 /** So do those behind the key with which so many bytes of keys and values have vanished. */
 export const LEASE_BYTES_ENDED_PER_COMMAND: number = 4 * 1024 * 1024
 /**
  * Where there are users: who attaches a key to a lease, or revokes it, must have the right to write all of its keys. One with more of them
- * is for root alone.
+ * is for root alone. Applies at cluster version 1 only.
  */
 export const MAX_GUARDED_LEASE_KEYS = 4096
 /** Leases, or keys of a lease, in one answer at most. */
@@ -89,10 +89,15 @@ export const SWEPT_BLOCKS_PER_ADVANCE = 128
 /** A block of one event may have a large value, which may have to be read. */
 export const SWEPT_BYTES_AT_ONCE: number = 2 * 1024 * 1024
 
-/**
- * Old revisions stay readable, and can be watched from, until somebody compacts them, or until there are this many of them or they take
- * this many bytes; then the older half of what is too much goes.
- */
+/** After a restart of the whole cluster, a live lease lasts at least this long, or its TTL if that is shorter: clients must reconnect. */
+export const LEASE_GRACE_MS = 30_000
+
+/** The highest revision that a bump may reach. It leaves 2^52 writes before revisions stop being safe integers. */
+export const MAX_BUMPED_REVISION: number = 2 ** 52
+
+/** The default size limit of the history on disk, from cluster version 2. */
+export const DEFAULT_HISTORY_BYTES: number = 2 * 1024 ** 3
+/** At cluster version 1, the history is compacted when it exceeds either of these limits. */
 export const MAX_HISTORY_REVISIONS = 100_000
 export const MAX_HISTORY_BYTES = 64 * 1024 * 1024
 /** Beyond this the usual sweeps have fallen behind, and no command may let the history grow. */

@@ -2,7 +2,7 @@
 import { type ByteReader, ByteWriter, type ErrorCode, unreachable } from '@balsa/raft'
 import { MAX_KEPT_ANSWER_BYTES } from './limits.js'
 import type { OperationOutcome } from '../mvcc/execute-txn.js'
-import { readLease, readOutcome, writeLease, writeOutcome } from '../mvcc/txn-codec.js'
+import { readLease, readOutcome, readSigned, writeLease, writeOutcome, writeSigned } from '../mvcc/txn-codec.js'
 import type { StateHash } from '../machine/state-hash.js'
 
 /** What is known about a key beside its value. */
@@ -39,6 +39,7 @@ export const REFUSAL_CODES = [
   'ROLE_UNKNOWN',
   'NOT_GRANTED',
   'ROOT_REQUIRED',
+  'FEATURE_UNAVAILABLE',
 ] as const satisfies readonly ErrorCode[]
 export type RefusalCode = (typeof REFUSAL_CODES)[number]
 
@@ -66,6 +67,7 @@ export type CommandResult =
   /** `ttlMs` 0 = there is no such lease (any more). */
   | { readonly type: 'leaseKept'; readonly lease: bigint; readonly ttlMs: number; readonly revision: number }
   | { readonly type: 'advanced' }
+  | { readonly type: 'incremented'; readonly value: number; readonly metadata: KeyMetadata }
   | { readonly type: 'refused'; readonly code: RefusalCode }
 
 const Kind = {
@@ -82,6 +84,7 @@ const Kind = {
   leaseRevoked: 11,
   leaseKept: 12,
   advanced: 13,
+  incremented: 14,
 } as const
 
 export function writeMetadata(writer: ByteWriter, metadata: KeyMetadata): void {
@@ -147,6 +150,9 @@ export function writeResult(writer: ByteWriter, result: CommandResult): void {
     case 'leaseRevoked':
       writer.varint(result.revision)
       return writer.varint(result.deleted)
+    case 'incremented':
+      writeSigned(writer, result.value)
+      return writeMetadata(writer, result.metadata)
     case 'advanced':
       return
     default:
@@ -190,6 +196,8 @@ export function readResult(reader: ByteReader): CommandResult {
     }
     case Kind.leaseRevoked:
       return { type: 'leaseRevoked', revision: reader.varint('revision'), deleted: reader.varint('deleted') }
+    case Kind.incremented:
+      return { type: 'incremented', value: readSigned(reader, 'value'), metadata: readMetadata(reader) }
     case Kind.advanced:
       return { type: 'advanced' }
     default:
@@ -251,6 +259,7 @@ export function hashResult(hash: StateHash, result: CommandResult): void {
     case 'leaseGranted':
     case 'leaseRevoked':
     case 'leaseKept':
+    case 'incremented':
     case 'advanced':
       return hash.bytes(encodedBytes(result))
     default:

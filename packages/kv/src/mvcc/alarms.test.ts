@@ -55,7 +55,7 @@ describe('alarms raised by hand', () => {
     const writer = new ByteWriter(16)
     writeAlarm(writer, corrupt)
     expect(readAlarm(new ByteReader(writer.take(), 'alarm'))).toEqual(corrupt)
-    expect(() => readAlarm(new ByteReader(new Uint8Array([9, 0, 0, 0, 0, 0, 0, 0, 0]), 'alarm'))).toThrow(/unknown/)
+    expect(() => readAlarm(new ByteReader(new Uint8Array([9, 0, 0, 0, 0, 0, 0, 0, 0]), 'alarm'))).toThrow(/not supported/)
   })
 
   it('NOSPACE: what would add is refused, the rest goes on', () => {

@@ -3,7 +3,7 @@
  * itself.
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
-import { readLease, writeLease } from './txn-codec.js'
+import { readLease, unknownValue, writeLease } from './txn-codec.js'
 
 /**
  * `noSpace`: what would add is refused. `corrupt`: nothing is written. `full`: as `noSpace`; raised and cleared by the member itself, whose
@@ -40,7 +40,7 @@ export function writeAlarm(writer: ByteWriter, { kind, member }: RaisedAlarm): v
 }
 
 export function readAlarm(reader: ByteReader): RaisedAlarm {
-  const kind = KINDS[reader.u8('alarm') - 1]
-  if (kind === undefined) reader.fail('alarm', 'unknown')
+  const number = reader.u8('alarm')
+  const kind = KINDS[number - 1] ?? unknownValue('alarm', number)
   return { kind, member: readLease(reader) }
 }

@@ -8,7 +8,7 @@
  * need not write something else first.
  */
 import type { WriteBatch } from '../backend/backend.js'
-import { OVERRUN_HISTORY_BYTES, SWEPT_BLOCKS_PER_COMMAND, SWEPT_BYTES_AT_ONCE } from '../model/limits.js'
+import { SWEPT_BLOCKS_PER_COMMAND, SWEPT_BYTES_AT_ONCE } from '../model/limits.js'
 import type { Steps } from '../scheduling/steps.js'
 import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
@@ -32,12 +32,15 @@ export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd
   }
 }
 
+/** Whether the regular sweeps have fallen behind. */
+export const isOverrun = ({ cluster }: Counters, historyBytes: number): boolean => historyBytes > 1.25 * cluster.maxHistoryBytes
+
 /**
  * A command may add more to the history than every command sweeps. Once that has let it overrun its limit, each takes away as much as it
  * has added to the `bytesBefore`, as far as that is compacted: writes become slower, instead of filling the disk.
  */
 export function* keepUp(batch: WriteBatch, counters: Counters, history: HistoryEnd, bytesBefore: number): Steps<void> {
-  if (bytesBefore <= OVERRUN_HISTORY_BYTES) return
+  if (!isOverrun(counters, bytesBefore)) return
   while (counters.historyBytes > bytesBefore && counters.sweepFrom !== null) {
     sweep(batch, counters, history, SWEPT_BLOCKS_PER_COMMAND)
     yield

@@ -1,9 +1,10 @@
 /** What the store knows about itself beside its tables. Kept in the table `meta`, so that it changes with the data. */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
-import type { BackendReplacement, TableReader, WriteBatch } from '../backend/backend.js'
+import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from './alarms.js'
+import { type ClusterState, INITIAL_CLUSTER, readCluster } from './cluster-state.js'
 
 /** An empty store is at revision 1 and its first write makes 2, as etcd's. */
 export const FIRST_REVISION = 1
@@ -24,6 +25,10 @@ export interface Counters {
   noSpace: boolean
   /** By hand. */
   alarms: readonly RaisedAlarm[]
+  /** Stored in its own record, because it rarely changes. */
+  cluster: ClusterState
+  /** The revision to which the size limit last compacted the history; 0 = none. Only for logging, and not stored. */
+  cutRevision: number
 }
 
 export const newCounters = (): Counters => ({
@@ -35,17 +40,16 @@ export const newCounters = (): Counters => ({
   sweepFrom: null,
   noSpace: false,
   alarms: [],
+  cluster: INITIAL_CLUSTER,
+  cutRevision: 0,
 })
 
 const COUNTERS_KEY = 'counters'
 const writer = new ByteWriter(128)
 
-export function writeCounters(batch: WriteBatch, counters: Counters): void {
+export function writeCounters(batch: Pick<WriteBatch, 'put'>, counters: Counters): void {
   batch.put('meta', COUNTERS_KEY, encodeCounters(counters))
 }
-
-export const loadCounters = (replacement: BackendReplacement, bytes: Uint8Array): void =>
-  replacement.put('meta', COUNTERS_KEY, bytes.slice())
 
 export const writeCounterBytes = (to: ByteWriter, counters: Counters): void => to.bytes(encodeCounters(counters))
 
@@ -64,7 +68,7 @@ function encodeCounters(counters: Counters): Uint8Array {
 }
 
 /** MALFORMED (refused) when the bytes are none. */
-export function decodeCounters(bytes: Uint8Array): Counters {
+export function decodeCounters(bytes: Uint8Array, cluster: ClusterState): Counters {
   const reader = new ByteReader(bytes, 'counters')
   const counters: Counters = {
     revision: reader.varint('revision'),
@@ -76,6 +80,8 @@ export function decodeCounters(bytes: Uint8Array): Counters {
     // Stores that were written before there was a quota end here.
     noSpace: reader.remaining > 0 && reader.boolean('noSpace'),
     alarms: readAlarms(reader),
+    cluster,
+    cutRevision: 0,
   }
   reader.end()
   if (counters.revision < FIRST_REVISION || counters.compactedRevision > counters.revision) reader.fail('counters', 'impossible revisions')
@@ -92,8 +98,9 @@ function readAlarms(reader: ByteReader): readonly RaisedAlarm[] {
 export function readCounters(tables: TableReader): Counters {
   const bytes = tables.get('meta', COUNTERS_KEY)
   if (bytes === undefined) return newCounters()
+  const cluster = readCluster(tables)
   try {
-    return decodeCounters(bytes)
+    return decodeCounters(bytes, cluster)
   } catch (cause) {
     throw new BalsaError('CORRUPT', 'the counters of the key/value state cannot be read', { cause })
   }

@@ -8,6 +8,8 @@ import { pastKey } from './table-keys.js'
 
 /** Names that are remembered, in bytes, of all blocks together. Those of others are looked up in their block. */
 const MOST_NAME_BYTES = 4 * 1024 * 1024
+/** Older blocks are read when they are compacted, so that memory does not grow with the history. */
+const MAX_NOTES = 16_384
 
 /** Other tables' keys that name events of a block, and go with it. */
 interface BlockNames {
@@ -73,8 +75,17 @@ export class HistoryNotes {
       this.#nameBytes += nameBytes(ended)
       if (this.#nameBytes > MOST_NAME_BYTES) this.#dropNames(ended)
       this.#finished.set(ended.key, ended)
+      if (this.#finished.size > MAX_NOTES) this.#evictOldest()
     }
     this.#growing = { key, bytes: 0, lastRevision: 0, names: { past: [], chains: [] } }
+  }
+
+  #evictOldest(): void {
+    for (const { key, value } of this.#finished.page('', null, false, 1)) {
+      this.#dropNames(value)
+      this.#finished.delete(key)
+      this.#unnoted = key
+    }
   }
 
   #dropNames(note: BlockNote): void {
@@ -109,7 +120,8 @@ export class HistoryNotes {
     for (const name of chains) batch.delete('chains', name)
     batch.delete('history', key)
     if (key === this.#unnoted) this.#unnoted = ''
-    if (this.#finished.delete(key) !== undefined) this.#nameBytes -= nameBytes(block)
+    const note = this.#finished.delete(key)
+    if (note !== undefined) this.#nameBytes -= nameBytes(note)
   }
 
   /** Removes what the events up to this revision superseded. Answers how many bytes it was. */

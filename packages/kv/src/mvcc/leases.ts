@@ -6,15 +6,20 @@
  * clock and stands still while there is no leader: it can lag behind real time, never run ahead. So a lease ends late at times, and never
  * earlier than its time to live after the request was *sent* that granted or renewed it; that is from when its owner must count. A lease
  * ends in the first command whose cluster time is greater than the deadline, whatever that command is; while nothing is written the leader
- * proposes empty ones. From then on it cannot be renewed or used; its keys go in that command too, or, of a lease with very many or large
- * ones, a counted number with each command.
+ * proposes empty ones. From then on it cannot be renewed or used.
+ *
+ * From cluster version 2, all keys of a lease are deleted in one revision, and no result reports the lease as gone before that. After a
+ * restart of the whole cluster, leases get a grace period. At version 1, a large lease loses a fixed number of keys with each command.
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
-import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_KEYS_ENDED_PER_COMMAND } from '../model/limits.js'
+import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_GRACE_MS, LEASE_KEYS_ENDED_PER_COMMAND } from '../model/limits.js'
 import { behindPrefix, LEASE_BYTES, leaseAt, leaseKey, u64At, u64Key } from './table-keys.js'
 import type { VersionWriter } from './writer.js'
+import { PAGE_BYTES } from '../backend/page.js'
+import type { Steps } from '../scheduling/steps.js'
+import type { ClusterState } from './cluster-state.js'
 
 export interface Lease {
   readonly id: bigint
@@ -60,6 +65,10 @@ export const livingLease = (tables: TableReader, id: bigint, timeMs: number): Le
   return lease === undefined || timeMs > lease.deadlineMs ? undefined : lease
 }
 
+/** The deadline, extended by the grace period if the lease was live when the cluster restarted. */
+export const expiryMs = ({ ttlMs, deadlineMs }: Lease, { restartedAtMs }: ClusterState): number =>
+  restartedAtMs === null || deadlineMs < restartedAtMs ? deadlineMs : Math.max(deadlineMs, restartedAtMs + Math.min(ttlMs, LEASE_GRACE_MS))
+
 /** Up to `limit` ids from this one on, in the order of their unsigned bits. */
 export const leasesFrom = (tables: TableReader, from: bigint, limit: number): bigint[] =>
   tables.keys('leases', { from: leaseKey(from), to: null }, limit).map((key) => leaseAt(key, 0))
@@ -94,10 +103,14 @@ export class LeaseClock {
     return this.#boundMs
   }
 
+  /** False only if no lease is overdue. Does not read the tables. */
+  mayHaveEnded(timeMs: number): boolean {
+    return this.#boundMs === undefined || (this.#boundMs !== null && timeMs > this.#boundMs)
+  }
+
   /** Whether a lease is overdue. */
   hasEnded(tables: TableReader, timeMs: number): boolean {
-    const isAfter = (boundMs: number | null): boolean => boundMs !== null && timeMs > boundMs
-    return (this.#boundMs === undefined || isAfter(this.#boundMs)) && isAfter(this.earliestMs(tables))
+    return this.mayHaveEnded(timeMs) && timeMs > (this.earliestMs(tables) ?? timeMs)
   }
 
   /** A lease was granted or renewed until then. */
@@ -159,5 +172,27 @@ export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Leas
     batch.put('leases', leaseKey(lease.id), encodeLease(over))
     batch.put('leaseDeadlines', deadlineKey(over), EMPTY)
   }
+  return vanished
+}
+
+/** Ends a lease and deletes all its keys, in steps of `stepKeys`. The caller finishes the revision. */
+export function* endWholeLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, stepKeys: number): Steps<Vanished> {
+  const vanished = { keys: 0, bytes: 0 }
+  let from = ''
+  for (;;) {
+    const keys = keysOfLease(batch, lease.id, from, stepKeys, PAGE_BYTES)
+    if (keys.length === 0) break
+    for (const key of keys) {
+      vanished.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
+      if (versions.reader.endsStep()) yield
+    }
+    vanished.keys += keys.length
+    from = `${keys.at(-1)}\0`
+    yield
+  }
+  const prefix = leaseKey(lease.id)
+  if (vanished.keys >= stepKeys) batch.emptied?.('leaseKeys', { from: prefix, to: prefix + from })
+  batch.delete('leaseDeadlines', deadlineKey(lease))
+  batch.delete('leases', prefix)
   return vanished
 }

@@ -1,36 +1,44 @@
-import { invariant } from '@balsa/raft'
-import type { Backend, WriteBatch } from '../backend/backend.js'
-import { type ByteString, bytesEqual, keyToString } from '../backend/byte-string.js'
-import type { Command, CompareAndPutCommand, KeyWriteCommand, ModelCommand } from '../model/command.js'
+import type { Backend, TableReader, WriteBatch } from '../backend/backend.js'
+import { type ByteString, bytesEqual, keyFromString, keyToString } from '../backend/byte-string.js'
+import type {
+  BumpRevisionCommand,
+  Command,
+  CompareAndPutCommand,
+  EpochCommand,
+  IncrementCommand,
+  KeyWriteCommand,
+  LeaseCommand,
+  ModelCommand,
+  TxnCommand,
+} from '../model/command.js'
 import {
-  LEASES_ENDED_PER_COMMAND,
+  MAX_BUMPED_REVISION,
   MAX_GUARDED_LEASE_KEYS,
-  MAX_HISTORY_BYTES,
   MAX_HISTORY_REVISIONS,
   MAX_KEY_BYTES,
-  MAX_LEASE_TTL_MS,
   MAX_VALUE_BYTES,
-  MIN_LEASE_TTL_MS,
-  OVERRUN_HISTORY_BYTES,
   SWEPT_BLOCKS_PER_ADVANCE,
   SWEPT_BLOCKS_PER_COMMAND,
 } from '../model/limits.js'
 import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js'
 import { type AlarmKind, alarmsWith, saysFull } from './alarms.js'
-import { keepUp, sweep } from './compaction.js'
+import { isOverrun, keepUp, sweep } from './compaction.js'
 import { type Counters, readCounters, writeCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
 import { HistoryEnd } from './history.js'
-import { endLease, isEnough, keysOfLease, LeaseClock, leaseOf, livingLease, overdueLeases, setLease, type Vanished } from './leases.js'
+import { keysOfLease, LeaseClock } from './leases.js'
 import { VersionReader } from './reader.js'
 import type { StoredHead, StoredRecord } from './record.js'
 import type { Txn } from './txn.js'
 import { VersionWriter, type Written } from './writer.js'
 import { ChangedKeys, type EventJournal } from '../watch/events.js'
+import { parseCounter } from '../model/counter.js'
+import { type ClusterState, withEpoch, writeCluster } from './cluster-state.js'
+import { LeaseWrites } from './lease-writes.js'
 
 /** What takes space, whatever it says; transactions only when they put. */
-const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'leaseGrant'])
+const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'increment', 'leaseGrant'])
 
 /** What a client changes. Leases are still kept alive, and end. */
 const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])
@@ -58,17 +66,17 @@ export class MvccStore {
   readonly #counters: Counters
   readonly #history: HistoryEnd
   readonly #leases = new LeaseClock()
-  readonly #maxHistoryRevisions: number
+  readonly #maxHistoryRevisions: number | null
   readonly #journal: EventJournal | null
 
   /** `maxHistoryRevisions` decides what commands do: it must be the same on all members. */
-  constructor(backend: Backend, maxHistoryRevisions: number = MAX_HISTORY_REVISIONS, journal: EventJournal | null = null) {
+  constructor(backend: Backend, maxHistoryRevisions: number | null = null, journal: EventJournal | null = null) {
     this.backend = backend
     this.#journal = journal
     this.#maxHistoryRevisions = maxHistoryRevisions
     this.reader = new VersionReader(backend)
     this.#counters = readCounters(backend)
-    this.#history = new HistoryEnd(backend, maxHistoryRevisions)
+    this.#history = new HistoryEnd(backend, maxHistoryRevisions ?? MAX_HISTORY_REVISIONS)
   }
 
   /** Revision of the newest write. */
@@ -90,6 +98,11 @@ export class MvccStore {
     if (this.#counters.sweepFrom !== null) return 0
     const deadline = this.#leases.earliestMs(this.backend)
     return deadline === null ? null : deadline + 1
+  }
+
+  /** Whether the command may delete all keys of a lease. Does not read the tables. */
+  mayEndWholeLease(command: Command | null, timeMs: number): boolean {
+    return this.#counters.cluster.version >= 2 && (command?.type === 'leaseRevoke' || this.#leases.mayHaveEnded(timeMs))
   }
 
   get(key: Uint8Array): StoredRecord | undefined {
@@ -156,14 +169,15 @@ export class StoreWrites {
   readonly #history: HistoryEnd
   readonly #leases: LeaseClock
   readonly #versions: VersionWriter
-  readonly #maxHistoryRevisions: number
+  readonly #leaseWrites: LeaseWrites
+  readonly #maxHistoryRevisions: number | null
 
   constructor(
     batch: WriteBatch,
     counters: Counters,
     history: HistoryEnd,
     leases: LeaseClock,
-    maxHistoryRevisions: number,
+    maxHistoryRevisions: number | null,
     journal: EventJournal | ChangedKeys | null,
   ) {
     this.#batch = batch
@@ -172,6 +186,24 @@ export class StoreWrites {
     this.#maxHistoryRevisions = maxHistoryRevisions
     this.#counters = counters
     this.#versions = new VersionWriter(batch, counters, history, journal)
+    this.#leaseWrites = new LeaseWrites(batch, counters, leases, this.#versions)
+  }
+
+  /** Includes what this batch has written. */
+  get tables(): TableReader {
+    return this.#batch
+  }
+
+  get cluster(): ClusterState {
+    return this.#counters.cluster
+  }
+
+  beginEpoch({ clusterVersion, id, maxHistoryBytes, restarted }: Omit<EpochCommand, 'type'>, term: number, timeMs: number): void {
+    const { cluster, revision } = this.#counters
+    const version = Math.max(2, cluster.version, clusterVersion)
+    const restartedAtMs = restarted ? timeMs : cluster.restartedAtMs
+    this.#counters.cluster = withEpoch({ ...cluster, version, maxHistoryBytes, restartedAtMs }, { id, term, revision })
+    writeCluster(this.#batch, this.#counters.cluster)
   }
 
   /** Of the newest write, also of one that nobody else sees yet. */
@@ -186,8 +218,17 @@ export class StoreWrites {
   }
 
   /** What comes before every command: leases that have ended, and a little of the compaction under way. */
-  prepare(timeMs: number): void {
-    if (this.#leases.hasEnded(this.#batch, timeMs)) this.#endOverdueLeases(timeMs)
+  prepare(timeMs: number, command: Command | null = null): void {
+    if (this.#leases.hasEnded(this.#batch, timeMs)) toEnd(this.prepareInSteps(timeMs, command, STEP_KEYS))
+    else sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
+  }
+
+  *prepareInSteps(timeMs: number, command: Command | null, stepKeys: number): Steps<void> {
+    if (this.#leases.hasEnded(this.#batch, timeMs)) {
+      const { historyBytes } = this.#counters
+      yield* this.#leaseWrites.expire(command, timeMs, stepKeys)
+      yield* keepUp(this.#batch, this.#counters, this.#history, historyBytes)
+    }
     sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
   }
 
@@ -201,11 +242,13 @@ export class StoreWrites {
     return result
   }
 
-  /** As `execute`, in steps of about so many keys. */
-  *executeTxn(txn: Txn, timeMs: number, stepKeys: number): Steps<CommandResult> {
+  /** As `execute` for a transaction or a lease revocation, in steps of about so many keys. */
+  *executeInSteps(command: TxnCommand | LeaseCommand, timeMs: number, stepKeys: number): Steps<CommandResult> {
     const { historyBytes } = this.#counters
-    const refusal = this.#alarmed('txn')
-    const result = refusal === null ? yield* this.#txn(txn, timeMs, stepKeys) : refused(refusal)
+    const refusal = this.#alarmed(command.type)
+    const steps =
+      command.type === 'txn' ? this.#txn(command.txn, timeMs, stepKeys) : this.#leaseWrites.revoke(command.lease, timeMs, stepKeys)
+    const result = refusal === null ? yield* steps : refused(refusal)
     this.#versions.finish()
     this.#limitHistory(historyBytes)
     yield* keepUp(this.#batch, this.#counters, this.#history, historyBytes)
@@ -214,7 +257,7 @@ export class StoreWrites {
 
   #keepUp(bytesBefore: number): void {
     // Every put comes here: no generator is made in vain.
-    if (bytesBefore > OVERRUN_HISTORY_BYTES) toEnd(keepUp(this.#batch, this.#counters, this.#history, bytesBefore))
+    if (isOverrun(this.#counters, bytesBefore)) toEnd(keepUp(this.#batch, this.#counters, this.#history, bytesBefore))
   }
 
   #execute(command: KeyWriteCommand | ModelCommand, index: number, timeMs: number): CommandResult {
@@ -236,9 +279,13 @@ export class StoreWrites {
       case 'leaseGrant':
         return this.#grant(command.lease, command.ttlMs, index, timeMs)
       case 'leaseRevoke':
-        return this.#revoke(command.lease, timeMs)
+        return toEnd(this.#leaseWrites.revoke(command.lease, timeMs, STEP_KEYS))
       case 'leaseKeepAlive':
-        return this.#keepAlive(command.lease, timeMs)
+        return this.#leaseWrites.keepAlive(command.lease, timeMs)
+      case 'increment':
+        return this.#increment(command, index, timeMs)
+      case 'bumpRevision':
+        return this.#bumpRevision(command)
       case 'space':
         this.#counters.noSpace = command.full
         return { type: 'advanced' }
@@ -309,63 +356,51 @@ export class StoreWrites {
     this.#counters.sweepFrom = ''
   }
 
-  /** Halves what is too much, so that it does not begin anew with every command. `bytesBefore`: of the history, before this one. */
+  /** Compacts a share of the history at a time, so that not every command has to. `bytesBefore`: its size before this command. */
   #limitHistory(bytesBefore: number): void {
-    const { revision, compactedRevision, historyBytes, sweepFrom } = this.#counters
-    const most = this.#maxHistoryRevisions
-    // What it has superseded must go in any case. Halves would go past it while others write, before its watchers have read its events.
-    if (historyBytes - bytesBefore > MAX_HISTORY_BYTES) {
-      this.#compactTo(revision)
+    const { revision, compactedRevision, historyBytes, sweepFrom, cluster } = this.#counters
+    const most = this.#maxHistoryRevisions ?? (cluster.version < 2 ? MAX_HISTORY_REVISIONS : Number.POSITIVE_INFINITY)
+    // What it has superseded must go in any case. Shares would go past it while others write, before its watchers have read its events.
+    if (historyBytes - bytesBefore > cluster.maxHistoryBytes) {
+      this.#cutTo(revision)
     } else if (revision - compactedRevision > most + most / 8) {
       this.#compactTo(revision - most)
-    } else if (historyBytes > MAX_HISTORY_BYTES && sweepFrom === null && compactedRevision < revision) {
-      this.#compactTo(compactedRevision + Math.ceil((revision - compactedRevision) / 2))
+    } else if (historyBytes > cluster.maxHistoryBytes && sweepFrom === null && compactedRevision < revision) {
+      // An eighth of the revisions may hold few of the bytes, so halves remain the fallback.
+      const shares = cluster.version < 2 || isOverrun(this.#counters, historyBytes) ? 2 : 8
+      this.#cutTo(compactedRevision + Math.ceil((revision - compactedRevision) / shares))
     }
+  }
+
+  #cutTo(revision: number): void {
+    this.#compactTo(revision)
+    this.#counters.cutRevision = revision
+  }
+
+  #bumpRevision({ by, atLeast, markCompacted }: BumpRevisionCommand): CommandResult {
+    const revision = Math.max(this.#counters.revision + by, atLeast)
+    if (revision > MAX_BUMPED_REVISION) return refused('INVALID')
+    this.#counters.revision = revision
+    if (markCompacted) this.#compactTo(revision)
+    return { type: 'compacted', revision }
+  }
+
+  #increment(command: IncrementCommand, index: number, timeMs: number): CommandResult {
+    const key = keyToString(command.key)
+    const present = this.#versions.reader.current(key)
+    const before = present === undefined ? 0 : parseCounter(present.value)
+    if (before === null) return refused('INVALID')
+    const value = before + command.by
+    if (!Number.isSafeInteger(value)) return refused('TOO_LARGE')
+    const granted = present === undefined && command.ttlMs > 0 ? this.#leaseWrites.grant(0n, command.ttlMs, index, timeMs) : null
+    const { record } = this.#versions.put(key, keyFromString(String(value)), present?.lease ?? granted?.id ?? 0n)
+    const { createRevision, modRevision, version } = record
+    return { type: 'incremented', value, metadata: { createRevision, modRevision, version } }
   }
 
   #grant(wanted: bigint, ttlMs: number, index: number, timeMs: number): CommandResult {
-    let id = wanted
-    if (id === 0n) for (id = BigInt(index); leaseOf(this.#batch, id) !== undefined; ) id += 1n
-    // An overdue lease is gone for everybody but the tables.
-    if (leaseOf(this.#batch, id) !== undefined && livingLease(this.#batch, id, timeMs) === undefined) this.#endLease(id, timeMs)
-    if (leaseOf(this.#batch, id) !== undefined) return refused('LEASE_EXISTS')
-    const granted = Math.min(MAX_LEASE_TTL_MS, Math.max(MIN_LEASE_TTL_MS, ttlMs))
-    this.#leases.set(setLease(this.#batch, id, granted, timeMs).deadlineMs)
-    return { type: 'leaseGranted', lease: id, ttlMs: granted, revision: this.#counters.revision }
-  }
-
-  #revoke(id: bigint, timeMs: number): CommandResult {
-    const deleted = this.#endLease(id, timeMs)?.keys
-    return deleted === undefined ? refused('LEASE_NOT_FOUND') : { type: 'leaseRevoked', revision: this.#counters.revision, deleted }
-  }
-
-  #keepAlive(id: bigint, timeMs: number): CommandResult {
-    const lease = livingLease(this.#batch, id, timeMs)
-    if (lease !== undefined) this.#leases.set(setLease(this.#batch, id, lease.ttlMs, timeMs).deadlineMs)
-    return { type: 'leaseKept', lease: id, ttlMs: lease?.ttlMs ?? 0, revision: this.#counters.revision }
-  }
-
-  #endOverdueLeases(timeMs: number): void {
-    const { historyBytes } = this.#counters
-    const all = { keys: 0, bytes: 0 }
-    for (const id of overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)) {
-      const vanished = this.#endLease(id, timeMs)
-      all.keys += vanished?.keys ?? 0
-      all.bytes += vanished?.bytes ?? 0
-      if (isEnough(all)) break
-    }
-    this.#keepUp(historyBytes)
-  }
-
-  /** The keys of a lease vanish in one revision, unless there are more. Null = there is no such lease. */
-  #endLease(id: bigint, timeMs: number): Vanished | null {
-    const lease = leaseOf(this.#batch, id)
-    if (lease === undefined) return null
-    const vanished = endLease(this.#batch, this.#versions, lease, timeMs)
-    this.#leases.changed()
-    const { keys } = vanished
-    const before = this.#counters.revision
-    invariant(this.#versions.finish() === before + (keys > 0 ? 1 : 0), 'a lease takes a revision with its keys', { keys })
-    return vanished
+    const lease = this.#leaseWrites.grant(wanted, ttlMs, index, timeMs)
+    if (lease === null) return refused('LEASE_EXISTS')
+    return { type: 'leaseGranted', lease: lease.id, ttlMs: lease.ttlMs, revision: this.#counters.revision }
   }
 }

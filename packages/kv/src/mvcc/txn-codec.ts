@@ -12,7 +12,7 @@
  *     answer       u8 succeeded | u16 answers of operations, each: u8 kind | body
  *     signed       u8 negative | varint magnitude
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft'
+import { BalsaError, type ByteReader, type ByteWriter } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { MAX_TXN_DEPTH, MAX_TXN_OPERATIONS } from '../model/limits.js'
 import type { OperationOutcome, TxnOutcome } from './execute-txn.js'
@@ -75,10 +75,18 @@ function writeCompare(writer: ByteWriter, compare: Compare): void {
   writer.u8(TARGETS.indexOf(compare.target))
   if (compare.target === 'value') writer.bytes(compare.operand)
   else if (compare.target === 'lease') writeLease(writer, compare.operand)
-  else {
-    writer.boolean(compare.operand < 0)
-    writer.varint(Math.abs(compare.operand))
-  }
+  else writeSigned(writer, compare.operand)
+}
+
+export function writeSigned(writer: ByteWriter, value: number): void {
+  writer.boolean(value < 0)
+  writer.varint(Math.abs(value))
+}
+
+export function readSigned(reader: ByteReader, field: string): number {
+  const negative = reader.boolean('negative')
+  const magnitude = reader.varint(field)
+  return negative && magnitude > 0 ? -magnitude : magnitude
 }
 
 function readCompare(reader: ByteReader): Compare {
@@ -88,14 +96,19 @@ function readCompare(reader: ByteReader): Compare {
   const target = oneOf(reader, TARGETS, 'target')
   if (target === 'value') return { key, rangeEnd, result, target, operand: reader.bytes('operand') }
   if (target === 'lease') return { key, rangeEnd, result, target, operand: readLease(reader) }
-  const negative = reader.boolean('negative')
-  const magnitude = reader.varint('operand')
-  return { key, rangeEnd, result, target, operand: negative && magnitude > 0 ? -magnitude : magnitude }
+  return { key, rangeEnd, result, target, operand: readSigned(reader, 'operand') }
+}
+
+/** Not MALFORMED: a newer member may know the value and apply the command, so this one must not refuse it and continue. */
+export function unknownValue(field: string, value: number): never {
+  throw new BalsaError('VERSION_MISMATCH', `${field} ${value} is not supported by this release`, {
+    hint: 'Upgrade all members of the cluster.',
+  })
 }
 
 function oneOf<Value>(reader: ByteReader, values: readonly Value[], field: string): Value {
-  const value = values[reader.u8(field)]
-  return value === undefined ? reader.fail(field, 'unknown') : value
+  const number = reader.u8(field)
+  return values[number] ?? unknownValue(field, number)
 }
 
 function writeOperation(writer: ByteWriter, operation: TxnOperation): void {
@@ -144,7 +157,7 @@ function readOperation(reader: ByteReader, depth: number): TxnOperation {
     case Operation.txn:
       return { type: 'txn', txn: readTxnAt(reader, depth + 1) }
     default:
-      return reader.fail('operation', `${kind} is unknown`)
+      return unknownValue('transaction operation', kind)
   }
 }
 

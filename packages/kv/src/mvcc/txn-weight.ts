@@ -6,7 +6,7 @@ import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from './range.
 import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from './txn.js'
 
 /** So many bytes of values are as much work as a key. */
-const BYTES_OF_KEY = 4096
+export const BYTES_OF_KEY = 4096
 /** So many bytes of a key are as much work as another key. */
 const KEY_BYTES_OF_KEY = 256
 /** Of so many keys one is read to learn how large their values are: to read all would be much of what the transaction costs. */

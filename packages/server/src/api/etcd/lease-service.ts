@@ -27,8 +27,6 @@ const MAX_ANSWER_BYTES = 4 * 1024 * 1024
 /** Of a key, and of a lease, in a message, at most and about. */
 const FIELD_BYTES = 4
 const LEASE_BYTES = 12
-/** No lease is called so: whoever asks for this id gets another one. */
-const NO_LEASE = 0n
 
 /** Positive, 63 bits. It does not depend on the clock of a member, so members never draw the same one by being started together. */
 export function drawLeaseId(random: Random): bigint {
@@ -96,8 +94,6 @@ export class LeaseService {
   }
 
   async timeToLive({ ID, keys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponseInit> {
-    // What is left is known as of the newest command: so there is one, which renews a lease that nobody has.
-    await this.#member.write({ type: 'leaseKeepAlive', stamp: null, lease: NO_LEASE }, 'leaseKept')
     const found: Uint8Array[] = []
     let bytes = 0
     for (let keysFrom = ''; ; ) {

@@ -1,0 +1,19 @@
+import { BalsaError } from '@balsa/raft'
+import type { Authorizer } from '../auth/authorizer.js'
+import { featureUnavailable } from '../model/cluster-version.js'
+import { type Command, requiredVersion } from '../model/command.js'
+import type { MvccStore } from '../mvcc/mvcc-store.js'
+
+/** Returns why a client's command must not enter the log, or null. */
+export function admissionRefusal(command: Command, store: MvccStore, authorizer: Authorizer): BalsaError | null {
+  const { type } = command
+  if (type === 'epoch' || type === 'space' || type === 'advance')
+    return new BalsaError('INVALID', `the ${type} command is internal: only the leader can propose it`)
+  const { version } = store.counters.cluster
+  const required = requiredVersion(command)
+  if (required > version) return featureUnavailable(type, required, version)
+  // The apply rules of version 1 let any user renew any lease, and they cannot change.
+  if (version < 2 && type === 'leaseKeepAlive' && authorizer.ofCommand(command, store.backend) === 'PERMISSION_DENIED')
+    return new BalsaError('PERMISSION_DENIED', 'renewing a lease needs write permission on all its keys')
+  return null
+}

@@ -1,0 +1,81 @@
+import { ManualClock, SeededRandom } from '@balsa/raft'
+import { expect, it, vi } from 'vitest'
+import { MemoryBackend } from '../backend/memory-backend.js'
+import { decodeCommand } from '../model/command.js'
+import { DrivenMachine, put } from './driven-machine.test-support.js'
+import { LeaderDuty, type LeaderDutyOptions } from './leader-duty.js'
+
+function member(peers: (number | null)[], options: Partial<LeaderDutyOptions> = {}, maxClusterVersion = 2) {
+  const clock = new ManualClock()
+  const machine = new DrivenMachine({ maxClusterVersion, backend: new MemoryBackend({ persistent: true }) })
+  const logger = { info: vi.fn(), warn: vi.fn() }
+  const duty = new LeaderDuty({ clock, machine, logger, random: new SeededRandom(1), peerVersions: () => peers, ...options })
+  const replica = { role: 'leader', term: 1, leaderId: 1, propose: vi.fn(async (command: Uint8Array) => machine.run(command)) }
+  return { clock, machine, duty, replica, logger }
+}
+
+it('raises the version once every member announces it, and retries after a failure', async () => {
+  const peers: (number | null)[] = [2, 1]
+  const { clock, machine, duty, replica } = member(peers)
+  duty.start(replica)
+  peers[1] = null
+  await clock.advanceAsync(1000)
+  expect(replica.propose).not.toHaveBeenCalled()
+  replica.propose.mockRejectedValueOnce(new Error('overloaded'))
+  peers[1] = 3
+  await clock.advanceAsync(2000)
+  expect([machine.clusterVersion, machine.epoch?.number]).toEqual([2, 1])
+  duty.stop()
+  expect(clock.pending).toBe(0)
+})
+
+it('ignores absent members only in a new cluster', () => {
+  expect(member([2, null]).duty.firstCommand({ index: 1 })).not.toBeNull()
+  expect(member([2, null]).duty.firstCommand({ index: 9 })).toBeNull()
+  expect(member([1, null]).duty.firstCommand({ index: 1 })).toBeNull()
+  expect(member([2, 2], {}, 1).duty.firstCommand({ index: 1 })).toBeNull()
+})
+
+it('begins one epoch per leadership, and calls only the first a restart', () => {
+  const { duty, replica } = member([])
+  const begin = () => decodeCommand(duty.firstCommand({ index: 5 }) ?? new Uint8Array(0))
+  expect([begin(), begin()]).toMatchObject([{ restarted: true }, { restarted: false }])
+  duty.start(replica)
+  expect(replica.propose).not.toHaveBeenCalled()
+})
+
+it.each([
+  [false, 400_000],
+  [true, 0],
+])('keeps 15 minutes and 100,000 revisions, unless a retention is set (%s)', (hasAutoCompaction, compacted) => {
+  const { clock, machine, duty, replica } = member([], { hasAutoCompaction })
+  duty.start(replica)
+  machine.run({ type: 'bumpRevision', stamp: null, by: 0, atLeast: 500_000, markCompacted: false })
+  clock.advance(15 * 60_000)
+  expect(machine.history.compactedRevision).toBeLessThan(2)
+  clock.advance(2 * 60_000)
+  expect(machine.history.compactedRevision).toBe(compacted)
+})
+
+it('keeps 80 versions of a 1 MB value by default', () => {
+  const { machine, duty, replica } = member([])
+  duty.start(replica)
+  for (let at = 0; at < 80; at++) machine.run({ type: 'put', stamp: null, key: Uint8Array.of(1), value: new Uint8Array(1_000_000) })
+  expect(machine.history).toMatchObject({ compactedRevision: 0, maxBytes: 2 ** 31 })
+})
+
+it("applies the leader's size limit on every member, and logs when it cuts the history short", async () => {
+  const { clock, machine, duty, replica, logger } = member([], { maxHistoryBytes: 100_000 })
+  duty.start(replica)
+  const follower = await machine.copy()
+  for (const side of [machine, follower]) for (let at = 0; at < 500; at++) side.run(put('a', 'x'.repeat(1000)))
+  const stats = follower.query({ type: 'stats' })
+  expect(stats).toEqual(machine.query({ type: 'stats' }))
+  expect(stats.historyBytes).toBeGreaterThan(80_000)
+  expect(stats.historyBytes).toBeLessThan(110_000)
+  clock.advance(120_000)
+  expect(logger.warn).toHaveBeenCalledExactlyOnceWith(
+    { compactedRevision: stats.compactedRevision, maxHistoryBytes: 100_000 },
+    expect.stringContaining('--max-history-bytes'),
+  )
+})

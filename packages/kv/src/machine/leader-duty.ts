@@ -1,0 +1,150 @@
+/** The decisions that a leader makes for the whole cluster and replicates as commands: version, epoch and history retention. */
+import type { Clock, Random, Timer } from '@balsa/raft'
+import { encodeCommand } from '../model/command.js'
+import { DEFAULT_HISTORY_BYTES, MAX_HISTORY_BYTES, MAX_HISTORY_REVISIONS } from '../model/limits.js'
+import type { KvStateMachine } from './kv-state-machine.js'
+import type { UpkeepReplica } from './maintenance.js'
+
+export interface LeaderDutyOptions {
+  readonly clock: Clock
+  readonly random: Random
+  readonly machine: KvStateMachine
+  /** The highest cluster version of every other member, including learners and witnesses; null for one that is not connected. */
+  readonly peerVersions: () => readonly (number | null)[]
+  /**
+   * The size at which history is compacted regardless of its age. The leader's value applies on all members. Default: 2 GiB, or a quarter
+   * of the quota if that is less (at least 64 MiB); 64 MiB for a store in memory; no limit with `hasAutoCompaction`.
+   */
+  readonly maxHistoryBytes?: number | undefined
+  readonly quotaBytes?: number | undefined
+  /** The operator has set a retention, which replaces the default of 15 minutes and 100,000 revisions. */
+  readonly hasAutoCompaction?: boolean | undefined
+  readonly logger?: Record<'info' | 'warn', (fields: Record<string, number>, message: string) => void> | undefined
+}
+
+/** Implemented by `Replica`. */
+export interface LeaderDutyReplica extends UpkeepReplica {
+  readonly term: number
+  readonly leaderId: number | null
+}
+
+/** While the version can still rise, and afterwards. */
+const UPGRADE_TICK_MS = 100
+const TICK_MS = 500
+const TIMEOUT_MS = 2000
+const RETENTION_MS = 15 * 60_000
+const MINUTE_MS = 60_000
+
+/** 52 random bits. */
+export const drawEpochId = (random: Random): number => Math.floor(random.next() * 2 ** 26) * 2 ** 26 + Math.floor(random.next() * 2 ** 26)
+
+function historyLimit({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes = Number.POSITIVE_INFINITY }: LeaderDutyOptions): number {
+  if (maxHistoryBytes !== undefined) return Math.min(maxHistoryBytes, Number.MAX_SAFE_INTEGER)
+  if (hasAutoCompaction === true) return Number.MAX_SAFE_INTEGER
+  if (machine.durable === null) return MAX_HISTORY_BYTES
+  return Math.max(MAX_HISTORY_BYTES, Math.min(DEFAULT_HISTORY_BYTES, Math.floor(quotaBytes / 4)))
+}
+
+/** Runs on every member, and proposes only while that member leads. */
+export class LeaderDuty {
+  readonly #options: LeaderDutyOptions
+  #timer: Timer | null = null
+  /** The latest term in which this member led, and the cluster version that it has proposed in that term. */
+  #led = { term: 0, version: 1 }
+  #firstCommandVersion = 1
+  #hasSeenLeader = false
+  /** The revision once a minute, oldest first. Followers sample too, so that retention continues after a leader change. */
+  readonly #samples: { readonly atMs: number; readonly revision: number }[] = []
+  #loggedVersion: number
+  #loggedCut = { atMs: Number.NEGATIVE_INFINITY, revision: 0 }
+
+  constructor(options: LeaderDutyOptions) {
+    this.#options = options
+    this.#loggedVersion = options.machine.clusterVersion
+  }
+
+  /**
+   * For `ReplicaOptions.firstCommand`: begins the new leader's epoch ahead of all client commands. The first leader of a new cluster
+   * (`index` 1) does not wait for absent members, because its clients need version 2 from their first command on.
+   */
+  firstCommand({ index }: { readonly index: number }): Uint8Array | null {
+    const version = this.#supportedVersion(index === 1)
+    this.#firstCommandVersion = version
+    const command = version < 2 ? null : this.#epoch(version)
+    this.#hasSeenLeader ||= command !== null
+    return command
+  }
+
+  start(replica: LeaderDutyReplica): void {
+    const { clock, machine } = this.#options
+    const delayMs = machine.clusterVersion < machine.maxClusterVersion ? UPGRADE_TICK_MS : TICK_MS
+    this.#timer = clock.setTimer(delayMs, () => this.start(replica))
+    if (replica.role === 'leader') this.#raiseVersion(replica)
+    this.#hasSeenLeader ||= replica.leaderId !== null
+    this.#everyMinute(replica)
+    this.#log()
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  #supportedVersion(isNewCluster: boolean): number {
+    const { clusterVersion, maxClusterVersion } = this.#options.machine
+    if (clusterVersion === maxClusterVersion) return clusterVersion
+    const peers = this.#options.peerVersions().map((version) => version ?? (isNewCluster ? maxClusterVersion : clusterVersion))
+    return Math.max(clusterVersion, Math.min(maxClusterVersion, ...peers))
+  }
+
+  #epoch(clusterVersion: number): Uint8Array {
+    const id = drawEpochId(this.#options.random)
+    return encodeCommand({
+      type: 'epoch',
+      clusterVersion,
+      id,
+      maxHistoryBytes: historyLimit(this.#options),
+      restarted: !this.#hasSeenLeader,
+    })
+  }
+
+  #raiseVersion(replica: LeaderDutyReplica): void {
+    if (this.#led.term !== replica.term) this.#led = { term: replica.term, version: this.#firstCommandVersion }
+    const led = this.#led
+    const [before, version] = [led.version, this.#supportedVersion(false)]
+    if (version <= before) return
+    led.version = version
+    // After a failure the next tick proposes again. A second epoch in one term is harmless.
+    replica.propose(this.#epoch(version), { timeoutMs: TIMEOUT_MS }).catch(() => (led.version = before))
+  }
+
+  /** Compacts revisions that are both older than 15 minutes and not among the newest 100,000. */
+  #everyMinute(replica: LeaderDutyReplica): void {
+    const { clock, machine, hasAutoCompaction } = this.#options
+    const [samples, nowMs] = [this.#samples, clock.now()]
+    if (hasAutoCompaction === true || nowMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < MINUTE_MS) return
+    samples.push({ atMs: nowMs, revision: machine.revision })
+    const expired = samples.splice(
+      0,
+      samples.findIndex(({ atMs }) => nowMs - atMs < RETENTION_MS),
+    )
+    const revision = Math.min(expired.at(-1)?.revision ?? 0, machine.revision - MAX_HISTORY_REVISIONS)
+    if (replica.role !== 'leader' || machine.clusterVersion < 2 || revision <= machine.history.compactedRevision) return
+    // If this fails, the next minute's compaction covers the same revisions.
+    replica.propose(encodeCommand({ type: 'compact', stamp: null, revision, user: '' }), { timeoutMs: TIMEOUT_MS }).catch(() => undefined)
+  }
+
+  #log(): void {
+    const { clock, machine, logger } = this.#options
+    const { clusterVersion } = machine
+    if (clusterVersion !== this.#loggedVersion) logger?.info({ clusterVersion }, 'cluster version raised')
+    this.#loggedVersion = clusterVersion
+    const { cutRevision, maxBytes } = machine.history
+    if (cutRevision <= this.#loggedCut.revision || clock.now() - this.#loggedCut.atMs < MINUTE_MS) return
+    this.#loggedCut = { atMs: clock.now(), revision: cutRevision }
+    const remedy = clusterVersion < 2 ? 'the limit is fixed until the cluster version is 2' : 'raise --max-history-bytes to keep more'
+    logger?.warn(
+      { compactedRevision: cutRevision, maxHistoryBytes: maxBytes },
+      `history reached its size limit and was compacted early; ${remedy}`,
+    )
+  }
+}

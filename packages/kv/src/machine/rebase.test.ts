@@ -1,0 +1,43 @@
+import { SeededRandom } from '@balsa/raft'
+import { expect, it } from 'vitest'
+import { PLAIN_RANGE } from '../mvcc/range.js'
+import { DrivenMachine, epoch, machineAfter, put } from './driven-machine.test-support.js'
+import { type RebaseOptions, rebaseSnapshot, recoveryCommands } from './rebase.js'
+
+async function restored(from: DrivenMachine, options: RebaseOptions): Promise<DrivenMachine> {
+  const machine = new DrivenMachine()
+  await machine.restore(rebaseSnapshot(from.snapshot(), options))
+  return machine
+}
+
+async function recovered(from: DrivenMachine, options: RebaseOptions): Promise<DrivenMachine> {
+  const machine = await from.copy()
+  machine.run(...recoveryCommands(options, new SeededRandom(1)))
+  return machine
+}
+
+const range = { key: Uint8Array.of(97), rangeEnd: new Uint8Array(0) }
+
+it.each([restored, recovered])('bumps the revision and marks it compacted: %o', async (rebase) => {
+  const old = machineAfter(epoch(5), put('a', '1'), put('large', 'x'.repeat(200_000)))
+  for (const markCompacted of [false, true]) {
+    const machine = await rebase(old, { bumpRevision: 1e10, markCompacted })
+    machine.run(put('a', '2'))
+    expect([machine.revision, machine.text('large')]).toEqual([1e10 + 4, old.text('large')])
+    const watcher = machine.watches.open({ ...range, startRevision: 20, previous: false, noPut: false, noDelete: false }, () => undefined)
+    expect(watcher.pull(1000)).toMatchObject(markCompacted ? { compactedRevision: 1e10 + 3 } : { events: [{ revision: 1e10 + 4 }] })
+    const past = (await machine.copy()).query({ type: 'range', request: { ...PLAIN_RANGE, ...range, revision: 1e10 + 3 }, maxBytes: 1000 })
+    expect(past.result?.entries).toMatchObject([{ modRevision: 2 }])
+    expect(machine.checkHistory({ epoch: { number: 1, id: 5 }, revision: 4 })).toBe('different')
+  }
+})
+
+it('starts a restored cluster at version 2 unless it is held down, identically on every member', async () => {
+  const old = machineAfter(put('a'))
+  const [a, b] = [await restored(old, {}), await restored(old, {})]
+  expect([a.clusterVersion, a.epoch, a.stateHash]).toEqual([2, b.epoch, b.stateHash])
+  expect((await restored(old, { bumpRevision: 1 })).stateHash).not.toBe(a.stateHash)
+  expect((await restored(old, { clusterVersion: 1 })).clusterVersion).toBe(1)
+  await expect(restored(a, { clusterVersion: 1 })).rejects.toMatchObject({ code: 'NEWER_VERSION' })
+  await expect(restored(a, { bumpRevision: 2 ** 52 })).rejects.toThrow('cannot bump')
+})

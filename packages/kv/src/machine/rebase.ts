@@ -1,0 +1,70 @@
+/** Prepares an existing state to be the start of a new cluster: `snapshot restore` and `recover`. */
+import { BalsaError, ByteWriter, type Random } from '@balsa/raft'
+import { MAX_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
+import { encodeCommand } from '../model/command.js'
+import { MAX_BUMPED_REVISION } from '../model/limits.js'
+import { withEpoch } from '../mvcc/cluster-state.js'
+import { drawEpochId } from './leader-duty.js'
+import { encodeHeaderBlock, SNAPSHOT_HEAD_BYTES, splitHeader } from './snapshot-head.js'
+
+export interface RevisionBump {
+  /** Added to the revision, so that the new cluster does not reuse revisions of the old one. Default 0. */
+  readonly bumpRevision?: number | undefined
+  /** Compacts at the resulting revision, so that watchers of the old cluster get COMPACTED and list again. */
+  readonly markCompacted?: boolean | undefined
+}
+
+export interface RebaseOptions extends RevisionBump {
+  /** The version at which the new cluster starts. Default: the highest that this release supports. */
+  readonly clusterVersion?: number | undefined
+}
+
+/**
+ * Rewrites the header of a state stream. The result depends only on the arguments, because each member is restored separately.
+ *
+ * @throws MALFORMED, INVALID (refused); NEWER_VERSION (fatal) if the state is above `clusterVersion`.
+ */
+export async function* rebaseSnapshot(chunks: AsyncIterable<Uint8Array>, options: RebaseOptions = {}): AsyncGenerator<Uint8Array> {
+  let head: ByteWriter | null = new ByteWriter()
+  for await (const chunk of chunks) {
+    if (head === null) yield chunk
+    else {
+      head.raw(chunk)
+      if (head.length < SNAPSHOT_HEAD_BYTES) continue
+      yield* rebased(head.take(), options)
+      head = null
+    }
+  }
+  if (head !== null) yield* rebased(head.take(), options)
+}
+
+function rebased(bytes: Uint8Array, options: RebaseOptions): readonly Uint8Array[] {
+  const { bumpRevision = 0, markCompacted = false, clusterVersion: version = MAX_CLUSTER_VERSION } = options
+  const { header, rest } = splitHeader(bytes)
+  const { counters, stateHash } = header
+  requireSupported('the snapshot', counters.cluster.version, version)
+  const revision = counters.revision + bumpRevision
+  if (!Number.isInteger(bumpRevision) || bumpRevision < 0 || (bumpRevision > 0 && revision > MAX_BUMPED_REVISION))
+    throw new BalsaError('INVALID', `cannot bump revision ${counters.revision} by ${bumpRevision}: the limit is ${MAX_BUMPED_REVISION}`)
+  // Members that were restored with different options must show up as diverged.
+  for (const option of [bumpRevision, Number(markCompacted), version]) stateHash.number(option)
+  // The old history ends before the bump: a client that has seen a later revision has seen lost writes.
+  if (version >= 2)
+    counters.cluster = withEpoch({ ...counters.cluster, version }, { id: stateHash.id, term: 0, revision: counters.revision })
+  counters.revision = revision
+  if (markCompacted) {
+    counters.compactedRevision = revision
+    counters.sweepFrom = ''
+  }
+  return [encodeHeaderBlock(header), rest]
+}
+
+/** The commands to append to a recovered log. Unless there are none, they raise the cluster version to 2. */
+export function recoveryCommands({ bumpRevision = 0, markCompacted = false }: RevisionBump, random: Random): readonly Uint8Array[] {
+  if (bumpRevision === 0 && !markCompacted) return []
+  return [
+    // The first leader sets the real history limit.
+    encodeCommand({ type: 'epoch', clusterVersion: 2, id: drawEpochId(random), maxHistoryBytes: Number.MAX_SAFE_INTEGER, restarted: true }),
+    encodeCommand({ type: 'bumpRevision', stamp: null, by: bumpRevision, atLeast: 0, markCompacted, user: '' }),
+  ]
+}

@@ -1,0 +1,36 @@
+/**
+ * The cluster version selects command formats, apply rules and stored formats. It is replicated state, and it only rises.
+ *
+ *     version  release  commands  machine record  state stream and backup
+ *     1        0.1.0    9         2               3
+ *     2        0.2.0    9, 10     3               4
+ */
+import { BalsaError } from '@balsa/raft'
+
+export const MIN_CLUSTER_VERSION = 1
+export const MAX_CLUSTER_VERSION = 2
+
+/** The error for intact data that this release cannot read. */
+export const newerVersion = (subject: string, detail: string): BalsaError =>
+  new BalsaError('NEWER_VERSION', `${subject} was written by a newer version of Balsa: ${detail}`, {
+    hint: 'Upgrade to the release that wrote it, or a later one. The data is intact.',
+  })
+
+/** @throws NEWER_VERSION (fatal) if `version` is above what this release supports, or above the configured `max`. */
+export function requireSupported(subject: string, version: number, max: number = MAX_CLUSTER_VERSION): void {
+  if (version <= max) return
+  if (version > MAX_CLUSTER_VERSION)
+    throw newerVersion(subject, `it needs cluster version ${version}, and this release supports up to ${MAX_CLUSTER_VERSION}`)
+  throw new BalsaError(
+    'NEWER_VERSION',
+    `${subject} was written by a newer version: cluster version ${version} is above the configured maximum of ${max}`,
+    {
+      hint: 'The cluster version cannot be lowered. Raise or remove --max-cluster-version (maxClusterVersion). The data is intact.',
+    },
+  )
+}
+
+export const featureUnavailable = (feature: string, required: number, current: number): BalsaError =>
+  new BalsaError('FEATURE_UNAVAILABLE', `${feature} needs cluster version ${required}, but the cluster is at version ${current}`, {
+    hint: 'Upgrade and start every member, and remove --max-cluster-version. The version then rises automatically.',
+  })

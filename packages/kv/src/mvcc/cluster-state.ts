@@ -1,0 +1,110 @@
+/**
+ * Replicated facts about the cluster itself, under the key `cluster` of the table `meta`. The record is absent at cluster version 1.
+ *
+ *     varint version | varint maxHistoryBytes | varint restartedAtMs + 1 (0 = never) | varint epochs |
+ *     per epoch, oldest first: varint number | varint id | varint term | varint revision
+ */
+import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
+import type { TableReader, WriteBatch } from '../backend/backend.js'
+import { MIN_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
+import { MAX_HISTORY_BYTES } from '../model/limits.js'
+
+/**
+ * The part of the history that one leader wrote. Indexes, terms and revisions repeat when a cluster is re-created, restored or rolled
+ * back. Epoch ids are random, so they do not.
+ */
+export interface Epoch {
+  /** Counts from 1. */
+  readonly number: number
+  readonly id: number
+  readonly term: number
+  /** The store's revision when the epoch began, which is the last revision of the previous epoch. */
+  readonly revision: number
+}
+
+export interface ClusterState {
+  readonly version: number
+  readonly maxHistoryBytes: number
+  /** Cluster time of the last restart of the whole cluster, from which leases get a grace period. */
+  readonly restartedAtMs: number | null
+  /** The most recent epochs, oldest first. */
+  readonly epochs: readonly Epoch[]
+}
+
+/** The newest epoch and the highest revision that a client has seen. */
+export interface HistoryPosition {
+  readonly epoch: Pick<Epoch, 'number' | 'id'>
+  readonly revision: number
+}
+
+/**
+ * `ahead`: this member has not applied that far. If that still holds after a linearizable read, the history is a different one.
+ * `unknown`: the position is older than the retained epochs.
+ */
+export type HistoryVerdict = 'same' | 'different' | 'ahead' | 'unknown'
+
+export const INITIAL_CLUSTER: ClusterState = {
+  version: MIN_CLUSTER_VERSION,
+  maxHistoryBytes: MAX_HISTORY_BYTES,
+  restartedAtMs: null,
+  epochs: [],
+}
+
+const MAX_EPOCHS = 512
+/** Sorts before the other keys of `meta`: a replacement is written in ascending order. */
+const CLUSTER_KEY = 'cluster'
+
+export function withEpoch(cluster: ClusterState, epoch: Omit<Epoch, 'number'>): ClusterState {
+  const number = (cluster.epochs.at(-1)?.number ?? 0) + 1
+  return { ...cluster, epochs: [...cluster.epochs.slice(1 - MAX_EPOCHS), { number, ...epoch }] }
+}
+
+/** Tells whether everything that a client has seen is part of the history of a store at `revision`. */
+export function checkHistory({ epochs }: ClusterState, revision: number, seen: HistoryPosition): HistoryVerdict {
+  const at = seen.epoch.number - (epochs[0]?.number ?? 1)
+  if (at < 0) return 'unknown'
+  const [epoch, next] = [epochs[at], epochs[at + 1]]
+  if (epoch === undefined) return 'ahead'
+  if (epoch.id !== seen.epoch.id) return 'different'
+  if (next !== undefined) return seen.revision <= next.revision ? 'same' : 'different'
+  return seen.revision <= revision ? 'same' : 'ahead'
+}
+
+export function encodeCluster({ version, maxHistoryBytes, restartedAtMs, epochs }: ClusterState): Uint8Array {
+  const writer = new ByteWriter(256)
+  for (const field of [version, maxHistoryBytes, (restartedAtMs ?? -1) + 1, epochs.length]) writer.varint(field)
+  for (const { number, id, term, revision } of epochs) for (const field of [number, id, term, revision]) writer.varint(field)
+  return writer.take()
+}
+
+/** @throws MALFORMED (refused), NEWER_VERSION (fatal) */
+export function decodeCluster(bytes: Uint8Array): ClusterState {
+  const reader = new ByteReader(bytes, 'cluster state')
+  const version = reader.varint('version')
+  requireSupported('the key/value state', version)
+  const maxHistoryBytes = reader.varint('maxHistoryBytes')
+  const restarted = reader.varint('restartedAtMs')
+  const epochs = Array.from({ length: reader.count('epochs', 4) }, () => ({
+    number: reader.varint('number'),
+    id: reader.varint('id'),
+    term: reader.varint('term'),
+    revision: reader.varint('revision'),
+  }))
+  reader.end()
+  return { version, maxHistoryBytes, restartedAtMs: restarted === 0 ? null : restarted - 1, epochs }
+}
+
+export function writeCluster(to: Pick<WriteBatch, 'put'>, cluster: ClusterState): void {
+  if (cluster.version > MIN_CLUSTER_VERSION) to.put('meta', CLUSTER_KEY, encodeCluster(cluster))
+}
+
+/** @throws CORRUPT, NEWER_VERSION (fatal) */
+export function readCluster(tables: Pick<TableReader, 'get'>): ClusterState {
+  const bytes = tables.get('meta', CLUSTER_KEY)
+  try {
+    return bytes === undefined ? INITIAL_CLUSTER : decodeCluster(bytes)
+  } catch (cause) {
+    if (cause instanceof BalsaError && cause.code === 'NEWER_VERSION') throw cause
+    throw new BalsaError('CORRUPT', 'cannot read the cluster record of the key/value state', { cause })
+  }
+}
