@@ -13,7 +13,16 @@ import {
   withFreePorts,
 } from '@balsa/host'
 import { KvStateMachine } from '@balsa/kv'
-import { type Clock, DurableStorage, foundingConfiguration, IncarnationTable, type MemberId, type Random } from '@balsa/raft'
+import {
+  type BalsaError,
+  type Clock,
+  DurableStorage,
+  foundingConfiguration,
+  IncarnationTable,
+  type MemberId,
+  type Random,
+  type Transport,
+} from '@balsa/raft'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
 import { drawId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
@@ -33,33 +42,59 @@ export interface Parts {
   readonly logger: Logger
   readonly fate: Fate
   readonly metrics: MemberMetrics
+  /** Closing it closes the tables. The host keeps the lock. */
   readonly directory: DataDirectory
   readonly storage: DurableStorage
   readonly machine: KvStateMachine
   readonly replica: KvReplica
-  readonly transport: TcpTransport
+  readonly transport: PeerTransport
   readonly peersUp: ReadonlySet<MemberId>
 }
 
-/** Opens the data directory and starts consensus. Leaves nothing open if it fails. */
-export async function openParts(options: MemberOptions): Promise<Parts> {
-  demandOpenFiles(openFileLimit())
-  const lock = await withFreePorts(await openDataDirectory(options.dataDir), options.listenPeer, options.listenClient)
+/** What lasts as long as the member, even when its parts are reopened after corruption. */
+export interface MemberHost {
+  readonly settings: MemberSettings
+  /** Holds the lock on the data directory. */
+  readonly lock: DataDirectory
+  readonly clock: Clock
+  readonly random: Random
+}
+
+export interface OpenPartsOptions {
+  /** The corruption that ended the previous parts. */
+  readonly damage?: BalsaError
+  /** Aborted when the member is closed. */
+  readonly signal?: AbortSignal
+}
+
+/** Locks the data directory and checks that the ports are free. */
+export async function openHost(options: MemberOptions): Promise<MemberHost> {
   const settings = withDefaults(options)
-  const tables = { fileSystem: options.fileSystem, onOvergrown: (overgrown: Overgrown) => logOvergrown(settings.logger, overgrown) }
-  const { directory, backend } = options.stateMachine === undefined ? await openTables(lock, tables) : { directory: lock }
+  const { ports } = settings
+  if (ports !== 'none') demandOpenFiles(openFileLimit())
+  const lock = await openDataDirectory(options.dataDir)
+  if (ports !== 'none') await withFreePorts(lock, options.listenPeer, ports === 'all' ? options.listenClient : undefined)
+  return { settings, lock, clock: new NodeClock(), random: new NodeRandom() }
+}
+
+/** Opens tables and log, and starts consensus. If it fails, only the host's lock remains. */
+export async function openParts(host: MemberHost, { damage }: OpenPartsOptions = {}): Promise<Parts> {
+  if (damage !== undefined) throw damage
+  const { settings } = host
+  const lock = { path: host.lock.path, close: () => Promise.resolve() }
+  const tables = { fileSystem: settings.fileSystem, onOvergrown: (overgrown: Overgrown) => logOvergrown(settings.logger, overgrown) }
+  const { directory, backend } = settings.stateMachine === undefined ? await openTables(lock, tables) : { directory: lock }
   try {
-    return await openConsensus(settings, directory, backend)
+    return await openConsensus(host, directory, backend)
   } catch (error) {
     await directory.close()
     throw error
   }
 }
 
-async function openConsensus(options: MemberSettings, directory: DataDirectory, backend?: LmdbBackend): Promise<Parts> {
+async function openConsensus(host: MemberHost, directory: DataDirectory, backend?: LmdbBackend): Promise<Parts> {
+  const { settings: options, clock, random } = host
   const { logger } = options
-  const clock = new NodeClock()
-  const random = new NodeRandom()
   const metrics = createMemberMetrics()
   const fate = new Fate()
   // Also while nobody writes: what cannot go on should not look as if it did.
@@ -94,12 +129,37 @@ async function openConsensus(options: MemberSettings, directory: DataDirectory, 
       'the last write before the crash was incomplete and was cut off; nothing acknowledged is lost',
     )
   const machine = options.stateMachine ?? new KvStateMachine({ clock, ...(backend === undefined ? {} : { backend }) })
-  const transport = new TcpTransport({
-    identity,
+  const transport = createTransport(host, incarnation, memory)
+  const stillMs = options.ports === 'none' ? 0 : aloneAfterMs(storage, memory, advertisedPeerAddress(options))
+  if (stillMs > 0)
+    logger.info({ forMs: stillMs }, 'it is alone by its log, and keeps still at first: members that have met it on another disk would call')
+  const replica = await openReplica({ ...options, identity }, { clock, random, storage, stillMs, machine, metrics, transport })
+  opened = replica
+  const peersUp = watchReplica(replica, metrics, logger)
+  watchRemoval(replica, fate, clock, options.electionTimeoutMs)
+  return { options, clock, random, logger, fate, metrics, directory, storage, machine, replica, transport, peersUp }
+}
+
+type PeerTransport = Transport & Pick<TcpTransport, 'clientAddressOf' | 'hasMoved'>
+
+const NO_NETWORK: PeerTransport = {
+  start: () => Promise.resolve(),
+  setPeers: () => undefined,
+  send: () => undefined,
+  close: () => Promise.resolve(),
+  clientAddressOf: () => '',
+  hasMoved: () => false,
+}
+
+function createTransport({ settings: options, clock, random }: MemberHost, incarnation: number, memory: IncarnationTable): PeerTransport {
+  if (options.ports === 'none') return NO_NETWORK
+  const { clusterId, memberId, logger } = options
+  return new TcpTransport({
+    identity: { clusterId, memberId },
     incarnation,
     memory,
     listen: options.listenPeer,
-    clientAddress: () => advertisedClientAddress(options),
+    clientAddress: () => (options.ports === 'all' ? advertisedClientAddress(options) : ''),
     peerAddress: () => advertisedPeerAddress(options),
     ...(options.peerTls ? { sockets: tlsPeerSockets(options.peerTls) } : {}),
     addressHints: new Map(options.members.map(({ id, address }) => [id, address])),
@@ -109,12 +169,4 @@ async function openConsensus(options: MemberSettings, directory: DataDirectory, 
     crc32,
     onEvent: transportLog(logger),
   })
-  const stillMs = aloneAfterMs(storage, memory, advertisedPeerAddress(options))
-  if (stillMs > 0)
-    logger.info({ forMs: stillMs }, 'it is alone by its log, and keeps still at first: members that have met it on another disk would call')
-  const replica = await openReplica({ ...options, identity }, { clock, random, storage, stillMs, machine, metrics, transport })
-  opened = replica
-  const peersUp = watchReplica(replica, metrics, logger)
-  watchRemoval(replica, fate, clock, options.electionTimeoutMs)
-  return { options, clock, random, logger, fate, metrics, directory, storage, machine, replica, transport, peersUp }
 }

@@ -65,7 +65,8 @@ export function openReplica(
       maxApplyEntries: MAX_APPLY_ENTRIES,
       snapshotBytesPerSecond: options.snapshotBytesPerSecond,
     },
-    gatherMs: GATHER_MS,
+    // Without a network all callers share the event loop, so their writes arrive together anyway.
+    gatherMs: options.ports === 'none' ? 0 : GATHER_MS,
     ...(options.automaticTransfer ? {} : { slowness: null }),
     ...(options.maxLogBytes === undefined ? {} : { snapshots: { maxLogBytes: options.maxLogBytes } }),
   })

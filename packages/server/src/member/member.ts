@@ -1,101 +1,116 @@
-import { crc32, dialerFor, NodeFileSystem } from '@balsa/host'
 import type { Credentials, MemberStatus } from '@balsa/kv'
-import type { BalsaError, MemberId, Timer } from '@balsa/raft'
-import { DEFAULT_CLIENT_LIMITS, type Divergence, type KvReplica, MemberService, type MemberStore, type Readiness } from '@balsa/service'
-import { Doorkeeper } from '../auth/doorkeeper.js'
-import { formatId } from '../base/ids.js'
-import { errorFields } from '../base/logger.js'
+import { BalsaError, type MemberId, messageOf } from '@balsa/raft'
+import { type Divergence, errorFields, type KvReplica, type MemberService, type MemberStore, type Readiness } from '@balsa/service'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
-import { explained, watchDirectory } from './member-watch.js'
 import type { MemberOptions } from './member-options.js'
-import { openFileLimit, withinOpenFiles } from './open-files.js'
-import { openParts, type Parts } from './member-parts.js'
-import { ClientEndpoint } from './client-endpoint.js'
-import { VERSION } from '../base/version.js'
+import type { MemberHost, OpenPartsOptions } from './member-parts.js'
+import type { RunningMember } from './running-member.js'
+
+/** The implementation is loaded on first use, so that importing this class costs an application almost nothing. */
+async function run(host: MemberHost, options: OpenPartsOptions): Promise<RunningMember> {
+  const [{ openParts }, { RunningMember }] = await Promise.all([import('./member-parts.js'), import('./running-member.js')])
+  return RunningMember.start(await openParts(host, options))
+}
+
+const isCorruption = ({ code }: BalsaError): boolean => code === 'CORRUPT' || code === 'MISSING_SEGMENT'
 
 /**
- * A member process as a library: data directory, log, consensus, store, and one port for clients and operators.
+ * A cluster member as a library: what `balsad` runs. Applications that only need the store use `openStore`.
+ *
+ * A member that finds corruption closes its log, tables and service, and reopens them for repair. `replica`, `service` and
+ * `metrics` are new objects afterwards.
  */
 export class Member implements AsyncDisposable {
-  /** Resolves when the member has stopped: with null after `close()`, with the fatal error that stopped it otherwise. Never rejects. */
+  /** Resolves when the member has stopped: to null after `close()`, otherwise to the fatal error. Never rejects. */
   readonly stopped: Promise<BalsaError | null>
-  readonly metrics: MemberMetrics
   /** The store with unrestricted rights, for the process that runs this member. */
   readonly store: MemberStore
-  /** The request path that all protocols share. */
-  readonly service: MemberService
-  readonly #parts: Parts
-  readonly #doorkeeper: Doorkeeper
-  readonly #endpoint: ClientEndpoint
-  readonly #directoryWatch: Timer
-  #fatal: BalsaError | null = null
+  readonly #host: MemberHost
+  readonly #closeRequest = new AbortController()
+  #running: RunningMember
+  /** Resolves when `#running` has been replaced or the member has stopped. */
+  #superseded: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | null = null
 
-  private constructor(parts: Parts) {
-    const { options, clock, metrics, replica } = parts
-    this.#parts = parts
-    this.metrics = metrics
-    this.#directoryWatch = watchDirectory(options.fileSystem ?? new NodeFileSystem(), this.dataDir, parts.fate, clock)
-    this.stopped = Promise.race([parts.fate.sealed, replica.closed]).then((reason) => this.#stop(reason))
-    this.#doorkeeper = new Doorkeeper({
-      guard: parts.machine.guard,
-      clusterId: options.clusterId,
-      ownAddresses: () => [options.advertiseClient ?? this.clientAddress, this.clientAddress],
-      catchUp: () => this.service.catchUp(),
-    })
-    this.service = this.#createService()
-    this.store = this.service.store
-    const health = { readiness: () => this.readiness, fatal: () => this.#fatal?.code ?? null }
-    this.#endpoint = new ClientEndpoint(parts, this.service, this.#doorkeeper, health)
+  private constructor(host: MemberHost, running: RunningMember) {
+    this.#host = host
+    this.#running = running
+    this.store = delegatingStore(() => this.service.store)
+    this.stopped = this.#supervise()
   }
 
   /**
-   * Starts a member; it then takes part in consensus and listens for clients, but is not ready before it knows a leader and has caught up.
-   * Errors (fatal): CONFIG (an address cannot be listened on, or the process may open too few files), DATA_DIRECTORY, LOCKED,
-   * IDENTITY_MISMATCH, CORRUPT, MISSING_SEGMENT, DISK_FULL, IO_ERROR. Nothing stays open when it fails.
+   * Starts a member. It takes part in consensus and listens at once, and is ready when it knows a leader and has caught up.
+   * `signal` cancels a repair that is waiting for peers. Nothing stays open if the start fails.
+   *
+   * @throws BalsaError CONFIG (an address is unusable, or the open file limit is too low), DATA_DIRECTORY, LOCKED,
+   * IDENTITY_MISMATCH, NEWER_VERSION, CORRUPT, MISSING_SEGMENT, DISK_FULL or IO_ERROR.
+   * @example
+   * const member = await Member.start(parseConfig(['--data-dir=./data'], {})) // parseConfig is in 'balsa/server'
+   * await member.whenReady()
    */
-  static async start(options: MemberOptions): Promise<Member> {
-    const member = new Member(await openParts(options))
-    await member.#listen()
-    return member
+  static async start(options: MemberOptions & { readonly signal?: AbortSignal }): Promise<Member> {
+    const { openHost } = await import('./member-parts.js')
+    const host = await openHost(options)
+    try {
+      return new Member(host, await run(host, options.signal === undefined ? {} : { signal: options.signal }))
+    } catch (error) {
+      await host.lock.close()
+      throw error
+    }
   }
 
-  /** `host:port` of the client port. */
+  /** The request path that all protocols share. */
+  get service(): MemberService {
+    return this.#running.service
+  }
+
+  get replica(): KvReplica {
+    return this.#running.parts.replica
+  }
+
+  get metrics(): MemberMetrics {
+    return this.#running.parts.metrics
+  }
+
+  /** `host:port` of the client port; empty without one. */
   get clientAddress(): string {
-    return this.#endpoint.address
+    return this.#running.clientAddress
   }
 
   get dataDir(): string {
-    return this.#parts.directory.path
+    return this.#host.lock.path
   }
 
   get readiness(): Readiness {
-    if (this.#fatal !== null) return { ready: false, reason: `stopped after a fatal error: ${this.#fatal.code}` }
-    return this.service.readiness
+    return this.#running.readiness
   }
 
-  /** With which the process that this member runs in can be a client of the member at `address`, as a member itself. */
-  credentials(address: string, challenge: string): Credentials {
-    return this.#doorkeeper.memberCredentials(address, challenge)
-  }
-
-  /** What is known of states that differ although the logs are equal; null = nothing. */
+  /** Null unless the state of some member is known to differ from this one at the same log index. */
   get divergence(): Divergence | null {
     return this.service.divergence
   }
 
-  /** Resolves when the member is ready for the first time, or has stopped before that. */
-  whenReady(): Promise<void> {
-    return Promise.race([this.service.whenReady(), this.stopped.then(() => undefined)])
+  /** The credentials with which this process can log in as a member at the client port `address`. */
+  credentials(address: string, challenge: string): Credentials {
+    return this.#running.doorkeeper.memberCredentials(address, challenge)
   }
 
-  get replica(): KvReplica {
-    return this.#parts.replica
+  /** Resolves when the member is first ready, or has stopped before that. */
+  async whenReady(): Promise<void> {
+    const running = this.#running
+    await Promise.race([running.service.whenReady(), this.#superseded])
+    if (this.#running !== running) await this.whenReady()
   }
 
-  /** Whether another member is known to be elsewhere than the log says. */
+  /** Whether another member has announced a different peer address than the configuration has. */
   hasMoved(id: MemberId): boolean {
-    return this.#parts.transport.hasMoved(id)
+    return this.#running.parts.transport.hasMoved(id)
+  }
+
+  /** Whether the peer link to another member is up. */
+  isConnected(id: MemberId): boolean {
+    return this.#running.parts.peersUp.has(id)
   }
 
   status(): MemberStatus {
@@ -103,8 +118,8 @@ export class Member implements AsyncDisposable {
   }
 
   /**
-   * Stops gracefully: not ready any more, no new requests, leadership handed to another member, requests under way answered, then
-   * everything closed. Resolves when no socket, timer or file is left. May be called again.
+   * Stops gracefully: reports "not ready", transfers leadership, answers the requests in flight and closes everything.
+   * Resolves when no socket, timer or file is left. Idempotent.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close()
@@ -115,67 +130,52 @@ export class Member implements AsyncDisposable {
     return this.close()
   }
 
-  async #stop(reason: BalsaError | null): Promise<BalsaError | null> {
-    const { options, logger, replica } = this.#parts
-    const error = reason === null ? null : explained(reason, options.name, options.memberId, this.dataDir)
-    this.#fatal = error
-    this.service.beginShutdown()
-    this.#directoryWatch.cancel()
-    if (error === null) return null
-    logger.error(errorFields(error), 'the member has stopped after a fatal error')
-    // When its fate was sealed, the replica itself would go on.
-    await replica.close().catch(() => undefined)
-    return error
-  }
-
   async #close(): Promise<void> {
-    const { replica, directory, logger } = this.#parts
-    this.service.beginShutdown()
-    const others = replica.status().configuration.voters.length > 1
-    if (this.#fatal === null && replica.status().role === 'leader' && others) {
-      const timeoutMs = 2 * this.#parts.options.electionTimeoutMs
-      await replica.transferLeadership(null, { timeoutMs }).then(
-        (successor) => logger.info({ successor: formatId(successor) }, 'leadership handed over'),
-        (error: unknown) => logger.warn(errorFields(error), 'leadership could not be handed over: the others will elect a leader'),
-      )
-    }
-    await this.#endpoint.close()
-    this.service.close()
-    await this.#doorkeeper.close()
+    this.#closeRequest.abort()
     try {
-      await replica.close()
+      await this.#running.close()
     } finally {
-      await directory.close()
+      await this.stopped
+      await this.#host.lock.close()
     }
   }
 
-  async #listen(): Promise<void> {
+  async #supervise(): Promise<BalsaError | null> {
+    for (;;) {
+      const next = this.#running.ended.then((error) => (error !== null && isCorruption(error) ? this.#reopen(error) : error))
+      this.#superseded = next
+      const outcome = await next
+      if (outcome === 'reopened') continue
+      if (outcome !== null) this.#host.settings.logger.error(errorFields(outcome), 'the member has stopped after a fatal error')
+      return outcome
+    }
+  }
+
+  async #reopen(damage: BalsaError): Promise<BalsaError | 'reopened'> {
+    const { signal } = this.#closeRequest
+    // A failure to close is a consequence of the corruption.
+    await this.#running.close().catch(() => undefined)
     try {
-      await this.#endpoint.listen()
-    } catch (error) {
-      await this.close()
-      throw error
+      signal.throwIfAborted()
+      this.#running = await run(this.#host, { damage, signal })
+      if (signal.aborted) await this.#running.close()
+      return 'reopened'
+    } catch (cause) {
+      if (signal.aborted) return damage
+      return cause instanceof BalsaError ? cause : new BalsaError('IO_ERROR', `reopening the member failed: ${messageOf(cause)}`, { cause })
     }
-  }
-
-  #createService(): MemberService {
-    const { options, clock, random, replica, machine, metrics, logger, transport } = this.#parts
-    const { limits, warning } = withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, ...options.clientLimits }, openFileLimit())
-    if (warning !== null) logger.warn({}, warning)
-    return new MemberService({
-      ...options,
-      replica,
-      machine,
-      clock,
-      random,
-      crc32,
-      metrics,
-      version: VERSION,
-      authenticator: this.#doorkeeper,
-      clientLimits: limits,
-      clientAddress: () => options.advertiseClient ?? this.clientAddress,
-      peerClientAddress: (id) => transport.clientAddressOf(id),
-      dialer: dialerFor(clock, options.clientTls?.source ?? null),
-    })
   }
 }
+
+const delegatingStore = (current: () => MemberStore): MemberStore => ({
+  clusterId: current().clusterId,
+  memberId: current().memberId,
+  get watches() {
+    return current().watches
+  },
+  term: () => current().term(),
+  revision: () => current().revision(),
+  status: () => current().status(),
+  readWithAge: (query, options) => current().readWithAge(query, options),
+  execute: (command, options) => current().execute(command, options),
+})
