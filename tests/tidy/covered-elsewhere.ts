@@ -78,6 +78,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/service/src/native/', '@balsa/server: client-port.test.ts and client-watches.test.ts, over real sockets'],
   ['packages/service/src/service-options.ts', 'member-service.test.ts beside it'],
   ['packages/service/src/background/duties.ts', '@balsa/server: member-divergence.test.ts and member-quota.test.ts'],
+  ['packages/server/src/member/running-member.ts', 'member.test.ts beside it'],
   ['packages/server/src/member/member-parts.ts', 'member.test.ts beside it'],
   ['packages/server/src/member/client-endpoint.ts', 'member.test.ts beside it'],
   ['packages/client/src/cluster-backend.ts', 'client.test.ts and hostile-server.test.ts beside it'],

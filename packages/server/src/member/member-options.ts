@@ -33,6 +33,8 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly members: readonly ConfiguredMember[]
   /** `host:port` under which the other members reach this one. Default: what `members` says of it, else where it listens. */
   readonly advertisePeer?: string
+  /** Which ports to open: 'peer' ignores `listenClient`, and 'none', for a cluster of one, `listenPeer` too. Default 'all'. */
+  readonly ports?: 'all' | 'peer' | 'none'
   readonly listenPeer: HostPort
   readonly listenClient: HostPort
   /** `host:port` under which clients reach this member. Default: where it listens. */
@@ -78,6 +80,7 @@ export interface MemberOptions extends Partial<RequestLimits> {
 
 const DEFAULTS = {
   ...DEFAULT_REQUEST_LIMITS,
+  ports: 'all',
   clientTls: null,
   peerTls: null,
   insecure: false,
