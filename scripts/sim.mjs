@@ -5,6 +5,7 @@
  *
  *   --seeds N      how many seeds (default 100)
  *   --from S       the first one (default 1)
+ *   --jobs N       worker processes (default: one per core)
  *   --profile P    one mix of faults for all of them; without it each seed draws its own
  *   --replay S     one seed, with the end of its trace
  *   --trace FILE   with --replay: the whole trace goes there
@@ -21,6 +22,7 @@ import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { build, tool } from './processes.mjs'
 import { onCore } from './sim/on-core.mjs'
+import { settle } from './sim/settle.mjs'
 import { makeWhole } from './sim/whole.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
 
@@ -55,6 +57,7 @@ const values = readFlags(import.meta.url, {
   seeds: { type: 'string', default: '100' },
   from: { type: 'string', default: '1' },
   profile: { type: 'string', default: 'swarm' },
+  jobs: { type: 'string', default: String(availableParallelism()) },
   replay: { type: 'string' },
   trace: { type: 'string' },
   marks: { type: 'boolean', default: false },
@@ -104,7 +107,7 @@ function alone(file, call) {
 async function replay(seed) {
   /** @type {string[]} */
   const lines = []
-  const report = await runSeed(seed, { profile, globals: globalThis, onTrace: (line) => lines.push(line) })
+  const report = await runSeed(seed, { profile, globals: globalThis, settle, onTrace: (line) => lines.push(line) })
   if (values.trace !== undefined) writeFileSync(values.trace, `${lines.join('\n')}\n`)
   if (report.violation === null) {
     const { size, virtualMs, events, operations, traceHash } = report
@@ -160,14 +163,17 @@ async function batch(from, count) {
  */
 async function spread(from, count, take) {
   let next = from
-  const workers = Math.max(1, Math.min(availableParallelism(), count))
+  const workers = Math.max(1, Math.min(wholeNumber('jobs', values.jobs, 1), count))
+  // Pinning helps only when the batch has the whole machine.
+  const placed = (/** @type {number} */ number) =>
+    workers < availableParallelism() ? { execArgv: NODE_FLAGS } : onCore(number, NODE_FLAGS)
   const whole = await makeWhole()
   await Promise.all(
     Array.from(
       { length: workers },
       (_, number) =>
         new Promise((resolve, reject) => {
-          const worker = fork(fileURLToPath(new URL('sim/worker.mjs', import.meta.url)), [whole], { ...onCore(number, NODE_FLAGS), env })
+          const worker = fork(fileURLToPath(new URL('sim/worker.mjs', import.meta.url)), [whole], { ...placed(number), env })
           const more = () => {
             if (next >= from + count) worker.disconnect()
             else worker.send({ seed: next++, profile })

@@ -12,7 +12,6 @@ const crashed = (error) => {
   process.send?.({ invariant: 'crash', message: text, tail: [] }, () => process.exit(1))
 }
 process.on('uncaughtException', crashed)
-process.on('unhandledRejection', crashed)
 
 /** @param {Task} task */
 async function hunt({ profile, seed, quiet }) {

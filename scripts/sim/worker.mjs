@@ -17,7 +17,9 @@ async function run(seed, profile) {
   if (report.violation === null) return report
   Error.stackTraceLimit = usualFrames
   const modules = await import('../../packages/sim/dist/index.js')
-  return modules.runSeed(seed, { profile, globals: globalThis, settle })
+  const replayed = await modules.runSeed(seed, { profile, globals: globalThis, settle })
+  // The replay only adds stack traces. It must never turn a failure into a pass.
+  return replayed.violation === null ? report : replayed
 }
 
 process.on('message', (/** @type {{ seed: number, profile: Profile }} */ { seed, profile }) => {

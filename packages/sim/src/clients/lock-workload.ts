@@ -1,13 +1,16 @@
 import type { Client } from '@balsa/client'
 import type { Fence, Held } from '@balsa/kv'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
+import { violate } from '../invariants/violate.js'
 import { Violation } from '../world/violation.js'
+import { holdsWithin, sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 
 const LOCK = 'lock'
 /** What the lock protects: each holder adds its tokens. */
 const LOG = 'locked'
-const THINK_MS = 100
+/** A holder writes for up to this long. */
+const HOLD_MS = 4000
 const DEADLINE_MS = 3000
 const MIN_TTL_MS = 1000
 const FINAL_DEADLINE_MS = 30_000
@@ -19,16 +22,20 @@ const FINAL_DEADLINE_MS = 30_000
  *   those before it.
  * - lock-fence: nobody writes under the fence once a later holder has. Some never look whether they still hold the lock: these only the
  *   fence stops.
+ * - lock-progress: in the healed cluster every waiting client gets the lock.
  */
 export class LockWorkload {
   readonly #world: World
   readonly #random: SeededRandom
   readonly #clients: readonly Client[]
   readonly #held = new Set<Held>()
+  readonly #thinkMs: number
+  #contenders = 0
   #newest = 0
   #running = true
 
-  constructor(world: World, random: SeededRandom, clients: readonly Client[]) {
+  constructor(world: World, random: SeededRandom, clients: readonly Client[], thinkMs: number) {
+    this.#thinkMs = thinkMs
     this.#world = world
     this.#random = random
     this.#clients = clients
@@ -42,6 +49,12 @@ export class LockWorkload {
     this.#running = false
   }
 
+  /** After healing and `stop`. Advances the world. */
+  async checkProgress(): Promise<void> {
+    if (await holdsWithin(this.#world, FINAL_DEADLINE_MS, () => this.#contenders === 0)) return
+    violate(this.#world, 'lock-progress', `${this.#contenders} clients still wait for the lock in the healed cluster`)
+  }
+
   /** After healing. */
   async finish(): Promise<void> {
     const log = await this.#clients[0]?.get(LOG, { deadlineMs: FINAL_DEADLINE_MS })
@@ -51,18 +64,24 @@ export class LockWorkload {
   }
 
   async #compete(client: Client): Promise<void> {
+    this.#contenders++
     while (this.#running) {
       const held = await client.lock(LOCK, { ttlMs: MIN_TTL_MS + this.#random.int(2000) })
       this.#acquired(held)
       const isCareless = this.#random.bool(0.5)
-      for (let writes = this.#random.int(40); writes > 0 && this.#running && (isCareless || held.isHeld); writes--) {
+      for (
+        let writes = this.#random.int(Math.ceil(HOLD_MS / this.#thinkMs));
+        writes > 0 && this.#running && (isCareless || held.isHeld);
+        writes--
+      ) {
         if (!(await this.#write(client, held.fence))) break
-        await this.#pause(this.#random.next() * 2 * THINK_MS)
+        await sleep(this.#world, this.#random.next() * 2 * this.#thinkMs)
       }
       if (!held.isHeld) this.#world.coverage.hit('lock lost')
       this.#held.delete(held)
       await held.release()
     }
+    this.#contenders--
   }
 
   #acquired(held: Held): void {
@@ -85,15 +104,6 @@ export class LockWorkload {
       return error.code !== 'FENCED' && error.code !== 'STOPPED'
     }
     return true
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#world.scheduler.after(ms, null, () => {
-        this.#world.scheduler.unsettled = true
-        resolve()
-      })
-    })
   }
 
   #violate(invariant: string, text: string): void {

@@ -1,7 +1,9 @@
 import type { Client } from '@balsa/client'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import type { WatchEvent } from '@balsa/kv'
+import { violate } from '../invariants/violate.js'
 import { Violation } from '../world/violation.js'
+import { holdsWithin, outcomeWithin, sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { LockWorkload } from './lock-workload.js'
 
@@ -11,9 +13,10 @@ const END = `${ROOT}end`
 /** Keys that are always written together, in one transaction each time. */
 const GROUPS = 3
 const PARTS = ['a', 'b', 'c'] as const
-const THINK_MS = 120
 const DEADLINE_MS = 6000
 const MIN_TTL_MS = 1000
+/** For each step of the final checks. Many times the longest lease and the longest retry backoff. */
+const FINISH_MS = 30_000
 
 interface Leased {
   readonly key: string
@@ -46,6 +49,7 @@ class Seen {
  * - txn-atomic: keys that are only ever written together are only ever seen together, in ranges and in watches.
  * - lease-early: no key of a lease vanishes before its time to live has passed since the grant or the renewal was sent, not even on the
  *   fastest clock.
+ * - lease-expires: in the healed cluster, the key of a lease that is not renewed vanishes without any further request.
  * - watch-order, watch-complete: every watcher gets every change once, in one order that is the same for all, over reconnects and restarts
  *   of its own.
  */
@@ -60,14 +64,17 @@ export class StoreWorkload {
   readonly #seen: Seen[] = []
   /** What each revision did, as the first watcher saw it. */
   readonly #revisions = new Map<number, string>()
+  readonly #thinkMs: number
   #running = true
+  #pendingCalls = 0
   #next = 1
 
-  constructor(world: World, random: SeededRandom, clients: readonly Client[], maxDrift: number) {
+  constructor(world: World, random: SeededRandom, clients: readonly Client[], maxDrift: number, thinkMs: number) {
+    this.#thinkMs = thinkMs
     this.#world = world
     this.#random = random
     this.#clients = clients
-    this.#locks = new LockWorkload(world, random.fork(), clients)
+    this.#locks = new LockWorkload(world, random.fork(), clients, thinkMs)
     this.#maxDrift = maxDrift
   }
 
@@ -88,16 +95,42 @@ export class StoreWorkload {
     this.#locks.stop()
   }
 
-  /** After healing: one last write, and everybody has seen everything. */
+  /** The final checks, after healing. Advances the world. */
   async finish(): Promise<void> {
+    const world = this.#world
     const [client] = this.#clients
     if (client === undefined) return
-    const options = { deadlineMs: 30_000 }
-    await this.#end(client, options)
-    await this.#pauseUntil(() => this.#seen.every(({ ended }) => ended))
-    const behind = this.#seen.findIndex(({ ended }) => !ended)
-    if (behind >= 0)
-      this.#violate('watch-complete', `watcher ${behind} has not seen the end, only revision ${this.#seen[behind]?.revision}`)
+    if (!(await holdsWithin(world, FINISH_MS, () => this.#pendingCalls === 0)))
+      violate(world, 'calls-end', `${this.#pendingCalls} store calls are pending long after their deadline`)
+    await this.#locks.checkProgress()
+    await this.#served(this.#checkLeasesExpire(client))
+    await this.#served(this.#end(client, { deadlineMs: FINISH_MS }))
+    if (!(await holdsWithin(world, FINISH_MS, () => this.#seen.every(({ ended }) => ended))))
+      violate(
+        world,
+        'watch-complete',
+        `a watcher missed the last write; revisions: ${this.#seen.map(({ revision }) => revision).join(', ')}`,
+      )
+    await this.#served(this.#compare(client))
+    for (const each of this.#clients) void each.close()
+  }
+
+  async #served(work: Promise<void>): Promise<void> {
+    const outcome = await outcomeWithin(this.#world, 3 * FINISH_MS, work)
+    if (outcome.state !== 'fulfilled') violate(this.#world, 'serves-after-healing', `a store client is not served: ${outcome.describe()}`)
+  }
+
+  async #checkLeasesExpire(client: Client): Promise<void> {
+    for (const untilMs = this.#world.nowMs + FINISH_MS; this.#world.nowMs < untilMs; await sleep(this.#world, 500)) {
+      const { entries } = await client.range({ prefix: `${ROOT}l/` }, { deadlineMs: FINISH_MS })
+      if (entries.length === 0) return
+    }
+    this.#violate('lease-expires', `a leased key still exists ${FINISH_MS} ms after the last renewal`)
+  }
+
+  /** Every watcher has rebuilt exactly the state of the store. */
+  async #compare(client: Client): Promise<void> {
+    const options = { deadlineMs: FINISH_MS }
     const state: string[] = []
     const at = this.#seen[0]?.revision ?? 0
     for await (const entry of client.entries({ prefix: ROOT }, { ...options, revision: at }))
@@ -123,10 +156,6 @@ export class StoreWorkload {
     }
   }
 
-  close(): void {
-    for (const client of this.#clients) void client.close()
-  }
-
   #violate(invariant: string, text: string): void {
     this.#world.fail(new Violation(invariant, text))
   }
@@ -137,26 +166,17 @@ export class StoreWorkload {
   }
 
   #loop(work: () => Promise<void>): void {
-    this.#world.scheduler.after(this.#random.next() * 2 * THINK_MS, null, () => {
+    this.#world.scheduler.after(this.#random.next() * 2 * this.#thinkMs, null, () => {
       if (!this.#running) return
       this.#world.scheduler.unsettled = true
+      this.#pendingCalls++
       work()
         .catch((error: unknown) => this.#failed(error))
-        .finally(() => this.#loop(work))
+        .finally(() => {
+          this.#pendingCalls--
+          this.#loop(work)
+        })
     })
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#world.scheduler.after(ms, null, () => {
-        this.#world.scheduler.unsettled = true
-        resolve()
-      })
-    })
-  }
-
-  async #pauseUntil(condition: () => boolean): Promise<void> {
-    for (let tries = 0; tries < 600 && !condition(); tries++) await this.#pause(100)
   }
 
   async #transact(client: Client): Promise<void> {
@@ -203,7 +223,7 @@ export class StoreWorkload {
     await client.put(leased.key, 'held', { ...options, lease: id })
     leased.present = true
     for (let renewals = random.int(4); renewals >= 0 && this.#running; renewals--) {
-      await this.#pause(random.next() * ttlMs)
+      await sleep(this.#world, random.next() * ttlMs)
       const askedMs = this.#world.nowMs
       const found = await client.get(leased.key, options)
       if (found === null) return this.#vanished(leased, 'a read')
@@ -234,7 +254,7 @@ export class StoreWorkload {
         for await (const event of client.watch({ prefix: ROOT }, { fromRevision: seen.revision + 1 })) {
           if (event.type === 'progress') continue
           this.#take(seen, event)
-          if (this.#random.bool(0.02)) await this.#pause(this.#random.int(500))
+          if (this.#random.bool(0.02)) await sleep(this.#world, this.#random.int(500))
           if (seen.ended || (--left <= 0 && seen.parts.length === 0)) break
         }
         seen.parts = []

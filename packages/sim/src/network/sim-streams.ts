@@ -8,7 +8,7 @@ export interface StreamConditions {
   tailMs: number
   /** Per piece: the connection breaks. One or both sides may learn of it much later. */
   resetRate: number
-  /** Streams arrive in pieces of random size up to this. */
+  /** A write arrives in a few chunks, some of them at most this large. */
   maxPieceBytes: number
   /** Per piece: one bit is wrong. The frame's checksum must find it. */
   corruptionRate: number
@@ -27,6 +27,8 @@ interface Listener {
 
 /** How long after a broken connection the other side may still believe in it. */
 const HALF_OPEN_MS = 3000
+/** Chunks per write: two short ones (inside the frame header), one of any length, and the rest. More would reach no other decoder state. */
+const MAX_CHUNKS = 4
 
 /** Connections from clients to members: ordered, but cut up, slow, broken at any byte, silent or half-open. */
 export class SimStreams {
@@ -105,6 +107,8 @@ class StreamEnd implements Connection {
   onEnd: () => void = () => undefined
   bufferedBytes = 0
   #lastArrivalMs = 0
+  /** Keeps the bytes in order across a pause of the owner, whose held events are shuffled. */
+  readonly #unread: Uint8Array[] = []
 
   constructor(streams: SimStreams, owner: EventOwner, route: string, handlers: ConnectionHandlers | null, answers: boolean) {
     this.#streams = streams
@@ -129,9 +133,10 @@ class StreamEnd implements Connection {
   write(bytes: Uint8Array): void {
     if (this.closed || !this.#owner.alive) return
     const { conditions, random, coverage } = this.#streams
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0, chunk = 1; at < bytes.length; chunk++) {
       const rest = bytes.length - at
-      const length = rest <= conditions.maxPieceBytes ? rest : 1 + random.int(conditions.maxPieceBytes)
+      const isLast = chunk === MAX_CHUNKS || rest <= conditions.maxPieceBytes
+      const length = isLast ? rest : 1 + random.int(chunk === MAX_CHUNKS - 1 ? rest : conditions.maxPieceBytes)
       const piece = bytes.slice(at, at + length)
       at += length
       if (conditions.resetRate > 0 && random.bool(conditions.resetRate)) {
@@ -154,19 +159,21 @@ class StreamEnd implements Connection {
     const { other } = this
     if (other === null || other.closed || this.#streams.silenced.has(this.#route)) return
     if (this.#answers && this.#streams.deafened.has(this.#route)) return
-    other.#deliver(() => other.handlers?.onData(piece))
+    other.#unread.push(piece)
+    other.#deliver()
   }
 
-  #deliver(run: () => void): void {
+  #deliver(): void {
     const owner = this.#owner
     if (!owner.alive) return
     const { scheduler } = this.#streams
     if (owner.paused) {
-      scheduler.hold(owner, () => this.#deliver(run))
+      scheduler.hold(owner, () => this.#deliver())
       return
     }
     scheduler.unsettled = true
-    run()
+    const piece = this.#unread.shift()
+    if (piece !== undefined && !this.closed) this.handlers?.onData(piece)
   }
 
   /** Both sides lose it; one of them may take long to notice. */

@@ -4,6 +4,7 @@ import type { DiskConditions } from '../disk/disk-port.js'
 import type { CrashStyle } from '../disk/sim-disk.js'
 import { CALM_NETWORK, type NetworkConditions } from '../network/sim-network.js'
 import type { StreamConditions } from '../network/sim-streams.js'
+import { withServiceLoad } from './service-plan.js'
 
 export const PROFILES = [
   'swarm',
@@ -104,6 +105,8 @@ export interface Plan {
   readonly tellsRemoved: boolean
   readonly rates: FaultRates
   readonly workload: WorkloadPlan
+  /** Mean pause between the calls that check transactions, watches, leases and locks. Absent: the run has none. */
+  readonly storeThinkMs?: number
 }
 
 /** Rates when a fault is on: from a tenth of this up to this. */
@@ -218,6 +221,10 @@ const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profil
 export function drawPlan(seed: number, wanted: Profile): Plan {
   const random = new SeededRandom(seed)
   const profile = wanted === 'swarm' ? random.pick(SWARM) : wanted
+  return withServiceLoad(drawProfile(random, seed, profile), random)
+}
+
+function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan {
   const usual = withLeases(drawUsual(random, seed, profile), random)
   // Not drawn, so that seeds stay what they were.
   const plan = {

@@ -100,6 +100,17 @@ describe('a simulated run', () => {
     expect(Math.random()).toBeLessThan(1)
   })
 
+  it('blames an unhandled rejection on the run that caused it, not on the next one', async () => {
+    const options: RunOptions = { profile: 'calm', globals: globalThis, adjust: (plan) => ({ ...plan, chaosMs: 100 }) }
+    const leak = (line: string): void => {
+      if (line.includes(' heal ')) void Promise.reject(new Error('leaked'))
+    }
+    const guilty = await runSeed(1, { ...options, onTrace: leak })
+    const next = await runSeed(2, options)
+    expect(guilty.violation).toMatchObject({ invariant: 'no-unhandled-rejection', message: expect.stringContaining('leaked') })
+    expect(next.violation).toBeNull()
+  })
+
   it('says what was violated, what happened before, and where', async () => {
     const { violation } = await runSeed(4, {
       onTrace: (line) => {

@@ -11,15 +11,18 @@ import { checkBehindLog } from '../invariants/durable-state.js'
 import { checkExactlyOnce } from '../invariants/exactly-once.js'
 import { type Invariants, invariantsOf } from '../invariants/index.js'
 import { checkLinearizability } from '../invariants/linearizability.js'
+import { checkLiveness } from '../invariants/liveness.js'
 import { violate } from '../invariants/violate.js'
 import { SimStreams } from '../network/sim-streams.js'
 import type { Life, Service } from '../world/sim-member.js'
-import { asError, Violation } from '../world/violation.js'
+import { Violation } from '../world/violation.js'
+import { outcomeWithin } from '../world/waiting.js'
 import { type Settle, World } from '../world/world.js'
 import { checkConverged, converged } from './convergence.js'
 import { drawPlan, type Plan, type Profile } from './plan.js'
 import { Scenes } from './scenes.js'
 import { type Globals, trapGlobals } from './trapped-globals.js'
+import { unhandledRejectionOf } from './unhandled-rejections.js'
 
 export interface RunOptions {
   readonly profile?: Profile
@@ -27,7 +30,7 @@ export interface RunOptions {
   readonly onTrace?: (line: string) => void
   /** How the host lets promises go on exactly; see World. */
   readonly settle?: Settle
-  /** The host's global object: real time and real chance in it throw as long as the run goes on. */
+  /** The host's global object. With it, real time, real randomness and unhandled rejections are violations. One such run at a time. */
   readonly globals?: Globals
   /** Changes what was drawn: for tests of the simulator itself. */
   readonly adjust?: (plan: Plan) => Plan
@@ -77,7 +80,6 @@ class Run {
   readonly invariants: Invariants
   readonly streams: SimStreams
   readonly workload: Workload
-  /** Only in the profile of that name, so that seeds of others stay what they were. */
   readonly store: StoreWorkload | null
   readonly readers: LocalReaders
   readonly nemesis: Nemesis
@@ -121,7 +123,7 @@ class Run {
     this.streams = new SimStreams(scheduler, this.world.random.fork(), coverage)
     this.streams.conditions = { ...plan.streams }
     this.workload = new Workload(this.world, this.streams, plan.workload)
-    this.store = plan.profile === 'store' ? this.#storeWorkload() : null
+    this.store = plan.storeThinkMs === undefined ? null : this.#storeWorkload(plan.storeThinkMs)
     this.readers = new LocalReaders(
       this.world,
       this.invariants.ledger,
@@ -171,7 +173,7 @@ class Run {
         now: () => clock.now(),
         setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
         defer: (callback) => {
-          if (random.bool(0.4)) clock.setTimer(random.next() * LATE_TURN_MS, callback)
+          if (this.nemesis.healed === 0 && random.bool(0.4)) clock.setTimer(random.next() * LATE_TURN_MS, callback)
           else clock.defer(callback)
         },
       },
@@ -185,9 +187,9 @@ class Run {
     return { backend: new SimTables(port, member.tables, (index) => checkBehindLog(member, index)) }
   }
 
-  #storeWorkload(): StoreWorkload {
-    const clients = [101, 102, 103].map((number) => this.workload.openClient(number))
-    return new StoreWorkload(this.world, new SeededRandom(this.plan.seed), clients, this.plan.maxDrift)
+  #storeWorkload(thinkMs: number): StoreWorkload {
+    const clients = [101, 102, 103].map((number) => this.workload.openClient(number, Infinity))
+    return new StoreWorkload(this.world, new SeededRandom(this.plan.seed), clients, this.plan.maxDrift, thinkMs)
   }
 
   async play(): Promise<void> {
@@ -206,9 +208,10 @@ class Run {
     workload.close()
     await this.#converge()
     const values = await this.#audit()
-    await this.#finishStore()
+    await this.store?.finish()
     await this.#staysQuiet()
     this.#judge(values)
+    await checkLiveness(world, plan, nemesis.survival, nemesis.random)
   }
 
   #survey(): void {
@@ -237,41 +240,15 @@ class Run {
   async #audit(): Promise<ReadonlyMap<string, string | null>> {
     const { world, workload } = this
     const client = workload.openClient(9, Infinity)
-    let outcome: { readonly values: Map<string, string | null> } | { readonly error: unknown } | null = null
-    world.scheduler.unsettled = true
     const work = async (): Promise<Map<string, string | null>> => {
       await client.put('audit', 'served', { deadlineMs: 20_000 })
       return workload.audit(client, 20_000)
     }
-    work().then(
-      (values) => (outcome = { values }),
-      (error: unknown) => (outcome = { error }),
-    )
-    await world.run(world.nowMs + 30_000, () => outcome !== null)
+    const outcome = await outcomeWithin(world, 30_000, work())
     void client.close()
-    const ended = outcome as { readonly values: Map<string, string | null> } | { readonly error: unknown } | null
-    if (ended === null || 'error' in ended)
-      violate(
-        world,
-        'serves-after-healing',
-        `the healed cluster does not serve: ${ended === null ? 'no answer' : asError(ended.error).message}`,
-      )
-    checkExactlyOnce(world, workload, ended.values)
-    return ended.values
-  }
-
-  async #finishStore(): Promise<void> {
-    const { world, store } = this
-    if (store === null) return
-    let ended = false
-    world.scheduler.unsettled = true
-    store.finish().then(
-      () => (ended = true),
-      (error: unknown) => world.fail(asError(error)),
-    )
-    await world.run(world.nowMs + 90_000, () => ended)
-    if (!ended) violate(world, 'watch-complete', 'the watchers of the healed cluster have not seen everything')
-    store.close()
+    if (outcome.value === null) violate(world, 'serves-after-healing', `the healed cluster does not serve: ${outcome.describe()}`)
+    checkExactlyOnce(world, workload, outcome.value)
+    return outcome.value
   }
 
   /** Nothing is left that would disturb a healthy leader (thesis, section 9.6). */
@@ -295,7 +272,6 @@ class Run {
   #judge(values: ReadonlyMap<string, string | null>): void {
     const { world, plan, invariants, workload } = this
     workload.history.abandon()
-    world.tables.addTo(world.coverage)
     checkLinearizability(world, workload.history, values)
     if (!plan.calm) return
     const { fail, unknown } = workload.history.counts
@@ -304,24 +280,31 @@ class Run {
   }
 }
 
+async function violationOf(run: Run, globals: Globals | undefined): Promise<SeedReport['violation']> {
+  let thrown: unknown = null
+  const rejection = await unhandledRejectionOf(globals ?? {}, async () => {
+    const restore = globals === undefined ? null : trapGlobals(globals, (found) => run.world.fail(found))
+    await run.play().catch((error: unknown) => (thrown = error))
+    restore?.()
+  })
+  const error: unknown = thrown ?? rejection
+  if (error === null) return null
+  return {
+    invariant: error instanceof Violation ? error.invariant : 'unexpected-error',
+    message: error === rejection || rejection === null ? messageOf(error) : `${messageOf(error)}\nalso ${rejection.message}`,
+    stack: (error instanceof Error ? error.stack : undefined) ?? '',
+    tail: run.world.trace.tail(TAIL),
+  }
+}
+
 /** Runs one seed from beginning to end. Never throws for what the run finds: the report says it. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const drawn = drawPlan(seed, options.profile ?? 'swarm')
   const plan = options.adjust?.(drawn) ?? drawn
   const run = new Run(plan, options)
-  let violation: SeedReport['violation'] = null
-  const restore = options.globals === undefined ? null : trapGlobals(options.globals, (found) => run.world.fail(found))
-  try {
-    await run.play()
-  } catch (error) {
-    const invariant = error instanceof Violation ? error.invariant : 'unexpected-error'
-    const message = messageOf(error)
-    violation = { invariant, message, stack: (error instanceof Error ? error.stack : undefined) ?? '', tail: run.world.trace.tail(TAIL) }
-  } finally {
-    restore?.()
-  }
+  const violation = await violationOf(run, options.globals)
   const { world, workload } = run
-  if (violation !== null) world.tables.addTo(world.coverage)
+  world.tables.addTo(world.coverage)
   return {
     seed,
     profile: plan.profile,
