@@ -130,10 +130,13 @@ describe('a witness', () => {
 })
 
 describe('a configuration that cannot be read', () => {
-  it('stops the member', () => {
+  it.each([
+    [2, 'CORRUPT'],
+    [3, 'NEWER_VERSION'],
+  ])('in format %i stops the member with %s', (format, code) => {
     const lone = new LoneCore(plain)
-    const entries = [{ ...command(1, 1), type: EntryType.configuration }]
-    expect(() => lone.receive(appendFrom(2, 1, { prev: [0, 0], entries }))).toThrowError(expect.objectContaining({ code: 'CORRUPT' }))
+    const entries = [{ ...command(1, 1), type: EntryType.configuration, payload: Uint8Array.of(format) }]
+    expect(() => lone.receive(appendFrom(2, 1, { prev: [0, 0], entries }))).toThrowError(expect.objectContaining({ code }))
   })
 })
 
