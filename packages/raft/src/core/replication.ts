@@ -194,7 +194,9 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
   // Nobody can hold what this leader does not have: a peer that says so is broken, and its word is not counted.
   if (message.matchIndex > state.log.lastIndex) return
   const news = progress.acknowledged(message.matchIndex, state.commitIndex)
-  if (progress.state === 'probe' || (progress.state === 'snapshot' && progress.matchIndex >= (progress.sending?.meta.index ?? Infinity))) {
+  // A delayed acknowledgement must not end a probe: each one would make the leader send its whole window again.
+  const endsProbe = progress.state === 'probe' && message.matchIndex >= progress.matchIndex
+  if (endsProbe || (progress.state === 'snapshot' && progress.matchIndex >= (progress.sending?.meta.index ?? Infinity))) {
     startReplicating(state, progress)
   }
   if (news) advanceCommit(state, leadership)
