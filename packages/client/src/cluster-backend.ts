@@ -1,7 +1,9 @@
-import { BalsaError, type Clock, type Crc32, type Dialer, type ErrorCode, formatId, type Random } from '@balsa/raft'
+import { type BalsaError, type Clock, type Crc32, type Dialer, type ErrorCode, formatId, type Random } from '@balsa/raft'
 import type {
   Attempt,
   AttemptHandlers,
+  BackendListener,
+  MemberSummary,
   StoreAnswer,
   StoreBackend,
   StoreRequest,
@@ -11,8 +13,12 @@ import type {
   Welcome,
 } from '@balsa/kv'
 import { changes } from './admin.js'
-import { ConnectionPool } from './connection-pool.js'
+import { ConnectionPool, type PooledConnection } from './connection-pool.js'
 import { commandBytes, ServerConnection, type Unnumbered } from './connection.js'
+import { foreignEndpoint } from './history/history-gate.js'
+import { type ClientHistory, NativeGuard } from './history/native-guard.js'
+import { ReplacementDetector } from './history/replacement-detector.js'
+import { SeenHistory } from './history/seen-history.js'
 import { LeaderFinder } from './leader-finder.js'
 import type { LoginMemory } from './login.js'
 
@@ -34,6 +40,7 @@ const FINAL: ReadonlySet<ErrorCode> = new Set([
   'TOO_MANY_OPERATIONS',
   'LEASES_OFF',
   'COMPACTED',
+  'FEATURE_UNAVAILABLE',
   'PERMISSION_DENIED',
   'UNAUTHENTICATED',
 ])
@@ -60,11 +67,20 @@ const LEAST_BYTES_PER_MS = 512
 /** A client in use asks so often who the members are. */
 const LEARN_EVERY_MS = 30_000
 
+interface GuardedConnection extends PooledConnection {
+  readonly connection: ServerConnection
+  readonly guard: NativeGuard
+}
+
 /** A cluster over the network: a connection to each member that is needed, and the search for the leader. */
 export class ClusterBackend implements StoreBackend {
   readonly #options: ClusterBackendOptions
   readonly #finder: LeaderFinder
-  readonly #connections: ConnectionPool<ServerConnection>
+  readonly #connections: ConnectionPool<GuardedConnection>
+  readonly #history: ClientHistory = { seen: new SeenHistory(), legacySession: null, lostSessions: new Set() }
+  readonly #detector: ReplacementDetector
+  #listener: BackendListener | null = null
+  #members: readonly Pick<MemberSummary, 'id' | 'clientAddress'>[] = []
   /** Cluster that the first welcome named; members of another one are refused, so that no write ever lands in the wrong place. */
   #clusterId: number | null = null
   #closed = false
@@ -76,6 +92,19 @@ export class ClusterBackend implements StoreBackend {
     this.#learnedMs = options.clock.now()
     this.#connections = new ConnectionPool((endpoint, onClosed) => this.#open(endpoint, onClosed))
     this.#finder = new LeaderFinder(options.endpoints, options.random)
+    this.#detector = new ReplacementDetector({
+      clock: options.clock,
+      endpoints: () => this.endpoints,
+      probe: (endpoint) => this.#connections.to(endpoint).guard.reachQuorum(),
+      onReplaced: (error) => {
+        this.#listener?.onFailure(error)
+        void this.close()
+      },
+    })
+  }
+
+  listen(listener: BackendListener): void {
+    this.#listener = listener
   }
 
   /** Configured members and those that hints have named. */
@@ -86,15 +115,16 @@ export class ClusterBackend implements StoreBackend {
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
     const pinned = request.type === 'status' ? request.endpoint : null
     const endpoint = pinned ?? this.#finder.target
-    const connection = this.#connections.to(endpoint)
+    const { connection, guard } = this.#connections.to(endpoint)
     // A stale read succeeds anywhere: it says nothing about who leads.
     const provesLeader = request.type === 'write' || request.type === 'admin' || (isRead(request) && request.consistency !== 'stale')
     const isChange = request.type === 'admin' && changes(request.admin)
     const sent = connection.request(unnumbered(request), {
       onAnswer: (answer) => {
         if (provesLeader) this.#finder.succeeded(endpoint)
-        this.#learn(answer)
-        handlers.onAnswer(answer)
+        guard.noteAnswer(request, answer)
+        if (guard.isVerified) this.#learn(answer)
+        handlers.onAnswer(withVersions(answer, connection))
         if (provesLeader) this.#refresh(connection)
       },
       onError: (error) => handlers.onError(error, this.#retryAfterMs(endpoint, error, pinned !== null, isChange)),
@@ -112,10 +142,10 @@ export class ClusterBackend implements StoreBackend {
 
   /** What a member says of the others: a client outlives the members that it was told of. */
   #learn(answer: StoreAnswer): void {
-    if (answer.type === 'status') this.#finder.learn(answer.status.members.map(({ clientAddress }) => clientAddress))
-    else if (answer.type === 'admin' && answer.admin.type === 'members') {
-      this.#finder.learn(answer.admin.view.members.map(({ clientAddress }) => clientAddress))
-    } else return
+    if (answer.type === 'status') this.#members = answer.status.members
+    else if (answer.type === 'admin' && answer.admin.type === 'members') this.#members = answer.admin.view.members
+    else return
+    this.#finder.learn(this.#members.map(({ clientAddress }) => clientAddress))
     this.#learnedMs = this.#options.clock.now()
   }
 
@@ -129,12 +159,13 @@ export class ClusterBackend implements StoreBackend {
 
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
     const endpoint = this.#finder.target
-    const connection = this.#connections.to(endpoint)
+    const { connection, guard } = this.#connections.to(endpoint)
     const { clock } = this.#options
     let heardMs = clock.now()
     const sent = connection.watch(request, credit, {
       onEvents: (watched) => {
         heardMs = clock.now()
+        guard.noteEvents(request, watched)
         handlers.onEvents(watched)
       },
       onError: (error) => handlers.onError(error, this.#retryAfterMs(endpoint, error, false, false)),
@@ -149,44 +180,70 @@ export class ClusterBackend implements StoreBackend {
 
   async close(): Promise<void> {
     this.#closed = true
+    this.#detector.close()
     this.#connections.close('the client was closed')
   }
 
-  #open(endpoint: string, onClosed: () => void): ServerConnection {
+  #open(endpoint: string, onClosed: () => void): GuardedConnection {
     const { dialer, clock, crc32, connectTimeoutMs, login } = this.#options
-    const onWelcome = (welcome: Welcome): void => this.#check(endpoint, welcome)
-    return new ServerConnection({
+    let memberId = 0
+    const connection = new ServerConnection({
       endpoint,
       dialer,
       clock,
       crc32,
       connectTimeoutMs,
       maxBufferedBytes: MAX_BUFFERED_BYTES,
-      onWelcome,
-      onClosed,
+      filter: { admit: (request) => guard.admit(request) },
+      onWelcome: (welcome) => {
+        memberId = welcome.memberId
+        this.#check(endpoint, welcome)
+      },
+      onClosed: () => {
+        if (guard.isVerified) this.#listener?.onDisconnect()
+        guard.close()
+        onClosed()
+      },
       credentials: (challenge) => login.credentials(endpoint, challenge),
       onLogin: (token) => login.learn(token),
       onVoid: (token) => login.forget(token),
     })
+    const guard: NativeGuard = new NativeGuard(connection, {
+      clock,
+      history: this.#history,
+      onVerified: () => this.#detector.verified(endpoint),
+      onForeign: (error) => this.#foreign(endpoint, memberId, error),
+    })
+    return {
+      connection,
+      guard,
+      get usable() {
+        return connection.usable
+      },
+      close: (reason) => connection.close(reason),
+    }
   }
 
   #check(endpoint: string, welcome: Welcome): void {
     this.#clusterId ??= welcome.clusterId
-    if (welcome.clusterId === this.#clusterId) {
-      this.#finder.heard(endpoint, welcome.leaderAddress)
-      return
-    }
-    throw new BalsaError(
-      'CLUSTER_MISMATCH',
-      `${endpoint} belongs to cluster ${formatId(welcome.clusterId)}, this client talks to ${formatId(this.#clusterId)}`,
-      {
-        hint: 'Remove this endpoint from the client’s list.',
-      },
+    if (welcome.clusterId === this.#clusterId) return this.#finder.heard(endpoint, welcome.leaderAddress)
+    const error = foreignEndpoint(
+      `${endpoint} belongs to cluster ${formatId(welcome.clusterId)}, but this client uses cluster ${formatId(this.#clusterId)}`,
     )
+    this.#foreign(endpoint, welcome.memberId, error)
+    throw error
+  }
+
+  #foreign(endpoint: string, memberId: number, error: BalsaError): void {
+    // An advertised address alone proves nothing: 127.0.0.1:2379 may be another cluster on the client's machine.
+    // Nor does the id of a sole member, which is the same in all clusters with default flags.
+    const isConfigured = this.#options.endpoints.includes(endpoint)
+    const wasMember = this.#members.some(({ id, clientAddress }) => id === memberId || (isConfigured && clientAddress === endpoint))
+    this.#detector.foreign(endpoint, error, wasMember && this.#members.length > 1)
   }
 
   #retryAfterMs(endpoint: string, error: BalsaError, pinned: boolean, isChange: boolean): number | null {
-    if (this.#closed || FINAL.has(error.code)) return null
+    if (this.#closed || FINAL.has(error.code) || (pinned && error.code === 'CLUSTER_MISMATCH')) return null
     // A change whose outcome is unknown is not repeated: the second attempt could not be told from another change.
     if (isChange && (error.family !== 'refused' || FINAL_FOR_CHANGES.has(error.code))) return null
     const nowMs = this.#options.clock.now()
@@ -211,6 +268,14 @@ export class ClusterBackend implements StoreBackend {
     const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / LEAST_BYTES_PER_MS
     if (unheardMs >= deadAfterMs) connection.close('nothing was answered for too long')
     return this.#finder.failed(connection.endpoint, undefined, nowMs)
+  }
+}
+
+function withVersions(answer: StoreAnswer, { cluster }: ServerConnection): StoreAnswer {
+  if (answer.type !== 'status') return answer
+  return {
+    type: 'status',
+    status: { ...answer.status, clusterVersion: cluster?.version ?? 1, maxClusterVersion: cluster?.maxVersion ?? 1 },
   }
 }
 

@@ -14,9 +14,11 @@ import {
   CLIENT_PROTOCOL,
   type ClientQuery,
   type ClientRequest,
+  type ClusterInfo,
   type Credentials,
   decodeResponse,
   errorFromWire,
+  type HistoryCheckpoint,
   MAX_MEMBER_FRAME_BYTES,
   type ReadMode,
   type ServerResponse,
@@ -35,6 +37,12 @@ export type Unnumbered =
   | ({ readonly type: 'query'; readonly query: ClientQuery } & ReadMode)
   | { readonly type: 'status' }
   | { readonly type: 'admin'; readonly admin: AdminRequest }
+  | { readonly type: 'history'; readonly checkpoint: HistoryCheckpoint }
+
+export interface RequestFilter {
+  /** True sends the request, false holds it until {@link ServerConnection.release}, and a response settles it without sending it. */
+  admit(request: Unnumbered | 'watch'): boolean | StoreAnswer
+}
 
 export interface RequestHandlers {
   onAnswer(answer: StoreAnswer): void
@@ -66,6 +74,8 @@ export interface ServerConnectionOptions {
   readonly onVoid?: (token: string) => void
   /** Checks the other side's first answer. A throw ends the connection. */
   readonly onWelcome: (welcome: Welcome) => void
+  /** Decides, after the handshake and the login, when each request is sent. Default: at once. */
+  readonly filter?: RequestFilter
   /** Called once, after all requests were told. */
   readonly onClosed: () => void
 }
@@ -122,6 +132,7 @@ export class ServerConnection {
   #flushScheduled = false
   #nextId = 1
   #welcome: Welcome | null = null
+  #cluster: ClusterInfo | null = null
   /** Id of the login that is not answered; 0 = none is. */
   #loginId = 0
   #loginToken = ''
@@ -160,6 +171,11 @@ export class ServerConnection {
 
   get endpoint(): string {
     return this.#options.endpoint
+  }
+
+  /** What the member last announced. Null before the handshake, and for a 0.1.0 member. */
+  get cluster(): ClusterInfo | null {
+    return this.#cluster
   }
 
   get closed(): boolean {
@@ -256,9 +272,24 @@ export class ServerConnection {
     this.#end(new BalsaError('UNAVAILABLE', `${this.endpoint}: ${reason}`))
   }
 
+  /** Closes the connection. Requests that were not sent are refused with `error`. */
+  fail(error: BalsaError): void {
+    this.#end(error)
+  }
+
+  /** Offers the held requests to the filter again. With an error, first refuses those that `isAffected` selects. */
+  release(error: BalsaError | null, isAffected: (request: Unnumbered | 'watch') => boolean): void {
+    if (error !== null) {
+      for (const pending of [...this.#waiting]) if (isAffected(pending.request) && this.#waiting.delete(pending)) this.#fail(pending, error)
+      for (const watch of [...this.#waitingWatches])
+        if (isAffected('watch') && this.#waitingWatches.delete(watch)) this.#failWatch(watch, error)
+    }
+    this.#sendWaiting()
+  }
+
   #cancel(pending: Pending): boolean {
     pending.cancelled = true
-    return this.#waiting.delete(pending)
+    return this.#waiting.delete(pending) || (this.#closed && !pending.sent)
   }
 
   #opened(): void {
@@ -271,13 +302,17 @@ export class ServerConnection {
   #sendWaiting(): void {
     const welcome = this.#welcome
     if (welcome === null || this.#loginId !== 0) return
+    const { filter, clock } = this.#options
     for (const pending of this.#waiting) {
       if (this.#pending.size >= welcome.maxInFlight || this.#nextId >= LAST_ID) break
-      this.#waiting.delete(pending)
-      this.#send(pending)
+      const verdict = filter?.admit(pending.request) ?? true
+      // The filter may have sent a request of its own, and this one along with it.
+      if (verdict === false || !this.#waiting.delete(pending)) continue
+      if (verdict === true) this.#send(pending)
+      else clock.defer(() => this.#answer(pending, verdict))
     }
     for (const watch of this.#waitingWatches) {
-      if (this.#nextId >= LAST_ID) break
+      if (this.#nextId >= LAST_ID || filter?.admit('watch') === false) break
       this.#waitingWatches.delete(watch)
       watch.id = this.#nextId++
       this.#watches.set(watch.id, watch)
@@ -340,6 +375,10 @@ export class ServerConnection {
     if (response.type === 'error' && response.id === 0) throw errorFromWire(response.error)
     if (response.type === 'welcome') return this.#welcomed(response.welcome)
     if (this.#welcome === null) throw this.#malformed('an answer before the welcome')
+    if (response.type === 'cluster') {
+      this.#cluster = response.cluster
+      return
+    }
     if (response.id === this.#loginId) return this.#loggedIn(response)
     const watch = this.#watches.get(response.id)
     if (watch !== undefined) return this.#watched(watch, response)
@@ -355,11 +394,15 @@ export class ServerConnection {
     }
     this.#pending.delete(response.id)
     this.#commandBytes -= commandBytes(pending.request)
-    if (response.type === 'error') return this.#fail(pending, errorFromWire(response.error))
+    if (response.type === 'error') return this.#fail(pending, requestError(this.endpoint, errorFromWire(response.error)))
     this.#lastProgressMs = this.#options.clock.now()
+    this.#answer(pending, response.type === 'value' ? ownValue(response) : response)
+  }
+
+  #answer(pending: Pending, answer: StoreAnswer): void {
     if (pending.cancelled) return
     pending.cancelled = true
-    pending.handlers.onAnswer(response.type === 'value' ? ownValue(response) : response)
+    pending.handlers.onAnswer(answer)
   }
 
   #working(id: number, pending: Pending): void {
@@ -390,6 +433,7 @@ export class ServerConnection {
     }
     this.#options.onWelcome(welcome)
     this.#welcome = welcome
+    this.#cluster = welcome.cluster ?? null
     const credentials = this.#options.credentials?.(welcome.challenge) ?? null
     if (credentials === null) return this.#connected()
     this.#loginId = this.#nextId++
@@ -459,6 +503,15 @@ export class ServerConnection {
   }
 }
 
+/** An older member refuses a command format that it does not know with VERSION_MISMATCH, and keeps the connection open. */
+function requestError(endpoint: string, error: BalsaError): BalsaError {
+  if (error.code !== 'VERSION_MISMATCH') return error
+  return new BalsaError('FEATURE_UNAVAILABLE', `${endpoint} runs a release that does not support this request`, {
+    cause: error,
+    hint: 'Upgrade all members. `balsactl status` shows their versions.',
+  })
+}
+
 /** A small value must not keep the whole received piece of the stream in memory. */
 function ownValue(response: ServerResponse & { readonly type: 'value' }): StoreAnswer {
   return response.record === null ? response : { ...response, record: { ...response.record, value: response.record.value.slice() } }
@@ -467,10 +520,14 @@ function ownValue(response: ServerResponse & { readonly type: 'value' }): StoreA
 export const commandBytes = (request: { readonly type: string; readonly command?: Uint8Array }): number => request.command?.length ?? 0
 
 /** Which response answers which request. */
-const ANSWERS = { write: 'result', get: 'value', query: 'answer', status: 'status', admin: 'admin' } as const satisfies Record<
-  Unnumbered['type'],
-  ServerResponse['type']
->
+const ANSWERS = {
+  write: 'result',
+  get: 'value',
+  query: 'answer',
+  status: 'status',
+  admin: 'admin',
+  history: 'history',
+} as const satisfies Record<Unnumbered['type'], ServerResponse['type']>
 
 function numbered(request: Unnumbered, id: number): ClientRequest {
   switch (request.type) {
@@ -478,6 +535,7 @@ function numbered(request: Unnumbered, id: number): ClientRequest {
       return { type: 'write', id, command: request.command }
     case 'get':
     case 'query':
+    case 'history':
       return { ...request, id }
     case 'status':
       return { type: 'status', id }

@@ -73,6 +73,8 @@ export class ScriptedMember {
   greeting: Uint8Array | null = null
   /** Accepts connections and says nothing at all. */
   dumb = false
+  /** Identifies the member's history. Null: a 0.1.0 member, which has no epochs. */
+  epochId: number | null = 1
 
   constructor(cluster: ScriptedCluster, endpoint: string) {
     this.cluster = cluster
@@ -145,6 +147,8 @@ export class ScriptedMember {
 
   #react(connection: Connection, request: DecodedRequest): void {
     if (request.type === 'hello') return this.#greet(connection)
+    if (request.type === 'history')
+      return this.reply(connection, { type: 'history', id: request.id, contained: request.checkpoint.epoch.id === this.epochId })
     this.requests.push(request)
     if (request.type === 'login') return this.#login(connection, request)
     const reaction = this.script(request)
@@ -178,13 +182,14 @@ export class ScriptedMember {
       maxFrameBytes: MAX_CLIENT_FRAME_BYTES,
       maxInFlight: 10_000,
       challenge: 'prove it',
+      ...(this.epochId === null ? {} : { cluster: { version: 2, maxVersion: 2, epoch: { number: 1, id: this.epochId } } }),
       ...this.welcome,
     }
     this.reply(connection, { type: 'welcome', welcome })
   }
 
   #serve(
-    request: Exclude<DecodedRequest, { type: 'hello' | 'login' | 'watch' | 'credit' | 'cancel' }>,
+    request: Exclude<DecodedRequest, { type: 'hello' | 'history' | 'login' | 'watch' | 'credit' | 'cancel' }>,
   ): ServerResponse | Promise<ServerResponse> {
     const { id } = request
     if (request.type === 'status') return { type: 'status', id, status: this.#status() }
@@ -237,7 +242,7 @@ export class ScriptedCluster {
   readonly clock = new ManualClock()
   readonly random: SeededRandom
   readonly streams: MemoryStreams
-  readonly machine = new KvStateMachine()
+  machine = new KvStateMachine()
   readonly members = new Map<string, ScriptedMember>()
   leader: string | null
   /** What members say of each other. */
@@ -266,6 +271,16 @@ export class ScriptedCluster {
   /** Makes every member react in this way. */
   script(script: (request: DecodedRequest) => Reaction): void {
     for (const member of this.members.values()) member.script = script
+  }
+
+  /** All members restart with empty state and the same cluster id. */
+  recreate(epochId: number | null): void {
+    this.machine = new KvStateMachine()
+    this.#index = 0
+    for (const member of this.members.values()) {
+      member.epochId = epochId
+      member.breakConnections()
+    }
   }
 
   execute(command: Uint8Array): CommandResult {

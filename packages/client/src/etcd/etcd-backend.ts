@@ -1,6 +1,7 @@
 import {
   type Attempt,
   type AttemptHandlers,
+  type BackendListener,
   type Command,
   decodeCommand,
   type StoreAnswer,
@@ -10,8 +11,10 @@ import {
   type WatchHandlers,
   type WatchRequest,
 } from '@balsa/kv'
+import { ClusterService } from '@balsa/proto/etcdserverpb'
 import { BalsaError, type Clock } from '@balsa/raft'
 import type { GrpcChannel } from '../grpc/grpc-channel.js'
+import { EtcdGuard } from '../history/etcd-guard.js'
 import type { EtcdClient } from './etcd-client.js'
 import { isStale, readKey, readQuery } from './reads.js'
 import { type Ask, EtcdTask } from './task.js'
@@ -26,6 +29,7 @@ export class EtcdBackend implements StoreBackend {
   readonly #client: EtcdClient
   readonly #channel: GrpcChannel
   readonly #clock: Clock
+  readonly #guard: EtcdGuard
   /** The attempts of each query, by the object that they repeat. */
   readonly #queries = new WeakMap<StoreRequest, readonly EtcdTask[]>()
 
@@ -34,13 +38,36 @@ export class EtcdBackend implements StoreBackend {
     this.#client = client
     this.#channel = client.channel
     this.#clock = clock
+    this.#guard = new EtcdGuard(client.channel, clock)
+  }
+
+  listen(listener: BackendListener): void {
+    this.#guard.listener = listener
   }
 
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
     const command = request.type === 'write' ? decodeCommand(request.command) : null
-    const kind = { isLocal: 'consistency' in request && isStale(request), isWrite: command !== null && command.type !== 'leaseKeepAlive' }
-    const task = new EtcdTask(this.#channel, kind, (ask) => answer(ask, request, command), handlers)
+    const kind = {
+      isLocal: request.type === 'status' || ('consistency' in request && isStale(request)),
+      isWrite: command !== null && command.type !== 'leaseKeepAlive',
+    }
+    const task = new EtcdTask(this.#channel, kind, (ask) => this.#answer(ask, request, command), handlers)
     return request.type === 'query' ? this.#ofQuery(request, task) : task
+  }
+
+  async #answer(ask: Ask, request: StoreRequest, command: Command | null): Promise<StoreAnswer> {
+    const noting: Ask = (method, message, changes) => {
+      const asked = ask(method, message, changes)
+      // The caller handles the rejection.
+      asked.then(
+        (response) => this.#guard.noteResponse(response),
+        () => undefined,
+      )
+      return asked
+    }
+    const answered = await answer(noting, request, command)
+    this.#guard.noteAnswer(request, answered)
+    return answered
   }
 
   /**
@@ -60,10 +87,17 @@ export class EtcdBackend implements StoreBackend {
   }
 
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
-    return new EtcdWatch(this.#channel, this.#clock, request, credit, handlers)
+    return new EtcdWatch(this.#channel, this.#clock, request, credit, {
+      onEvents: (watched) => {
+        this.#guard.noteEvents(request, watched)
+        handlers.onEvents(watched)
+      },
+      onError: (error, retryAfterMs) => handlers.onError(error, retryAfterMs),
+    })
   }
 
   close(): Promise<void> {
+    this.#guard.close()
     return this.#client.close()
   }
 }
@@ -75,6 +109,10 @@ async function answer(ask: Ask, request: StoreRequest, command: Command | null):
       return readKey(ask, request.key, request)
     case 'query':
       return readQuery(ask, request.query, request)
+    case 'status':
+      // Only shows that a member responds. The member list needs neither a leader nor permission on any key.
+      await ask(ClusterService.methods.MemberList, {})
+      return { type: 'value', revision: 0, ageMs: null, record: null }
     default:
       throw new BalsaError('UNSUPPORTED', `etcd has no ${request.type} of Balsa`)
   }

@@ -37,6 +37,6 @@ export class EtcdStore extends SessionStore {
 
   /** Resolves when a member has answered. Refused: DEADLINE, ABORTED. */
   async reached(options: CallOptions = {}): Promise<void> {
-    await this.leases({ ...options, consistency: 'stale' })
+    await this.ask({ type: 'status', endpoint: null }, options)
   }
 }

@@ -5,6 +5,8 @@ import {
   decodeTxnRequest,
   decodeWatchRequest,
   type WatchCreateRequest,
+  encodeRangeResponse,
+  encodeTxnResponse,
   encodeWatchResponse,
   type WatchResponseInit,
 } from '@balsa/proto/etcdserverpb'
@@ -167,6 +169,13 @@ export class ScriptedEtcd implements Http2Dialer {
   /** What is done with a request. */
   react: (stream: ScriptedStream, message: Uint8Array) => void = () => undefined
 
+  /** Answers the client's history check. By default the history contains whatever the client has seen. */
+  probed = (stream: ScriptedStream, message: Uint8Array): void => {
+    const header = HEADER(Number.MAX_SAFE_INTEGER)
+    const range = requestOf('Range', stream, message)
+    stream.answer(range === null ? encodeTxnResponse({ header }) : encodeRangeResponse({ header, kvs: [{ modRevision: range.revision }] }))
+  }
+
   constructor(seed = 1) {
     this.#seed = seed
   }
@@ -182,6 +191,7 @@ export class ScriptedEtcd implements Http2Dialer {
   }
 
   onRequest(stream: ScriptedStream, message: Uint8Array): void {
+    if (stream.fields['user-agent'] === 'balsa-history-check') return this.probed(stream, message)
     this.log.push(`${stream.endpoint} ${stream.method}`)
     this.react(stream, message)
   }

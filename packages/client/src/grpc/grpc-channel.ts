@@ -4,7 +4,7 @@ import { type Login, LoginMemory } from '../login.js'
 import { ConnectionPool } from '../connection-pool.js'
 import { LeaderFinder } from '../leader-finder.js'
 import type { GrpcCall, GrpcCallHandlers, GrpcCallOptions } from './grpc-call.js'
-import { GrpcConnection } from './grpc-connection.js'
+import { type CallFilter, GrpcConnection } from './grpc-connection.js'
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import type { Http2Dialer } from './http2.js'
 
@@ -45,6 +45,7 @@ export class GrpcChannel {
   readonly #finder: LeaderFinder
   readonly #connections: ConnectionPool<GrpcConnection>
   readonly #login: LoginMemory
+  #filterFor: ((connection: GrpcConnection) => CallFilter) | null = null
   #closed = false
 
   /** Throws INVALID (refused) without an endpoint. */
@@ -63,11 +64,21 @@ export class GrpcChannel {
     return this.#closed
   }
 
+  /** Gives every connection that is opened from now on a filter. */
+  filterCalls(filterFor: (connection: GrpcConnection) => CallFilter): void {
+    this.#filterFor = filterFor
+  }
+
+  /** The connection to one server, opened if necessary. */
+  connectionTo(endpoint: string): GrpcConnection {
+    if (this.#closed) throw new BalsaError('STOPPED', 'the channel is closed')
+    return this.#connections.to(endpoint)
+  }
+
   /** One attempt. No handler is called before this returns. */
   call(path: string, options: GrpcCallOptions, handlers: GrpcCallHandlers): ChannelCall {
-    if (this.#closed) throw new BalsaError('STOPPED', 'the channel is closed')
     const endpoint = this.#finder.target
-    const connection = this.#connections.to(endpoint)
+    const connection = this.connectionTo(endpoint)
     const call = connection.call(path, options, {
       onMessage: (message) => handlers.onMessage(message),
       onEnd: (status) => {
@@ -118,6 +129,8 @@ export class GrpcChannel {
   #open(endpoint: string, onClosed: () => void): GrpcConnection {
     const { dialer, clock } = this.#options
     const { maxMessageBytes = DEFAULT_MAX_MESSAGE_BYTES } = this.#options
-    return new GrpcConnection({ endpoint, dialer, clock, maxMessageBytes, login: this.#login, onClosed })
+    const connection = new GrpcConnection({ endpoint, dialer, clock, maxMessageBytes, login: this.#login, onClosed })
+    connection.filter = this.#filterFor?.(connection) ?? null
+    return connection
   }
 }

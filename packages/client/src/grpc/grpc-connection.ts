@@ -1,10 +1,18 @@
-import type { Clock, Timer } from '@balsa/raft'
+import type { BalsaError, Clock, Timer } from '@balsa/raft'
 import { AuthService } from '@balsa/proto/etcdserverpb'
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import type { LoginMemory } from '../login.js'
 import { GrpcCall, type GrpcCallHandlers, type GrpcCallOptions } from './grpc-call.js'
 import type { GrpcStatus } from './grpc-status.js'
 import type { HeaderFields, Http2Dialer, Http2Session } from './http2.js'
+
+/** Decides, after the login, when each call of a connection starts. */
+export interface CallFilter {
+  /** False holds the call until {@link GrpcConnection.release}. */
+  admit(options: GrpcCallOptions): boolean
+  /** The connection has ended. */
+  close(): void
+}
 
 export interface GrpcConnectionOptions {
   readonly endpoint: string
@@ -27,9 +35,12 @@ const PING_TIMEOUT_MS = 3000
 /** One connection to one server: calls wait until it is open, and are told when it ends. */
 export class GrpcConnection {
   readonly endpoint: string
+  filter: CallFilter | null = null
   readonly #options: GrpcConnectionOptions
   readonly #session: Http2Session
   readonly #calls = new Set<GrpcCall>()
+  /** Calls that have not started. */
+  readonly #held = new Map<GrpcCall, GrpcCallOptions>()
   #open = false
   /** With which every call says who makes it; empty = none does. */
   #token = ''
@@ -71,9 +82,24 @@ export class GrpcConnection {
   /** Begins a call; only while usable. No handler is called before this returns. */
   call(path: string, options: GrpcCallOptions, handlers: GrpcCallHandlers): GrpcCall {
     const call = this.#newCall(path, options, handlers)
-    if (this.#open) call.start(this.#session, this.#proof)
+    this.#held.set(call, options)
+    this.#offer(call, options)
     this.#watchOver()
     return call
+  }
+
+  /** Offers the held calls to the filter again. With an error, first ends those that `isAffected` selects, as not sent. */
+  release(error: BalsaError | null, isAffected: (options: GrpcCallOptions) => boolean): void {
+    for (const [call, options] of [...this.#held]) {
+      if (error !== null && isAffected(options)) call.connectionLost(error.message)
+      else this.#offer(call, options)
+    }
+  }
+
+  #offer(call: GrpcCall, options: GrpcCallOptions): void {
+    if (!this.#open || this.#closed || this.filter?.admit(options) === false) return
+    this.#held.delete(call)
+    call.start(this.#session, this.#proof)
   }
 
   /**
@@ -135,7 +161,7 @@ export class GrpcConnection {
   #begin(token: string): void {
     this.#token = token
     this.#open = true
-    for (const call of [...this.#calls]) call.start(this.#session, this.#proof)
+    for (const [call, options] of [...this.#held]) this.#offer(call, options)
   }
 
   /** The other calls wait for it. */
@@ -181,6 +207,7 @@ export class GrpcConnection {
 
   #finished(call: GrpcCall): void {
     this.#calls.delete(call)
+    this.#held.delete(call)
     this.#closeWhenIdle()
   }
 
@@ -205,6 +232,7 @@ export class GrpcConnection {
     this.#connectTimer?.cancel()
     this.#keepAliveTimer?.cancel()
     this.#pingTimer?.cancel()
+    this.filter?.close()
     const calls = [...this.#calls]
     this.#calls.clear()
     this.#options.clock.defer(() => {

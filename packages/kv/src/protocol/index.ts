@@ -15,3 +15,11 @@ export * from './requests.js'
 export * from './responses.js'
 export type { WatchedEvents } from './watching.js'
 export type { MemberRole, MemberStatus, MemberSummary } from './status.js'
+export {
+  type ClusterInfo,
+  containsCheckpoint,
+  type EpochId,
+  type HistoryCheckpoint,
+  HistoryResponder,
+  type HistorySource,
+} from './history.js'

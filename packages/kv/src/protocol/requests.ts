@@ -11,6 +11,7 @@
  *     credit  u8 7 | u32 id of the watch | u32 bytes
  *     cancel  u8 8 | u32 id of a watch, or of a query after a `working`; ends it with ABORTED, unless it has ended
  *     login   u8 9 | u32 id | string user | string password | string token: one of the last two; whatever is asked after its answer is asked by that user
+ *     history u8 10 | u32 id | checkpoint (history.ts); version 2
  *     admin   u8 32 | u32 id | admin request (admin.ts)
  *
  * Ids are chosen by the client, unique among its unanswered requests and never 0. Answers come in any order.
@@ -19,12 +20,13 @@ import { beginFrame, ByteReader, type ByteWriter, type Crc32, endFrame, type Ver
 import { type Command, decodeCommand } from '../model/command.js'
 import { MAX_REQUEST_BYTES } from '../model/limits.js'
 import { type AdminRequest, readAdminRequest, writeAdminRequest } from './admin.js'
+import { type HistoryCheckpoint, readCheckpoint, writeCheckpoint } from './history.js'
 import { type ClientQuery, readQuery, writeQuery } from './queries.js'
 import { type ReadMode, readReadMode, writeReadMode } from './read-mode.js'
 import type { WatchRequest } from '../watch/types.js'
 import { readWatchRequest, writeWatchRequest } from './watching.js'
 
-export const CLIENT_PROTOCOL: VersionRange = { min: 1, max: 1 }
+export const CLIENT_PROTOCOL: VersionRange = { min: 1, max: 2 }
 
 /** Largest frame that a client sends. A little above the limit of a request, so that a request over it is told which limit. */
 export const MAX_CLIENT_FRAME_BYTES: number = MAX_REQUEST_BYTES + 64 * 1024
@@ -32,7 +34,19 @@ export const MAX_CLIENT_FRAME_BYTES: number = MAX_REQUEST_BYTES + 64 * 1024
 /** Largest frame that a member sends. */
 export const MAX_MEMBER_FRAME_BYTES: number = 4 * 1024 * 1024
 
-export const RequestType = { hello: 1, get: 2, write: 3, status: 4, query: 5, watch: 6, credit: 7, cancel: 8, login: 9, admin: 32 } as const
+export const RequestType = {
+  hello: 1,
+  get: 2,
+  write: 3,
+  status: 4,
+  query: 5,
+  watch: 6,
+  credit: 7,
+  cancel: 8,
+  login: 9,
+  history: 10,
+  admin: 32,
+} as const
 const REQUEST_TYPES: ReadonlySet<number> = new Set(Object.values(RequestType))
 
 /** Who somebody is, and what proves it. */
@@ -54,6 +68,7 @@ export type ClientRequest =
   | { readonly type: 'cancel'; readonly id: number }
   | ({ readonly type: 'query'; readonly id: number; readonly query: ClientQuery } & ReadMode)
   | ({ readonly type: 'login'; readonly id: number } & Credentials)
+  | { readonly type: 'history'; readonly id: number; readonly checkpoint: HistoryCheckpoint }
   | { readonly type: 'admin'; readonly id: number; readonly admin: AdminRequest }
 
 /** As the server sees it: `parsed` is what `command` says. */
@@ -78,6 +93,7 @@ export function writeRequest(writer: ByteWriter, request: ClientRequest, crc32: 
     writer.u32(request.id)
     if (request.type === 'write') writer.raw(request.command)
     if (request.type === 'admin') writeAdminRequest(writer, request.admin)
+    if (request.type === 'history') writeCheckpoint(writer, request.checkpoint)
     if (request.type === 'watch') {
       writer.u32(request.credit)
       writeWatchRequest(writer, request.watch)
@@ -136,6 +152,8 @@ function readRest(reader: ByteReader, type: number, id: number): DecodedRequest 
       return { type: 'cancel', id }
     case RequestType.login:
       return { type: 'login', id, user: reader.string('user'), password: reader.string('password'), token: reader.string('token') }
+    case RequestType.history:
+      return { type: 'history', id, checkpoint: readCheckpoint(reader) }
     case RequestType.admin:
       return { type: 'admin', id, admin: readAdminRequest(reader) }
     default:

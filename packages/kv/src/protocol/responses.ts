@@ -2,6 +2,7 @@
  * The client protocol, server to client (see requests.ts for the way there).
  *
  *     welcome  u8 65 | u16 version | varint clusterId | varint memberId | string leaderAddress | u32 maxFrameBytes | u32 maxInFlight | string challenge
+ *                    | in version 2: cluster (history.ts)
  *     error    u8 66 | u32 id (0 = the connection) | u8 family | string code | string message | string hint | string leaderAddress | varint leaderId
  *     result   u8 67 | u32 id | result (result.ts)
  *     value    u8 68 | u32 id | varint revision | age (read-mode.ts) | u8 present | when present: record (txn-codec.ts) | bytes value
@@ -10,6 +11,8 @@
  *     events   u8 71 | u32 id of the watch | events (watching.ts)
  *     login    u8 72 | u32 id | string token: proves the same again, on other connections and to other members; empty while there are no users
  *     working  u8 73 | u32 id of a query that is being answered in slices: now and then, before its answer
+ *     cluster  u8 74 | u32 0 | cluster (history.ts); version 2
+ *     history  u8 75 | u32 id | u8 whether the member's history contains the checkpoint; version 2
  *     admin    u8 96 | u32 id | admin answer (admin.ts)
  */
 import {
@@ -27,6 +30,7 @@ import type { KeyRecord } from '../mvcc/record.js'
 import { readRecord, writeRecord } from '../mvcc/txn-codec.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'
 import { type AdminAnswer, readAdminAnswer, writeAdminAnswer } from './admin.js'
+import { type ClusterInfo, readClusterInfo, writeClusterInfo } from './history.js'
 import { type ClientQueryAnswer, readQueryAnswer, writeQueryAnswer } from './queries.js'
 import { readAge, writeAge } from './read-mode.js'
 import { readWatchedEvents, type WatchedEvents, writeWatchedEvents } from './watching.js'
@@ -42,6 +46,8 @@ export const ResponseType = {
   events: 71,
   login: 72,
   working: 73,
+  cluster: 74,
+  history: 75,
   admin: 96,
 } as const
 
@@ -58,6 +64,8 @@ export interface Welcome {
   readonly maxInFlight: number
   /** Made for this connection alone: with it another member proves that it is one. */
   readonly challenge: string
+  /** Present if the member answers `history` requests (version 2). */
+  readonly cluster?: ClusterInfo
 }
 
 export interface WireError {
@@ -88,6 +96,8 @@ export type ServerResponse =
   | { readonly type: 'answer'; readonly id: number; readonly ageMs: number | null; readonly answer: ClientQueryAnswer }
   | { readonly type: 'login'; readonly id: number; readonly token: string }
   | { readonly type: 'working'; readonly id: number }
+  | { readonly type: 'cluster'; readonly id: number; readonly cluster: ClusterInfo }
+  | { readonly type: 'history'; readonly id: number; readonly contained: boolean }
   | { readonly type: 'admin'; readonly id: number; readonly admin: AdminAnswer }
 
 const FAMILIES: readonly ErrorFamily[] = ['refused', 'unknown', 'fatal']
@@ -133,6 +143,8 @@ export function writeResponse(writer: ByteWriter, response: ServerResponse, crc3
     else if (response.type === 'admin') writeAdminAnswer(writer, response.admin)
     else if (response.type === 'events') writeWatchedEvents(writer, response.watched)
     else if (response.type === 'login') writer.string(response.token)
+    else if (response.type === 'cluster') writeClusterInfo(writer, response.cluster)
+    else if (response.type === 'history') writer.boolean(response.contained)
     else if (response.type === 'answer') {
       writeAge(writer, response.ageMs)
       writeQueryAnswer(writer, response.answer)
@@ -157,6 +169,7 @@ function writeWelcome(writer: ByteWriter, welcome: Welcome): void {
   writer.u32(welcome.maxFrameBytes)
   writer.u32(welcome.maxInFlight)
   writer.string(welcome.challenge)
+  if (welcome.cluster !== undefined) writeClusterInfo(writer, welcome.cluster)
 }
 
 function writeError(writer: ByteWriter, error: WireError): void {
@@ -188,7 +201,8 @@ function readWelcome(reader: ByteReader): ServerResponse {
     challenge: reader.string('challenge'),
   }
   if (welcome.maxInFlight === 0 || welcome.maxFrameBytes === 0) reader.fail('limits', 'a limit of 0')
-  return { type: 'welcome', welcome }
+  if (welcome.protocol < 2 || reader.remaining === 0) return { type: 'welcome', welcome }
+  return { type: 'welcome', welcome: { ...welcome, cluster: readClusterInfo(reader) } }
 }
 
 function readAnswer(reader: ByteReader, type: number): ServerResponse {
@@ -212,6 +226,10 @@ function readAnswer(reader: ByteReader, type: number): ServerResponse {
       return { type: 'login', id: readId(reader), token: reader.string('token') }
     case ResponseType.working:
       return { type: 'working', id: readId(reader) }
+    case ResponseType.cluster:
+      return { type: 'cluster', id: reader.u32('id'), cluster: readClusterInfo(reader) }
+    case ResponseType.history:
+      return { type: 'history', id: readId(reader), contained: reader.boolean('contained') }
     case ResponseType.admin:
       return { type: 'admin', id: readId(reader), admin: readAdminAnswer(reader) }
     case ResponseType.error:

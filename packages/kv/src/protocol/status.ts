@@ -20,6 +20,10 @@ export interface MemberStatus {
   readonly name: string
   /** Version of the software. */
   readonly version: string
+  /** The cluster version that this member has applied. The client takes it from the handshake; a 0.1.0 member counts as 1. */
+  readonly clusterVersion?: number
+  /** The highest cluster version that this member supports and is allowed to use. */
+  readonly maxClusterVersion?: number
   readonly role: MemberRole
   readonly term: number
   /** Null when it knows of no leader. */

@@ -31,6 +31,7 @@ export type StoreAnswer =
   | { readonly type: 'answer'; readonly ageMs: number | null; readonly answer: ClientQueryAnswer }
   | { readonly type: 'status'; readonly status: MemberStatus }
   | { readonly type: 'admin'; readonly admin: AdminAnswer }
+  | { readonly type: 'history'; readonly contained: boolean }
 
 export interface AttemptHandlers {
   onAnswer(answer: StoreAnswer): void
@@ -66,11 +67,20 @@ export interface WatchAttempt {
   silent(): number
 }
 
+export interface BackendListener {
+  /** A working connection was lost. */
+  onDisconnect(): void
+  /** No request can succeed any more, for example because the cluster was replaced. */
+  onFailure(error: BalsaError): void
+}
+
 /** Where attempts go: a cluster behind a network, or a replica in this process. */
 export interface StoreBackend {
   /** Begins one attempt. At most one of the handlers is called, once; never before this returns. */
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt
   /** Begins one attempt of a watch; `credit`: bytes of events that may come. The handlers are never called before this returns. */
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt
+  /** Called once, before the first attempt. */
+  listen?(listener: BackendListener): void
   close(): Promise<void>
 }

@@ -107,6 +107,11 @@ export class Call {
     )
   }
 
+  /** Rejects with `error`, or with OUTCOME_UNKNOWN if this is a write that may have been applied. */
+  fail(error: BalsaError): void {
+    this.#giveUp(error, `${error.code}: ${error.message}`)
+  }
+
   /** Settles a call that has made no attempt. */
   refuse(error: BalsaError): void {
     this.#settle(() => this.#reject(error), true)
@@ -158,10 +163,7 @@ export class Call {
     if (this.#done || !this.#attempts.delete(id)) return
     if (error.family === 'refused') this.#undecided -= 1
     this.#lastError = error
-    if (retryAfterMs === null) {
-      const end = endOf(error)
-      this.#giveUp(end, `${end.code}: ${end.message}`)
-    }
+    if (retryAfterMs === null) this.fail(endOf(error))
     // An older attempt that fails late says nothing about the newest one, which has its own timer.
     else if (id === this.#nextAttempt - 1) this.#tryAgainIn(retryAfterMs)
   }

@@ -59,12 +59,17 @@ export class SessionKeeper {
     this.#keepAliveTimer?.cancel()
   }
 
-  /** Closes the open session as well as it can within a second. */
-  async close(): Promise<void> {
+  /** Forgets the session without telling the cluster. */
+  abandon(): void {
     this.#keepAliveTimer?.cancel()
-    const session = this.#session
     this.#session = null
     for (const call of [...this.#running]) call.stop()
+  }
+
+  /** Closes the open session as well as it can within a second. */
+  async close(): Promise<void> {
+    const session = this.#session
+    this.abandon()
     if (session === null) return
     try {
       await new Promise<void>((resolve) => {

@@ -136,6 +136,7 @@ export class SessionStore implements KeyValueStore {
   #bytes = 0
   #state: 'open' | 'closing' | 'closed' = 'open'
   #closing: Promise<void> | null = null
+  #failure: BalsaError | null = null
   #onFinished = (): void => undefined
 
   constructor(backend: StoreBackend, options: SessionStoreOptions) {
@@ -160,6 +161,7 @@ export class SessionStore implements KeyValueStore {
       onOpen: () => this.#pump(),
       onFailed: (error) => this.#refuseWaitingWrites(error),
     })
+    backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
   }
 
   get(key: BytesLike, options: GetOptions = {}): Promise<KeyValue | null> {
@@ -375,6 +377,19 @@ export class SessionStore implements KeyValueStore {
     )
   }
 
+  #fail(error: BalsaError): void {
+    this.#failure = error
+    // Calls first: a write that still waited for its session would be refused with STOPPED when the session is abandoned.
+    for (const call of this.#allCalls()) call.fail(error)
+    for (const watch of [...this.#watches]) watch.end(error)
+    this.#coordinator.fail(error)
+    this.#keeper.abandon()
+  }
+
+  #allCalls(): Call[] {
+    return [this.#waitingReads, this.#waitingWrites, this.#reads, this.#writes].flatMap((calls) => [...calls.keys()])
+  }
+
   async #close(): Promise<void> {
     const { clock, backend } = this.#environment
     this.#state = 'closing'
@@ -391,8 +406,7 @@ export class SessionStore implements KeyValueStore {
         })
     })
     this.#state = 'closed'
-    for (const calls of [this.#waitingReads, this.#waitingWrites, this.#reads, this.#writes])
-      for (const call of [...calls.keys()]) call.stop()
+    for (const call of this.#allCalls()) call.stop()
     await this.#keeper.close()
     await backend.close()
   }
@@ -410,6 +424,7 @@ export class SessionStore implements KeyValueStore {
 
   /** While the store closes, what is held can still be given back. */
   #requireOpen(call: CallName): void {
+    if (this.#failure !== null) throw new BalsaError(this.#failure.code, this.#failure.message, this.#failure)
     if (this.#state === 'open' || (this.#state === 'closing' && call === 'revokeLease')) return
     throw new BalsaError('STOPPED', 'the store is closed')
   }

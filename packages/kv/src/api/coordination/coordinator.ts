@@ -31,6 +31,16 @@ export class Coordinator implements Coordination {
     } while (leases.size > 0)
   }
 
+  /** Renews all leases ahead of time, so that their holders soon learn whether the cluster still has them. */
+  renewLeases(): void {
+    for (const lease of this.#environment.leases) lease.renewNow?.()
+  }
+
+  /** Ends all leases, locks and leaderships with this reason. */
+  fail(reason: BalsaError): void {
+    for (const lease of [...this.#environment.leases]) lease.abort?.(reason)
+  }
+
   lease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
     return KeptLease.grant(this.#environment, ttlMs, options)
   }

@@ -1,4 +1,4 @@
-import type { Clock, Random } from '@balsa/raft'
+import type { BalsaError, Clock, Random } from '@balsa/raft'
 import type { KeyValueStore } from '../key-value-store.js'
 
 export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>
@@ -9,7 +9,7 @@ export interface CoordinationEnvironment {
   readonly clock: Clock
   readonly random: Random
   /** Those that are kept alive. */
-  readonly leases: Set<{ close(idle: Promise<void>): Promise<void> }>
+  readonly leases: Set<{ close(idle: Promise<void>): Promise<void>; renewNow?(): void; abort?(reason: BalsaError): void }>
   /** The store is closing, or closed. */
   isClosing: boolean
 }

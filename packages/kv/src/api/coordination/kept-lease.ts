@@ -87,11 +87,20 @@ export class KeptLease implements Lease {
 
   /** Whoever sees from something else that it is gone says so. */
   lose(message: string, cause?: unknown): void {
+    this.abort(new BalsaError('LEASE_LOST', message, { cause }))
+  }
+
+  /** Sends the next keep-alive now, unless one is in flight. */
+  renewNow(): void {
+    if (this.#renewalTimer !== null) this.#renewAt(this.#clock.now())
+  }
+
+  abort(reason: BalsaError): void {
     if (this.signal.aborted) return
     this.#expiryTimer?.cancel()
     this.#renewalTimer?.cancel()
     this.#leases.delete(this)
-    this.#controller.abort(new BalsaError('LEASE_LOST', message, cause === undefined ? {} : { cause }))
+    this.#controller.abort(reason)
   }
 
   /**
@@ -162,6 +171,7 @@ export class KeptLease implements Lease {
   }
 
   #renew(): void {
+    this.#renewalTimer = null
     // After a pause of the process this timer may come before the other one.
     const { remainingMs } = this
     if (remainingMs === 0) return

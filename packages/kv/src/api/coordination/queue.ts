@@ -39,6 +39,7 @@ const FINAL: ReadonlySet<string> = new Set([
   'TOO_LARGE',
   'STOPPED',
   'VERSION_MISMATCH',
+  'CLUSTER_MISMATCH',
   'MALFORMED',
   'UNAUTHENTICATED',
   'PERMISSION_DENIED',

@@ -1,0 +1,28 @@
+import { BalsaError, ManualClock } from '@balsa/raft'
+import { expect, test, vi } from 'vitest'
+import { HistoryGate } from './history-gate.js'
+
+test('a member that cannot catch up serves stale reads, is not foreign, and is verified later', async () => {
+  const clock = new ManualClock()
+  const noLeader = new BalsaError('NO_LEADER', 'no leader')
+  const check = vi.fn<() => Promise<boolean>>().mockResolvedValue(true)
+  check.mockReturnValueOnce(new Promise((_, reject) => void clock.setTimer(5000, () => reject(noLeader))))
+  const events: unknown[] = []
+  const note = (event: unknown): void => void events.push(event)
+  const gate = new HistoryGate({
+    endpoint: 'a',
+    clock,
+    check,
+    onVerified: () => note('verified'),
+    onForeign: () => note('foreign'),
+    release: note,
+  })
+  expect([gate.admits(true), gate.admits(false)]).toEqual([false, false])
+  await clock.advanceAsync(400)
+  expect([gate.admits(true), gate.admits(false)]).toEqual([true, false])
+  await clock.advanceAsync(5000)
+  expect(gate.admits(false)).toBe(false)
+  await clock.advanceAsync(0)
+  expect(gate.admits(false)).toBe(true)
+  expect(events).toEqual([null, noLeader, 'verified', null])
+})

@@ -1,0 +1,96 @@
+import { describe, expect, test } from 'vitest'
+import type { Client } from '../client.js'
+import { ScriptedCluster } from '../scripted-cluster.test-support.js'
+
+const MISMATCH = 'CLUSTER_MISMATCH refused'
+const next = (events: AsyncIterable<unknown>): Promise<unknown> => events[Symbol.asyncIterator]().next()
+const aborted = (signal: AbortSignal): Promise<never> =>
+  new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)))
+
+async function started(epochId: number | null): Promise<{ cluster: ScriptedCluster; client: Client }> {
+  const cluster = new ScriptedCluster()
+  cluster.recreate(epochId)
+  const client = cluster.client()
+  await cluster.settle(client.put('x', '1'))
+  return { cluster, client }
+}
+
+describe.each([
+  ['with epochs', 1, 2],
+  ['of 0.1.0 members', null, null],
+  ['with epochs, replaced by 0.1.0 members', 1, null],
+])('a re-created cluster %s', (_name, before, after) => {
+  const waits: Record<string, (client: Client) => Promise<unknown>> = {
+    watch: (client) => next(client.watch('k')),
+    lease: async (client) => aborted((await client.lease(3_600_000)).signal),
+    'held lock': async (client) => aborted((await client.lock('l')).signal),
+    'awaited lock': (client) => client.lock('l').then(() => client.lock('l')),
+    lead: (client) => client.lead('e', ({ signal }) => aborted(signal)),
+    observe: async (client) => {
+      for await (const leader of client.election('e').observe()) expect(leader).toBeNull()
+    },
+  }
+
+  test.each(Object.entries(waits))('ends %s within seconds', async (_wait, wait) => {
+    const { cluster, client } = await started(before)
+    const waiting = wait(client)
+    await cluster.settle(new Promise<void>((resolve) => void cluster.clock.setTimer(500, resolve)))
+    cluster.recreate(after)
+    expect(await cluster.outcome(waiting)).toBe(MISMATCH)
+    expect(cluster.clock.now()).toBeLessThan(7000)
+    await expect(client.get('x')).rejects.toMatchObject({ code: 'CLUSTER_MISMATCH' })
+    await cluster.settle(client.close())
+  })
+
+  test('gets no write of an old client, even at a higher revision', async () => {
+    const { cluster, client } = await started(before)
+    cluster.recreate(after)
+    const other = cluster.client()
+    for (const key of ['y', 'z']) await cluster.settle(other.put(key, 'b'))
+    expect(await cluster.outcome(client.put('owner', 'a'))).toBe(MISMATCH)
+    expect(cluster.value('owner')).toBeNull()
+  })
+
+  test('leaves the outcome of a write that the old cluster received unknown', async () => {
+    const { cluster, client } = await started(before)
+    cluster.script((request) => (request.type === 'write' ? 'executeMutely' : 'serve'))
+    const put = client.put('k', 'v')
+    await cluster.clock.advanceAsync(50)
+    cluster.recreate(after)
+    expect(await cluster.outcome(put)).toBe('OUTCOME_UNKNOWN unknown')
+  })
+})
+
+test('on 0.1.0 members with a look-alike history, a client does not use the session that has its old id', async () => {
+  const { cluster, client } = await started(null)
+  cluster.recreate(null)
+  const other = cluster.client()
+  await cluster.settle(other.put('x', '1'))
+  await cluster.settle(other.put('owner', 'b', { ifAbsent: true }))
+  expect(await cluster.outcome(client.put('owner', 'a', { ifAbsent: true }))).toBe('COMPARE_FAILED refused')
+  await cluster.settle(client.close())
+  await cluster.settle(other.put('after', 'b'))
+  expect(cluster.value('after')).toBe('b')
+})
+
+test('on 0.1.0 members, a write is still applied once across a leader change', async () => {
+  const { cluster, client } = await started(null)
+  cluster.member('a:1').script = () => {
+    cluster.clock.defer(() => (cluster.leader = 'c:1'))
+    return 'executeAndBreak'
+  }
+  await cluster.settle(client.append('x', '2'))
+  expect(cluster.value('x')).toBe('12')
+})
+
+test('a stray endpoint gets no request and ends nothing, even while the cluster has no leader', async () => {
+  const { cluster, client } = await started(1)
+  cluster.member('b:1').epochId = 9
+  cluster.leader = null
+  const put = client.put('k', 'v', { deadlineMs: Infinity })
+  await cluster.clock.advanceAsync(20_000)
+  cluster.leader = 'c:1'
+  await cluster.settle(put)
+  expect(cluster.member('b:1').connectionsSeen).toBeGreaterThan(0)
+  expect(cluster.member('b:1').requests).toEqual([])
+})

@@ -1,0 +1,189 @@
+/** The history check over the native protocol. */
+import {
+  type ClientQuery,
+  type ClientQueryAnswer,
+  decodeCommand,
+  MAX_PAGE_BYTES,
+  PLAIN_RANGE,
+  refusalError,
+  type StoreAnswer,
+  type StoreRequest,
+  type WatchedEvents,
+  type WatchRequest,
+} from '@balsa/kv'
+import { BalsaError, type Clock } from '@balsa/raft'
+import type { RequestFilter, ServerConnection, Unnumbered } from '../connection.js'
+import { asRefusal, HistoryGate } from './history-gate.js'
+import type { SeenHistory } from './seen-history.js'
+
+/**
+ * A session opened at cluster version 1. Its id is a log index, so a re-created cluster may give the same id to another client.
+ * Before the client uses it on a new connection, it repeats `open`: only the real session matches the nonce in that command.
+ */
+interface LegacySession {
+  readonly id: number
+  readonly open: Uint8Array
+}
+
+/** Shared by all connections of a client. */
+export interface ClientHistory {
+  readonly seen: SeenHistory
+  legacySession: LegacySession | null
+  /** Ids of version 1 sessions that the cluster no longer has under the client's nonce. */
+  readonly lostSessions: Set<number>
+}
+
+export interface NativeGuardOptions {
+  readonly clock: Clock
+  readonly history: ClientHistory
+  readonly onVerified: () => void
+  readonly onForeign: (error: BalsaError) => void
+}
+
+/** Returns the store's revision, and needs no permission on any key. */
+const REVISION_QUERY: ClientQuery = { type: 'lease', lease: 0n, withKeys: false, keysFrom: '' }
+const EXPIRED: StoreAnswer = { type: 'result', result: { type: 'refused', code: 'SESSION_EXPIRED' } }
+
+/** Guards one connection, and records what the client sees through it. */
+export class NativeGuard implements RequestFilter {
+  readonly #connection: ServerConnection
+  readonly #history: ClientHistory
+  readonly #gate: HistoryGate
+  /** The guard's own request, which is never held back. */
+  #probe: Unnumbered | null = null
+  #confirmedSession: LegacySession | null = null
+  #isConfirming = false
+
+  constructor(connection: ServerConnection, { clock, history, onVerified, onForeign }: NativeGuardOptions) {
+    this.#connection = connection
+    this.#history = history
+    this.#gate = new HistoryGate({
+      endpoint: connection.endpoint,
+      clock,
+      check: () => (history.seen.isEmpty ? null : this.#check()),
+      onVerified: () => {
+        this.#noteEpoch()
+        onVerified()
+      },
+      onForeign: (error) => {
+        connection.fail(error)
+        onForeign(error)
+      },
+      release: (error) => connection.release(error, (request) => !isStale(request)),
+    })
+  }
+
+  get isVerified(): boolean {
+    return this.#gate.isVerified
+  }
+
+  admit(request: Unnumbered | 'watch'): boolean | StoreAnswer {
+    if (request === this.#probe) return true
+    if (!this.#gate.admits(isStale(request))) return false
+    if (request === 'watch' || request.type !== 'write') return true
+    const { legacySession, lostSessions } = this.#history
+    if (lostSessions.size > 0 && lostSessions.has(sessionOf(request.command))) return EXPIRED
+    if (legacySession === null || legacySession === this.#confirmedSession) return true
+    if (!this.#isConfirming) void this.#confirm(legacySession)
+    return false
+  }
+
+  noteAnswer(request: StoreRequest, answer: StoreAnswer): void {
+    const history = this.#history
+    if (this.#noteEpoch()) history.seen.noteAnswer(request, answer)
+    if (request.type !== 'write' || answer.type !== 'result' || answer.result.type !== 'sessionOpened') return
+    const id = answer.result.session
+    history.lostSessions.delete(id)
+    this.#confirmedSession = history.legacySession = history.seen.checkpoint === null ? { id, open: request.command } : null
+  }
+
+  noteEvents(request: WatchRequest, watched: WatchedEvents): void {
+    if (this.#noteEpoch()) this.#history.seen.noteEvents(request, watched)
+  }
+
+  /** Resolves if this member belongs to the client's cluster and reaches a quorum. */
+  reachQuorum(): Promise<unknown> {
+    return this.#send({ type: 'query', query: REVISION_QUERY, consistency: 'linearizable' })
+  }
+
+  close(): void {
+    this.#gate.close()
+  }
+
+  #noteEpoch(): boolean {
+    return this.isVerified && this.#history.seen.noteEpoch(this.#connection.cluster?.epoch ?? null)
+  }
+
+  async #check(): Promise<boolean> {
+    const { seen } = this.#history
+    const { checkpoint } = seen
+    if (checkpoint === null)
+      return seen.isContainedIn({
+        revision: async (fresh) => (await this.#query(REVISION_QUERY, fresh)).revision,
+        modRevisionAt: (key, revision, fresh) => this.#modRevisionAt(key, revision, fresh),
+      })
+    if (this.#connection.cluster === null) {
+      // A 0.1.0 member that reaches a quorum cannot belong to a cluster that has had an epoch.
+      await this.#query(REVISION_QUERY, true)
+      return false
+    }
+    const answer = await this.#ask({ type: 'history', checkpoint })
+    return answer.type === 'history' && answer.contained
+  }
+
+  async #modRevisionAt(key: Uint8Array, revision: number, fresh: boolean): Promise<number> {
+    const request = { ...PLAIN_RANGE, key, rangeEnd: new Uint8Array(0), revision, keysOnly: true }
+    const answer = await this.#query({ type: 'range', request, maxBytes: MAX_PAGE_BYTES }, fresh)
+    if (answer.type !== 'range') throw unexpected(answer.type)
+    if (answer.refusal !== null) throw refusalError(answer.refusal)
+    return answer.result?.entries[0]?.modRevision ?? 0
+  }
+
+  async #confirm(session: LegacySession): Promise<void> {
+    const history = this.#history
+    let failure: BalsaError | null = null
+    this.#isConfirming = true
+    try {
+      const answer = await this.#ask({ type: 'write', command: session.open })
+      if (answer.type !== 'result') throw unexpected(answer.type)
+      const { result } = answer
+      if (result.type === 'refused') throw refusalError(result.code)
+      if (result.type === 'sessionOpened' && result.session === session.id) this.#confirmedSession = session
+      else if (history.legacySession === session) {
+        history.lostSessions.add(session.id)
+        history.legacySession = null
+      }
+    } catch (error) {
+      failure = asRefusal(error)
+    }
+    this.#isConfirming = false
+    this.#connection.release(failure, (request) => request !== 'watch' && request.type === 'write')
+  }
+
+  async #query(query: ClientQuery, fresh: boolean): Promise<ClientQueryAnswer> {
+    const answer = await this.#ask({ type: 'query', query, consistency: fresh ? 'linearizable' : 'stale' })
+    if (answer.type !== 'answer') throw unexpected(answer.type)
+    return answer.answer
+  }
+
+  #ask(request: Unnumbered): Promise<StoreAnswer> {
+    this.#probe = request
+    return this.#send(request)
+  }
+
+  #send(request: Unnumbered): Promise<StoreAnswer> {
+    return new Promise((onAnswer, onError) => void this.#connection.request(request, { onAnswer, onError }))
+  }
+}
+
+const unexpected = (type: string): BalsaError => new BalsaError('MALFORMED', `the history check got an unexpected response: ${type}`)
+
+const isStale = (request: Unnumbered | 'watch'): boolean =>
+  request !== 'watch' && (request.type === 'status' || ('consistency' in request && request.consistency === 'stale'))
+
+/** The session that a command uses, or 0. */
+function sessionOf(bytes: Uint8Array): number {
+  const command = decodeCommand(bytes)
+  if ('session' in command) return command.session
+  return ('stamp' in command ? command.stamp?.session : undefined) ?? 0
+}

@@ -1,0 +1,94 @@
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+
+export interface ReplacementDetectorOptions {
+  readonly clock: Clock
+  /** Every endpoint that the client knows. */
+  readonly endpoints: () => readonly string[]
+  /** Resolves if a linearizable read succeeds on a verified connection: the client's own cluster still has a quorum. */
+  readonly probe: (endpoint: string) => Promise<unknown>
+  readonly onReplaced: (error: BalsaError) => void
+}
+
+// Rounds are counted instead of time, so that a paused process does not decide before it has read its sockets.
+const ROUND_MS = 250
+/** When every endpoint is foreign. More than one round, because an endpoint may be a load balancer with one stray backend. */
+const ROUNDS_IF_UNANIMOUS = 4
+/** When some endpoints are down or have no leader. Long enough for an election in the client's own cluster. */
+const ROUNDS_OTHERWISE = 20
+
+/**
+ * Tells a replaced cluster from a stray endpoint. An endpoint is "foreign" when it serves another cluster or history.
+ *
+ * The detector starts probing all endpoints when a former member of the client's cluster is foreign, or a majority of the endpoints is.
+ * If the client's cluster responds anywhere, the foreign endpoints are strays. If it responds nowhere, it was replaced.
+ */
+export class ReplacementDetector {
+  readonly #options: ReplacementDetectorOptions
+  readonly #members = new Set<string>()
+  readonly #foreign = new Map<string, BalsaError>()
+  readonly #strays = new Set<string>()
+  readonly #probing = new Set<string>()
+  #timer: Timer | null = null
+  #closed = false
+
+  constructor(options: ReplacementDetectorOptions) {
+    this.#options = options
+  }
+
+  /** The endpoint serves the client's history. */
+  verified(endpoint: string): void {
+    this.#members.add(endpoint)
+    this.#foreign.delete(endpoint)
+    this.#strays.delete(endpoint)
+  }
+
+  /** `wasMember`: the client's cluster listed this server as a member, even if the client never connected to it. */
+  foreign(endpoint: string, error: BalsaError, wasMember = false): void {
+    if (wasMember) this.#members.add(endpoint)
+    this.#foreign.set(endpoint, error)
+    if (this.#timer === null) this.#schedule(0, 0)
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#timer?.cancel()
+  }
+
+  #schedule(round: number, delayMs: number): void {
+    if (!this.#closed) this.#timer = this.#options.clock.setTimer(delayMs, () => this.#round(round))
+  }
+
+  #round(round: number): void {
+    this.#timer = null
+    const endpoints = this.#options.endpoints()
+    const foreign = endpoints.filter((endpoint) => this.#foreign.has(endpoint))
+    const former = foreign.find((endpoint) => this.#members.has(endpoint) && !this.#strays.has(endpoint))
+    if (former === undefined && foreign.length * 2 <= endpoints.length) return
+    if (round >= (foreign.length === endpoints.length ? ROUNDS_IF_UNANIMOUS : ROUNDS_OTHERWISE)) {
+      this.close()
+      return this.#options.onReplaced(replacedError(this.#foreign.get(former ?? foreign[0] ?? '')))
+    }
+    this.#schedule(round + 1, ROUND_MS)
+    for (const endpoint of endpoints) if (!this.#probing.has(endpoint)) void this.#probe(endpoint)
+  }
+
+  async #probe(endpoint: string): Promise<void> {
+    this.#probing.add(endpoint)
+    try {
+      await this.#options.probe(endpoint)
+      for (const stray of this.#foreign.keys()) this.#strays.add(stray)
+      this.#timer?.cancel()
+      this.#timer = null
+    } catch {
+      // The endpoint is down, has no leader, or was reported through `foreign`. The next round tries again.
+    } finally {
+      this.#probing.delete(endpoint)
+    }
+  }
+}
+
+const replacedError = (cause: BalsaError | undefined): BalsaError =>
+  new BalsaError('CLUSTER_MISMATCH', `the cluster was re-created, restored or rolled back: ${cause?.message}`, {
+    cause,
+    hint: 'Close this client, connect again and reload your state. Earlier revisions, leases and locks are no longer valid.',
+  })

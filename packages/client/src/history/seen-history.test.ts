@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest'
+import { SeenHistory } from './seen-history.js'
+
+const EMPTY = new Uint8Array(0)
+const watchFrom = (startRevision: number) => ({
+  key: EMPTY,
+  rangeEnd: EMPTY,
+  startRevision,
+  previous: false,
+  noPut: false,
+  noDelete: false,
+})
+const progress = (revision: number) => ({ revision, position: revision, more: false, events: [] })
+
+test('revisions count towards the newest epoch only', () => {
+  const seen = new SeenHistory()
+  seen.noteEpoch({ number: 1, id: 11 })
+  seen.noteEvents(watchFrom(0), progress(7))
+  expect(seen.checkpoint).toEqual({ epoch: { number: 1, id: 11 }, revision: 7 })
+  expect([{ number: 2, id: 22 }, { number: 1, id: 11 }, null].map((epoch) => seen.noteEpoch(epoch))).toEqual([true, false, false])
+  expect(seen.checkpoint).toEqual({ epoch: { number: 2, id: 22 }, revision: 0 })
+})
+
+test('a watch that starts in the future has seen nothing', () => {
+  const seen = new SeenHistory()
+  seen.noteEvents(watchFrom(1000), progress(999))
+  expect(seen.isEmpty).toBe(true)
+})

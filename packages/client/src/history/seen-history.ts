@@ -1,0 +1,120 @@
+import {
+  decodeCommand,
+  type EpochId,
+  type HistoryCheckpoint,
+  keyFromString,
+  type StoreAnswer,
+  type StoreRequest,
+  type WatchedEvents,
+  type WatchRequest,
+} from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
+
+/** Reads on one connection, for servers that have no epochs. A `fresh` read is linearizable. */
+export interface HistoryProbes {
+  revision(fresh: boolean): Promise<number>
+  /** The mod revision that the key had at `revision`, or 0 if the key did not exist then. */
+  modRevisionAt(key: Uint8Array, revision: number, fresh: boolean): Promise<number>
+}
+
+/** A write that the history must contain. The key is computed on demand, because most anchors are replaced unused. */
+interface Anchor {
+  readonly revision: number
+  readonly key: () => Uint8Array | null
+}
+
+/** Errors that retrying cannot resolve, and that say nothing about the history. */
+const INCONCLUSIVE: ReadonlySet<string> = new Set(['COMPACTED', 'PERMISSION_DENIED', 'UNSUPPORTED', 'INVALID'])
+
+/**
+ * What a client has seen of its cluster's history. At cluster version 2 that is an epoch and a revision, which identify the history
+ * exactly. Version 1 and etcd have no epochs, so the client keeps the highest revision and the newest write that it has seen.
+ */
+export class SeenHistory {
+  #epoch: EpochId | null = null
+  #revision = 0
+  #anchor: Anchor | null = null
+
+  get isEmpty(): boolean {
+    return this.#epoch === null && this.#revision === 0
+  }
+
+  get checkpoint(): HistoryCheckpoint | null {
+    return this.#epoch === null ? null : { epoch: this.#epoch, revision: this.#revision }
+  }
+
+  get anchorKey(): Uint8Array | null {
+    return this.#anchor?.key() ?? null
+  }
+
+  /** Records a verified member's epoch. Returns false if that member lags behind the newest epoch seen: ignore its revisions then. */
+  noteEpoch(epoch: EpochId | null): boolean {
+    if (epoch !== null && (this.#epoch === null || epoch.number > this.#epoch.number)) {
+      // A history that contains an epoch contains everything before it.
+      this.#epoch = epoch
+      this.#revision = 0
+      this.#anchor = null
+    }
+    return epoch?.id === this.#epoch?.id
+  }
+
+  noteAnswer(request: StoreRequest, answer: StoreAnswer): void {
+    if (answer.type === 'value' && request.type === 'get') {
+      this.#noteRevision(answer.revision)
+      if (answer.record !== null) this.#noteKey(answer.record.modRevision, request.key)
+    } else if (answer.type === 'answer') {
+      this.#noteRevision(answer.answer.revision)
+      const entry = answer.answer.type === 'range' ? answer.answer.result?.entries[0] : undefined
+      if (entry !== undefined) this.#noteKey(entry.modRevision, keyFromString(entry.key))
+    } else if (answer.type === 'result' && request.type === 'write') {
+      const { result } = answer
+      if ('revision' in result) this.#noteRevision(result.revision)
+      if (!('metadata' in result)) return
+      const revision = result.metadata.modRevision
+      this.#noteRevision(revision)
+      if (this.#wantsAnchor(revision)) this.#anchor = { revision, key: () => keyOf(request.command) }
+    }
+  }
+
+  noteEvents({ startRevision }: WatchRequest, { revision, events }: WatchedEvents): void {
+    // A watch that starts in the future may report the revision before its start, which does not exist yet.
+    if (revision >= startRevision) this.#noteRevision(revision)
+    const last = events.at(-1)
+    if (last?.type === 'put') this.#noteKey(last.revision, last.key)
+  }
+
+  /** The check without epochs. A negative result is always confirmed by linearizable reads, so a lagging member never causes one. */
+  async isContainedIn(probes: HistoryProbes): Promise<boolean> {
+    const [revision, anchor, key] = [this.#revision, this.#anchor, this.anchorKey]
+    const matches = async (fresh: boolean): Promise<boolean> => {
+      if ((await probes.revision(fresh)) < revision) return false
+      return anchor === null || key === null || (await probes.modRevisionAt(key, anchor.revision, fresh)) === anchor.revision
+    }
+    try {
+      return (await matches(false)) || (await matches(true))
+    } catch (error) {
+      if (error instanceof BalsaError && INCONCLUSIVE.has(error.code)) return true
+      throw error
+    }
+  }
+
+  #noteRevision(revision: number): void {
+    if (revision > this.#revision) this.#revision = revision
+  }
+
+  #wantsAnchor(revision: number): boolean {
+    return this.#epoch === null && revision > (this.#anchor?.revision ?? 0)
+  }
+
+  #noteKey(revision: number, key: Uint8Array): void {
+    if (!this.#wantsAnchor(revision)) return
+    // The application may change the bytes that it is given.
+    const copy = new Uint8Array(key)
+    this.#anchor = { revision, key: () => copy }
+  }
+}
+
+function keyOf(bytes: Uint8Array): Uint8Array | null {
+  const command = decodeCommand(bytes)
+  return 'key' in command ? command.key : null
+}

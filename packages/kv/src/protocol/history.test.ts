@@ -1,0 +1,33 @@
+import { ByteReader, ByteWriter } from '@balsa/raft'
+import { expect, test } from 'vitest'
+import { containsCheckpoint, type EpochId, HistoryResponder, readClusterInfo, writeClusterInfo } from './history.js'
+
+const EPOCH = { number: 3, id: Number.MAX_SAFE_INTEGER }
+const source = () => ({ clusterVersion: 2, maxClusterVersion: 2, epoch: null as EpochId | null, checkHistory: () => 'same' as const })
+
+test('a new epoch is announced once, and never to a version 1 client', () => {
+  const machine = source()
+  const [old, current] = [new HistoryResponder(machine), new HistoryResponder(machine)]
+  expect(old.welcome(1)).toEqual({})
+  expect(current.welcome(2)).toEqual({ cluster: { version: 2, maxVersion: 2, epoch: null } })
+  machine.epoch = EPOCH
+  expect([old.change(), current.change()?.cluster.epoch, current.change()]).toEqual([null, EPOCH, null])
+})
+
+test.each([
+  ['same', 'different', true],
+  ['unknown', 'different', true],
+  ['different', 'same', false],
+  ['ahead', 'same', true],
+  ['ahead', 'ahead', false],
+] as const)('a checkpoint that is %s, and would be %s after catching up: contained is %s', async (before, after, contained) => {
+  let caughtUp = false
+  const machine = { ...source(), checkHistory: () => (caughtUp ? after : before) }
+  expect(await containsCheckpoint(machine, { epoch: EPOCH, revision: 9 }, async () => (caughtUp = true))).toBe(contained)
+})
+
+test.each([null, EPOCH])('cluster info with epoch %j survives encoding', (epoch) => {
+  const writer = new ByteWriter()
+  writeClusterInfo(writer, { version: 1, maxVersion: 2, epoch })
+  expect(readClusterInfo(new ByteReader(writer.take(), 'test'))).toEqual({ version: 1, maxVersion: 2, epoch })
+})
