@@ -18,7 +18,16 @@ export { Page } from './backend/page.js'
 export { demandEntry, ReaderSnapshot, ReadThrough } from './backend/read-through.js'
 export { behindPrefix } from './mvcc/table-keys.js'
 export { OrderedMap, type OrderedMapEntry, type OrderedMapReader } from './backend/ordered-map.js'
-export type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest, WatchAttempt, WatchHandlers } from './api/calls/backend.js'
+export type {
+  Attempt,
+  AttemptHandlers,
+  BackendListener,
+  StoreAnswer,
+  StoreBackend,
+  StoreRequest,
+  WatchAttempt,
+  WatchHandlers,
+} from './api/calls/backend.js'
 export { refusalError } from './api/calls/refusal.js'
 export { prefixRange, restOf, toKeyRange } from './api/calls/selection.js'
 export { SessionStore, type SessionStoreOptions } from './api/calls/session-store.js'

@@ -3,6 +3,7 @@ import {
   type Credentials,
   type DecodedRequest,
   decodeRequest,
+  HistoryResponder,
   type QueryCaller,
   refusalError,
   requestIdOf,
@@ -92,6 +93,7 @@ const isUnproved = (answer: MemberAnswer): boolean =>
 function requestKind(request: MemberRequest): RequestKind {
   if (request.type === 'get') return request.consistency === 'stale' ? 'getStale' : 'get'
   if (request.type === 'status' || request.type === 'admin') return request.type
+  if (request.type === 'history') return 'status'
   if (request.type === 'query') return request.query.type
   const { type } = request.parsed
   return type === 'openSession' || type === 'closeSession' || type === 'keepAlive' ? 'session' : 'write'
@@ -123,6 +125,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   #loggingIn: AbortController | null = null
   /** Whoever is on the other side is not who he was. */
   #dismissed = false
+  #history: HistoryResponder | null = null
   #welcomed = false
   #closed = false
   #ending = false
@@ -260,7 +263,9 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     this.#welcomed = true
     const { maxFrameBytes, maxInFlightPerConnection } = this.#host.limits
     this.#decoder.maxBodyBytes = maxFrameBytes
+    if (this.#handler.history !== undefined) this.#history = new HistoryResponder(this.#handler.history)
     const welcome: Welcome = {
+      ...this.#history?.welcome(protocol),
       ...this.#handler.greeting(),
       protocol,
       maxFrameBytes,
@@ -372,6 +377,8 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   }
 
   #send(response: ServerResponse): void {
+    const change = this.#history?.change() ?? null
+    if (change !== null) writeResponse(this.#writer, change, this.#host.crc32)
     writeResponse(this.#writer, response, this.#host.crc32)
     if (this.#flushScheduled) return
     this.#flushScheduled = true

@@ -1,8 +1,11 @@
-import type { Credentials, DecodedRequest, QueryCaller, ServerResponse, WatchService, Welcome } from '@balsa/kv'
+import type { Credentials, DecodedRequest, HistorySource, QueryCaller, ServerResponse, WatchService, Welcome } from '@balsa/kv'
 
 /** A request that gets exactly one response. */
-export type MemberRequest = Extract<DecodedRequest, { readonly type: 'get' | 'query' | 'write' | 'status' | 'admin' }>
-export type MemberAnswer = Extract<ServerResponse, { readonly type: 'value' | 'answer' | 'result' | 'status' | 'admin' | 'error' }>
+export type MemberRequest = Extract<DecodedRequest, { readonly type: 'get' | 'query' | 'write' | 'status' | 'admin' | 'history' }>
+export type MemberAnswer = Extract<
+  ServerResponse,
+  { readonly type: 'value' | 'answer' | 'result' | 'status' | 'admin' | 'history' | 'error' }
+>
 
 export interface MemberWatches extends WatchService {
   /** Without a leader the member's state grows stale, and its watchers cannot tell. */
@@ -18,6 +21,8 @@ export interface Admission {
 /** Serves the requests of one principal. */
 export interface RequestHandler {
   readonly watching: MemberWatches
+  /** Without it, clients check the history as they do with a 0.1.0 member. */
+  readonly history?: HistorySource | undefined
   greeting(): Pick<Welcome, 'clusterId' | 'memberId' | 'leaderAddress'>
   /** Calls `answer` exactly once, possibly before it returns, and at the latest after the request timeout. */
   handle(request: MemberRequest, answer: (answer: MemberAnswer) => void, caller?: QueryCaller): void

@@ -4,8 +4,10 @@ import {
   type ClientQueryAnswer,
   type Command,
   type CommandResult,
+  containsCheckpoint,
   type Credentials,
   type Guard,
+  type HistorySource,
   keyRefusal,
   MAX_MEMBER_FRAME_BYTES,
   MAX_PAGE_BYTES,
@@ -33,6 +35,7 @@ export interface MemberRequestsOptions {
   /** Without authorization. */
   readonly store: MemberStore
   readonly guard: Guard
+  readonly history?: HistorySource
   readonly authenticator: Authenticator
   readonly admin: Pick<AdminRouter, 'call'>
   readonly redirects: Redirects
@@ -84,6 +87,10 @@ export class MemberRequests implements RequestHandler {
     }
   }
 
+  get history(): HistorySource | undefined {
+    return this.#options.history
+  }
+
   greeting(): ReturnType<RequestHandler['greeting']> {
     const { clusterId, memberId, leaderAddress } = this.#store.status()
     return { clusterId, memberId, leaderAddress }
@@ -123,6 +130,11 @@ export class MemberRequests implements RequestHandler {
         return void this.#write(request, caller).then((result) => answer({ type: 'result', id, result }), fail)
       case 'status':
         return answer({ type: 'status', id, status: this.#store.status() })
+      case 'history': {
+        if (this.history === undefined) return fail(new BalsaError('UNSUPPORTED', 'this member does not offer the history check'))
+        const checked = containsCheckpoint(this.history, request.checkpoint, () => this.watching.barrier(true))
+        return void checked.then((contained) => answer({ type: 'history', id, contained }), fail)
+      }
       case 'admin': {
         const call = { untilMs: this.#deadline(), forward: this.#options.redirects.shouldForward(this.#forwarding, caller) }
         this.#options.admin.call(request.admin, call, this.#principal).then((admin) => answer({ type: 'admin', id, admin }), fail)
