@@ -1,19 +1,19 @@
 // @ts-check
 /** .proto texts in, TypeScript texts out. */
-import { fileDescriptor } from './descriptor.mjs'
-import { allEnums, allMessages, link } from './linker.mjs'
-import { parseProto } from './parser.mjs'
+import { compile } from './compile.mjs'
+import { allEnums, allMessages } from './model.mjs'
+import { readDescriptors } from './read-descriptors.mjs'
 import { outputPath, quote, relativeImport, typescriptOf } from './typescript.mjs'
 
-/** @typedef {import('./parser.mjs').File} File */
+/** @typedef {import('./model.mjs').File} File */
 
 /**
  * @param {ReadonlyMap<string, string>} sources Path as imports name it -> text.
  * @param {string} folder Where they are, for the first line of what is written.
- * @returns {Map<string, string>} Path -> text. Throws ProtoError with file and line.
+ * @returns {Map<string, string>} Path -> text. Errors name file and line.
  */
 export function generate(sources, folder) {
-  const files = link([...sources].map(([path, text]) => parseProto(path, text)))
+  const files = readDescriptors(compile(sources))
   const packages = groupByPackage(files)
   const output = new Map(files.map((file) => [outputPath(file), typescriptOf(file, `${folder}/${file.path}`)]))
   /** @param {string} path @param {string} text */
@@ -53,9 +53,9 @@ function descriptors(files, folder) {
     return [
       '  {',
       `    name: ${quote(file.path)},`,
-      `    imports: [${file.imports.map(({ path }) => quote(path)).join(', ')}],`,
+      `    imports: [${file.imports.map(quote).join(', ')}],`,
       `    symbols: [\n${symbols.map((symbol) => `      ${quote(symbol)},\n`).join('')}    ],`,
-      `    base64: ${quote(fileDescriptor(file).toString('base64'))},`,
+      `    base64: ${quote(Buffer.from(file.descriptor).toString('base64'))},`,
       '  },\n',
     ].join('\n')
   })

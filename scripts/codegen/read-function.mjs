@@ -1,10 +1,10 @@
 // @ts-check
 /** The function that reads a message. One case for each way in which a field may come; what is not known is skipped. */
-import { jsonName } from './parser.mjs'
+import { jsonName } from './model.mjs'
 import { codecOf, quote, tagOf } from './typescript.mjs'
 
-/** @typedef {import('./parser.mjs').Message} Message */
-/** @typedef {import('./parser.mjs').Field} Field */
+/** @typedef {import('./model.mjs').Message} Message */
+/** @typedef {import('./model.mjs').Field} Field */
 /** @typedef {import('./typescript.mjs').Reference} Reference */
 
 /** @param {Message} message @param {Reference} reference */

@@ -1,15 +1,14 @@
 // @ts-check
 /** Plain TypeScript for one .proto file: interfaces, readers, writers, and tables for the JSON mapping and the dispatch of calls. */
-import { allEnums, allMessages } from './linker.mjs'
-import { jsonName } from './parser.mjs'
+import { allEnums, allMessages, jsonName } from './model.mjs'
 import { readFunction } from './read-function.mjs'
 import { writeFunction } from './write-function.mjs'
 
-/** @typedef {import('./parser.mjs').File} File */
-/** @typedef {import('./parser.mjs').Message} Message */
-/** @typedef {import('./parser.mjs').Field} Field */
-/** @typedef {import('./parser.mjs').Enum} Enum */
-/** @typedef {import('./parser.mjs').Service} Service */
+/** @typedef {import('./model.mjs').File} File */
+/** @typedef {import('./model.mjs').Message} Message */
+/** @typedef {import('./model.mjs').Field} Field */
+/** @typedef {import('./model.mjs').Enum} Enum */
+/** @typedef {import('./model.mjs').Service} Service */
 /** @typedef {(target: Message | Enum, name: string) => string} Reference How a name that belongs to the type is written in this file. */
 
 const WIRE_TYPES = { int32: 0, int64: 0, uint32: 0, uint64: 0, bool: 0, enum: 0, string: 2, bytes: 2, message: 2 }

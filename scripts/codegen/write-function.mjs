@@ -1,10 +1,10 @@
 // @ts-check
 /** The function that writes a message, from its last field to its first, because the writer goes from the back to the front. */
-import { jsonName } from './parser.mjs'
+import { jsonName } from './model.mjs'
 import { codecOf, quote, tagOf } from './typescript.mjs'
 
-/** @typedef {import('./parser.mjs').Message} Message */
-/** @typedef {import('./parser.mjs').Field} Field */
+/** @typedef {import('./model.mjs').Message} Message */
+/** @typedef {import('./model.mjs').Field} Field */
 /** @typedef {import('./typescript.mjs').Reference} Reference */
 
 /** @param {Message} message @param {Reference} reference */
