@@ -23,9 +23,11 @@ export class Journal {
   #endpoints
   #prefix
   #thinkMs
+  #connect
 
-  /** @param {{ endpoints: readonly string[], writers: number, prefix?: string, thinkMs?: number }} options */
-  constructor({ endpoints, writers, prefix = 'journal', thinkMs = 0 }) {
+  /** @param {{ endpoints: readonly string[], writers: number, prefix?: string, thinkMs?: number, connect?: typeof connect }} options */
+  constructor({ endpoints, writers, prefix = 'journal', thinkMs = 0, connect: open = connect }) {
+    this.#connect = open
     this.#endpoints = endpoints
     this.#prefix = prefix
     this.#thinkMs = thinkMs
@@ -43,7 +45,7 @@ export class Journal {
 
   /** @param {number} writer */
   async #write(writer) {
-    const store = await connect({ endpoints: this.#endpoints })
+    const store = await this.#connect({ endpoints: this.#endpoints })
     const outcomes = this.outcomes[writer] ?? []
     for (let number = 0; !this.#stop; number++) {
       try {
@@ -89,7 +91,7 @@ export class Journal {
    * disordered: number, foreign: number, problems: string[] }>}
    */
   async verify(endpoints = this.#endpoints) {
-    const store = await connect({ endpoints })
+    const store = await this.#connect({ endpoints })
     const total = {
       acknowledged: 0,
       unknown: 0,
