@@ -13,6 +13,7 @@ import { LocalCluster } from './local-cluster.mjs'
 const SUITES = {
   etcdctl: () => import('./compat/etcdctl.mjs'),
   gateway: () => import('./compat/gateway.mjs'),
+  runtimes: () => import('./compat/runtimes.mjs'),
   etcd3: () => import('./compat/etcd3.mjs'),
   python: () => import('./compat/python.mjs'),
   'balsa-v1': () => import('./compat/balsa-v1.mjs'),
