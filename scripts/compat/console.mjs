@@ -11,7 +11,7 @@ export const prepare = (/** @type {string} */ _directory) => installed('chromium
 
 /** @param {Context} context */
 export async function run({ cluster, checks, directory }) {
-  const browser = await Browser.start(join(directory, 'profile'))
+  const browser = await Browser.start()
   try {
     await looks({ cluster, checks, directory }, browser)
     await changes({ cluster, checks, directory }, browser)
@@ -19,6 +19,7 @@ export async function run({ cluster, checks, directory }) {
     await rightKeys({ cluster, checks, directory }, browser)
     await oddKeys({ cluster, checks, directory }, browser)
     await typedTexts({ cluster, checks, directory }, browser)
+    await linkedKeys({ cluster, checks, directory }, browser)
     await deletions({ cluster, checks, directory }, browser)
     await checks.check('nothing in the page broke its own rules', () => equal(browser.complaints, []))
     await logIn({ cluster, checks, directory }, browser)
@@ -54,6 +55,7 @@ async function looks({ cluster, checks }, browser) {
   await checks.check('metrics move', async () => {
     await browser.click('Metrics')
     await browser.until(`document.querySelector('.chart path').getAttribute('d')?.startsWith('M')`)
+    includes(await browser.page.locator('.chart .axis').first().innerText(), /^(\d\d:\d\d:\d\d\s*){3}$/)
   })
   await checks.check('keys come in pages, folders open, markup stays text', async () => {
     await browser.click('Keys')
@@ -108,6 +110,7 @@ async function watches({ cluster, checks }, browser) {
     await browser.type('Prefix', 'shop/')
     await browser.evaluate(`document.activeElement.form.requestSubmit()`)
     await browser.reads('Watching shop/.')
+    equal(await browser.page.getByRole('columnheader').allInnerTexts(), ['Time', 'Revision', 'Event', 'Key', 'Value'])
   })
   await checks.check('a watch that nobody sees holds no connection, and brings what has happened meanwhile', async () => {
     const hide = (/** @type {boolean} */ isHidden) =>
@@ -150,22 +153,22 @@ async function changes({ cluster, checks, directory }, browser) {
     await call(first, 'kv/put', { key: b('shop/name'), value: b('theirs') })
     await browser.type('Value', 'mine')
     await browser.click('Save')
-    await browser.reads('Somebody else was faster')
+    await browser.reads('Another client modified this key')
     await browser.reads('theirs')
     equal(await valueOf(first, 'shop/name'), 'theirs')
-    await browser.click('Write mine over it')
+    await browser.click('Overwrite')
     await browser.reads('Saved.')
     equal(await valueOf(first, 'shop/name'), 'mine')
   })
   await checks.check('what a key held before can be seen, one change after the other, and brought back', async () => {
-    await browser.click('Earlier value')
+    await browser.click('Previous value')
     await browser.reads('version 2')
-    await browser.click('Earlier value')
+    await browser.click('Previous value')
     await browser.reads('version 1')
-    await browser.click('Copy into the field')
+    await browser.click('Copy to editor')
     equal(await browser.evaluate(`document.querySelector('textarea').value`), 'one')
-    await browser.click('Read again')
-    await browser.click('Drop them')
+    await browser.click('Reload')
+    await browser.click('Discard')
     await browser.until(`document.querySelector('textarea').value === 'mine'`)
   })
   await checks.check('the command lines that it shows do the same', async () => {
@@ -175,14 +178,14 @@ async function changes({ cluster, checks, directory }, browser) {
     equal(await shell(line), 0)
     equal(await valueOf(first, 'shop/name'), `it's "new"`)
     await browser.click('New key')
-    await browser.reads('What you have typed is not saved yet.')
+    await browser.reads('You have unsaved changes.')
     await browser.click('Cancel')
-    await browser.click('Read again')
-    await browser.click('Drop them')
+    await browser.click('Reload')
+    await browser.click('Discard')
     await browser.until(`document.querySelector('.panel .facts').innerText.includes('Version\\n4')`)
     await browser.click('Delete …')
     await browser.reads('Delete shop/name?')
-    equal(await shell(await browser.evaluate(`document.querySelector('dialog .command code').innerText`)), 0)
+    equal(await shell(await browser.page.innerText('dialog .command code')), 0)
     await browser.click('Delete it')
     await browser.reads('It was deleted.')
   })
@@ -202,7 +205,7 @@ async function rightKeys({ cluster, checks }, browser) {
   await checks.check('a new key that exists already is written over where it stands', async () => {
     await saveNew(browser, 'many/000', 'mine')
     await browser.reads('This key exists already')
-    await browser.click('Write mine over it')
+    await browser.click('Overwrite')
     await browser.reads('Saved.')
     equal(await valueOf(first, 'many/000'), 'mine')
   })
@@ -210,7 +213,7 @@ async function rightKeys({ cluster, checks }, browser) {
     await browser.click('many/')
     await browser.evaluate(`globalThis.answering = fetch; globalThis.fetch = () => Promise.reject(new TypeError('gone'))`)
     await browser.click('001')
-    await browser.reads('The member does not answer.')
+    await browser.reads('The member does not respond.')
     equal(await browser.evaluate(`document.querySelector('.panel h2').innerText + document.querySelector('textarea').value`), 'many/001')
     await browser.evaluate('globalThis.fetch = answering')
     await browser.click('Up')
@@ -235,10 +238,10 @@ async function oddKeys({ cluster, checks }, browser) {
       globalThis.fetch = (url, ...more) => /txn/.test(url) ? new Promise((_, reject) => (globalThis.fail = () => reject(new TypeError('gone')))) : answering(url, ...more)`)
     await browser.click('Save')
     await browser.click('2')
-    await browser.click('Drop them')
+    await browser.click('Discard')
     await browser.until(`document.querySelector('.panel .facts') !== null && document.querySelector('textarea').value === 'x'`)
     await browser.evaluate('globalThis.fetch = answering, fail()')
-    await browser.reads('many/001: The member does not answer.')
+    await browser.reads('many/001: The member does not respond.')
   })
   await checks.check('a key of thousands of characters leaves room for its value', async () => {
     const key = `many/00${'long'.repeat(750)}`
@@ -271,7 +274,7 @@ async function typedTexts({ cluster, checks }, browser) {
     await browser.click('Save')
     await browser.type('Value', 'one and two')
     await browser.evaluate('globalThis.fetch = answering, goOn()')
-    await browser.reads('Saved, without what you have typed since.')
+    await browser.reads('Saved; later edits are not saved yet.')
     equal([await browser.evaluate(typed), await valueOf(first, 'many/003')], ['one and two', 'one'])
     await browser.click('Save')
     await browser.reads('Saved.')
@@ -281,7 +284,7 @@ async function typedTexts({ cluster, checks }, browser) {
     await browser.type('Value', 'three')
     await browser.click('Allow changes')
     await browser.click('004')
-    await browser.reads('What you have typed is not saved yet.')
+    await browser.reads('You have unsaved changes.')
     await browser.click('Cancel')
     equal(await browser.evaluate(typed), 'three')
     equal(await browser.evaluate(`dispatchEvent(new Event('beforeunload', { cancelable: true }))`), false)
@@ -289,7 +292,7 @@ async function typedTexts({ cluster, checks }, browser) {
   await browser.click('Allow changes')
   await checks.check('who deletes a key with the keyboard is still where it was', async () => {
     await browser.click('005')
-    await browser.click('Drop them')
+    await browser.click('Discard')
     await browser.until(`${typed} === 'x'`)
     await browser.evaluate(`[...document.querySelectorAll('.panel button')].find((one) => one.innerText === 'Delete …').focus()`)
     await browser.click('Delete …')
@@ -303,11 +306,31 @@ async function typedTexts({ cluster, checks }, browser) {
 }
 
 /** @param {Context} context @param {Browser} browser */
+async function linkedKeys({ cluster, checks }, browser) {
+  const [first = ''] = cluster.endpoints
+  await checks.check('the URL names the selected key, and CRLF text is edited as text', async () => {
+    await call(first, 'kv/put', { key: b('many/007'), value: b('a\r\nb') })
+    await browser.click('many/')
+    await browser.click('007')
+    await browser.until(`location.hash === '#keys/many/?key=many/007'`)
+    const other = await browser.page.context().newPage()
+    await other.goto(browser.page.url())
+    await other.getByText('Create revision').waitFor()
+    equal(await other.getByLabel('Value').inputValue(), 'a\nb')
+    await other.close()
+    await browser.type('Value', 'a\nb\nc')
+    await browser.click('Save')
+    await browser.reads('Saved.')
+    equal(await valueOf(first, 'many/007'), 'a\r\nb\r\nc')
+  })
+}
+
+/** @param {Context} context @param {Browser} browser */
 async function leases({ cluster, checks }, browser) {
   const [first = ''] = cluster.endpoints
   await checks.check('leases with what they hold come and go; one is revoked, its keys end with it', async () => {
     await browser.click('Leases')
-    await browser.reads('There are none.')
+    await browser.reads('No leases.')
     const { ID } = await call(first, 'lease/grant', { TTL: 600 })
     await call(first, 'kv/put', { key: b('locks/shop'), value: b('n1'), lease: ID })
     await browser.reads('1 lease.')
@@ -316,7 +339,7 @@ async function leases({ cluster, checks }, browser) {
     await browser.reads('Its 1 key is deleted at once.')
     includes(String(await browser.evaluate(`document.querySelector('dialog .command code').innerText`)), 'lease revoke')
     await browser.click('Revoke it')
-    await browser.reads('There are none.')
+    await browser.reads('No leases.')
     equal(await valueOf(first, 'locks/shop'), '')
   })
   await checks.check('leases that have ended leave nothing in the page, however long it is open', async () => {
@@ -324,8 +347,8 @@ async function leases({ cluster, checks }, browser) {
     await browser.reads('1 lease.')
     await browser.evaluate(`globalThis.row = new WeakRef(document.querySelector('.leases tbody tr')), undefined`)
     await call(first, 'lease/revoke', { ID })
-    await browser.reads('There are none.')
-    await browser.send('HeapProfiler.collectGarbage')
+    await browser.reads('No leases.')
+    await browser.page.requestGC()
     await browser.until('row.deref() === undefined')
   })
   await browser.click('Keys')
@@ -360,7 +383,7 @@ async function deletions({ cluster, checks }, browser) {
     await browser.click('Delete all of these …')
     await browser.type('Type 2', '2')
     await browser.click('Delete them')
-    await browser.reads('The member does not answer. No keys below lost/.')
+    await browser.reads('The member does not respond. No keys below lost/.')
     await browser.evaluate('globalThis.fetch = answering, undefined')
   })
   await checks.check('what is deleted is what the question named, also after Back behind it', async () => {
@@ -385,7 +408,7 @@ async function deletions({ cluster, checks }, browser) {
     await put('b')
     await browser.click('Delete …')
     await browser.click('Delete it')
-    await browser.click('Write mine over it')
+    await browser.click('Overwrite')
     await browser.until(`!document.body.innerText.includes('Nothing was written.')`)
     equal((await valueOf(first, 'lost/stays')) === 'b'.repeat(300_000), true)
     await call(first, 'kv/deleterange', { key: b('lost/stays') })
@@ -414,7 +437,7 @@ async function logIn({ cluster, checks }, browser) {
   await checks.check('a cluster that asks for names gets one, and the page keeps nothing', async () => {
     await browser.open('about:blank')
     await browser.open(`http://${first}/console#keys`)
-    await browser.reads('The member says: log in first.')
+    await browser.reads('Authentication required: log in first.')
     await browser.type('Name', 'root')
     await browser.type('Password', 'wrong')
     await browser.click('Log in')
@@ -431,7 +454,7 @@ async function logIn({ cluster, checks }, browser) {
     await browser.reads('Watching every key.')
     const login = { name: 'root', password: 'secret' }
     await call(first, 'auth/enable', {}, (await call(first, 'auth/authenticate', login)).token)
-    await browser.reads('The member says: invalid auth token.')
+    await browser.reads('Authentication required: invalid auth token.')
     await call(first, 'kv/put', { key: b('meanwhile'), value: b('x') }, (await call(first, 'auth/authenticate', login)).token)
     await browser.type('Name', 'root')
     await browser.type('Password', 'secret')
@@ -442,7 +465,7 @@ async function logIn({ cluster, checks }, browser) {
     await browser.click('Keys')
     await browser.reads('2 keys in the store.')
     await browser.click('Log out root')
-    await browser.reads('The member says: log in first.')
+    await browser.reads('Authentication required: log in first.')
     equal(await browser.evaluate(`document.querySelector('main').textContent.includes('meanwhile')`), false)
   })
 }
@@ -456,10 +479,10 @@ async function failures({ cluster, checks }, browser) {
     for (const [at, member] of others.entries()) {
       await cluster.kill(member)
       await browser.reads(
-        at === 0 ? `${member.name} is missing. The cluster serves, but cannot lose another member.` : 'No leader is known',
+        at === 0 ? `${member.name} is missing. The cluster is available, but cannot lose another member.` : 'No leader is known',
       )
     }
     await cluster.kill(asked)
-    await browser.reads('The member does not answer. What is below is what it said last.')
+    await browser.reads('The member does not respond. Showing the last known status.')
   })
 }

@@ -4,7 +4,7 @@ import { addressOf, readAddress } from './address.js'
 describe('the address of the page', () => {
   it('leads back to what it was made of', () => {
     for (const place of ['', 'config/', '/', '//a', '50 %/#?&', 'straße/größe', '\\x00\\xff', "it's <b>"])
-      expect(readAddress(addressOf('keys', place))).toEqual({ screen: 'keys', place })
+      for (const key of ['', `${place}?key=a`]) expect(readAddress(addressOf('keys', place, key))).toEqual({ screen: 'keys', place, key })
   })
 
   it('can be read by a person', () => {
@@ -13,7 +13,7 @@ describe('the address of the page', () => {
   })
 
   it('is the beginning when it makes no sense', () => {
-    expect(readAddress('')).toEqual({ screen: '', place: '' })
-    expect(readAddress('#keys/%E0%A4%A')).toEqual({ screen: 'keys', place: '' })
+    expect(readAddress('')).toEqual({ screen: '', place: '', key: '' })
+    expect(readAddress('#keys/%E0%A4%A')).toEqual({ screen: 'keys', place: '', key: '' })
   })
 })

@@ -1,15 +1,17 @@
-/** Where somebody is, behind the # of the page's address: the browser's Back goes one folder back, and a reload stays where it is. */
+/** The URL fragment, `#screen/place?key=KEY`: Back leaves a folder, and a reload or a shared link opens the same folder and key. */
 
-/** `place`: what of the screen is shown; empty = what it begins with. */
-export const addressOf = (screen: string, place: string): string =>
-  place === '' ? `#${screen}` : `#${screen}/${encodeURIComponent(place).replaceAll('%2F', '/')}`
+const encode = (text: string): string => encodeURIComponent(text).replaceAll('%2F', '/')
 
-export function readAddress(hash: string): { readonly screen: string; readonly place: string } {
-  const [, screen = '', place = ''] = /^#([^/]*)\/?(.*)$/.exec(hash) ?? []
+/** An empty `place` is the screen's start; an empty `key` selects none. */
+export const addressOf = (screen: string, place: string, key = ''): string =>
+  `#${screen}${place === '' ? '' : `/${encode(place)}`}${key === '' ? '' : `?key=${encode(key)}`}`
+
+export function readAddress(hash: string): { readonly screen: string; readonly place: string; readonly key: string } {
+  const [, screen = '', place = '', key = ''] = /^#([^/?]*)\/?(.*?)(?:\?key=(.*))?$/.exec(hash) ?? []
   try {
-    return { screen, place: decodeURIComponent(place) }
+    return { screen, place: decodeURIComponent(place), key: decodeURIComponent(key) }
   } catch {
     // Cut short, or written by hand.
-    return { screen, place: '' }
+    return { screen, place: '', key: '' }
   }
 }

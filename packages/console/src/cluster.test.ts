@@ -26,14 +26,14 @@ const report = (members: readonly MemberReport[], more: Partial<ClusterReport> =
 describe('the margin of the quorum', () => {
   it.each([
     ['good', 'All 3 voting members are up. The cluster can lose 1 more member.', [member('a'), member('b'), member('c')]],
-    ['warn', 'n-c is missing. The cluster serves, but cannot lose another member.', [member('a'), member('b'), gone('c')]],
-    ['warn', 'n-e is missing. The cluster serves and can lose 1 more member.', [...'abcd'].map((id) => member(id)).concat(gone('e'))],
+    ['warn', 'n-c is missing. The cluster is available, but cannot lose another member.', [member('a'), member('b'), gone('c')]],
+    ['warn', 'n-e is missing. The cluster is available and can lose 1 more member.', [...'abcd'].map((id) => member(id)).concat(gone('e'))],
     [
       'good',
       'All 3 voting members are up. The cluster can lose 1 more member.',
       [...'abc'].map((id) => member(id)).concat(member('l', { kind: 'learner' })),
     ],
-    ['warn', 'A single member: when it stops, everything stops.', [member('a')]],
+    ['warn', 'A single member: the cluster tolerates no failure.', [member('a')]],
   ] as const)('%s: %s', (level, text, members) => expect(quorumVerdict(report(members))).toEqual({ level, text }))
 
   it('says why nobody leads', () => {
@@ -60,10 +60,10 @@ describe('a member', () => {
     ].map((one) => healthOf(one, report([one])))
     expect(texts.map(({ level, text }) => `${level} ${text}`)).toEqual([
       'good healthy',
-      'bad does not answer: refused; last heard 9 s ago',
-      'warn does not answer: no answer; the leader hears it',
-      'bad not heard by the leader for 4 s',
-      'warn receives the whole state',
+      'bad does not respond: refused; last contact 9 s ago',
+      'warn does not respond: no answer; the leader can reach it',
+      'bad no contact with the leader for 4 s',
+      'warn receiving a snapshot',
       'warn joining',
       'bad knows no leader',
     ])
@@ -72,7 +72,7 @@ describe('a member', () => {
 
   it('has a role that hides nothing', () => {
     const kinds = [member('a'), member('b'), member('b', { kind: 'learner' }), gone('b'), member('b', { status: words('preCandidate', 1) })]
-    expect(kinds.map(roleOf)).toEqual(['leader', 'follower', 'learner', 'voter', 'asks for votes'])
+    expect(kinds.map(roleOf)).toEqual(['leader', 'follower', 'learner', 'voter', 'pre-candidate'])
   })
 })
 
@@ -95,7 +95,7 @@ it('alarms say what follows from them', () => {
   ] as const
   const texts = alarmTexts(report([], { alarms, divergence: 'the state differs' }))
   expect(texts).toHaveLength(3)
-  expect(texts[1]).toMatch(/\(n2\)\. Cleared with: balsactl/)
+  expect(texts[1]).toMatch(/\(n2\)\. To clear it: balsactl/)
   expect(summaryOf({ level: 'good', text: 'Fine.' }, texts)).toBe('Fine. 3 alarms.')
   expect(summaryOf({ level: 'good', text: 'Fine.' }, [])).toBe('Fine.')
 })

@@ -10,7 +10,7 @@ export interface Verdict {
   readonly text: string
 }
 
-const ROLES = { leader: 'leader', follower: 'follower', candidate: 'candidate', preCandidate: 'asks for votes' } as const
+const ROLES = { leader: 'leader', follower: 'follower', candidate: 'candidate', preCandidate: 'pre-candidate' } as const
 
 /** What does not vote, or holds no data, is called so: follower would hide it. */
 export function roleOf({ kind, status }: MemberReport): string {
@@ -31,35 +31,35 @@ export function quorumVerdict(report: ClusterReport): Verdict {
   const spare = voters.length - down.length - needed
   const whoIsDown = down.length === 0 ? '' : `${listed(down.map(({ name }) => name))} ${down.length === 1 ? 'is' : 'are'} missing. `
   if (report.leaderId === null || spare < 0) {
-    const why = spare < 0 ? `${needed} of ${voters.length} voting members are needed.` : 'An election is under way.'
+    const why = spare < 0 ? `${needed} of ${voters.length} voting members are needed.` : 'An election is in progress.'
     return { level: 'bad', text: `${whoIsDown}No leader is known: writes and linearizable reads wait or are refused. ${why}` }
   }
-  if (voters.length === 1) return { level: 'warn', text: 'A single member: when it stops, everything stops.' }
-  if (spare === 0) return { level: 'warn', text: `${whoIsDown}The cluster serves, but cannot lose another member.` }
+  if (voters.length === 1) return { level: 'warn', text: 'A single member: the cluster tolerates no failure.' }
+  if (spare === 0) return { level: 'warn', text: `${whoIsDown}The cluster is available, but cannot lose another member.` }
   const margin = `can lose ${formatCount(spare)} more ${spare === 1 ? 'member' : 'members'}`
-  if (down.length > 0) return { level: 'warn', text: `${whoIsDown}The cluster serves and ${margin}.` }
+  if (down.length > 0) return { level: 'warn', text: `${whoIsDown}The cluster is available and ${margin}.` }
   return { level: 'good', text: `All ${voters.length} voting members are up. The cluster ${margin}.` }
 }
 
 const SENDING = {
   self: '',
   replicate: '',
-  probe: 'the leader looks for where the logs agree',
-  snapshot: 'receives the whole state',
+  probe: 'the leader is probing its log',
+  snapshot: 'receiving a snapshot',
 } as const
 
 export function healthOf(member: MemberReport, report: ClusterReport): Verdict {
   const { status, error, toLeader, id } = member
   if (status === null) {
-    const text = `does not answer: ${error ?? 'no reason'}`
+    const text = `does not respond: ${error ?? 'no reason'}`
     if (toLeader === null) return { level: 'bad', text }
-    if (toLeader.healthy) return { level: 'warn', text: `${text}; the leader hears it` }
-    return { level: 'bad', text: `${text}; last heard ${formatDuration(toLeader.heardMsAgo / 1000)} ago` }
+    if (toLeader.healthy) return { level: 'warn', text: `${text}; the leader can reach it` }
+    return { level: 'bad', text: `${text}; last contact ${formatDuration(toLeader.heardMsAgo / 1000)} ago` }
   }
   if (id === report.askedId && !report.ready) return { level: 'bad', text: `not ready: ${report.reason}` }
   if (status.leaderId === null) return { level: 'bad', text: 'knows no leader' }
   if (toLeader !== null && !toLeader.healthy)
-    return { level: 'bad', text: `not heard by the leader for ${formatDuration(toLeader.heardMsAgo / 1000)}` }
+    return { level: 'bad', text: `no contact with the leader for ${formatDuration(toLeader.heardMsAgo / 1000)}` }
   const sending = toLeader === null ? '' : SENDING[toLeader.sending]
   if (sending !== '') return { level: 'warn', text: sending }
   if (toLeader !== null && toLeader.stage !== 'settled') return { level: 'warn', text: toLeader.stage }
@@ -93,17 +93,17 @@ export function logScale({ members }: ClusterReport): LogScale {
 export const placeOn = ({ from, to }: LogScale, index: number): number => Math.min(100, Math.max(0, (100 * (index - from)) / (to - from)))
 
 const KINDS = {
-  full: 'The quota of the store is used up: writes that add are refused',
-  noSpace: 'NOSPACE was raised by hand: writes that add are refused',
-  corrupt: 'The state is, or may be, not what it should be',
+  full: 'The storage quota is exceeded: writes that add data are refused',
+  noSpace: 'An operator raised NOSPACE: writes that add data are refused',
+  corrupt: 'The data may be corrupt',
 } as const
 
 export function alarmTexts({ alarms, divergence }: ClusterReport): readonly string[] {
   const texts = alarms.map(({ kind, member, byHand }) => {
     const where = kind === 'full' || member === '' ? '' : ` (${member})`
-    return `${KINDS[kind]}${where}.${byHand ? ' Cleared with: balsactl alarm disarm' : ''}`
+    return `${KINDS[kind]}${where}.${byHand ? ' To clear it: balsactl alarm disarm' : ''}`
   })
-  return divergence === null ? texts : [...texts, `This member says: ${divergence}.`]
+  return divergence === null ? texts : [...texts, `This member reports: ${divergence}.`]
 }
 
 export const summaryOf = (verdict: Verdict, alarms: readonly string[]): string =>

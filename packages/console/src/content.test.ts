@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fromText } from './bytes.js'
-import { bestFormat, headOf, preview, read, write } from './content.js'
+import { bestFormat, headOf, isCrlfText, preview, read, write } from './content.js'
 
 describe('the content of a key', () => {
   it('is what it was when nobody has changed it', () => {
@@ -9,19 +9,25 @@ describe('the content of a key', () => {
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), fc.string({ unit: 'binary' }).map(fromText)), (value) => {
         for (const format of ['text', 'hex'] as const) {
           const written = write(value, format)
-          if (written !== null) expect(read(written, format)).toEqual(value)
+          if (written !== null) expect(read(written, format, value, isCrlfText(value))).toEqual(value)
         }
       }),
     )
   })
 
   it('is no text when a field for text would change it', () => {
-    expect([write(fromText('a\r\nb'), 'text'), write(Uint8Array.of(255), 'text'), write(fromText('a\n\tb'), 'text')]).toEqual([
+    expect([write(fromText('a\r\nb\nc'), 'text'), write(Uint8Array.of(255), 'text'), write(fromText('a\n\tb'), 'text')]).toEqual([
       null,
       null,
       'a\n\tb',
     ])
     expect(write(new Uint8Array(17), 'hex')).toBe(`${'00 '.repeat(16).trim()}\n00`)
+  })
+
+  it('is text with CRLF line endings, and keeps them when it is edited', () => {
+    const value = fromText('a\r\nb\r\n')
+    expect([bestFormat(value), bestFormat(headOf(value, 5)), write(value, 'text')]).toEqual(['text', 'text', 'a\nb\n'])
+    expect(read('a\nb\nc\n', 'text', value, isCrlfText(value))).toEqual(fromText('a\r\nb\r\nc\r\n'))
   })
 
   it('opens in the form that tells most', () => {
@@ -40,7 +46,10 @@ describe('the content of a key', () => {
   })
 
   it('is refused when it is not what it is said to be', () => {
-    expect([read('{', 'json'), read('0', 'hex')]).toEqual([expect.stringMatching(/no JSON/), expect.stringMatching(/not hexadecimal/)])
+    expect([read('{', 'json'), read('0', 'hex')]).toEqual([
+      expect.stringMatching(/not valid JSON/),
+      expect.stringMatching(/not hexadecimal/),
+    ])
   })
 
   it('stays on one line when it was on one', () => {

@@ -11,10 +11,17 @@ const UNFIT = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/
 /** Fits into the field beside a list, too. */
 const HEX_LINE = 16
 
+/** Every line ends with CRLF. A text field holds LF only, so `write` converts such text and `read` converts it back. */
+export function isCrlfText(value: Uint8Array): boolean {
+  const text = toText(value) ?? ''
+  return text.includes('\r\n') && !/(?<!\r)\n/.test(text)
+}
+
 /** Null when the value has no such form. */
 export function write(value: Uint8Array, format: Format): string | null {
   if (format === 'hex') return (toHex(value).match(new RegExp(`.{1,${2 * HEX_LINE}}`, 'g')) ?? []).map(inPairs).join('\n')
-  const text = toText(value)
+  const raw = toText(value)
+  const text = raw !== null && isCrlfText(value) ? raw.replaceAll('\r\n', '\n') : raw
   if (text === null || UNFIT.test(text)) return null
   return format === 'json' ? indentJson(text) : text
 }
@@ -22,14 +29,16 @@ export function write(value: Uint8Array, format: Format): string | null {
 const inPairs = (line: string): string => line.replace(/..(?=.)/g, '$& ')
 
 const NEW_LINE = 0x0a
+const CARRIAGE_RETURN = 0x0d
 
 /**
  * The bytes that were written so, or what is wrong with the text. JSON stays on one line when `before` was: it was only shown on several.
  */
-export function read(text: string, format: Format, before: Uint8Array | null = null): Uint8Array | string {
+export function read(text: string, format: Format, before: Uint8Array | null = null, crlf = false): Uint8Array | string {
   if (format === 'hex') return fromHex(text) ?? 'This is not hexadecimal: two digits for each byte are needed.'
-  if (format === 'json' && indentJson(text) === null) return 'This is no JSON. Switch to Text to store it all the same.'
-  return fromText(format === 'json' && before !== null && !before.includes(NEW_LINE) ? compactJson(text) : text)
+  if (format === 'json' && indentJson(text) === null) return 'This is not valid JSON. Switch to Text to store it anyway.'
+  if (format === 'json' && before !== null && !before.includes(NEW_LINE)) return fromText(compactJson(text))
+  return fromText(crlf ? text.replaceAll('\n', '\r\n') : text)
 }
 
 /** The one that tells most. */
@@ -42,6 +51,7 @@ export function bestFormat(value: Uint8Array): Format {
 /** The first bytes of a long value, without a character that is cut at the end: half of one would make bytes of a text. */
 export function headOf(value: Uint8Array, bytes: number): Uint8Array {
   if (value.length <= bytes) return value
+  if (value[bytes - 1] === CARRIAGE_RETURN) return value.subarray(0, bytes - 1)
   let end = bytes
   while (end > bytes - MAX_CHARACTER_BYTES && isInside(value[end])) end--
   return value.subarray(0, isInside(value[end]) ? bytes : end)

@@ -4,9 +4,9 @@ import { compactJson, formatBytes, formatCount, formatDuration, formatFigure, in
 
 describe('what a member says', () => {
   it('ends before something else begins', () => {
-    expect(['mvcc: database space exceeded', 'It does not answer.'].map(sentence)).toEqual([
+    expect(['mvcc: database space exceeded', 'It does not respond.'].map(sentence)).toEqual([
       'mvcc: database space exceeded.',
-      'It does not answer.',
+      'It does not respond.',
     ])
   })
 })

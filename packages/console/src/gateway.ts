@@ -26,7 +26,7 @@ export class Refused extends Error {
 export class Unreachable extends Error {
   constructor(cause: unknown) {
     const slow = cause instanceof Error && cause.name === 'TimeoutError'
-    super(slow ? 'The member did not answer in time.' : 'The member does not answer.', { cause })
+    super(slow ? 'The member did not respond in time.' : 'The member does not respond.', { cause })
     this.name = 'Unreachable'
   }
 }
@@ -74,7 +74,7 @@ export class Gateway {
   async logIn(name: string, password: string): Promise<void> {
     this.#token = null
     const { token } = await this.call<{ token?: string }>('v3/auth/authenticate', { name, password })
-    if (token === undefined) throw new Refused(0, 'The member gave no token.')
+    if (token === undefined) throw new Refused(0, 'Login failed: the response has no token.')
     this.#token = token
   }
 
@@ -91,7 +91,7 @@ export class Gateway {
     const response = await fetch(this.#base + path, { ...init, redirect: 'error' }).catch(unreachable)
     if (response.ok) return response
     const text = await response.text().catch(unreachable)
-    throw new Refused(response.status, reasonIn(text) || `The member answered with ${response.status}.`)
+    throw new Refused(response.status, reasonIn(text) || `The member responded with HTTP ${response.status}.`)
   }
 }
 

@@ -84,7 +84,7 @@ describe('a stream that breaks', () => {
     expect(gapLine(1000, 1049, 5)).toMatchObject({
       type: 'gap',
       revision: 1049,
-      value: expect.stringContaining('from revision 1,000 on was forgotten'),
+      value: expect.stringContaining('from revision 1,000 on were compacted'),
     })
   })
 

@@ -112,7 +112,7 @@ export const lineOf = ({ type, entry }: Happening, atMs: number): Line => ({
 
 /** Stands where events are missing: an interruption was longer than the history. */
 export const gapLine = (from: number, to: number, atMs: number): Line => {
-  const value = `What happened from revision ${formatCount(from)} on was forgotten before this page could read it.`
+  const value = `Events from revision ${formatCount(from)} on were compacted before this page could read them.`
   return { atMs, type: 'gap', revision: to, key: '', value }
 }
 

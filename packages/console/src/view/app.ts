@@ -113,7 +113,7 @@ function start(): void {
   const main = h('main')
   const links = NAMES.map((name) => h('a', { href: `#${name}` }, SCREENS[name].title))
   const show = (): void => {
-    const { screen: named, place } = readAddress(location.hash)
+    const { screen: named, place, key } = readAddress(location.hash)
     const wanted = NAMES.find((name) => name === named) ?? 'cluster'
     const screen = made.get(wanted) ?? SCREENS[wanted].make(context)
     // Kept when another one comes to the front: a watch goes on, a half-written value stays.
@@ -125,9 +125,9 @@ function start(): void {
       if (link === undefined) return
       setAttribute(link, 'aria-current', name === wanted ? 'page' : false)
       // Whoever comes back to a screen finds it as it was.
-      if (name === wanted) link.href = addressOf(wanted, place)
+      if (name === wanted) link.href = addressOf(wanted, place, key)
     })
-    screen.show?.(place)
+    screen.show?.(place, key)
   }
   document.body.append(header(context, user, links), main)
   addEventListener('hashchange', show)

@@ -31,6 +31,7 @@ export class Chart {
   readonly #picture: SVGSVGElement
   readonly #top = h('span', { class: 'top' })
   readonly #when = h('span', { class: 'when' })
+  readonly #axis = h('div', { class: 'axis' })
   readonly #nothing: HTMLElement
   #samples: readonly Sample[] = []
   #fromMs = 0
@@ -56,6 +57,7 @@ export class Chart {
       h('p', { class: 'note' }, about),
       h('p', { class: 'legend' }, ...legend, this.#when),
       plot,
+      this.#axis,
     )
     plot.addEventListener('pointermove', (event) => {
       const { left, width } = plot.getBoundingClientRect()
@@ -84,6 +86,7 @@ export class Chart {
     this.#marks.replaceChildren(
       ...inside.map(({ atMs, text }) => svg('line', { x1: xOf(frame, atMs), x2: xOf(frame, atMs), y2: HEIGHT }, svg('title', {}, text))),
     )
+    this.#axis.replaceChildren(...[fromMs, (fromMs + toMs) / 2, toMs].map((atMs) => h('time', {}, timeOf(atMs))))
     setText(this.#top, format(top))
     this.#nothing.hidden = lines.some(({ figure }) => this.#samples.some((sample) => sample.values[figure] !== null))
     this.#tell()

@@ -25,10 +25,7 @@ export function clusterScreen({ seen, commands }: Context): Screen {
     setAttribute(members, 'class', trouble === null ? 'members' : 'members stale')
     if (report === null || trouble !== null) {
       setAttribute(verdict, 'data-level', trouble === null ? 'none' : 'bad')
-      setText(
-        verdict,
-        trouble === null ? 'Asking the members …' : `${trouble}${report === null ? '' : ' What is below is what it said last.'}`,
-      )
+      setText(verdict, trouble === null ? 'Loading …' : `${trouble}${report === null ? '' : ' Showing the last known status.'}`)
       if (report === null) return
     } else {
       const now = quorumVerdict(report)
@@ -53,7 +50,7 @@ export function clusterScreen({ seen, commands }: Context): Screen {
     if (held.textContent !== own.textContent) own.replaceChildren(held)
   }
   seen.watch(show)
-  const same = h('section', {}, h('h2', {}, 'The same on a command line'), commandLine(commands.status()), commandLine(commands.alarms()))
+  const same = h('section', {}, h('h2', {}, 'Equivalent commands'), commandLine(commands.status()), commandLine(commands.alarms()))
   return { element: h('div', {}, h('h1', {}, 'Cluster'), verdict, alarms, members, legend, own, same) }
 }
 

@@ -28,5 +28,5 @@ export interface Context {
 export interface Screen {
   readonly element: HTMLElement
   /** Called each time when it comes to the front, or its place in the address changes. */
-  show?(place: string): void
+  show?(place: string, key: string): void
 }

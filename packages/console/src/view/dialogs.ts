@@ -27,7 +27,7 @@ export function confirm({ title, text, act, typed, more }: Question): Promise<bo
   const yes = h('button', { type: 'submit', class: 'danger', disabled: typed !== undefined }, act)
   const no = h('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel')
   const field = h('input', { autocomplete: 'off', spellcheck: 'false', oninput: () => (yes.disabled = field.value.trim() !== typed) })
-  const asked = typed === undefined ? [] : [h('label', {}, `Type ${typed} to go on`, field)]
+  const asked = typed === undefined ? [] : [h('label', {}, `Type ${typed} to confirm`, field)]
   const form = h('form', {}, h('p', {}, text), ...asked, ...(more === undefined ? [] : [more]), h('div', { class: 'row end' }, no, yes))
   const dialog = open(title, form)
   if (typed === undefined) no.focus()
@@ -55,7 +55,7 @@ export function askLogIn(gateway: Gateway, reason: string, done: (name: string) 
   const form = h(
     'form',
     {},
-    h('p', {}, `The member says: ${reason}. Name and password go to this member only, and are forgotten with this page.`),
+    h('p', {}, `Authentication required: ${reason}. Credentials are sent to this member only and are not stored.`),
     h('label', {}, 'Name', name),
     h('label', {}, 'Password', password),
     trouble,

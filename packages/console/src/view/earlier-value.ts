@@ -9,7 +9,7 @@ const MAX_SHOWN_BYTES = 256 * 1024
 
 export class EarlierValue {
   readonly element = h('div', { class: 'earlier' })
-  readonly button = button('Earlier value', () => this.#goBack())
+  readonly button = button('Previous value', () => this.#goBack())
   readonly #context: Context
   readonly #take: HTMLButtonElement
   /** The one that is shown, at first the newest; null = there is nothing to go back from. */
@@ -18,7 +18,7 @@ export class EarlierValue {
   /** `take` gets the value that somebody wants back in the field. */
   constructor(context: Context, take: (value: Uint8Array) => void) {
     this.#context = context
-    this.#take = button('Copy into the field', () => {
+    this.#take = button('Copy to editor', () => {
       if (this.#entry !== null) take(this.#entry.value)
     })
     context.mayChange.watch((may) => (this.#take.hidden = !may))
@@ -43,7 +43,7 @@ export class EarlierValue {
     // Another key was opened meanwhile, or this one read again.
     if (newer !== this.#entry || found === null) return
     if (typeof found === 'string') {
-      this.element.replaceChildren(h('p', { class: 'note', role: 'status' }, `What was before revision ${newer.modRevision}: ${found}`))
+      this.element.replaceChildren(h('p', { class: 'note', role: 'status' }, `Value before revision ${newer.modRevision}: ${found}`))
       return
     }
     this.#reach(found)

@@ -1,7 +1,7 @@
 /** One key: its value, what is known of it, and changes that lose nothing of others. */
 import { bytesEqual } from '@balsa/kv'
 import { parseKey, showKey } from '../bytes.js'
-import { bestFormat, type Format, FORMATS, headOf, read, write } from '../content.js'
+import { bestFormat, type Format, FORMATS, headOf, isCrlfText, read, write } from '../content.js'
 import { formatBytes, formatCount, sentence } from '../format.js'
 import { Refused } from '../gateway.js'
 import { type Change, deleteIfUnchanged, type Entry, putIfUnchanged, readEntry } from '../keys.js'
@@ -14,12 +14,14 @@ export interface EntryPanelHandlers {
   /** The list may be another one now. */
   onChanged(): void
   onClosed(): void
+  /** The panel shows this key; null = a new one that is not saved yet. */
+  onShown(key: Uint8Array | null): void
 }
 
 const LABELS: Readonly<Record<Format, string>> = { text: 'Text', json: 'JSON', hex: 'Hex' }
 const NO_FORM: Readonly<Record<Format, string>> = {
-  text: 'Some of these bytes are no text that a field could hold.',
-  json: 'This is no JSON.',
+  text: 'The value has binary data, control characters or mixed line endings. Edit it as Hex.',
+  json: 'This is not valid JSON.',
   hex: '',
 }
 /** A field with more text than this is slow to work with. */
@@ -39,7 +41,7 @@ export class EntryPanel {
   readonly #status = h('p', { class: 'note', role: 'status' })
   readonly #save = button('Save', () => this.#store(), { class: 'main' })
   readonly #delete = button('Delete …', () => this.#remove(), { class: 'danger' })
-  readonly #reload = button('Read again', async () => {
+  readonly #reload = button('Reload', async () => {
     if (await this.mayLeave()) await this.#read()
   })
   readonly #conflict = h('div')
@@ -52,6 +54,7 @@ export class EntryPanel {
   #entry: Entry | null = null
   #format: Format = 'text'
   #isNew = false
+  #isCrlf = false
   /** What stood in the field before anybody typed. */
   #untouched = ''
 
@@ -86,6 +89,10 @@ export class EntryPanel {
     )
     this.element = h('section', { class: 'panel', 'aria-label': 'One key' }, back, this.#hint, this.#body)
     context.mayChange.watch(() => this.#allow())
+    // A link may have opened a key before the user logged in.
+    context.login.watch(() => {
+      if (!this.#body.hidden && !this.#isNew && this.#entry === null) void this.#read()
+    })
     // The browser asks, in words of its own.
     addEventListener('beforeunload', (event) => {
       if (this.#isTouched) event.preventDefault()
@@ -99,8 +106,8 @@ export class EntryPanel {
 
   async mayLeave(): Promise<boolean> {
     if (!this.#isTouched) return true
-    const text = 'What you have typed is not saved yet.'
-    return confirm({ title: 'Drop your changes?', text, act: 'Drop them' })
+    const text = 'You have unsaved changes.'
+    return confirm({ title: 'Discard your changes?', text, act: 'Discard' })
   }
 
   open(key: Uint8Array): void {
@@ -124,6 +131,7 @@ export class EntryPanel {
   #begin(key: Uint8Array, isNew: boolean): void {
     this.#key = key
     this.#isNew = isNew
+    this.#handlers.onShown(isNew ? null : key)
     this.#hint.hidden = true
     this.#body.hidden = false
     this.#keyLabel.hidden = !isNew
@@ -161,6 +169,7 @@ export class EntryPanel {
   }
 
   #fill(value: Uint8Array): void {
+    this.#isCrlf = isCrlfText(value)
     this.#text.value = write(value, this.#format) ?? ''
     FORMATS.forEach((format, at) => {
       const radio = this.#formats[at]
@@ -191,7 +200,7 @@ export class EntryPanel {
 
   /** What stands in the field, as bytes; or what is wrong with it. */
   #typed(): Uint8Array | string {
-    return read(this.#text.value, this.#format, this.#entry?.value ?? null)
+    return read(this.#text.value, this.#format, this.#entry?.value ?? null, this.#isCrlf)
   }
 
   /** The same bytes in another form. What cannot be read stays as it is. */
@@ -238,7 +247,7 @@ export class EntryPanel {
       this.#untouched = write(value, this.#format) ?? ''
       this.#allow()
       this.#tellCommand()
-      setText(this.#status, 'Saved, without what you have typed since.')
+      setText(this.#status, 'Saved; later edits are not saved yet.')
     })
   }
 
@@ -268,10 +277,10 @@ export class EntryPanel {
         if (isShown) done(result.now)
         this.#handlers.onChanged()
       } else if (isShown) this.#tellConflict(key, result.now)
-      else tell('Nothing was changed, because somebody else was faster.')
+      else tell('Nothing was changed, because another client modified the key.')
     } catch (error) {
       const isCertain = error instanceof Refused && error.isCertain
-      const then = isCertain ? 'Nothing was changed.' : 'It may have happened all the same: read the key again before you go on.'
+      const then = isCertain ? 'Nothing was changed.' : 'The change may have been applied: reload the key to check.'
       tell(`${sentence(this.#context.explain(error))} ${then}`)
     }
   }
@@ -284,9 +293,9 @@ export class EntryPanel {
       now === null
         ? 'It was deleted.'
         : (write(now.value.subarray(0, MAX_EDITED_BYTES), this.#format) ?? write(now.value.subarray(0, MAX_EDITED_BYTES), 'hex') ?? '')
-    const take = button('Take what is there', () => (now === null ? this.#show(null) : this.#takeOver(now)))
-    const keep = button('Write mine over it', () => this.#store(key, now))
-    const title = this.#isNew ? 'This key exists already' : 'Somebody else was faster'
+    const take = button('Use current value', () => (now === null ? this.#show(null) : this.#takeOver(now)))
+    const keep = button('Overwrite', () => this.#store(key, now))
+    const title = this.#isNew ? 'This key exists already' : 'Another client modified this key'
     const sides = h(
       'div',
       { class: 'sides' },
@@ -307,8 +316,8 @@ export class EntryPanel {
 function factsOf({ value, modRevision, createRevision, version, lease }: Entry): HTMLElement {
   return facts([
     ['Length', formatBytes(value.length)],
-    ['Revision', formatCount(modRevision)],
-    ['Created at', formatCount(createRevision)],
+    ['Mod revision', formatCount(modRevision)],
+    ['Create revision', formatCount(createRevision)],
     ['Version', formatCount(version)],
     ['Lease', lease ?? 'none'],
   ])

@@ -45,9 +45,13 @@ class KeysScreen {
     this.#context = context
     this.#panel = new EntryPanel(context, {
       onChanged: () => void this.#load(),
+      onShown: (key) => this.#setAddress(key),
       onClosed: () => {
         if (history.state === ONE_KEY) history.back()
-        else this.#showSelected(false)
+        else {
+          this.#showSelected(false)
+          this.#setAddress(null)
+        }
       },
     })
     const form = h(
@@ -95,12 +99,30 @@ class KeysScreen {
   }
 
   /** What the address says. */
-  show(place: string): void {
+  show(place: string, key: string): void {
     const prefix = parseKey(place)
-    if (bytesEqual(prefix, this.#prefix)) return
-    // On a narrow screen one key may hide the list.
-    setAttribute(this.#columns, 'class', 'columns')
-    this.#go(prefix)
+    if (!bytesEqual(prefix, this.#prefix)) {
+      // On a narrow screen one key may hide the list.
+      setAttribute(this.#columns, 'class', 'columns')
+      this.#go(prefix)
+    }
+    if (key !== '') void this.#openLinked(parseKey(key))
+  }
+
+  async #openLinked(key: Uint8Array): Promise<void> {
+    if (this.#opened !== null && bytesEqual(key, this.#opened)) return
+    if (!(await this.#panel.mayLeave())) return this.#setAddress(this.#opened)
+    this.#showSelected(true)
+    this.#panel.open(key)
+    await this.#load()
+  }
+
+  #setAddress(key: Uint8Array | null): void {
+    this.#opened = key
+    if (this.element.hidden) return
+    history.replaceState(history.state, '', addressOf('keys', showKey(this.#prefix), key === null ? '' : showKey(key)))
+    // replaceState fires no event, and the navigation link must follow.
+    dispatchEvent(new HashChangeEvent('hashchange'))
   }
 
   #go(prefix: Uint8Array): void {
@@ -159,7 +181,6 @@ class KeysScreen {
       if (!(await this.#panel.mayLeave())) return
       this.#list.querySelector('[aria-current]')?.removeAttribute('aria-current')
       made.setAttribute('aria-current', 'true')
-      this.#opened = key
       this.#select(() => this.#panel.open(key))
       // On a narrow screen the list is gone.
       if (!this.#list.checkVisibility()) this.#panel.focus()

@@ -14,13 +14,13 @@ const MOST_KEYS = 10
 
 export function leasesScreen(context: Context): Screen {
   const { gateway, commands, sampledAtMs, mayChange, explain, login } = context
-  const status = h('p', { class: 'note', role: 'status' }, 'Asking the member …')
+  const status = h('p', { class: 'note', role: 'status' }, 'Loading …')
   const { element: list, body } = table('Leases', COLUMNS, ' leases')
   list.hidden = true
   const about = h(
     'p',
     { class: 'note' },
-    'A lock, an election or a list of who is there is made of keys that end with the lease of their holder.',
+    'Keys attached to a lease are deleted when it expires. Locks, leader election and presence use leases.',
   )
   const element = h('div', {}, h('h1', {}, 'Leases'), about, status, list, commandLine(commands.leases()))
   const rows = new Map<string, LeaseRow>()
@@ -40,7 +40,7 @@ export function leasesScreen(context: Context): Screen {
     list.hidden = leases.length === 0
     setText(
       status,
-      total === 0 ? 'There are none.' : `${plural(total, 'lease')}.${total > MOST_LEASES ? ` The first ${MOST_LEASES} are shown.` : ''}`,
+      total === 0 ? 'No leases.' : `${plural(total, 'lease')}.${total > MOST_LEASES ? ` The first ${MOST_LEASES} are shown.` : ''}`,
     )
   }
   const load = async (): Promise<void> => {
@@ -84,7 +84,7 @@ class LeaseRow {
       const ending = count === null ? 'Its keys are' : `Its ${plural(count, 'key')} ${count === 1 ? 'is' : 'are'}`
       const agreed = await confirm({
         title: `Revoke ${id}?`,
-        text: `${ending} deleted at once. Whoever holds a lock or leads by it loses that, and hears so.`,
+        text: `${ending} deleted at once. A client that holds a lock or leadership through it loses that and is notified.`,
         act: 'Revoke it',
         more: commandLine(commands.revokeLease(id)),
       })
@@ -103,7 +103,7 @@ class LeaseRow {
     this.#lease = lease
     const { leftSeconds, grantedSeconds, keys } = lease
     setText(this.#left, `${formatDuration(leftSeconds)} of ${formatDuration(grantedSeconds)}`)
-    const names = keys === null ? ['You may not read them.'] : keys.slice(0, MOST_KEYS).map(showKey)
+    const names = keys === null ? ['Permission denied.'] : keys.slice(0, MOST_KEYS).map(showKey)
     if (keys !== null && keys.length > MOST_KEYS) names.push(`and ${plural(keys.length - MOST_KEYS, 'other')}`)
     if (names.length === 0) names.push('none')
     if (names.join('\n') !== [...this.#keys.children].map(({ textContent }) => textContent).join('\n'))

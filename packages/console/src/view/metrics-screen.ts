@@ -27,7 +27,7 @@ const CHARTS: readonly ChartOptions[] = [
   },
   {
     title: 'Commit latency',
-    about: 'From a proposal to its result. Measured where writes are proposed: at the leader.',
+    about: 'Time from a proposal on this member to its result.',
     lines: [
       { figure: 'commitMedian', label: MEDIAN },
       { figure: 'commitSlow', label: SLOW },
@@ -37,8 +37,8 @@ const CHARTS: readonly ChartOptions[] = [
     nothing: 'No write was proposed here.',
   },
   {
-    title: 'Disk sync',
-    about: 'Every commit waits for one, on a majority of the members.',
+    title: 'Log fsync',
+    about: 'Every commit waits for an fsync on a majority of the members.',
     lines: [
       { figure: 'syncMedian', label: MEDIAN },
       { figure: 'syncSlow', label: SLOW },
@@ -49,7 +49,7 @@ const CHARTS: readonly ChartOptions[] = [
   },
   {
     title: 'Event loop delay',
-    about: 'How late timers fire, in the last minute at most. Above 50 ms the process lacks processor time.',
+    about: 'How late timers fire, in the last minute at most. Above 50 ms the process is short of CPU.',
     lines: [
       { figure: 'loopMedian', label: MEDIAN },
       { figure: 'loopSlow', label: SLOW },
@@ -60,7 +60,7 @@ const CHARTS: readonly ChartOptions[] = [
   },
   {
     title: 'Entries behind',
-    about: 'Committed but not yet applied here; and, while this member leads, what the slowest follower lacks.',
+    about: 'Entries committed but not yet applied here; on the leader, also the lag of the slowest follower.',
     lines: [
       { figure: 'unapplied', label: 'here' },
       { figure: 'followerLag', label: 'follower' },
@@ -76,10 +76,10 @@ const WINDOWS = [2, 10, 30]
 export function metricsScreen({ samples, sampledAtMs, seen }: Context): Screen {
   const charts = CHARTS.map((options) => new Chart(options))
   const choices = WINDOWS.map((minutes) => h('option', { value: minutes }, `${minutes} minutes`))
-  const choice = h('select', { 'aria-label': 'How much is shown', onchange: () => show() }, ...choices)
+  const choice = h('select', { 'aria-label': 'Time range', onchange: () => show() }, ...choices)
   const about = h('p', { class: 'note' })
   const events = h('ul', { class: 'events' })
-  const eventsHead = h('h2', {}, 'Changes of leader')
+  const eventsHead = h('h2', {}, 'Leader changes')
   const head = h('div', { class: 'row' }, h('h1', {}, 'Metrics'), choice)
   const element = h('div', {}, head, about, h('div', { class: 'charts' }, ...charts.map((chart) => chart.element)), eventsHead, events)
   const show = (): void => {
@@ -94,7 +94,7 @@ export function metricsScreen({ samples, sampledAtMs, seen }: Context): Screen {
   sampledAtMs.watch(show)
   seen.watch(({ report }) => {
     const name = report?.members.find(({ id }) => id === report.askedId)?.name ?? 'this member'
-    setText(about, `Of ${name}, since this page was opened. Prometheus finds the same, and more, at /metrics of each member.`)
+    setText(about, `Metrics of ${name} since this page was opened. Each member serves them for Prometheus at /metrics.`)
   })
   return { element, show }
 }

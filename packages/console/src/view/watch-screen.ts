@@ -7,6 +7,7 @@ import { timeOf } from './chart.js'
 import type { Context, Screen } from './context.js'
 import { button, commandLine, h, setText } from './dom.js'
 
+const HEADINGS = ['Time', 'Revision', 'Event', 'Key', 'Value']
 const MAX_LINES = 500
 /** However many events come, the page draws only so often. */
 const DRAW_MS = 200
@@ -15,13 +16,15 @@ const DRAW_MS = 200
 function eventList() {
   const tail = new Tail<Line>(MAX_LINES)
   const count = h('p', { class: 'note' })
-  const list = h('ol', { class: 'events watched', 'aria-label': 'Events, newest first' })
+  const list = h('div', { role: 'rowgroup' })
+  const headings = h('div', { role: 'row' }, ...HEADINGS.map((heading) => h('span', { role: 'columnheader' }, heading)))
+  const table = h('div', { class: 'events watched', role: 'table', 'aria-label': 'Events, newest first' }, headings, list)
   let drawing = false
   const draw = (): void => {
     drawing = false
     list.replaceChildren(...tail.lines.toReversed().map(itemOf))
     const left = tail.total > MAX_LINES ? `, the newest ${formatCount(MAX_LINES)} are kept` : ''
-    setText(count, tail.total === 0 ? '' : `${plural(tail.total, 'event')}${left}.${tail.isHeld ? ' Paused: new ones wait.' : ''}`)
+    setText(count, tail.total === 0 ? '' : `${plural(tail.total, 'event')}${left}.${tail.isHeld ? ' Paused.' : ''}`)
   }
   const add = (lines: readonly Line[], events = lines.length): void => {
     tail.add(lines, events)
@@ -30,14 +33,14 @@ function eventList() {
   }
   const pause = button('Pause', () => {
     tail.hold(!tail.isHeld)
-    setText(pause, tail.isHeld ? 'Go on' : 'Pause')
+    setText(pause, tail.isHeld ? 'Resume' : 'Pause')
     draw()
   })
   const clear = button('Clear', () => {
     tail.clear()
     draw()
   })
-  return { add, buttons: [pause, clear], elements: [count, list] }
+  return { add, buttons: [pause, clear], elements: [count, table] }
 }
 
 export function watchScreen({ gateway, commands, explain, login }: Context): Screen {
@@ -103,11 +106,11 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
 
 const itemOf = ({ atMs, type, revision, key, value }: Line): HTMLElement =>
   h(
-    'li',
-    { 'data-type': type },
-    h('time', {}, timeOf(atMs)),
-    h('span', { class: 'revision' }, formatCount(revision)),
-    h('b', {}, type),
-    h('span', { class: 'key-name' }, key),
-    h('span', { class: 'value' }, value),
+    'div',
+    { role: 'row', 'data-type': type },
+    h('time', { role: 'cell' }, timeOf(atMs)),
+    h('span', { role: 'cell', class: 'revision' }, formatCount(revision)),
+    h('b', { role: 'cell' }, type),
+    h('span', { role: 'cell', class: 'key-name' }, key),
+    h('span', { role: 'cell', class: 'value' }, value),
   )
