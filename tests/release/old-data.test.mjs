@@ -56,14 +56,14 @@ async function oldMemberWithUsers(t) {
   const cluster = await startCluster(t, { size: 1, program: release.balsad })
   const { endpoints } = cluster
   const expected = await using(old.connect({ endpoints }), async (store) => (await fill(store), contents(store)))
-  for (const [path, message] of [
-    ['user/add', { name: 'root', password: 'secret' }],
-    ['user/grant', { user: 'root', role: 'root' }],
-    ['user/add', { name: 'app', password: 'other' }],
-    ['role/add', { name: 'reader' }],
-    ['role/grant', { name: 'reader', perm: { permType: 'READ', key: btoa('app/'), range_end: btoa('app0') } }],
-    ['user/grant', { user: 'app', role: 'reader' }],
-    ['enable', {}],
+  for (const { path, ...message } of [
+    { path: 'user/add', name: 'root', password: 'secret' },
+    { path: 'user/grant', user: 'root', role: 'root' },
+    { path: 'user/add', name: 'app', password: 'other' },
+    { path: 'role/add', name: 'reader' },
+    { path: 'role/grant', name: 'reader', perm: { permType: 'READ', key: btoa('app/'), range_end: btoa('app0') } },
+    { path: 'user/grant', user: 'app', role: 'reader' },
+    { path: 'enable' },
   ]) {
     const response = await fetch(`http://${endpoints[0]}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(message) })
     assert.equal(response.status, 200, await response.text())
