@@ -46,7 +46,7 @@ describe('Replica.open', () => {
     [undefined, 'Replica.open: options must be an object, not undefined'],
     [{}, 'id is missing: the name of this member'],
     [{ id: 'a', dataDir: 'a' }, 'members is missing'],
-    [{ id: 'a', members: {}, stateMachine: { apply: () => [] } }, 'stateMachine has no query, snapshot, restore'],
+    [{ id: 'a', members: { a: '127.0.0.1:1' }, stateMachine: { apply: () => [] } }, 'stateMachine has no query, snapshot, restore'],
     [{ id: 'a', datadir: 'a' }, 'Replica.open: unknown option datadir: did you mean dataDir?'],
   ])('refuses %o', async (options, message) => {
     await expect(Replica.open(options as never)).rejects.toMatchObject({ code: 'CONFIG', message })
@@ -54,6 +54,7 @@ describe('Replica.open', () => {
 
   it.each([
     ['in the clear', {}],
+    ['with a secret', { secret: 's'.repeat(32) }],
     ['over TLS', { tls: { ca: pem('ca.pem'), cert: pem('server.pem'), key: pem('server.key') } }],
   ])('replicates a state machine over three members, and each answers linearizable reads: %s', async (_how, own) => {
     const ports = await freePorts(3)
@@ -123,7 +124,7 @@ describe('Replica.open', () => {
     const members = { ...alone().members, b: '127.0.0.1:1' }
     await expect(Replica.open({ ...alone(), members })).rejects.toMatchObject({
       code: 'IDENTITY_MISMATCH',
-      hint: expect.stringMatching(/members .* as they were/),
+      hint: expect.stringMatching(/the original members and clusterToken/),
     })
   })
 
@@ -219,7 +220,7 @@ describe('Replica.open', () => {
   it.each([
     [{ id: 'z' }, /members does not list this member, "z"/],
     [{ joinAs: '127.0.0.1:1' }, /"a" is one of members/],
-    [{ id: 'z', members: {}, joinAs: '127.0.0.1:1' }, /members must list those who founded the cluster/],
+    [{ id: 'z', members: {}, joinAs: '127.0.0.1:1' }, /members must list the initial members of the cluster/],
     [{ members: { a: '127.0.0.1:1', b: '127.0.0.1:1' } }, /members a and b have the same address/],
     [{ members: { a: 'nowhere' } }, /members\.a: .*no port/],
     [
@@ -230,7 +231,7 @@ describe('Replica.open', () => {
       { members: { a: '127.0.0.1:1', b: '127.0.0.1:2' }, core: { snapshotChunkBytes: 2 ** 30 } },
       /core\.snapshotChunkBytes must be at most/,
     ],
-    [{ members: { a: '10.1.1.1:1', b: '10.1.1.2:1' } }, /not loopback, and nobody has to prove who they are/],
+    [{ members: { a: '10.1.1.1:1', b: '10.1.1.2:1' } }, /not loopback, and peers are not authenticated/],
   ])('refuses %j', async (wrong, message) => {
     await expect(Replica.open({ ...alone(), ...wrong })).rejects.toMatchObject({
       code: 'CONFIG',

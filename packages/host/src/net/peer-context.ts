@@ -100,6 +100,7 @@ export interface PeerContext {
   readonly sockets: PeerSockets
   readonly resolver: Resolver
   readonly statistics: TransportStatistics
+  readonly onRoundTrip: ((peer: MemberId, ms: number) => void) | undefined
   report(event: TransportEvent): void
   /** Sockets that close() must wait for. */
   track(socket: Socket): void

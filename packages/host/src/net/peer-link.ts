@@ -408,6 +408,8 @@ export class PeerLink {
   #receivePong(body: Uint8Array): void {
     if (body.length !== 1 || body[0] !== PeerFrame.pong)
       throw new BalsaError('MALFORMED', `malformed frame: type ${body[0]} from the accepting side`)
+    const { clock, onRoundTrip } = this.#context
+    if (this.#pingUnderWay && this.#lane === 'control') onRoundTrip?.(this.#peer, clock.now() - this.#pingedAtMs)
     this.#pingUnderWay = false
     this.#watchForLife()
   }

@@ -34,10 +34,17 @@ import { Resolver } from './resolver.js'
 import { listenAt } from './sockets.js'
 import { onHandshakeFailure } from '../tls/tls-sockets.js'
 
+interface Listener {
+  readonly at: HostPort
+  readonly sockets: Pick<PeerSockets, 'createServer'>
+}
+
 export interface TcpTransportOptions {
   readonly identity: Identity
   /** Where to listen; 127.0.0.1 and any free port unless told otherwise. */
   readonly listen?: Partial<HostPort>
+  /** Further listeners, treated like the first. */
+  readonly alsoListen?: readonly Listener[]
   /** Where clients reach this member, once that is known; peers learn it with every connection. Nowhere unless told. */
   readonly clientAddress?: () => string
   /** Where peers reach this member; they learn it with every connection, and dial it when their log still says otherwise. */
@@ -47,13 +54,15 @@ export interface TcpTransportOptions {
   /** Default: a memory that ends with this transport. */
   readonly memory?: PeerMemory
   /** Further places where members may be found when they are not where the log says. */
-  readonly addressHints?: ReadonlyMap<MemberId, string>
+  readonly addressHints?: ReadonlyMap<MemberId, string | readonly string[]>
   readonly clock: Clock
   readonly random: Random
   readonly crc32: Crc32
   readonly limits?: Partial<TcpTransportLimits>
   readonly sockets?: PeerSockets
   readonly resolver?: Resolver
+  /** The time from a ping to its pong on the control lane, at most once a second for each peer. Must not throw. */
+  readonly onRoundTrip?: (peer: MemberId, ms: number) => void
   /** For logs and metrics. Must not throw. */
   readonly onEvent?: (event: TransportEvent) => void
 }
@@ -83,7 +92,7 @@ const LARGEST_INCARNATION = 2 ** 48
  */
 export class TcpTransport implements Transport {
   readonly #context: PeerContext
-  readonly #listen: HostPort
+  readonly #listeners: readonly Listener[]
   readonly #statistics: TransportStatistics = { sent: 0, sentBytes: 0, received: 0, receivedBytes: 0, dropped: 0, writes: 0 }
   readonly #peers = new Map<MemberId, Peer>()
   readonly #accepted = new Set<PeerAcceptor>()
@@ -92,15 +101,16 @@ export class TcpTransport implements Transport {
   /** Open connections per peer, both directions, for onPeerState. */
   readonly #openByPeer = new Map<MemberId, number>()
   readonly #clientAddresses = new Map<MemberId, string>()
-  readonly #hints: ReadonlyMap<MemberId, string>
+  readonly #hints: ReadonlyMap<MemberId, string | readonly string[]>
   #removed: ReadonlySet<MemberId> = new Set()
-  #server: Server | null = null
+  #servers: Server[] = []
   #handlers: TransportHandlers | null = null
   #closing: Promise<void> | null = null
 
   constructor(options: TcpTransportOptions) {
     const { identity, clock, random, crc32, onEvent } = options
-    this.#listen = { host: '127.0.0.1', port: 0, ...options.listen }
+    const { sockets = PLAIN_SOCKETS, alsoListen = [] } = options
+    this.#listeners = [{ at: { host: '127.0.0.1', port: 0, ...options.listen }, sockets }, ...alsoListen]
     this.#hints = options.addressHints ?? new Map()
     this.#context = {
       identity,
@@ -113,7 +123,8 @@ export class TcpTransport implements Transport {
       random,
       crc32,
       limits: { ...DEFAULT_LIMITS, ...options.limits },
-      sockets: options.sockets ?? PLAIN_SOCKETS,
+      sockets,
+      onRoundTrip: options.onRoundTrip,
       resolver: options.resolver ?? new Resolver(clock),
       statistics: this.#statistics,
       report: (event) => {
@@ -130,7 +141,7 @@ export class TcpTransport implements Transport {
 
   /** Where this member listens, for example `127.0.0.1:2380`. Null before `start` and after `close`. */
   get address(): string | null {
-    const bound = this.#server?.address()
+    const bound = this.#servers[0]?.address()
     return bound === null || bound === undefined || typeof bound === 'string'
       ? null
       : formatAddress({ host: bound.address, port: bound.port })
@@ -154,21 +165,25 @@ export class TcpTransport implements Transport {
   /** Throws CONFIG (fatal) when it cannot listen, STOPPED (refused) after `close`. */
   async start(handlers: TransportHandlers): Promise<void> {
     if (this.#closing !== null) throw new BalsaError('STOPPED', 'this transport was closed')
-    if (this.#server !== null) throw new BalsaError('INVALID', 'this transport was started already')
+    if (this.#servers.length > 0) throw new BalsaError('INVALID', 'this transport was started already')
     this.#handlers = handlers
-    const server = this.#context.sockets.createServer((socket) => this.#accept(socket))
-    this.#server = server
+    try {
+      for (const listener of this.#listeners) if (this.#closing === null) await this.#listen(listener)
+    } catch (error) {
+      for (const server of this.#servers.splice(0)) server.close()
+      throw error
+    }
+  }
+
+  async #listen({ at, sockets }: Listener): Promise<void> {
+    const server = sockets.createServer((socket) => this.#accept(socket))
+    this.#servers.push(server)
     // Before any listener of the factory: what is one too many must not get as far as a handshake.
     server.prependListener('connection', (socket: Socket) => this.#admit(socket))
     onHandshakeFailure(server, (reason, _socket, { remoteAddress, remotePort }) =>
       this.#context.report({ type: 'rejected', remote: `${remoteAddress}:${remotePort}`, reason: `TLS: ${reason}` }),
     )
-    try {
-      await listenAt(server, this.#listen, 'peers')
-    } catch (error) {
-      this.#server = null
-      throw error
-    }
+    await listenAt(server, at, 'peers')
     server.on('error', (error) => {
       this.#context.report({
         type: 'listenerFailed',
@@ -205,7 +220,7 @@ export class TcpTransport implements Transport {
   }
 
   #addressesOf({ id, address, claimed }: Pick<Peer, 'id' | 'address' | 'claimed'>): readonly string[] {
-    const all = [claimed, address, this.#hints.get(id) ?? null]
+    const all = [claimed, address, this.#hints.get(id) ?? null].flat()
     return [...new Set(all.filter((candidate) => candidate !== null))]
   }
 
@@ -248,7 +263,6 @@ export class TcpTransport implements Transport {
   }
 
   async #close(): Promise<void> {
-    const server = this.#server
     this.#handlers = null
     this.#context.resolver.close()
     for (const { links } of this.#peers.values()) for (const link of links.values()) link.close()
@@ -259,9 +273,9 @@ export class TcpTransport implements Transport {
       return new Promise<void>((resolve) => socket.once('close', () => resolve()))
     })
     // Before it listens, or when it could not, the server has nothing to close and says so.
-    const listener = server === null ? undefined : new Promise<void>((resolve) => server.close(() => resolve()))
-    await Promise.all([...sockets, listener])
-    this.#server = null
+    const listeners = this.#servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve())))
+    await Promise.all([...sockets, ...listeners])
+    this.#servers = []
   }
 
   #createPeer(id: MemberId, address: string | null, claimed: string | null): Peer {
@@ -312,7 +326,7 @@ export class TcpTransport implements Transport {
     if (known === undefined && peerAddress === '')
       return { code: 'UNAVAILABLE', ours: 'no such member, and no address to answer to', theirs }
     // One certificate of the cluster's authority must not speak for all members: it has to be for the place where this one is known to be.
-    const places = [known?.address ?? peerAddress, this.#hints.get(memberId)].filter((address) => address !== undefined)
+    const places = [known?.address ?? peerAddress, this.#hints.get(memberId)].flat().filter((address) => address !== undefined)
     if (!places.some((address) => isFor(hostOf(address))))
       return {
         code: 'IDENTITY_MISMATCH',

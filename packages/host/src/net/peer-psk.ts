@@ -1,0 +1,62 @@
+/**
+ * Peer connections authenticated and encrypted with a shared secret: TLS 1.3 with an external pre-shared key (RFC 8446, section 2.2).
+ * OpenSSL combines the key with an ephemeral key exchange, so recorded traffic stays private if the secret leaks later.
+ */
+import { constants, hkdfSync } from 'node:crypto'
+import { connect, createServer, type TLSSocket } from 'node:tls'
+import { BalsaError } from '@balsa/raft'
+import { DEFAULT_LIMITS } from './peer-context.js'
+import type { PeerSockets } from './peer-sockets.js'
+import { SOCKET_OPTIONS } from './sockets.js'
+
+/** One recorded handshake is enough to test guesses offline, so a password will not do. */
+const MIN_SECRET_BYTES = 32
+/** Sent in plain text, and also the label of the key derivation. Part of the protocol. */
+const IDENTITY = 'balsa-peer-1'
+/** Node's PSK callbacks work only with the SHA-256 suites. */
+const TLS_OPTIONS = {
+  minVersion: 'TLSv1.3',
+  ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
+  secureOptions: constants.SSL_OP_NO_TICKET,
+} as const
+
+/** Throws CONFIG (fatal) unless `secret` is a string or Uint8Array of at least 32 bytes. The error never contains the secret. */
+export function requireSecret(secret: string | Uint8Array): void {
+  const hint = 'Generate one with `openssl rand -hex 32`, and give every member the same secret.'
+  if (typeof secret !== 'string' && !ArrayBuffer.isView(secret))
+    throw new BalsaError('CONFIG', 'secret must be a string or a Uint8Array', { hint })
+  const bytes = Buffer.byteLength(secret)
+  if (bytes < MIN_SECRET_BYTES)
+    throw new BalsaError('CONFIG', `secret is too short: ${bytes} bytes, at least ${MIN_SECRET_BYTES} required`, { hint })
+}
+
+/** Any holder of the secret can act as any member. Throws as {@link requireSecret}. */
+export function pskPeerSockets(secret: string | Uint8Array): PeerSockets {
+  requireSecret(secret)
+  const psk = Buffer.from(hkdfSync('sha256', secret, '', IDENTITY, 32))
+  return {
+    connect({ host, port }, onReady) {
+      // A server may ignore the key and present a certificate. No authority is trusted, and `usedKey` does not depend on that.
+      const trustNobody = { ca: [], rejectUnauthorized: true }
+      const socket = connect({ host, port, ...TLS_OPTIONS, ...trustNobody, pskCallback: () => ({ psk, identity: IDENTITY }) }, () => {
+        if (usedKey(socket)) onReady()
+        else socket.destroy(new Error('the peer did not authenticate with the shared secret'))
+      })
+      return socket.setNoDelay(true).setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay)
+    },
+    createServer: (onConnection) =>
+      createServer(
+        {
+          ...TLS_OPTIONS,
+          ...SOCKET_OPTIONS,
+          handshakeTimeout: DEFAULT_LIMITS.handshakeTimeoutMs,
+          pskCallback: (_socket, identity) => (identity === IDENTITY ? psk : null),
+        },
+        (socket) => (usedKey(socket) ? onConnection(socket) : socket.destroy()),
+      ),
+    isFor: () => true,
+  }
+}
+
+/** TLS 1.3 reports a PSK handshake as a resumed session, and these sockets resume no other. */
+const usedKey = (socket: TLSSocket): boolean => socket.isSessionReused()
