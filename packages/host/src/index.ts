@@ -6,6 +6,7 @@ export {
   type TransportEvent,
   type TransportStatistics,
 } from './net/peer-context.js'
+export { pskPeerSockets, requireSecret } from './net/peer-psk.js'
 export * from './net/peer-sockets.js'
 export * from './net/resolver.js'
 export { socketFailure } from './net/socket-failure.js'
