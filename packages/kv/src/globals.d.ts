@@ -20,3 +20,5 @@ declare class AbortController {
   readonly signal: AbortSignal
   abort(reason?: unknown): void
 }
+
+declare function btoa(latin1: string): string

@@ -1,4 +1,5 @@
 import { BalsaError } from '@balsa/raft'
+import { keyToString } from '../backend/byte-string.js'
 import type { Coordination } from './coordination/types.js'
 import type { SortTarget } from '../mvcc/range.js'
 import type { Consistency } from '../protocol/read-mode.js'
@@ -90,6 +91,8 @@ export interface WriteOptions extends CallOptions {
 }
 
 export interface PutOptions extends WriteOptions {
+  /** The key expires after this time, rounded up to at least one second. It gets a lease of its own. */
+  readonly ttlMs?: number
   /**
    * The key vanishes when this lease ends. LEASE_NOT_FOUND (refused) when there is no such lease. Default: none, also when the key had one.
    */
@@ -291,6 +294,42 @@ export type WatchEvent =
 
 const textDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
+function decode(bytes: Uint8Array, field: 'key' | 'value'): string {
+  try {
+    return textDecoder.decode(bytes)
+  } catch (cause) {
+    throw new BalsaError('INVALID', `the ${field} is not valid UTF-8`, { cause, hint: `Read the bytes from \`${field}\`.` })
+  }
+}
+
+/**
+ * Returns the key of an entry, a watch event or a lock as text.
+ * @throws INVALID if the key is not UTF-8.
+ * @example
+ * for await (const event of store.watch({ prefix: 'jobs/' })) if (event.type === 'delete') console.log(keyText(event))
+ */
+export const keyText = ({ key }: { readonly key: Uint8Array }): string => decode(key, 'key')
+
+function encodeForJson(bytes: Uint8Array): [string, 'utf8' | 'base64'] {
+  try {
+    return [textDecoder.decode(bytes), 'utf8']
+  } catch {
+    return [btoa(keyToString(bytes)), 'base64']
+  }
+}
+
+/** An entry as `JSON.stringify` and `balsactl get -o json` write it. Bytes that are not UTF-8 become base64. */
+export interface KeyValueJson extends KeyMetadata {
+  readonly key: string
+  readonly keyEncoding: 'utf8' | 'base64'
+  readonly value: string
+  readonly valueEncoding: 'utf8' | 'base64'
+  /** 16 hexadecimal digits, or null. */
+  readonly lease: string | null
+  readonly revision: number
+  readonly ageMs: number | null
+}
+
 /** A key with its value, as it was read. The bytes belong to the caller. */
 export class KeyValue implements KeyMetadata {
   readonly key: Uint8Array
@@ -324,11 +363,24 @@ export class KeyValue implements KeyMetadata {
 
   /** The value as UTF-8 text. INVALID (refused) when it is none. */
   text(): string {
-    try {
-      return textDecoder.decode(this.value)
-    } catch (cause) {
-      throw new BalsaError('INVALID', 'the value is not valid UTF-8', { cause, hint: 'Read the bytes from `value`.' })
-    }
+    return decode(this.value, 'value')
+  }
+
+  /**
+   * Returns the key as text.
+   * @throws INVALID if the key is not UTF-8.
+   */
+  keyText(): string {
+    return keyText(this)
+  }
+
+  /** Called by `JSON.stringify`. */
+  toJSON(): KeyValueJson {
+    const [key, keyEncoding] = encodeForJson(this.key)
+    const [value, valueEncoding] = encodeForJson(this.value)
+    const { createRevision, modRevision, version, revision, ageMs } = this
+    const lease = this.lease === 0n ? null : BigInt.asUintN(64, this.lease).toString(16).padStart(16, '0')
+    return { key, keyEncoding, value, valueEncoding, createRevision, modRevision, version, lease, revision, ageMs }
   }
 
   /** The value parsed as JSON; its shape is not checked. INVALID (refused) when it is none. */

@@ -1,2 +1,3 @@
 export * from './backend.js'
 export * from './key-value-store.js'
+export { type DailyCallCase, dailyCallConformance } from './daily-calls.js'

@@ -1,6 +1,6 @@
-import { BalsaError, type ErrorCode } from '@balsa/raft'
-import { KeyValue, type KeyValueStore, type Selection, type WatchEvent, type WatchOptions } from '../api/key-value-store.js'
+import type { KeyValueStore, Selection, WatchEvent, WatchOptions } from '../api/key-value-store.js'
 import { MAX_KEY_BYTES } from '../model/limits.js'
+import { all, equal, refuses, shown, textOf } from './store-assertions.js'
 
 /** One requirement on every KeyValueStore, as an executable check on an empty one. A case fails by rejecting. */
 export interface StoreConformanceCase {
@@ -8,39 +8,8 @@ export interface StoreConformanceCase {
   run(store: KeyValueStore): Promise<void>
 }
 
-const textOf = (key: Uint8Array): string => String.fromCharCode(...key)
-
-/** What can be compared as text: bytes as strings, entries as key=value. */
-function shown(value: unknown): unknown {
-  if (value instanceof KeyValue) return `${textOf(value.key)}=${value.text()}`
-  if (value instanceof Uint8Array) return textOf(value)
-  if (typeof value === 'bigint') return `${value}n`
-  if (Array.isArray(value)) return value.map(shown)
-  if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, shown(part)]))
-}
-
-function equal(actual: unknown, expected: unknown, what: string): void {
-  const [found, wanted] = [JSON.stringify(shown(actual)), JSON.stringify(shown(expected))]
-  if (found !== wanted) throw new Error(`${what}: ${found} instead of ${wanted}`)
-}
-
-async function refuses(work: Promise<unknown>, code: ErrorCode, what: string): Promise<void> {
-  const outcome = await work.then(
-    () => 'no error',
-    (error: unknown) => (error instanceof BalsaError ? error.code : String(error)),
-  )
-  equal(outcome, code, what)
-}
-
 async function fill(store: KeyValueStore, keys: readonly string[]): Promise<void> {
   for (const key of keys) await store.put(key, key.toUpperCase())
-}
-
-async function all(entries: AsyncIterable<KeyValue>): Promise<KeyValue[]> {
-  const found: KeyValue[] = []
-  for await (const entry of entries) found.push(entry)
-  return found
 }
 
 const cases: [string, (store: KeyValueStore) => Promise<void>][] = [

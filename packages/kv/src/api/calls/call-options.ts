@@ -1,6 +1,7 @@
 /** Which options each call of the store takes: a misspelt one, passed over, would be a write without its condition. */
 import { checkOptions, type OptionKind, type OptionKinds } from '@balsa/raft'
 import type { CampaignOptions, LeadOptions, LockOptions } from '../coordination/types.js'
+import type { GetManyOptions, IncrementOptions, UpdateOptions } from '../daily/types.js'
 import type {
   CallOptions,
   CompareOptions,
@@ -37,6 +38,7 @@ const SELECTED: OptionKinds<RangeSelection> = {
 const { sortBy: _, countOnly: __, ...ENTRIES } = SELECTED
 const PUT: OptionKinds<PutOptions> = {
   ...WRITE,
+  ttlMs: 'number',
   lease: 'bigint',
   keepLease: 'boolean',
   ifAbsent: 'boolean',
@@ -51,6 +53,9 @@ const OPTIONS = {
   entries: { ...READ, ...ENTRIES } satisfies OptionKinds<EntriesOptions>,
   put: PUT,
   append: WRITE,
+  increment: { ...CALL, ttlMs: 'number' } satisfies OptionKinds<IncrementOptions>,
+  update: { ...WRITE, ttlMs: 'number' } satisfies OptionKinds<UpdateOptions>,
+  getMany: { ...CALL, revision: 'number' } satisfies OptionKinds<GetManyOptions>,
   delete: { ...WRITE, previous: 'boolean' } satisfies OptionKinds<DeleteOptions>,
   compareAndPut: CALL,
   'compareAndPut, expected': { modRevision: 'number', value: 'any' } satisfies OptionKinds<CompareOptions>,

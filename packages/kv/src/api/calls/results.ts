@@ -34,6 +34,11 @@ export function appendResult(result: CommandResult): AppendResult {
   return { ...putResult(result), valueBytes: result.valueBytes }
 }
 
+export function incrementResult(result: CommandResult): number {
+  if (result.type !== 'incremented') throw unfitting(result.type)
+  return result.value
+}
+
 export function deleteResult(result: CommandResult): DeleteResult {
   if (result.type !== 'deleted') throw unfitting(result.type)
   const deleted = result.previous !== null

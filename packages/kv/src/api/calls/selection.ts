@@ -54,7 +54,7 @@ export function toKey(value: BytesLike): Uint8Array {
 /** A safe integer from `least` on. */
 export function toNumber(value: number, name: string, least = 0): number {
   if (Number.isSafeInteger(value) && value >= least) return value
-  throw invalid(`${name} must be a whole number from ${least} on, not ${value}`)
+  throw invalid(`${name} must be an integer of at least ${least}, not ${describeValue(value)}`)
 }
 
 /** An id of 64 bits, of either sign. */
@@ -140,3 +140,11 @@ export function toReadMode({ consistency = 'linearizable', maxStaleMs }: ReadOpt
   if (consistency !== 'stale') throw invalid(`maxStaleMs goes with stale reads, not with ${consistency} ones`)
   return { consistency, maxStaleMs: toNumber(maxStaleMs, 'maxStaleMs') }
 }
+
+export function positive(value: number, name: string): number {
+  if (value > 0) return value
+  throw new BalsaError('INVALID', `${name} must be greater than 0, not ${value}`)
+}
+
+/** Names a rejected number. A string is called one, because "0" and 0 look alike. */
+export const describeValue = (value: unknown): string => (typeof value === 'string' ? `the string ${JSON.stringify(value)}` : String(value))

@@ -1,4 +1,4 @@
-import { BalsaError, type Clock, type Random } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
 import { encodeCommand, payloadBytes, refusalOf, type WriteCommand } from '../../model/command.js'
 import type {
   AppendResult,
@@ -14,7 +14,6 @@ import type {
   GrantedLease,
   GrantOptions,
   KeyValue,
-  KeyValueStore,
   LeaseInfo,
   LeaseInfoOptions,
   PutOptions,
@@ -33,6 +32,13 @@ import type {
 } from '../key-value-store.js'
 import { Coordinator } from '../coordination/coordinator.js'
 import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../coordination/types.js'
+import type { DailyEnvironment } from '../daily/budget.js'
+import { expiringPut } from '../daily/expiring-put.js'
+import { getMany } from '../daily/get-many.js'
+import { jsonStore } from '../daily/json-store.js'
+import { namespaceOf } from '../daily/namespace.js'
+import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from '../daily/types.js'
+import { Updates } from '../daily/updates.js'
 import { MAX_SESSION_RESULTS } from '../../model/limits.js'
 import { canWrite, listRefusal, txnBytes, type TxnOperation } from '../../mvcc/txn.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
@@ -49,15 +55,17 @@ import {
   compactResult,
   compareAndPutResult,
   deleteResult,
+  incrementResult,
   leaseResult,
   putResult,
   resultOf,
   revokeResult,
   valueOf,
 } from './results.js'
-import { isSingle, toBytes, toKey, toKeyRange, toLease, toNumber, toReadMode, toWatchRequest } from './selection.js'
+import { isSingle, positive, toBytes, toKey, toKeyRange, toLease, toNumber, toReadMode, toWatchRequest } from './selection.js'
 import { SessionKeeper } from './session-keeper.js'
 import {
+  expectedOf,
   guardedDelete,
   guardedPut,
   guardedResult,
@@ -71,29 +79,10 @@ import {
   toTxn,
   unfitting,
 } from './transactions.js'
+import type { SessionStoreOptions } from './store-options.js'
 import { WatchCall } from './watch-call.js'
 
-export interface SessionStoreOptions {
-  readonly clock: Clock
-  readonly random: Random
-  /** Default 10,000 ms. */
-  readonly deadlineMs?: number
-  /** Silence for so long makes a call try again elsewhere. Default: never. */
-  readonly attemptTimeoutMs?: number
-  /** Idle cluster time after which the cluster forgets this client's writes. Default 60,000 ms. */
-  readonly sessionTtlMs?: number
-  /** Reads, and writes, under way at the same time; more wait. Default 1024. */
-  readonly maxInFlight?: number
-  /** Calls waiting or under way; more are refused with OVERLOADED. Default 20,000. */
-  readonly maxCalls?: number
-  /** Bytes of keys and values in these calls; more are refused with OVERLOADED. Default 64 MiB. */
-  readonly maxCallBytes?: number
-  /**
-   * Most conditions, and most operations in each list, of a transaction; more are refused with TOO_MANY_OPERATIONS. Default: what the other
-   * side takes.
-   */
-  readonly maxTxnOperations?: number
-}
+export type { SessionStoreOptions }
 
 const DEFAULT_DEADLINE_MS = 10_000
 const DEFAULT_SESSION_TTL_MS = 60_000
@@ -119,7 +108,7 @@ type Reject = (error: BalsaError) => void
  * The store's interface over anything that takes attempts: sessions, retries, deadlines, limits and the rules about outcomes are here,
  * once, for the network client and for embedded use.
  */
-export class SessionStore implements KeyValueStore {
+export class SessionStore implements Store {
   readonly #environment: CallEnvironment
   readonly #owner: CallOwner
   readonly #keeper: SessionKeeper
@@ -133,6 +122,8 @@ export class SessionStore implements KeyValueStore {
   readonly #writes = new Map<Call, Work>()
   readonly #watches = new Set<WatchCall>()
   readonly #coordinator: Coordinator
+  readonly #daily: DailyEnvironment
+  readonly #updates: Updates
   #bytes = 0
   #state: 'open' | 'closing' | 'closed' = 'open'
   #closing: Promise<void> | null = null
@@ -155,7 +146,11 @@ export class SessionStore implements KeyValueStore {
       blockedBy: (call) => (this.#waitingWrites.has(call) ? this.#keeper.lastError : null),
       sessionExpired: (call, session, again) => this.#sessionExpired(call, session, again),
     }
-    this.#coordinator = new Coordinator({ store: this, clock: options.clock, random: options.random })
+    this.#daily = { ...this.#environment, store: this, random: options.random }
+    this.#updates = new Updates(this.#daily, (command, call) =>
+      this.#write('increment', call, incrementResult, () => ({ type: 'increment', stamp: null, ...command })),
+    )
+    this.#coordinator = new Coordinator(this.#daily)
     const sessionTtlMs = positive(options.sessionTtlMs ?? DEFAULT_SESSION_TTL_MS, 'sessionTtlMs')
     this.#keeper = new SessionKeeper(this.#environment, options.random, sessionTtlMs, {
       onOpen: () => this.#pump(),
@@ -195,6 +190,7 @@ export class SessionStore implements KeyValueStore {
   put(key: BytesLike, value: BytesLike, options: PutOptions & { readonly previous: true }): Promise<PutResultWithPrevious>
   put(key: BytesLike, value: BytesLike, options?: PutOptions): Promise<PutResult>
   put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<PutResult> {
+    if (options?.ttlMs !== undefined) return expiringPut(this.#daily, key, value, options).then(({ result }) => result)
     if (isPlainPut(options))
       return this.#write('put', options, putResult, () => ({
         type: 'put',
@@ -259,6 +255,26 @@ export class SessionStore implements KeyValueStore {
       expected: expectedOf(expected),
       value: toBytes(value, 'value'),
     }))
+  }
+
+  increment(key: BytesLike, by = 1, options: IncrementOptions = {}): Promise<number> {
+    return this.#updates.increment(key, by, options)
+  }
+
+  update(key: BytesLike, updater: Updater, options: UpdateOptions = {}): Promise<KeyValue | null> {
+    return this.#updates.update(key, updater, options)
+  }
+
+  getMany(keys: readonly BytesLike[], options: GetManyOptions = {}): Promise<(KeyValue | null)[]> {
+    return getMany(this.#daily, keys, options)
+  }
+
+  namespace(prefix: BytesLike): Namespace {
+    return namespaceOf(this, prefix)
+  }
+
+  json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T> {
+    return jsonStore(this, parse)
   }
 
   async transaction(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {
@@ -546,26 +562,10 @@ export class SessionStore implements KeyValueStore {
   }
 }
 
-function positive(value: number, name: string): number {
-  if (value > 0) return value
-  throw new BalsaError('INVALID', `${name} must be greater than 0, not ${value}`)
-}
-
 /** Throws what the state machine would refuse the command for whatever its state is. */
 function demandAllowed(command: Draft): void {
   const refusal = refusalOf(command)
   if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
-}
-
-function expectedOf(expected: CompareOptions): { modRevision: number | null; value: Uint8Array | null } {
-  checkCall('compareAndPut, expected', expected)
-  const { modRevision = null, value } = expected
-  if (modRevision === null && value === undefined)
-    throw new BalsaError('INVALID', 'compareAndPut needs a modRevision or a value to compare')
-  if (modRevision !== null && !(Number.isSafeInteger(modRevision) && modRevision >= 0)) {
-    throw new BalsaError('INVALID', `the expected modRevision ${modRevision} is not a safe integer >= 0`)
-  }
-  return { modRevision, value: value === undefined ? null : toBytes(value, 'expected value') }
 }
 
 /** Settles with what `map` makes of the answer; an answer that does not fit the question rejects. */

@@ -3,6 +3,7 @@ import { BalsaError } from '@balsa/raft'
 import { keyFromString } from '../../backend/byte-string.js'
 import {
   type BytesLike,
+  type CompareOptions,
   type Condition,
   type DeleteOptions,
   type DeleteResult,
@@ -24,7 +25,7 @@ import type { KeyEntry } from '../../mvcc/record.js'
 import { type Compare, type CompareResult, type PutOperation, type Txn, type TxnOperation } from '../../mvcc/txn.js'
 import type { ClientQueryAnswer } from '../../protocol/queries.js'
 import type { CommandResult, KeyMetadata } from '../../model/result.js'
-import { checkOperation, checkTransaction } from './call-options.js'
+import { checkCall, checkOperation, checkTransaction } from './call-options.js'
 import { refusalError } from './refusal.js'
 import { invalid, isSingle, toBytes, toKey, toKeyRange, toLease, toNumber, toRangeRequest } from './selection.js'
 
@@ -272,3 +273,14 @@ export const isPlainDelete = (selection: Selection, options: DeleteOptions | nul
 
 export const isPlainPut = (options: PutOptions | null): boolean =>
   options === null || (!isGuarded(options) && options.lease === undefined && options.keepLease !== true && options.previous !== true)
+
+export function expectedOf(expected: CompareOptions): { modRevision: number | null; value: Uint8Array | null } {
+  checkCall('compareAndPut, expected', expected)
+  const { modRevision = null, value } = expected
+  if (modRevision === null && value === undefined)
+    throw new BalsaError('INVALID', 'compareAndPut needs a modRevision or a value to compare')
+  if (modRevision !== null && !(Number.isSafeInteger(modRevision) && modRevision >= 0)) {
+    throw new BalsaError('INVALID', `the expected modRevision ${modRevision} is not a safe integer >= 0`)
+  }
+  return { modRevision, value: value === undefined ? null : toBytes(value, 'expected value') }
+}

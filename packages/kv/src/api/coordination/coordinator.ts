@@ -127,6 +127,7 @@ function leadOf(leadership: Leadership, signal: AbortSignal): Lead {
 }
 
 class HeldPlace implements Leadership {
+  /** For the application only: a namespace strips its prefix from it. The fence has the full key. */
   readonly key: Uint8Array
   readonly fencingToken: number
   readonly fence: Fence
@@ -163,12 +164,12 @@ class HeldPlace implements Leadership {
   }
 
   async proclaim(value: BytesLike, options: CallOptions = {}): Promise<void> {
-    await this.#environment.store.put(this.key, value, { ...options, lease: this.#lease.id, fence: this.fence })
+    await this.#environment.store.put(this.fence.key, value, { ...options, lease: this.#lease.id, fence: this.fence })
   }
 
   /** It is lost when its key has gone. Answers the revision at which it looked. */
   async lookAtKey(signal: AbortSignal): Promise<number> {
-    const now = await this.#environment.store.range(this.key, { signal, keysOnly: true, deadlineMs: Number.POSITIVE_INFINITY })
+    const now = await this.#environment.store.range(this.fence.key, { signal, keysOnly: true, deadlineMs: Number.POSITIVE_INFINITY })
     if (now.entries[0]?.createRevision !== this.fencingToken) this.#lease.lose('the key was deleted')
     return now.revision
   }
@@ -180,7 +181,7 @@ class HeldPlace implements Leadership {
     // Whoever has waited for long begins behind what the history has forgotten.
     for (let revision = this.fencingToken; !signal.aborted; ) {
       try {
-        await untilDeleted(this.#environment, this, revision, signal)
+        await untilDeleted(this.#environment, this.fence, revision, signal)
         if (!signal.aborted) revision = await this.lookAtKey(signal)
       } catch (error) {
         // Otherwise the keep-alives decide alone.

@@ -1,0 +1,65 @@
+import { BalsaError, type Clock, type ErrorCode, type Random } from '@balsa/raft'
+import { positive } from '../calls/selection.js'
+import { Waiting } from '../coordination/waiting.js'
+import type { CallOptions, KeyValueStore } from '../key-value-store.js'
+
+/** What the calls that take several requests are built on. */
+export interface DailyEnvironment {
+  readonly store: KeyValueStore
+  readonly clock: Clock
+  readonly random: Random
+  readonly defaultDeadlineMs: number
+}
+
+const FIRST_BACKOFF_MS = 4
+const MAX_BACKOFF_MS = 250
+
+export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
+  error instanceof BalsaError && codes.includes(error.code)
+
+/** One deadline and one signal for all requests and pauses of a call. */
+export class Budget {
+  readonly #environment: DailyEnvironment
+  readonly #call: string
+  readonly #signal: AbortSignal | undefined
+  readonly #totalMs: number
+  readonly #startMs: number
+  #retries = 0
+
+  constructor(environment: DailyEnvironment, call: string, { signal, deadlineMs = environment.defaultDeadlineMs }: CallOptions) {
+    this.#environment = environment
+    this.#call = call
+    this.#signal = signal
+    this.#totalMs = positive(deadlineMs, 'deadlineMs')
+    this.#startMs = environment.clock.now()
+  }
+
+  /** The options for the next request. Throws DEADLINE if no time is left. */
+  remaining(): CallOptions {
+    const deadlineMs = Math.ceil(this.#startMs + this.#totalMs - this.#environment.clock.now())
+    if (deadlineMs > 0) return this.#signal === undefined ? { deadlineMs } : { deadlineMs, signal: this.#signal }
+    throw new BalsaError('DEADLINE', `${this.#call} did not finish within ${this.#totalMs} ms (${this.#retries} retries)`, {
+      hint: 'Raise deadlineMs, or reduce the number of clients that write this key.',
+    })
+  }
+
+  /** Exponential backoff with full jitter. */
+  backOff(): Promise<void> {
+    const delayMs = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** this.#retries++) * this.#environment.random.next()
+    return this.wait((waiting) => waiting.pause(delayMs))
+  }
+
+  /** Waits for work that sends no request. Rejects with DEADLINE or ABORTED if the budget ends first. */
+  async wait<Result>(work: (waiting: Waiting) => Result | Promise<Result>): Promise<Result> {
+    const waiting = new Waiting(this.#environment.clock, this.#call, this.remaining())
+    try {
+      return await new Promise<Result>((resolve, reject) => {
+        if (waiting.signal.aborted) throw waiting.error
+        waiting.signal.addEventListener('abort', () => reject(waiting.error))
+        Promise.resolve(work(waiting)).then(resolve, reject)
+      })
+    } finally {
+      waiting.close()
+    }
+  }
+}

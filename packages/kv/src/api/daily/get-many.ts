@@ -1,0 +1,41 @@
+import { DEFAULT_TXN_OPERATIONS } from '../../model/limits.js'
+import { checkCall } from '../calls/call-options.js'
+import { invalid, toKey } from '../calls/selection.js'
+import { type BytesLike, KeyValue } from '../key-value-store.js'
+import { Budget, type DailyEnvironment, hasCode } from './budget.js'
+import type { GetManyOptions } from './types.js'
+
+export function toKeys(keys: readonly BytesLike[]): Uint8Array[] {
+  const given: unknown = keys
+  if (!Array.isArray(given)) throw invalid(`getMany: keys must be an array, not ${typeof given}`)
+  return Array.from(keys, toKey)
+}
+
+/** Reads in transactions that are as large as the server allows. The first one fixes the revision for the rest. */
+export async function getMany(
+  environment: DailyEnvironment,
+  given: readonly BytesLike[],
+  options: GetManyOptions,
+): Promise<(KeyValue | null)[]> {
+  checkCall('getMany', options)
+  const keys = toKeys(given)
+  const budget = new Budget(environment, 'getMany', options)
+  const found: (KeyValue | null)[] = []
+  let { revision = 0 } = options
+  for (let size = DEFAULT_TXN_OPERATIONS; found.length < keys.length; ) {
+    const success = keys.slice(found.length, found.length + size).map((key) => ({ type: 'range', key, revision }) as const)
+    try {
+      const read = await environment.store.transaction({ success }, budget.remaining())
+      revision ||= read.revision
+      for (const result of read.results) {
+        const entry = result.type === 'range' ? result.entries[0] : undefined
+        // Callers watch from `entry.revision + 1`, so it must be the revision that was read.
+        found.push(entry === undefined ? null : new KeyValue(entry.key, entry.value, entry, revision))
+      }
+    } catch (error) {
+      if (success.length === 1 || !hasCode(error, 'TOO_LARGE', 'TOO_MANY_OPERATIONS')) throw error
+      size = Math.ceil(success.length / 4)
+    }
+  }
+  return found
+}

@@ -1,0 +1,96 @@
+import type {
+  BytesLike,
+  CallOptions,
+  EntriesOptions,
+  GetOptions,
+  KeyValue,
+  KeyValueStore,
+  PutOptions,
+  PutResult,
+  Selection,
+  WatchOptions,
+  WriteOptions,
+} from '../key-value-store.js'
+
+export interface IncrementOptions extends CallOptions {
+  /** If this call creates the key, the key expires after this time. Later increments do not extend it. */
+  readonly ttlMs?: number
+}
+
+export interface UpdateOptions extends WriteOptions {
+  /** The key expires this long after the write. Default: the key keeps its current lease, if it has one. */
+  readonly ttlMs?: number
+}
+
+export interface GetManyOptions extends CallOptions {
+  /** Read at this revision. Default: the current one. */
+  readonly revision?: number
+}
+
+/** Returns the new value, `null` to delete the key, or `undefined` to leave it unchanged. It may run more than once. */
+export type Updater = (current: KeyValue | null) => BytesLike | null | undefined | Promise<BytesLike | null | undefined>
+
+/** What `openStore` and `connect` return: a {@link KeyValueStore} with helpers for everyday tasks. */
+export interface Store extends KeyValueStore {
+  /**
+   * Atomically adds `by` (default 1) to a counter and returns the new value. The counter is stored as decimal text, and a missing key
+   * counts as 0. This takes one command at cluster version 2, and a compare-and-swap loop on older clusters and over the etcd API.
+   * @throws INVALID if `by` or the stored value is not a safe integer; TOO_LARGE if the sum is not.
+   * @example
+   * const hits = await store.increment(`rate/${ip}`, 1, { ttlMs: 60_000 })
+   */
+  increment(key: BytesLike, by?: number, options?: IncrementOptions): Promise<number>
+  /**
+   * Reads a key, calls `updater`, and writes its result unless the key has changed meanwhile. On a conflict it backs off and starts again.
+   * Returns the resulting entry, or null if the key does not exist.
+   * @throws Whatever `updater` throws, with nothing written; DEADLINE if conflicts last until the deadline; FENCED.
+   * @example
+   * await store.update('tags', (entry) => `${entry?.text() ?? ''} new`)
+   */
+  update(key: BytesLike, updater: Updater, options?: UpdateOptions): Promise<KeyValue | null>
+  /**
+   * Reads any number of keys at one revision, linearizably. The result has the order of `keys`, with null for each missing key.
+   * @throws COMPACTED or FUTURE_REVISION if the revision is not available.
+   * @example
+   * const [host, port] = await store.getMany(['db/host', 'db/port'])
+   */
+  getMany(keys: readonly BytesLike[], options?: GetManyOptions): Promise<(KeyValue | null)[]>
+  /**
+   * Returns a view that adds `prefix` to every key and lock name, and removes it from results. Revisions, leases and compaction still
+   * belong to the whole store. A view holds no resources.
+   * @throws INVALID if the prefix is neither text nor bytes.
+   * @example
+   * await store.namespace('users/').put('ann', 'admin') // writes users/ann
+   */
+  namespace(prefix: BytesLike): Namespace
+  /**
+   * Returns a view with text keys and JSON values of type `T`. `parse` validates each value that is read; without it `T` is not checked.
+   * @example
+   * const limits = store.namespace('limits/').json<{ rps: number }>()
+   * await limits.put('api', { rps: 100 })
+   */
+  json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T>
+}
+
+/** The keys under one prefix. Close the store that it came from. */
+export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
+
+export type JsonEvent<T> =
+  | { readonly type: 'put'; readonly key: string; readonly value: T; readonly revision: number }
+  | { readonly type: 'delete'; readonly key: string; readonly revision: number }
+
+/**
+ * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value.
+ * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a BigInt, a Map, a cycle).
+ */
+export interface JsonStore<T> extends Pick<KeyValueStore, 'delete'> {
+  get(key: string, options?: GetOptions): Promise<T | undefined>
+  getMany(keys: readonly string[], options?: GetManyOptions): Promise<(T | undefined)[]>
+  put(key: string, value: T, options?: PutOptions): Promise<PutResult>
+  /** Like {@link Store.update}. `updater` must return the new value. */
+  update(key: string, updater: (current: T | undefined) => T | Promise<T>, options?: UpdateOptions): Promise<T>
+  /** Yields `[key, value]` pairs at one revision. Default: all keys. */
+  entries(selection?: Selection, options?: Omit<EntriesOptions, 'keysOnly'>): AsyncIterable<[string, T]>
+  /** Like {@link KeyValueStore.watch}. Default: all keys. */
+  watch(selection?: Selection, options?: Omit<WatchOptions, 'previous' | 'progress'>): AsyncIterable<JsonEvent<T>>
+}

@@ -1,0 +1,158 @@
+import type { Store } from '../api/daily/types.js'
+import { keyText } from '../api/key-value-store.js'
+import { all, equal, refuses } from './store-assertions.js'
+
+/** One requirement on every {@link Store}, checked on an empty one. A case fails by rejecting. */
+export interface DailyCallCase {
+  readonly name: string
+  run(store: Store): Promise<void>
+}
+
+const HOUR_MS = 3_600_000
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1)
+const leaseOf = async (store: Store, key: string): Promise<bigint> => (await store.get(key))?.lease ?? 0n
+
+const cases: Record<string, (store: Store) => Promise<void>> = {
+  async 'put with ttlMs attaches a lease, and leaves no empty ones behind'(store) {
+    const own = await store.grantLease(HOUR_MS)
+    await store.put('k', '0', { lease: own.id })
+    for (const value of 'abc') await store.put('k', value, { ttlMs: HOUR_MS })
+    await refuses(store.put('k', 'd', { ttlMs: HOUR_MS, ifAbsent: true }), 'COMPARE_FAILED', 'a failed condition')
+    const info = await store.leaseInfo(await leaseOf(store, 'k'), { keys: true })
+    equal([info?.ttlMs, info?.keys, await store.get('k')], [HOUR_MS, ['k'], 'k=c'], 'the lease')
+    // The revocations run in the background.
+    for (let round = 0; round < 100 && (await store.leases()).length > 2; round++) await store.put('wait', '')
+    equal((await store.leases()).length, 2, 'the lease of the key and that of the application')
+    await refuses(store.put('k', 'v', { ttlMs: 0 }), 'INVALID', 'a TTL of 0')
+    await refuses(store.put('k', 'v', { ttlMs: 1000, lease: own.id }), 'INVALID', 'a TTL and a lease')
+  },
+  async 'concurrent increments each get their own number'(store) {
+    const numbers = await Promise.all(upTo(20).map(() => store.increment('n')))
+    equal(
+      numbers.sort((a, b) => a - b),
+      upTo(20),
+      'results',
+    )
+    equal([await store.increment('n', -25), await store.get('n')], [-5, 'n=-5'], 'a decrement')
+  },
+  async 'increment sets a TTL only when it creates the key, and refuses what is no integer'(store) {
+    await store.increment('n', 1, { ttlMs: HOUR_MS })
+    const lease = await leaseOf(store, 'n')
+    await store.increment('n', 1, { ttlMs: 2 * HOUR_MS })
+    equal([await leaseOf(store, 'n'), (await store.leaseInfo(lease))?.ttlMs], [lease, HOUR_MS], 'the lease')
+    await store.put('text', '1.5')
+    await refuses(store.increment('text'), 'INVALID', 'a stored fraction')
+    await refuses(store.increment('n', 0.5), 'INVALID', 'a fractional amount')
+    await refuses(store.increment('n', Number.MAX_SAFE_INTEGER), 'TOO_LARGE', 'an overflow')
+    equal(await store.getMany(['n', 'text']), ['n=2', 'text=1.5'], 'unchanged')
+  },
+  async 'concurrent updates lose nothing and need at most two attempts each'(store) {
+    let attempts = 0
+    await Promise.all(upTo(20).map(() => store.update('k', (entry) => (attempts++, `${entry?.text() ?? ''}x`))))
+    equal([await store.get('k'), attempts <= 40], [`k=${'x'.repeat(20)}`, true], `after ${attempts} attempts`)
+  },
+  async 'update keeps the lease, skips, deletes, retries and honours a fence'(store) {
+    const created = await store.update('k', () => 'a', { ttlMs: HOUR_MS })
+    await store.update('k', () => 'b')
+    equal([await leaseOf(store, 'k'), created?.lease === 0n], [created?.lease, false], 'the lease')
+    equal((await store.update('k', () => undefined))?.version, 2, 'no write')
+    await refuses(
+      store.update('k', (entry) => entry?.json<string>()),
+      'INVALID',
+      'the error of the updater',
+    )
+    const held = await store.lock('lock')
+    await held.release()
+    for (const next of ['c', null])
+      await refuses(
+        store.update('k', () => next, { fence: held.fence }),
+        'FENCED',
+        'a lost lock',
+      )
+    const seen: unknown[] = []
+    const deleted = await store.update('k', async (entry) => {
+      if (seen.push(entry) === 1) await store.put('k', 'c')
+      return null
+    })
+    equal([seen, deleted, await store.get('k')], [['k=b', 'k=c'], null, null], 'a delete after a conflict')
+  },
+  async 'getMany reads any number of keys at one revision'(store) {
+    const { revision } = await store.put('a', '0')
+    equal(await store.getMany([]), [], 'no keys')
+    const [found] = await Promise.all([store.getMany(upTo(700).map(() => 'a')), store.put('a', '1').then(() => store.put('a', '2'))])
+    equal([found.length, new Set(found.map((entry) => entry?.modRevision)).size], [700, 1], 'one revision')
+    equal(await store.getMany(['missing', 'a'], { revision }), [null, 'a=0'], 'an old revision')
+    await store.put('large', new Uint8Array(1_000_000))
+    const large = await store.getMany(upTo(5).map(() => 'large'))
+    equal(
+      large.map((entry) => entry?.value.length),
+      upTo(5).map(() => 1_000_000),
+      'more than fits one response',
+    )
+  },
+  async 'a namespace reads, writes and watches only its own keys'(store) {
+    for (const key of ['a', 'a/', 'a0']) await store.put(key, 'outside')
+    const view = store.namespace('a/')
+    const { revision } = await view.put('k', '1')
+    await view.namespace('n/').increment('c')
+    equal((await view.put('k', '2', { previous: true })).previous, 'k=1', 'previous')
+    equal(await view.update('k', (entry) => entry?.keyText()), 'k=k', 'update')
+    equal([await store.get('a/n/c'), await view.getMany(['k', 'a'])], ['a/n/c=1', ['k=k', null]], 'keys')
+    equal(await all(view.entries({ from: '', to: null })), ['k=k', 'n/c=1'], 'an open range')
+    const { results } = await view.transaction({
+      compare: [{ key: 'k', value: 'k' }],
+      success: [{ type: 'transaction', success: [{ type: 'delete', key: { prefix: '' }, previous: true }] }],
+    })
+    equal(results[0]?.type === 'transaction' && results[0].results, [{ type: 'delete', count: 2, entries: ['k=k', 'n/c=1'] }], 'nested')
+    equal((await store.range({ prefix: '' })).count, 3, 'the keys outside')
+    for await (const event of view.watch({ prefix: '' }, { fromRevision: revision - 1 })) {
+      equal(event.type === 'put' && [keyText(event), event.entry], ['k', 'k=1'], 'the first event')
+      break
+    }
+    await refuses(view.get(''), 'INVALID', 'the empty key')
+  },
+  async 'locks of a namespace have prefixed names, and their fences work everywhere'(store) {
+    const view = store.namespace('a/')
+    const leadership = await view.election('e').campaign('one')
+    await leadership.proclaim('two')
+    equal([(await view.get(leadership.key))?.text(), (await view.election('e').leader())?.key], ['two', leadership.key], 'the key')
+    await refuses(store.lock('a/e', { waitMs: 0 }), 'DEADLINE', 'the same queue')
+    await store.namespace('b/').put('k', 'v', { fence: leadership.fence })
+    await leadership.resign()
+    await refuses(view.put('k', 'v', { fence: leadership.fence }), 'FENCED', 'after resigning')
+    equal(await view.lead('e', async (lead) => keyText(lead).slice(0, 2)), 'e/', 'lead')
+  },
+  async 'JSON values round-trip, and those that JSON would lose are refused'(store) {
+    const values = store.json<{ n: number } | null>()
+    const { revision } = await values.put('null', null)
+    equal(await values.update('k', (value) => ({ n: (value?.n ?? 0) + 1 })), { n: 1 }, 'update')
+    equal(
+      (await values.getMany(['null', 'missing'])).map((value) => typeof value),
+      ['object', 'undefined'],
+      'null and missing',
+    )
+    for (const bad of [undefined, 1n, { n: Number.NaN }, [new Map()]]) await refuses(store.json().put('bad', bad), 'INVALID', 'no JSON')
+    equal(
+      await all(values.entries()),
+      [
+        ['k', { n: 1 }],
+        ['null', null],
+      ],
+      'entries',
+    )
+    equal(await store.json((value) => typeof value).get('k'), 'object', 'parse')
+    for await (const event of values.watch('k', { fromRevision: revision })) {
+      equal(event, { type: 'put', key: 'k', revision: revision + 1, value: { n: 1 } }, 'watch')
+      break
+    }
+  },
+  async 'JSON.stringify works on entries'(store) {
+    await store.grantLease(HOUR_MS, { id: 255n })
+    await store.put('é', Uint8Array.of(0xff, 0), { lease: 255n })
+    const { key, keyEncoding, value, valueEncoding, lease } = JSON.parse(JSON.stringify(await store.get('é'))) as Record<string, unknown>
+    equal([key, keyEncoding, value, valueEncoding, lease], ['é', 'utf8', '/wA=', 'base64', '00000000000000ff'], 'fields')
+  },
+}
+
+/** Every case needs a store without keys and leases. */
+export const dailyCallConformance = (): readonly DailyCallCase[] => Object.entries(cases).map(([name, run]) => ({ name, run }))
