@@ -48,6 +48,16 @@ export {
   type WatchEvent,
   type WatchOptions,
   type WriteOptions,
+  type GetManyOptions,
+  type IncrementOptions,
+  type JsonEvent,
+  type JsonStore,
+  keyText,
+  type KeyValueJson,
+  type Namespace,
+  type Store,
+  type UpdateOptions,
+  type Updater,
 } from '@balsa/kv'
 export type { Admin, Client, EtcdClient, EtcdStore, Login } from '@balsa/client'
 export type { TlsOptions } from '@balsa/host'

@@ -3,7 +3,7 @@ import {
   type Backend,
   type CommandResult,
   EmbeddedStore,
-  type KeyValueStore,
+  type Store,
   type KvAnswer,
   type KvQuery,
   KvStateMachine,
@@ -47,7 +47,7 @@ const COMMAND_OVERHEAD_BYTES = 1024
  * over later. Resolves when the store is ready. Errors (fatal): DATA_DIRECTORY, LOCKED, IDENTITY_MISMATCH, CORRUPT, MISSING_SEGMENT,
  * DISK_FULL, IO_ERROR; ABORTED, INVALID (refused).
  */
-export async function openStore(options: OpenStoreOptions): Promise<KeyValueStore> {
+export async function openStore(options: OpenStoreOptions): Promise<Store> {
   checkOptions('openStore', options, OPTIONS)
   const clock = new NodeClock()
   const random = new NodeRandom()

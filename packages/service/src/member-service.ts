@@ -71,6 +71,7 @@ export class MemberService {
       guard,
       admin: new AdminRouter({ ...settings, guard, local, peers }),
       redirects: new Redirects({ ...settings, clientAddressOf }),
+      history: settings.machine,
       requestLimits: settings,
       withNames: (text) => withNames(replica.status().configuration, text),
     }
