@@ -1,11 +1,12 @@
 import { keyFromString } from '@balsa/kv'
 import { expect, it } from 'vitest'
-import { ServiceCluster } from './service-cluster.test-support.js'
+import { memberOf, ServiceCluster } from './service-cluster.test-support.js'
 
 const PUT = { type: 'put', stamp: null, key: keyFromString('k'), value: keyFromString('v') } as const
 
-it('takes writes and admin calls at every member, and has applied a write when it resolves', async () => {
+it('takes writes and admin calls at every member without client ports, and has applied a write when it resolves', async () => {
   const cluster = await ServiceCluster.start()
+  for (const id of [1, 2, 3]) cluster.streams.silence(`client:${id}`)
   for (const [at, { service, machine }] of cluster.members.entries()) {
     const revision = await cluster.run(
       service
@@ -31,4 +32,46 @@ it('serves the native protocol, and leaves no timer behind', async () => {
   }
   await cluster.clock.advanceAsync(10)
   expect(cluster.clock.pending).toBe(0)
+})
+
+it('serves a native client that can reach only a follower', async () => {
+  const cluster = await ServiceCluster.start()
+  const follower = cluster.withRole('follower')
+  for (const { replica } of cluster.members) if (replica !== follower.replica) cluster.streams.silence(`client:${replica.id}`)
+  const client = cluster.clientOf(follower)
+  for (let count = 1; count <= 3; count++) expect(await cluster.run(client.append('k', 'v'))).toMatchObject({ valueBytes: count })
+  expect((await cluster.run(client.admin.members())).members).toHaveLength(3)
+})
+
+const INCREMENT = { type: 'increment', stamp: null, key: keyFromString('n'), by: 1, ttlMs: 0 } as const
+
+it.each([false, true])('takes a write at a member that does not vote (witness: %s)', async (witness) => {
+  const cluster = await ServiceCluster.start()
+  const { service } = await cluster.open(4, [])
+  const changes = [{ type: 'add', member: memberOf(4), promote: false, witness }] as const
+  await cluster.run(cluster.withRole('follower').service.admin({ type: 'change', changes, force: false }, cluster.deadline))
+  await cluster.run(service.whenReady())
+  expect(await cluster.run(service.storeFor(null).execute(INCREMENT, cluster.deadline))).toMatchObject({ value: 1 })
+})
+
+it('stays at version 1 beside an old member, whichever member leads, and raises the version when that member is gone', async () => {
+  const cluster = await ServiceCluster.start([1, 2, 2])
+  for (const leader of cluster.members) {
+    await cluster.lead(leader)
+    for (const { service } of cluster.members) {
+      expect(await cluster.run(service.store.execute(PUT, cluster.deadline))).toMatchObject({ type: 'written' })
+      await expect(cluster.run(service.store.execute(INCREMENT, cluster.deadline))).rejects.toMatchObject({ code: 'FEATURE_UNAVAILABLE' })
+    }
+  }
+  const { service, machine } = cluster.withRole('leader')
+  await cluster.run(service.admin({ type: 'change', changes: [{ type: 'remove', id: memberOf(1).id }], force: false }, cluster.deadline))
+  await cluster.clock.until(() => machine.clusterVersion === 2)
+  expect(await cluster.run(service.store.execute(INCREMENT, cluster.deadline))).toMatchObject({ value: 1 })
+})
+
+it('refuses internal commands and oversized writes before the log', async () => {
+  const cluster = await ServiceCluster.start()
+  const store = cluster.withRole('follower').service.storeFor(null)
+  await expect(store.execute({ type: 'space', full: true }, cluster.deadline)).rejects.toMatchObject({ code: 'INVALID' })
+  await expect(store.execute({ ...PUT, value: new Uint8Array(2 ** 21) }, cluster.deadline)).rejects.toMatchObject({ code: 'TOO_LARGE' })
 })

@@ -1,4 +1,4 @@
-import type { AdminAnswer, AdminRequest, MemberStatus, Principal } from '@balsa/kv'
+import type { AdminAnswer, AdminRequest, LeaderDuty, MemberStatus, Principal } from '@balsa/kv'
 import type { MemberId } from '@balsa/raft'
 import { AdminRequests } from './admin/admin-requests.js'
 import { AdminRouter } from './admin/admin-router.js'
@@ -10,7 +10,7 @@ import type { ClientInfo } from './native/client-session.js'
 import type { RequestHandler } from './native/handler.js'
 import { NativeServer } from './native/native-server.js'
 import { type Forwarding, Redirects } from './native/redirects.js'
-import { type HandlerOptions, MemberRequests, type MemberRequestsOptions } from './native/request-handler.js'
+import { type HandlerOptions, MemberRequests, type MemberRequestsOptions, RELAY } from './native/request-handler.js'
 import { LegacyLink } from './peers/legacy-link.js'
 import { PeerClient } from './peers/peer-client.js'
 import type { ClientStream, ClientStreamHandlers } from './ports/client-stream.js'
@@ -19,6 +19,8 @@ import { GuardedStore } from './store/guarded-store.js'
 import type { MemberStore, RoutedCallOptions } from './store/member-store.js'
 import { ReplicaStore } from './store/replica-store.js'
 import { WriteAdmission } from './store/write-admission.js'
+import { leaderDuty } from './background/version-gate.js'
+import { servePeers } from './peers/peer-protocol.js'
 
 export interface AcceptOptions extends ClientInfo {
   /** Default 'fallback'. */
@@ -41,6 +43,7 @@ export class MemberService {
   readonly #settings: ServiceSettings
   readonly #requests: MemberRequestsOptions
   readonly #legacy: LegacyLink | null
+  readonly #leaderDuty: LeaderDuty
   readonly #duties: Duties | null
   readonly #unsubscribe: () => void
   #tracker: ReadinessTracker | null
@@ -77,9 +80,15 @@ export class MemberService {
     }
     this.native = new NativeServer({ ...settings, limits: settings.clientLimits, handler: this.handler() })
     this.#unsubscribe = this.#subscribe()
-    this.#duties = background ? startDuties(settings, this.store, peers) : null
+    this.#leaderDuty = leaderDuty(settings)
+    this.#duties = background ? startDuties(settings, this.store, peers, this.#leaderDuty) : null
     this.#tracker = background ? new ReadinessTracker(replica) : null
     void replica.closed.then(() => this.#duties?.stop())
+  }
+
+  /** For `ReplicaOptions.firstCommand`. If the replica leads before the service exists, the service proposes the command itself. */
+  firstCommand(context: { readonly index: number }): Uint8Array | null {
+    return this.#leaderDuty.firstCommand(context)
   }
 
   /** The store for a client: with the request limits, and with the rights that `principal` has. Null is an anonymous client. */
@@ -162,6 +171,7 @@ export class MemberService {
   #subscribe(): () => void {
     const { replica, machine } = this.#settings
     const subscriptions = [
+      servePeers(replica, this.handler(RELAY)),
       replica.on('role', ({ leaderId }) => leaderId !== null && this.#legacy?.leaderChanged(() => this.status().leaderAddress)),
     ]
     const unwatchAuth = machine.guard.onChange(() => {

@@ -23,7 +23,7 @@ export interface TestMember {
   readonly machine: KvStateMachine
 }
 
-const describe = (id: number) => ({ id: asMemberId(id), name: `n${id}`, address: `peer:${id}`, clientAddress: `client:${id}` })
+export const memberOf = (id: number) => ({ id: asMemberId(id), name: `n${id}`, address: `peer:${id}`, clientAddress: `client:${id}` })
 
 /** Services on real replicas, with in-memory disks and network, in virtual time. */
 export class ServiceCluster {
@@ -33,30 +33,39 @@ export class ServiceCluster {
   readonly streams = new MemoryStreams(this.clock, this.random.fork(), { delayMs: 1 })
   readonly members: TestMember[] = []
 
-  static async start(): Promise<ServiceCluster> {
+  /** `versions`: the highest cluster version of each member. */
+  static async start(versions = [2, 2, 2]): Promise<ServiceCluster> {
     const cluster = new ServiceCluster()
-    for (const id of [1, 2, 3]) await cluster.open(id, [1, 2, 3])
+    for (const id of [1, 2, 3]) await cluster.open(id, [1, 2, 3], versions[id - 1])
     await cluster.run(Promise.all(cluster.members.map(({ service }) => service.whenReady())))
     return cluster
   }
 
-  async open(number: number, initialMembers: readonly number[]): Promise<TestMember> {
+  async open(number: number, initialMembers: readonly number[], maxClusterVersion = 2): Promise<TestMember> {
     const { clock, random } = this
-    const { id, clientAddress } = describe(number)
+    const { id, clientAddress } = memberOf(number)
     const storage = await DurableStorage.open({
       fileSystem: new MemoryFileSystem(),
       directory: '/data',
       crc32,
       identity: { clusterId: 7, memberId: id },
       incarnation: id,
-      initialConfiguration: foundingConfiguration(initialMembers.map(describe)),
+      initialConfiguration: foundingConfiguration(initialMembers.map(memberOf)),
     })
-    const machine = new KvStateMachine({ clock })
+    const machine = new KvStateMachine({ clock, maxClusterVersion })
     const ports = { clock, random, storage, transport: this.network.transport(id) }
-    const replica = await Replica.open<CommandResult, KvQuery, KvAnswer>({ id, ...ports, stateMachine: machine })
-    const service = new MemberService({ replica, machine, clock, random, crc32, clusterId: 7, dialer: this.streams.dialer() })
-    this.streams.listen(clientAddress, (connection) => service.accept(connection))
+    let service: MemberService | null = null
+    const firstCommand = (context: { index: number }) => service?.firstCommand(context) ?? null
+    const replica = await Replica.open<CommandResult, KvQuery, KvAnswer>({
+      id,
+      ...ports,
+      stateMachine: machine,
+      maxClusterVersion,
+      firstCommand,
+    })
+    service = new MemberService({ replica, machine, clock, random, crc32, clusterId: 7, dialer: this.streams.dialer() })
     const member = { service, replica, machine }
+    this.streams.listen(clientAddress, (connection) => member.service.accept(connection))
     this.members.push(member)
     return member
   }
@@ -70,6 +79,11 @@ export class ServiceCluster {
   clientOf({ replica }: TestMember): Client {
     const { clock, random } = this
     return Client.open({ endpoints: [`client:${replica.id}`], dialer: this.streams.dialer(), clock, random, crc32 })
+  }
+
+  async lead({ replica }: TestMember): Promise<void> {
+    if (replica.role !== 'leader') await this.run(this.withRole('leader').replica.transferLeadership(replica.id))
+    await this.clock.advanceAsync(100)
   }
 
   get deadline(): StoreCallOptions {

@@ -38,6 +38,8 @@ export interface ServiceOptions extends Partial<RequestLimits> {
   /** Above this size on disk, writes that add data are refused with NO_SPACE. Default: no limit. */
   readonly quotaBackendBytes?: number
   readonly autoCompaction?: AutoCompactionSetting | null
+  /** The size at which history is compacted regardless of its age. Default (null): see `LeaderDutyOptions`. */
+  readonly maxHistoryBytes?: number | null
   /** The interval of the state hash comparison; null disables it. Default 5000. */
   readonly divergenceCheckMs?: number | null
   /** False disables all background duties, so that the service sends nothing unless it is called. Default true. */
@@ -61,6 +63,7 @@ export const serviceSettings = (options: ServiceOptions): ServiceSettings => ({
   clientLimits: {},
   quotaBackendBytes: Number.POSITIVE_INFINITY,
   autoCompaction: null,
+  maxHistoryBytes: null,
   divergenceCheckMs: 5000,
   background: true,
   ...options,

@@ -2,9 +2,9 @@
  * A member that came back under another address, or was added without a name, tells the cluster, so that the log, and everybody who reads
  * it, knows where and who it is.
  */
-import type { Client } from '@balsa/client'
-import type { Clock, Member, MemberId, ReplicaStatus, Timer } from '@balsa/raft'
-import { errorFields, type Logger } from '@balsa/server'
+import type { Clock, Member, MemberId, MembershipChange, ReplicaStatus, Timer } from '@balsa/raft'
+import { errorFields, type Logger, type Member as RunningMember } from '@balsa/server'
+import { NodeClock } from '@balsa/host'
 
 export interface AddressKeeperOptions {
   readonly clock: Clock
@@ -17,7 +17,7 @@ export interface AddressKeeperOptions {
   /** Under which the other members reach this one. */
   readonly advertisePeer: string
   readonly advertiseClient: string
-  readonly admin: Pick<Client['admin'], 'changeMembership'>
+  readonly admin: { changeMembership(changes: readonly MembershipChange[], options: { readonly deadlineMs: number }): Promise<unknown> }
 }
 
 const FIRST_RETRY_MS = 500
@@ -90,4 +90,24 @@ export class AddressKeeper {
     this.#stopped = true
     this.#timer?.cancel()
   }
+}
+
+/** A keeper that reaches the leader through the member's service. */
+export function addressKeeperOf(
+  member: RunningMember,
+  own: Pick<AddressKeeperOptions, 'name' | 'advertisePeer' | 'advertiseClient'>,
+  logger: Logger,
+): AddressKeeper {
+  const clock = new NodeClock()
+  return new AddressKeeper({
+    ...own,
+    clock,
+    logger,
+    status: () => member.replica.status(),
+    hasMoved: (id) => member.hasMoved(id),
+    admin: {
+      changeMembership: (changes, { deadlineMs }) =>
+        member.service.admin({ type: 'change', changes, force: false }, { untilMs: clock.now() + deadlineMs }),
+    },
+  })
 }

@@ -157,6 +157,8 @@ export class ClientEndpoint {
           clock.now() - startedMs,
           this.#service.divergence,
         ),
+        clusterVersion: this.#parts.machine.clusterVersion,
+        maxClusterVersion: this.#parts.machine.maxClusterVersion,
         diskFreeBytes: freeDiskBytes(this.#parts.directory.path),
       }),
       metricsText: () => metrics.registry.render() + this.#etcdMetrics(),

@@ -1,9 +1,14 @@
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { keyFromString, PLAIN_RANGE, type RangeQuery, type WriteCommand } from '@balsa/kv'
 import { afterEach, describe, expect, it } from 'vitest'
+import { Client } from '@balsa/client'
+import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
 import { freePorts } from '../socket.test-support.js'
+import type { Member } from './member.js'
 
+/** No spurious election on a busy machine. */
+const STEADY = { electionTimeoutMs: 2000, heartbeatIntervalMs: 200 }
 const key = keyFromString('k')
 const put: WriteCommand = { type: 'put', stamp: null, key, value: keyFromString('v') }
 const range = (changes: Partial<RangeQuery['request']>): RangeQuery => ({
@@ -36,7 +41,50 @@ describe('forwarding between real members', () => {
     const refused = await follower.store.execute({ type: 'leaseRevoke', stamp: null, lease: 5n }, { untilMs })
     expect(refused).toEqual({ type: 'refused', code: 'LEASE_NOT_FOUND' })
   })
-  it('lets go of a write that a leader was given whose machine is gone, once there is another one', async () => {
+
+  const post = async ({ clientAddress }: Member, path: string, body: object): Promise<unknown> =>
+    (await fetch(`http://${clientAddress}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })).json()
+
+  it('needs no client port of another member for writes, admin calls or the cluster view', async () => {
+    const [closed] = await freePorts(1)
+    cluster = await MemberCluster.start(3, { ...STEADY, advertiseClient: `127.0.0.1:${closed}` })
+    await cluster.ready()
+    for (const [at, member] of cluster.members.entries()) {
+      expect(await post(member, 'kv/put', { key: 'aw==' })).toMatchObject({ header: { revision: String(2 + 2 * at) } })
+      const clock = new NodeClock()
+      const ports = { clock, crc32, random: new NodeRandom(), dialer: dialerFor(clock, null) }
+      await using client = Client.open({ endpoints: [member.clientAddress], ...ports })
+      expect(await client.append('native', 'x')).toMatchObject({ valueBytes: at + 1 })
+      expect((await client.admin.members()).members).toHaveLength(3)
+      const view: unknown = await (await fetch(`http://${member.clientAddress}/console/cluster`)).json()
+      expect(view).toMatchObject({ members: [{ error: null }, { error: null }, { error: null }] })
+    }
+    // The leader disconnects a member when it removes it, but the member still owes its client a response.
+    for (const [leaving, left] of [
+      [cluster.follower(), 2],
+      [cluster.leader(), 1],
+    ] as const) {
+      const answer = await post(leaving, 'cluster/member/remove', { ID: String(leaving.replica.id) })
+      expect(answer).toMatchObject({ members: Array.from({ length: left }, () => ({})) })
+    }
+  })
+
+  it('causes no ReadIndex round for a put at a follower', async () => {
+    cluster = await MemberCluster.start(3, STEADY)
+    await cluster.ready()
+    const follower = cluster.follower()
+    const rounds = (): number => cluster.leader().metrics.messagesReceived.get({ type: 'readIndexRequest' })
+    const before = rounds()
+    for (let version = 1; version <= 10; version++) {
+      await post(follower, 'kv/put', { key: 'aw==' })
+      expect(await post(follower, 'kv/range', { key: 'aw==', serializable: true })).toMatchObject({ kvs: [{ version: String(version) }] })
+    }
+    expect(rounds()).toBe(before)
+    await post(follower, 'kv/range', { key: 'aw==' })
+    expect(rounds(), 'a linearizable read is counted').toBeGreaterThan(before)
+  })
+
+  it('at cluster version 1, gives up on a silent former leader once there is a new one', async () => {
     // Each member is reached through a line of its own, which can go silent without being closed.
     const silent = new Set<number>()
     const lines: Server[] = []
@@ -50,7 +98,7 @@ describe('forwarding between real members', () => {
         from.on('data', (data) => silent.has(at) || to.write(data)).on('error', () => undefined)
         to.on('data', (data) => silent.has(at) || from.write(data)).on('error', () => undefined)
       }).listen(ports[at], '127.0.0.1')
-    cluster = await MemberCluster.start(3, (at) => ({ advertiseClient: `127.0.0.1:${ports[at]}` }))
+    cluster = await MemberCluster.start(3, (at) => ({ maxClusterVersion: 1, advertiseClient: `127.0.0.1:${ports[at]}` }))
     for (const at of [0, 1, 2]) lines.push(line(at))
     await cluster.ready()
     const untilMs = performance.now() + 3_600_000

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import {
   crc32,
   type DataDirectory,
@@ -12,7 +13,7 @@ import {
   tlsPeerSockets,
   withFreePorts,
 } from '@balsa/host'
-import { KvStateMachine } from '@balsa/kv'
+import { KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import {
   type BalsaError,
   type Clock,
@@ -28,7 +29,7 @@ import { drawId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { MeteredFileSystem } from '../base/metrics/metered-ports.js'
-import { openReplica } from './member-replica.js'
+import { openReplica, type ReplicaHooks } from './member-replica.js'
 import { Fate, logOvergrown, transportLog, watchRemoval, watchReplica } from './member-watch.js'
 import { advertisedClientAddress, advertisedPeerAddress, type MemberOptions, type MemberSettings, withDefaults } from './member-options.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
@@ -48,6 +49,7 @@ export interface Parts {
   readonly machine: KvStateMachine
   readonly replica: KvReplica
   readonly transport: PeerTransport
+  readonly hooks: ReplicaHooks
   readonly peersUp: ReadonlySet<MemberId>
 }
 
@@ -72,7 +74,10 @@ export async function openHost(options: MemberOptions): Promise<MemberHost> {
   const settings = withDefaults(options)
   const { ports } = settings
   if (ports !== 'none') demandOpenFiles(openFileLimit())
-  const lock = await openDataDirectory(options.dataDir)
+  const lock = await openDataDirectory(
+    options.dataDir,
+    options.logger === undefined ? {} : { onWarning: (text) => settings.logger.warn({}, text) },
+  )
   if (ports !== 'none') await withFreePorts(lock, options.listenPeer, ports === 'all' ? options.listenClient : undefined)
   return { settings, lock, clock: new NodeClock(), random: new NodeRandom() }
 }
@@ -100,6 +105,9 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
   // Also while nobody writes: what cannot go on should not look as if it did.
   void backend?.failed.then((error) => fate.seal(error))
   const identity = { clusterId: options.clusterId, memberId: options.memberId }
+  // Before the log is opened, because it refuses the state of a newer release.
+  const { maxClusterVersion = MAX_CLUSTER_VERSION } = options
+  const machine = options.stateMachine ?? new KvStateMachine({ clock, maxClusterVersion, ...(backend === undefined ? {} : { backend }) })
   let opened: KvReplica | null = null
   // A leader goes on with its peers while its own disk works, and does not need it for a quorum.
   const mayWait = (): boolean => opened !== null && opened.role !== 'leader'
@@ -111,6 +119,7 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
   const storage = await DurableStorage.open({
     ...files,
     identity,
+    ...(options.walDir === undefined ? {} : { walDirectory: resolve(options.walDir) }),
     incarnation: drawId(random),
     initialConfiguration: foundingConfiguration(options.members),
   })
@@ -128,16 +137,16 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
       { file: tornAt.path, offset: tornAt.offset },
       'the last write before the crash was incomplete and was cut off; nothing acknowledged is lost',
     )
-  const machine = options.stateMachine ?? new KvStateMachine({ clock, ...(backend === undefined ? {} : { backend }) })
   const transport = createTransport(host, incarnation, memory)
   const stillMs = options.ports === 'none' ? 0 : aloneAfterMs(storage, memory, advertisedPeerAddress(options))
   if (stillMs > 0)
     logger.info({ forMs: stillMs }, 'it is alone by its log, and keeps still at first: members that have met it on another disk would call')
-  const replica = await openReplica({ ...options, identity }, { clock, random, storage, stillMs, machine, metrics, transport })
+  const hooks: ReplicaHooks = { service: null }
+  const replica = await openReplica({ ...options, identity }, { clock, random, storage, stillMs, machine, metrics, transport, hooks })
   opened = replica
   const peersUp = watchReplica(replica, metrics, logger)
   watchRemoval(replica, fate, clock, options.electionTimeoutMs)
-  return { options, clock, random, logger, fate, metrics, directory, storage, machine, replica, transport, peersUp }
+  return { options, clock, random, logger, fate, metrics, directory, storage, machine, replica, transport, hooks, peersUp }
 }
 
 type PeerTransport = Transport & Pick<TcpTransport, 'clientAddressOf' | 'hasMoved'>

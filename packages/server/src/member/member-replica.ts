@@ -1,6 +1,6 @@
 import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, MAX_REQUEST_BYTES } from '@balsa/kv'
 import { type Clock, type DurableStorage, type MemberId, type Random, Replica, type Transport } from '@balsa/raft'
-import type { KvReplica } from '@balsa/service'
+import type { KvReplica, MemberService } from '@balsa/service'
 import type { MemberSettings } from './member-options.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import { meteredStateMachine, MeteredTransport } from '../base/metrics/metered-ports.js'
@@ -26,6 +26,11 @@ const SNAPSHOT_CHUNK_BYTES = 1024 * 1024
 /** So much of it is under way: enough that its way there and back does not decide how long gigabytes take. */
 const SNAPSHOT_WINDOW_BYTES = 16 * 1024 * 1024
 
+/** The replica calls back into the service, which can only be created after it. */
+export interface ReplicaHooks {
+  service: Pick<MemberService, 'firstCommand'> | null
+}
+
 const isRead = ({ type }: KvQuery): boolean => type === 'get' || type === 'range' || type === 'scan' || type === 'txn'
 
 /** Consensus with the limits of a server: a member answers thousands of callers, and what one of them wants may not hold up the others. */
@@ -39,6 +44,7 @@ export function openReplica(
     readonly machine: KvStateMachine
     readonly metrics: MemberMetrics
     readonly transport: Transport
+    readonly hooks: ReplicaHooks
   },
 ): Promise<KvReplica> {
   const { clock, random, storage, stillMs, machine, metrics, transport } = parts
@@ -50,6 +56,9 @@ export function openReplica(
     transport: new MeteredTransport(transport, metrics),
     storage,
     stateMachine: meteredStateMachine<CommandResult, KvQuery, KvAnswer>(machine, clock, metrics, isRead),
+    maxClusterVersion: machine.maxClusterVersion,
+    minClusterVersion: machine.clusterVersion,
+    firstCommand: (context) => parts.hooks.service?.firstCommand(context) ?? null,
     core: {
       heartbeatIntervalMs: options.heartbeatIntervalMs,
       electionTimeoutMs: options.electionTimeoutMs,

@@ -34,6 +34,7 @@ export class RunningMember {
       catchUp: () => this.service.catchUp(),
     })
     this.service = this.#createService()
+    parts.hooks.service = this.service
   }
 
   /** Takes over the parts, and closes them if it cannot listen. */

@@ -7,7 +7,7 @@ import { TRANSIENT } from '../store/replica-store.js'
 import { type AdminRequests, describeAdmin } from './admin-requests.js'
 
 export interface AdminRouterOptions {
-  readonly replica: Pick<Replica, 'id' | 'leaderId'>
+  readonly replica: Pick<Replica, 'id' | 'leaderId' | 'closed' | 'status'>
   readonly clock: Clock
   readonly guard: Guard
   readonly logger: Logger
@@ -51,10 +51,27 @@ export class AdminRouter {
       try {
         return await (leaderId === null || leaderId === id ? local.handle(request) : peers.admin(leaderId, request, options))
       } catch (error) {
+        if (await this.#removedItself(request, error, options.untilMs))
+          return { type: 'changed', index: replica.status().lastIndex, ids: [] }
         if (!isWorthRetrying(error, request) || clock.now() + RETRY_DELAY_MS >= options.untilMs) throw error
       }
       await new Promise<void>((resolve) => void clock.setTimer(RETRY_DELAY_MS, resolve))
     }
+  }
+
+  /** The leader disconnects a removed member before it can respond. Peers report only a committed removal, so that proves success. */
+  async #removedItself(request: AdminRequest, error: unknown, untilMs: number): Promise<boolean> {
+    const { replica, clock } = this.#options
+    if (!(error instanceof BalsaError) || error.family !== 'unknown' || request.type !== 'change') return false
+    if (!request.changes.every((change) => change.type === 'remove' && change.id === replica.id)) return false
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(Math.max(0, untilMs - clock.now()), () => resolve(false))
+      void replica.closed.then((reason) => {
+        timer.cancel()
+        const { configuration, commitIndex, lastIndex } = replica.status()
+        resolve(reason?.code === 'REMOVED' || (configuration.removed.includes(replica.id) && commitIndex === lastIndex))
+      })
+    })
   }
 }
 

@@ -1,9 +1,10 @@
-import { refusalError, Upkeep } from '@balsa/kv'
+import { type LeaderDuty, refusalError, Upkeep } from '@balsa/kv'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceSettings } from '../service-options.js'
 import type { MemberStore, StoreCallOptions } from '../store/member-store.js'
 import { AutoCompaction } from './auto-compaction.js'
 import { type Divergence, DivergenceWatch } from './divergence-watch.js'
+import { refuseOlderMembers } from './version-gate.js'
 
 /** Everything that a member does without being asked. */
 export interface Duties {
@@ -12,15 +13,17 @@ export interface Duties {
 }
 
 /** `store` has the member's own rights. */
-export function startDuties(settings: ServiceSettings, store: MemberStore, peers: PeerClient): Duties {
+export function startDuties(settings: ServiceSettings, store: MemberStore, peers: PeerClient, leader: LeaderDuty): Duties {
   const { clock, machine, replica } = settings
+  leader.start(replica)
   const maintenance = Upkeep.begin(clock, machine, replica, settings.quotaBackendBytes, {
     id: replica.id,
     members: () => replica.status().configuration.members.map(({ id }) => id),
     execute: (alarm) => store.execute(alarm, deadline(settings)),
   })
   const comparison = compareHashes(settings, peers)
-  const duties = [maintenance, comparison, compactAutomatically(settings, store)]
+  const gate = refuseOlderMembers(settings, () => peers.closeLegacyConnections())
+  const duties = [leader, gate, maintenance, comparison, compactAutomatically(settings, store)]
   return {
     divergence: () => comparison?.current ?? null,
     stop: () => {

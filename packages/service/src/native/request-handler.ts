@@ -183,8 +183,7 @@ export class MemberRequests implements RequestHandler {
   }
 
   /** Only members may name the user of a command. */
-  #impersonation({ type, user }: Command): BalsaError | null {
-    if (type === 'space' || type === 'epoch') return new BalsaError('INVALID', `write rejected: the ${type} command is internal`)
+  #impersonation({ user }: Command): BalsaError | null {
     if (user === undefined || this.#principal === '') return null
     if (this.#options.guard.authorizer.enabled) return new BalsaError('INVALID', 'write rejected: only members may write for another user')
     // The sender is probably a member that has already applied the command that enables authentication.

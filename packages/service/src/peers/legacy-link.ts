@@ -1,7 +1,8 @@
 import { ServerConnection } from '@balsa/client'
-import type { AdminRequest, StoreAnswer } from '@balsa/kv'
+import type { StoreAnswer } from '@balsa/kv'
 import { BalsaError, type Clock, type Crc32, type Dialer, formatId, type Timer } from '@balsa/raft'
 import type { Authenticator } from '../ports/authenticator.js'
+import type { PeerRequest } from './peer-protocol.js'
 
 export interface LegacyLinkOptions {
   readonly dialer: Dialer
@@ -10,12 +11,6 @@ export interface LegacyLinkOptions {
   readonly authenticator: Pick<Authenticator, 'memberCredentials'>
   readonly clusterId: number
 }
-
-/** What one member asks of another. */
-export type PeerRequest =
-  | { readonly type: 'write'; readonly command: Uint8Array }
-  | { readonly type: 'admin'; readonly admin: AdminRequest }
-  | { readonly type: 'status' }
 
 const CONNECT_TIMEOUT_MS = 2000
 /** A former leader that is alive learns of its successor within this time, and reports the outcome of its pending requests. */

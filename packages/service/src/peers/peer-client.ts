@@ -1,15 +1,26 @@
-import type { AdminAnswer, AdminRequest, CommandResult, MemberStatus, StoreAnswer } from '@balsa/kv'
-import { BalsaError, formatId, type MemberId } from '@balsa/raft'
+import {
+  type AdminAnswer,
+  type AdminRequest,
+  type CommandResult,
+  decodeResponse,
+  errorFromWire,
+  type MemberStatus,
+  type ServerResponse,
+  type StoreAnswer,
+} from '@balsa/kv'
+import { BalsaError, formatId, type MemberId, type Replica } from '@balsa/raft'
 import type { StoreCallOptions } from '../store/member-store.js'
-import type { LegacyLink, PeerRequest } from './legacy-link.js'
+import type { LegacyLink } from './legacy-link.js'
+import { encodePeerRequest, PEER_METHOD, type PeerRequest } from './peer-protocol.js'
 
 export interface PeerClientOptions {
+  readonly replica: Pick<Replica, 'id' | 'callPeer' | 'peerVersion'>
   readonly legacy: LegacyLink | null
   /** Empty when unknown. */
   readonly clientAddressOf: (id: MemberId) => string
 }
 
-/** Calls the service of another member. Each call is one attempt, and is either refused or of unknown outcome when it fails. */
+/** Calls the service of another member over the peer link. Each call is a single attempt. */
 export class PeerClient {
   readonly #options: PeerClientOptions
 
@@ -35,11 +46,42 @@ export class PeerClient {
     return answer.status
   }
 
-  #request(to: MemberId, request: PeerRequest, { untilMs }: StoreCallOptions): Promise<StoreAnswer> {
+  closeLegacyConnections(): void {
+    this.#options.legacy?.retire()
+  }
+
+  async #request(to: MemberId, request: PeerRequest, { untilMs }: StoreCallOptions): Promise<StoreAnswer | ServerResponse> {
+    const { replica } = this.#options
+    if (replica.peerVersion(to) === 1 || replica.peerVersion(replica.id) === 1) return this.#legacyRequest(to, request, untilMs)
+    const bytes = await replica.callPeer(to, PEER_METHOD, encodePeerRequest(request), { untilMs }).catch((error: unknown) => {
+      if (!(error instanceof BalsaError) || error.code !== 'UNSUPPORTED') throw error
+      throw new BalsaError('UNAVAILABLE', `member ${formatId(to)} is starting or stopping`, { cause: error })
+    })
+    const response = decode(to, bytes)
+    if (response.type === 'error') throw errorFromWire(response.error)
+    return response
+  }
+
+  #legacyRequest(to: MemberId, request: PeerRequest, untilMs: number): Promise<StoreAnswer> {
     const { legacy, clientAddressOf } = this.#options
     const address = clientAddressOf(to)
-    if (legacy === null || address === '') throw new BalsaError('UNAVAILABLE', `the client address of member ${formatId(to)} is unknown`)
-    return legacy.request(address, request, untilMs)
+    if (legacy !== null && address !== '') return legacy.request(address, request, untilMs)
+    throw new BalsaError(
+      'UNAVAILABLE',
+      `cannot call member ${formatId(to)}: cluster version 1 needs its client address, which is unknown`,
+      {
+        hint: 'Upgrade all members, and remove --max-cluster-version.',
+      },
+    )
+  }
+}
+
+/** MALFORMED would be a refusal, but the call has run. */
+function decode(from: MemberId, bytes: Uint8Array): ServerResponse {
+  try {
+    return decodeResponse(bytes)
+  } catch (cause) {
+    throw new BalsaError('OUTCOME_UNKNOWN', `member ${formatId(from)} sent a malformed response`, { cause })
   }
 }
 

@@ -8,7 +8,7 @@ import {
   type RangeQuery,
   type WriteCommand,
 } from '@balsa/kv'
-import { asIndex, asMemberId, asTerm, BalsaError, ManualClock, type MemberId } from '@balsa/raft'
+import { asIndex, asMemberId, asTerm, BalsaError, ManualClock, type MemberId, type ReplicaStatus } from '@balsa/raft'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { ReplicaStore, type ReplicaStoreOptions } from './replica-store.js'
 import { NO_METRICS } from '../ports/metrics.js'
@@ -63,6 +63,8 @@ describe('ReplicaStore over a scripted replica', () => {
       id: asMemberId(1),
       term: asTerm(5),
       leaderId,
+      canForward: false,
+      status: () => ({}) as ReplicaStatus,
       readWithAge: async (query, options) => ({ answer: await answer(query.type), ageMs: options?.maxStaleMs ?? 0 }),
       waitFor: async (condition) => void asked.push(condition),
     }
@@ -76,7 +78,7 @@ describe('ReplicaStore over a scripted replica', () => {
       replica,
       clock,
       peers: { write: (id) => next(`member ${id}`) },
-      machine: { watches: new KvStateMachine().watches, revision: 6 },
+      machine: { watches: new KvStateMachine().watches, revision: 6, admit: () => null },
       status: () => ({}) as MemberStatus,
       metrics: { ...NO_METRICS, proposals: { increment: ({ outcome }) => void proposed.push(outcome) } },
       ...more,

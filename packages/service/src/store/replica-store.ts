@@ -18,8 +18,11 @@ import { overloaded, type WriteAdmission } from './write-admission.js'
 
 export interface ReplicaStoreOptions {
   readonly clusterId: number
-  readonly replica: Pick<Replica<CommandResult, KvQuery, KvAnswer>, 'id' | 'term' | 'leaderId' | 'readWithAge' | 'waitFor'>
-  readonly machine: Pick<KvStateMachine, 'watches' | 'revision'>
+  readonly replica: Pick<
+    Replica<CommandResult, KvQuery, KvAnswer>,
+    'id' | 'term' | 'leaderId' | 'canForward' | 'readWithAge' | 'waitFor' | 'status'
+  >
+  readonly machine: Pick<KvStateMachine, 'watches' | 'revision' | 'admit'>
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
   readonly peers: Pick<PeerClient, 'write'>
   readonly clock: Clock
@@ -94,10 +97,28 @@ export class ReplicaStore implements MemberStore {
 
   execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult> {
     try {
-      return this.#attempt(command, options.encoded ?? encodeCommand(command), options)
+      const encoded = options.encoded ?? encodeCommand(command)
+      const refusal = this.#options.machine.admit(command)
+      return refusal === null ? this.#attempt(command, encoded, options) : this.#reconsider(refusal, command, encoded, options)
     } catch (error) {
       return rejected(error)
     }
+  }
+
+  /** This member may not have applied the version raise or the grant that allows the command. */
+  async #reconsider(refusal: BalsaError, command: ClientCommand, encoded: Uint8Array, options: WriteOptions): Promise<CommandResult> {
+    if (refusal.code === 'INVALID') throw refusal
+    const { replica, machine } = this.#options
+    // A witness has no state to judge by. Its attempt reaches the leader's service, which does.
+    if (!replica.status().configuration.witnesses.includes(replica.id)) {
+      await this.readWithAge(
+        { type: 'stats' },
+        { consistency: 'linearizable', untilMs: options.untilMs, patient: options.forward !== false },
+      )
+      const confirmed = machine.admit(command)
+      if (confirmed !== null) throw confirmed
+    }
+    return this.#attempt(command, encoded, options)
   }
 
   /** Adds only one promise to the replica's own: thousands of writes wait at a time, and the garbage collector copies what they hold. */
@@ -122,11 +143,11 @@ export class ReplicaStore implements MemberStore {
   #send(command: ClientCommand, encoded: Uint8Array, { untilMs, forward = true }: WriteOptions): Promise<{ result: CommandResult }> {
     const { replica, admission } = this.#options
     const { id, leaderId } = replica
-    if (forward && leaderId !== null && leaderId !== id) return this.#relay(leaderId, command, encoded, untilMs)
-    return admission.propose(encoded, { untilMs }, command)
+    if (forward && leaderId !== null && leaderId !== id && !replica.canForward) return this.#relay(leaderId, command, encoded, untilMs)
+    return admission.propose(encoded, { untilMs, forward }, command)
   }
 
-  /** Has the leader run the write and return the result. */
+  /** Has the leader run the write and return the result. For a witness, which applies nothing, and for a 0.1.0 leader. */
   async #relay(leaderId: MemberId, command: ClientCommand, encoded: Uint8Array, untilMs: number): Promise<{ result: CommandResult }> {
     const { admission, peers, replica } = this.#options
     const slots = admission.isCheap(command) ? 0 : 1

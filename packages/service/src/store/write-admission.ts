@@ -1,16 +1,17 @@
 import type { Command, CommandResult, KvStateMachine } from '@balsa/kv'
 import { BalsaError, type Clock, type Proposed, type Replica, type Timer } from '@balsa/raft'
+import type { RoutedCallOptions } from './member-store.js'
 
-/** A write about no more keys goes at once, as a put does: guarded writes, locks and elections are such. */
+/** A write that touches at most this many keys is proposed at once. That covers puts, conditional writes, locks and elections. */
 const FEW_KEYS = 32
-/** Keys of the others that are in the log and not applied, at which the next one waits: about a tenth of a second of work. */
-const MOST_KEYS_UNDER_WAY = 16_384
-/** To count takes time, too: a write about more keys takes all the room. */
-const MOST_COUNTED_KEYS = 4096
-/** Of its time a write waits so much at most. Let in at the last moment, all would be applied, and none answered. */
+/** Larger writes wait while this many of their keys are proposed but not applied: about 100 ms of work. */
+const MAX_KEYS_IN_FLIGHT = 16_384
+/** Counting takes time too. A write with more keys than this takes the whole allowance. */
+const MAX_COUNTED_KEYS = 4096
+/** The share of its timeout that a write may wait. Writes admitted at the last moment would all be applied and none answered. */
 const WAITING_SHARE = 0.75
-const MOST_WAITING = 10_000
-const MOST_WAITING_BYTES = 64 * 1024 * 1024
+const MAX_WAITING = 10_000
+const MAX_WAITING_BYTES = 64 * 1024 * 1024
 
 export interface WriteAdmissionOptions {
   readonly replica: Pick<Replica<CommandResult>, 'propose'>
@@ -18,10 +19,11 @@ export interface WriteAdmissionOptions {
   readonly clock: Clock
 }
 
-interface CostlyWrite {
+interface LargeWrite {
   readonly command: Uint8Array
   readonly parsed: Command
   readonly untilMs: number
+  readonly forward: boolean
   /** Ends its wait. */
   readonly timer: Timer
   readonly resolve: (proposed: Proposed<CommandResult>) => void
@@ -29,53 +31,53 @@ interface CostlyWrite {
 }
 
 /**
- * The way of clients' writes into the log. A transaction of a few bytes may be about a million keys, and what is in the log has to be
- * applied by every member before anything behind it, whether its client still waits or not. So those about many keys wait here, in their
- * order, where other writes pass them: a renewal of a lease finds one long command before it, not all that were sent.
+ * Admission control for the writes that this member takes. A transaction of a few bytes can touch a million keys, and once it is
+ * in the log every member must apply it before anything later, even if its client has left. Large writes therefore queue here,
+ * where small ones overtake them: a lease renewal waits for at most one long command per member.
  */
 export class WriteAdmission {
   readonly #options: WriteAdmissionOptions
   /** The oldest first. */
-  readonly #waiting = new Set<CostlyWrite>()
+  readonly #waiting = new Set<LargeWrite>()
   #waitingBytes = 0
-  #keysUnderWay = 0
+  #keysInFlight = 0
 
   constructor(options: WriteAdmissionOptions) {
     this.#options = options
   }
 
-  /** As `Replica.propose`. `parsed`: the same command. OVERLOADED (refused) when its turn does not come in time. */
-  propose(command: Uint8Array, options: { readonly untilMs: number }, parsed: Command): Promise<Proposed<CommandResult>> {
-    return this.isCheap(parsed) ? this.#options.replica.propose(command, options) : this.#wait(command, options.untilMs, parsed)
+  /** As `Replica.propose`. `parsed` is the decoded command. Rejects with OVERLOADED if the write is not admitted in time. */
+  propose(command: Uint8Array, options: RoutedCallOptions, parsed: Command): Promise<Proposed<CommandResult>> {
+    return this.isCheap(parsed) ? this.#options.replica.propose(command, options) : this.#wait(command, options, parsed)
   }
 
-  /** Whether it goes into the log at once. */
+  /** Whether the write bypasses the queue. */
   isCheap(parsed: Command): boolean {
     try {
       return this.#options.machine.keysConcerned(parsed, FEW_KEYS) <= FEW_KEYS
     } catch {
-      // The store cannot be read. It is asked again in its turn, where that becomes the answer.
+      // The store cannot be read. The write is counted again on admission, and then fails with that error.
       return false
     }
   }
 
-  async #wait(command: Uint8Array, untilMs: number, parsed: Command): Promise<Proposed<CommandResult>> {
+  async #wait(command: Uint8Array, { untilMs, forward = true }: RoutedCallOptions, parsed: Command): Promise<Proposed<CommandResult>> {
     const { clock } = this.#options
     const leftMs = untilMs - clock.now()
-    if (leftMs <= 0 || this.#waiting.size >= MOST_WAITING || this.#waitingBytes >= MOST_WAITING_BYTES) throw overloaded()
+    if (leftMs <= 0 || this.#waiting.size >= MAX_WAITING || this.#waitingBytes >= MAX_WAITING_BYTES) throw overloaded()
     return new Promise((resolve, reject) => {
       const timer = clock.setTimer(WAITING_SHARE * leftMs, () => {
         this.#endWait(write)
         reject(overloaded())
       })
-      const write = { command, parsed, untilMs, timer, resolve, reject }
+      const write = { command, parsed, untilMs, forward, timer, resolve, reject }
       this.#waiting.add(write)
       this.#waitingBytes += command.length
       this.#admit()
     })
   }
 
-  #endWait(write: CostlyWrite): void {
+  #endWait(write: LargeWrite): void {
     this.#waiting.delete(write)
     this.#waitingBytes -= write.command.length
     write.timer.cancel()
@@ -83,7 +85,7 @@ export class WriteAdmission {
 
   #admit(): void {
     for (const write of this.#waiting) {
-      if (this.#keysUnderWay >= MOST_KEYS_UNDER_WAY) return
+      if (this.#keysInFlight >= MAX_KEYS_IN_FLIGHT) return
       this.#endWait(write)
       void this.#counted(write)
         .then(write.resolve, write.reject)
@@ -91,25 +93,27 @@ export class WriteAdmission {
     }
   }
 
-  async #counted({ command, parsed, untilMs, reject }: CostlyWrite): Promise<Proposed<CommandResult>> {
+  async #counted({ command, parsed, untilMs, forward, reject }: LargeWrite): Promise<Proposed<CommandResult>> {
     const { replica, machine, clock } = this.#options
-    const counted = machine.keysConcerned(parsed, MOST_COUNTED_KEYS)
-    // Its keys may be gone by now: thousands of such must not be counted in one turn.
-    const keys = counted > MOST_COUNTED_KEYS ? MOST_KEYS_UNDER_WAY : Math.max(FEW_KEYS, counted)
-    // The replica is not told of the deadline: it weighs on the log until it is applied, or this member does not lead any more.
+    const counted = machine.keysConcerned(parsed, MAX_COUNTED_KEYS)
+    // The keys may be gone by now. The minimum keeps thousands of such writes from being counted in one go.
+    const keys = counted > MAX_COUNTED_KEYS ? MAX_KEYS_IN_FLIGHT : Math.max(FEW_KEYS, counted)
+    // The replica gets no deadline: the write counts until it is applied or lost, even after its caller has timed out.
     const timer = clock.setTimer(Math.max(0, untilMs - clock.now()), () => reject(unknown()))
-    this.#keysUnderWay += keys
+    this.#keysInFlight += keys
     try {
-      return await replica.propose(command)
+      return await replica.propose(command, { forward })
     } finally {
-      this.#keysUnderWay -= keys
+      this.#keysInFlight -= keys
       timer.cancel()
     }
   }
 }
 
 export const overloaded = (): BalsaError =>
-  new BalsaError('OVERLOADED', 'other writes about many keys are before this one', { hint: 'Send fewer of them at a time.' })
+  new BalsaError('OVERLOADED', `write rejected: too many large writes (over ${FEW_KEYS} keys each) are queued`, {
+    hint: 'Send fewer of them at a time.',
+  })
 
 const unknown = (): BalsaError =>
-  new BalsaError('OUTCOME_UNKNOWN', 'the deadline passed while a write about many keys was in the log: it may still be applied')
+  new BalsaError('OUTCOME_UNKNOWN', 'a large write timed out after it was proposed; it may still be applied')

@@ -28,12 +28,12 @@ describe('against real members', () => {
     const { name } = gone.status()
     await gone.close()
     const { clientAddress } = cluster.leader()
-    await eventually(async () => (await reportFrom(clientAddress)).members.some(({ error }) => error !== null))
+    await eventually(async () => (await reportFrom(clientAddress)).members.some(({ error }) => error?.includes('peer port')))
     const report = await reportFrom(clientAddress)
     expect(report.members.find(({ error }) => error !== null)).toMatchObject({
       name,
       status: null,
-      error: 'connection refused, nothing listens there',
+      error: 'no connection to its peer port',
     })
   })
 })

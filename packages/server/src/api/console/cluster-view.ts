@@ -156,6 +156,7 @@ function toLeaderOf(row: MemberDetail | undefined): MemberReport['toLeader'] {
 function reasonOf(error: unknown, address: string): string {
   if (!(error instanceof BalsaError)) throw error
   if (error.code === 'DEADLINE' || error.code === 'OUTCOME_UNKNOWN') return `no answer within ${TIMEOUT_MS / 1000} s`
+  if (error.message.endsWith('not connected')) return 'no connection to its peer port'
   if (error.message.includes('ECONNREFUSED')) return 'connection refused, nothing listens there'
   return error.message.replace(`${address}: `, '')
 }

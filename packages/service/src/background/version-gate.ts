@@ -1,0 +1,35 @@
+import { LeaderDuty } from '@balsa/kv'
+import type { Timer } from '@balsa/raft'
+import type { ServiceSettings } from '../service-options.js'
+
+/** The duty that, on the leader, raises the cluster version once all members support a higher one. */
+export function leaderDuty(settings: ServiceSettings): LeaderDuty {
+  const { replica, quotaBackendBytes, autoCompaction, maxHistoryBytes } = settings
+  const announced = () => replica.status().configuration.members.map(({ id }) => replica.peerVersion(id))
+  return new LeaderDuty({
+    ...settings,
+    // The last entry is null while a member is connected but silent: it may be restarting with an older release.
+    peerVersions: () => [...announced(), replica.supportedClusterVersion()],
+    maxHistoryBytes: maxHistoryBytes ?? undefined,
+    quotaBytes: quotaBackendBytes,
+    hasAutoCompaction: autoCompaction !== null,
+  })
+}
+
+const POLL_MS = 100
+
+/** Makes the peer link refuse members that do not support the applied cluster version. Polls only while the version can rise. */
+export function refuseOlderMembers({ replica, machine, clock }: ServiceSettings, onRaised: () => void): { stop(): void } {
+  let enforced = 1
+  let timer: Timer | undefined
+  const enforce = (): void => {
+    if (machine.clusterVersion > enforced) {
+      enforced = machine.clusterVersion
+      replica.setMinClusterVersion(enforced)
+      onRaised()
+    }
+    if (enforced < machine.maxClusterVersion) timer = clock.setTimer(POLL_MS, enforce)
+  }
+  enforce()
+  return { stop: () => timer?.cancel() }
+}
