@@ -1,4 +1,4 @@
-import { keyFromString } from '@balsa/kv'
+import { keyFromString, ROOT } from '@balsa/kv'
 import { expect, it } from 'vitest'
 import { memberOf, ServiceCluster } from './service-cluster.test-support.js'
 
@@ -74,4 +74,22 @@ it('refuses internal commands and oversized writes before the log', async () => 
   const store = cluster.withRole('follower').service.storeFor(null)
   await expect(store.execute({ type: 'space', full: true }, cluster.deadline)).rejects.toMatchObject({ code: 'INVALID' })
   await expect(store.execute({ ...PUT, value: new Uint8Array(2 ** 21) }, cluster.deadline)).rejects.toMatchObject({ code: 'TOO_LARGE' })
+})
+
+it('gives an anonymous client no rights at a witness, which does not know that authentication is enabled', async () => {
+  const cluster = await ServiceCluster.start()
+  const leader = cluster.withRole('leader').service
+  const { service } = await cluster.open(4, [])
+  const changes = [{ type: 'add', member: memberOf(4), promote: false, witness: true }] as const
+  await cluster.run(leader.admin({ type: 'change', changes, force: false }, cluster.deadline))
+  const setup = [
+    { type: 'addUser', user: ROOT, passwordHash: new Uint8Array(0) },
+    { type: 'grantRole', user: ROOT, role: ROOT },
+    { type: 'enable', secret: new Uint8Array(32) },
+  ] as const
+  for (const change of setup) await cluster.run(leader.store.execute({ type: 'auth', change }, cluster.deadline))
+  await cluster.run(service.whenReady())
+  const refused = { code: 'UNAUTHENTICATED' }
+  await expect(cluster.run(service.admin({ type: 'transfer', target: null }, cluster.deadline, null))).rejects.toMatchObject(refused)
+  expect(await cluster.run(service.storeFor(null).execute(PUT, cluster.deadline))).toMatchObject(refused)
 })

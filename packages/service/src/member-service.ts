@@ -171,7 +171,7 @@ export class MemberService {
   #subscribe(): () => void {
     const { replica, machine } = this.#settings
     const subscriptions = [
-      servePeers(replica, this.handler(RELAY)),
+      servePeers(replica, (principal) => this.handler({ ...RELAY, principal })),
       replica.on('role', ({ leaderId }) => leaderId !== null && this.#legacy?.leaderChanged(() => this.status().leaderAddress)),
     ]
     const unwatchAuth = machine.guard.onChange(() => {

@@ -31,10 +31,10 @@ export class AdminRouter {
     const change = describeAdmin(request)
     const refusal = change === null ? guard.authorizer.ofUser(principal) : guard.authorizer.ofRoot(principal)
     if (refusal !== null) throw refusalError(refusal)
-    if (change === null) return this.#route(request, options)
+    if (change === null) return this.#route(request, options, principal)
     logger.info(change, 'admin request received')
     try {
-      const answer = await this.#route(request, options)
+      const answer = await this.#route(request, options, principal)
       logger.info(change, 'admin request completed')
       return answer
     } catch (error) {
@@ -43,13 +43,13 @@ export class AdminRouter {
     }
   }
 
-  async #route(request: AdminRequest, options: RoutedCallOptions): Promise<AdminAnswer> {
+  async #route(request: AdminRequest, options: RoutedCallOptions, principal: Principal): Promise<AdminAnswer> {
     const { replica, clock, local, peers } = this.#options
     if (options.forward === false || request.type === 'stateHashes') return local.handle(request)
     for (;;) {
       const { id, leaderId } = replica
       try {
-        return await (leaderId === null || leaderId === id ? local.handle(request) : peers.admin(leaderId, request, options))
+        return await (leaderId === null || leaderId === id ? local.handle(request) : peers.admin(leaderId, request, options, principal))
       } catch (error) {
         if (await this.#removedItself(request, error, options.untilMs))
           return { type: 'changed', index: replica.status().lastIndex, ids: [] }

@@ -5,6 +5,7 @@ import {
   decodeResponse,
   errorFromWire,
   type MemberStatus,
+  type Principal,
   type ServerResponse,
   type StoreAnswer,
 } from '@balsa/kv'
@@ -34,8 +35,8 @@ export class PeerClient {
     return answer.result
   }
 
-  async admin(to: MemberId, admin: AdminRequest, options: StoreCallOptions): Promise<AdminAnswer> {
-    const answer = await this.#request(to, { type: 'admin', admin }, options)
+  async admin(to: MemberId, admin: AdminRequest, options: StoreCallOptions, principal: Principal = ''): Promise<AdminAnswer> {
+    const answer = await this.#request(to, { type: 'admin', admin }, options, principal)
     if (answer.type !== 'admin') throw unexpected(to, answer)
     return answer.admin
   }
@@ -50,10 +51,15 @@ export class PeerClient {
     this.#options.legacy?.retire()
   }
 
-  async #request(to: MemberId, request: PeerRequest, { untilMs }: StoreCallOptions): Promise<StoreAnswer | ServerResponse> {
+  async #request(
+    to: MemberId,
+    request: PeerRequest,
+    { untilMs }: StoreCallOptions,
+    principal: Principal = '',
+  ): Promise<StoreAnswer | ServerResponse> {
     const { replica } = this.#options
     if (replica.peerVersion(to) === 1 || replica.peerVersion(replica.id) === 1) return this.#legacyRequest(to, request, untilMs)
-    const bytes = await replica.callPeer(to, PEER_METHOD, encodePeerRequest(request), { untilMs }).catch((error: unknown) => {
+    const bytes = await replica.callPeer(to, PEER_METHOD, encodePeerRequest(request, principal), { untilMs }).catch((error: unknown) => {
       if (!(error instanceof BalsaError) || error.code !== 'UNSUPPORTED') throw error
       throw new BalsaError('UNAVAILABLE', `member ${formatId(to)} is starting or stopping`, { cause: error })
     })

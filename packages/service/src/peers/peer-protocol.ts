@@ -1,9 +1,13 @@
 /**
- * Service calls between members. A call is a peer call of the method "service" whose request and response are each the body of
- * one frame of the native client protocol, with request id 1. The peer transport frames, checks and authenticates them.
+ * Service calls between members, as peer calls of the method "service". The peer transport frames and authenticates them.
+ *
+ *     request   u8 authenticated | if so: string user ('' = the member itself) | body of a native request frame, with id 1
+ *     response  body of a native response frame
+ *
+ * The callee authorizes the user again. The caller may lag, or be a witness, which does not know that authentication is enabled.
  */
-import { type AdminRequest, decodeRequest, type ServerResponse, writeRequest, writeResponse } from '@balsa/kv'
-import { BalsaError, ByteWriter, FRAME_HEADER_BYTES, type Replica } from '@balsa/raft'
+import { type AdminRequest, decodeRequest, type Principal, type ServerResponse, writeRequest, writeResponse } from '@balsa/kv'
+import { BalsaError, ByteReader, ByteWriter, FRAME_HEADER_BYTES, type Replica } from '@balsa/raft'
 import type { RequestHandler } from '../native/handler.js'
 
 export const PEER_METHOD = 'service'
@@ -21,13 +25,20 @@ function frameBody(write: (writer: ByteWriter) => void): Uint8Array {
   return writer.take().subarray(FRAME_HEADER_BYTES)
 }
 
-export const encodePeerRequest = (request: PeerRequest): Uint8Array =>
-  frameBody((writer) => writeRequest(writer, { ...request, id: 1 }, noChecksum))
+export const encodePeerRequest = (request: PeerRequest, principal: Principal): Uint8Array => {
+  const writer = new ByteWriter(256)
+  writer.boolean(principal !== null)
+  if (principal !== null) writer.string(principal)
+  writer.raw(frameBody((frame) => writeRequest(frame, { ...request, id: 1 }, noChecksum)))
+  return writer.take()
+}
 
-/** Answers the calls of other members. The calling member has already authorized its client. */
-export const servePeers = (replica: Pick<Replica, 'handlePeerCalls'>, handler: Pick<RequestHandler, 'handle'>): Disposable =>
+/** Answers the calls of other members. */
+export const servePeers = (replica: Pick<Replica, 'handlePeerCalls'>, handlerFor: (principal: Principal) => RequestHandler): Disposable =>
   replica.handlePeerCalls(PEER_METHOD, async (bytes) => {
-    const request = decodeRequest(bytes)
+    const reader = new ByteReader(bytes, 'service call')
+    const handler = handlerFor(reader.boolean('authenticated') ? reader.string('user') : null)
+    const request = decodeRequest(reader.raw('request', reader.remaining))
     if (request.type !== 'write' && request.type !== 'admin' && request.type !== 'status')
       throw new BalsaError('INVALID', `a ${request.type} request is not allowed between members`)
     const response = await new Promise<ServerResponse>((resolve) => handler.handle(request, resolve))
