@@ -104,7 +104,7 @@ describe('tables that do not belong to the log', () => {
     await expect(Member.start({ ...optionsOf(cluster), dataDir: old })).rejects.toMatchObject({
       code: 'CORRUPT',
       message: expect.stringMatching(/holds everything up to index \d+, but the log ends at index \d+/),
-      hint: expect.stringContaining('put back no older one'),
+      hint: expect.stringContaining('Do not restore an older copy'),
     })
   })
 
@@ -124,7 +124,7 @@ describe('tables that do not belong to the log', () => {
       await expect(Member.start(optionsOf(cluster))).rejects.toMatchObject({
         code: 'CORRUPT',
         message: expect.stringMatching(/log begins behind index \d+, but the store on disk ends at index \d+/),
-        hint: expect.stringMatching(/put back no older one.*balsactl member replace/),
+        hint: expect.stringMatching(/Do not restore an older copy.*balsactl member replace/),
       })
     }
   })
@@ -142,7 +142,7 @@ describe('tables that do not belong to the log', () => {
       await expect(Member.start(optionsOf(cluster))).rejects.toMatchObject({
         code: 'CORRUPT',
         message: expect.stringContaining(join(tables, name)),
-        hint: expect.stringMatching(/put back no older one.*balsactl member replace/),
+        hint: expect.stringMatching(/Do not restore an older copy.*balsactl member replace/),
       })
     }
   })
