@@ -79,6 +79,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/console/src/view/', 'scripts/compat/console.mjs: `npm run compat -- console` drives the page in a browser'],
   ['packages/service/src/peers/', '@balsa/server: member-forwarding.test.ts, between real members'],
   ['packages/service/src/native/', '@balsa/server: client-port.test.ts and client-watches.test.ts, over real sockets'],
+  ['packages/service/src/background/version-gate.ts', 'member-service.test.ts above its folder'],
   ['packages/service/src/service-options.ts', 'member-service.test.ts beside it'],
   ['packages/service/src/background/duties.ts', '@balsa/server: member-divergence.test.ts and member-quota.test.ts'],
   ['packages/server/src/member/running-member.ts', 'member.test.ts beside it'],

@@ -13,9 +13,8 @@ import {
   VERSION,
 } from '@balsa/server'
 import { BalsaError, messageOf } from '@balsa/raft'
-import { Client } from '@balsa/client'
-import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
-import { AddressKeeper } from './address-keeper.js'
+import { NodeClock } from '@balsa/host'
+import { addressKeeperOf } from './address-keeper.js'
 import { daemonHelp } from './help.js'
 import { logOutput } from './log-output.js'
 import { startingPoint } from './starting-point.js'
@@ -121,7 +120,7 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
     'started: waiting for a leader',
   )
   const stopped = stopOnSignals(member, logger)
-  const keeper = keepAddress(member, config, tls, logger)
+  const keeper = addressKeeperOf(member, config, logger)
   void member.whenReady().then(() => {
     if (!member.readiness.ready) return
     // In the words that wrappers of etcd wait for.
@@ -130,48 +129,11 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
     void keeper.run()
   })
   const fatal = await member.stopped
-  await keeper.close()
+  keeper.stop()
   if (fatal === null) return stopped
   // Its port answers /healthz with the reason until here; a supervisor should see the end of the process.
   await member.close().catch(() => undefined)
   throw fatal
-}
-
-/** Tells the cluster where this member is now, if the log says otherwise. */
-function keepAddress(
-  member: Member,
-  config: ServerConfig,
-  { clientTls }: MemberTls,
-  logger: Logger,
-): { run(): Promise<void>; close(): Promise<void> } {
-  const clock = new NodeClock()
-  const client = Client.open({
-    // Its certificate is for the address that others use.
-    endpoints: [clientTls === null ? member.clientAddress : config.advertiseClient, ...config.join],
-    login: (address, challenge) => member.credentials(address, challenge),
-    dialer: dialerFor(clock, clientTls?.source ?? null),
-    clock,
-    random: new NodeRandom(),
-    crc32,
-  })
-  const { name, advertisePeer, advertiseClient } = config
-  const keeper = new AddressKeeper({
-    clock,
-    logger,
-    status: () => member.replica.status(),
-    hasMoved: (id) => member.hasMoved(id),
-    name,
-    advertisePeer,
-    advertiseClient,
-    admin: client.admin,
-  })
-  return {
-    run: () => keeper.run(),
-    close: () => {
-      keeper.stop()
-      return client.close()
-    },
-  }
 }
 
 /** Resolves when a signal has stopped the member. */
