@@ -94,7 +94,7 @@ test('killed in the middle, it goes on in the next run', async () => {
     await run.ended
     const again = migrate(['--once', '--finish'])
     assert.equal(await again.ended, 0, again.err)
-    assert.match(again.err, /goes on behind revision \d+ of the source/)
+    assert.match(again.err, /resuming after revision \d+ of the source/)
     assert.match(again.out, /both are equal/)
     const copied = Number(/^copied (\d+) keys/.exec(again.out)?.[1])
     assert.ok(copied < 450, again.out)

@@ -48,7 +48,7 @@ test('takes the place of files only: not of a socket, pipe or device', async () 
   await new Promise((resolve) => server.listen(path, () => resolve(null)))
   const { code, err } = await balsactl(['--endpoints', source.endpoints.join(','), 'snapshot', 'save', path])
   assert.equal(code, 2)
-  assert.match(err, /is there already, and no file/)
+  assert.match(err, /exists and is not a regular file/)
   assert.ok(lstatSync(path).isSocket())
   server.close()
 })
@@ -152,10 +152,10 @@ test('what is no snapshot of Balsa is refused, and nothing is made', async () =>
   const bolt = Buffer.alloc(32 * 1024)
   bolt.writeUInt32LE(0xed0cdaed, 16)
   for (const [bytes, why] of /** @type {const} */ ([
-    [whole.subarray(0, whole.length - 100), /its length does not fit/],
+    [whole.subarray(0, whole.length - 100), /its length is invalid/],
     [flipped, /does not match its own SHA-256/],
-    [Buffer.alloc(0), /its length does not fit/],
-    [bolt, /is a snapshot of etcd\nNext: .*balsactl migrate/],
+    [Buffer.alloc(0), /its length is invalid/],
+    [bolt, /etcd database without a checksum\nNext: .*--skip-hash-check/],
   ])) {
     writeFileSync(bad, bytes)
     for (const command of [['status'], ['restore', '--data-dir', into]]) {

@@ -10,6 +10,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { run } from './cli/cli.test-support.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
 import { freePorts, LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
+import { StoreService } from '@balsa/proto/balsa-v1'
 
 type Store = Awaited<ReturnType<typeof storeOf>>
 
@@ -79,7 +80,7 @@ describe('balsactl migrate', () => {
     await source.delete('m')
     const second = await migrate('--once', '--finish')
     expect(second).toMatchObject({ code: 0, out: expect.stringMatching(/^copied 1 keys, deleted 1, .*\n.*\n.*\nboth are equal\n$/) })
-    expect(second.err).toContain('goes on behind revision')
+    expect(second.err).toContain('resuming after revision')
     expect(await order(target)).toEqual(await order(source))
     expect(await target.get(NOTE)).toBeNull()
   })
@@ -126,7 +127,7 @@ describe('balsactl migrate', () => {
     await target.put(NOTE, JSON.stringify({ source: 'abc', prefix: '', revision: 1, run: 1, step: 1 }))
     expect((await migrate('--once')).err).toContain('in the middle of a migration from cluster abc')
     await target.put(NOTE, 'something')
-    expect((await migrate('--once')).err).toContain('something else than the note')
+    expect((await migrate('--once')).err).toContain('not a migration progress record')
     const endpoints = clusters[0]?.endpoints.join(',') ?? ''
     expect((await run(['migrate', '--from', endpoints, '--to', endpoints])).err).toContain('the same cluster')
   })
@@ -315,6 +316,59 @@ describe('as a library', () => {
     from.call = () => Promise.reject(new BalsaError('PERMISSION_DENIED', 'not any more'))
     await expect(migration.follow(new AbortController().signal)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
     migration.close()
+  })
+
+  const revisionOf = async (store: Store): Promise<number> => (await store.range({ prefix: '' })).revision
+  const getAheadBy = async (gap: number) =>
+    clientOf(0).call(StoreService.methods.BumpRevision, { atLeast: (await revisionOf(target)) + gap })
+
+  /** As etcd, which has no such call. */
+  function withoutBump(): EtcdClient {
+    const to = clientOf(1)
+    const call = to.call.bind(to)
+    to.call = (method, ...rest) =>
+      method.name === 'BumpRevision' ? Promise.reject(new BalsaError('UNSUPPORTED', 'unknown service')) : call(method, ...rest)
+    return to
+  }
+
+  it.each([
+    [1_000_204, () => clientOf(1)],
+    [200, withoutBump],
+  ])('never lowers a revision when the source is %i ahead', async (gap, to) => {
+    await getAheadBy(gap)
+    await source.put('copied', '1')
+    const migration = await start({ to: to() })
+    await migration.copy()
+    const controller = new AbortController()
+    const following = migration.follow(controller.signal)
+    await getAheadBy(gap)
+    await source.put('followed', '1')
+    await expect.poll(() => target.get('followed'), { timeout: 30_000 }).not.toBeNull()
+    controller.abort()
+    await following
+    await getAheadBy(gap)
+    await migration.finish()
+    migration.close()
+    for (const key of ['copied', 'followed'])
+      expect((await target.get(key))?.modRevision).toBeGreaterThan((await source.get(key))?.modRevision ?? Number.NaN)
+    await expect(target.get('copied', { revision: (await revisionOf(source)) + 1 })).rejects.toMatchObject({ code: 'COMPACTED' })
+  })
+
+  it('writes nothing to a target whose revision it cannot raise, unless lower revisions are allowed', async () => {
+    await getAheadBy(2_000_000)
+    await source.put('a', '1')
+    const [strict, lax] = [await start({ to: withoutBump() }), await start({ to: withoutBump(), allowLowerRevisions: true })]
+    await expect(strict.copy()).rejects.toThrow("cannot raise the target's revision")
+    expect((await target.range({ prefix: '' })).entries).toEqual([])
+    expect(await lax.copyAndCompare()).toMatchObject({ equal: true, toKeys: 1 })
+    for (const migration of [strict, lax]) migration.close()
+  })
+
+  it('keeps the history of a target that holds other keys', async () => {
+    const { revision } = await target.put('other', '1')
+    await source.put('app/a', '1')
+    expect((await migrate('--prefix', 'app/', '--once', '--finish')).err).toContain('the target was not compacted')
+    expect(await target.get('other', { revision })).not.toBeNull()
   })
 
   it('finds what differs', async () => {

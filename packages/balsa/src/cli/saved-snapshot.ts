@@ -1,56 +1,56 @@
 /**
  * The file of a saved snapshot, the same that `etcdctl snapshot save` writes: the state, zeros up to whole blocks of 512 bytes whose last
- * eight say how long the state is, and the SHA-256 of all that.
+ * eight say how long the state is, and the SHA-256 of all that. A snapshot of etcd is a bbolt file followed by its SHA-256.
  */
-import { createHash } from 'node:crypto'
+import { createHash, createHmac, type Hash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from '@balsa/kv'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { isBolt } from '../restore/bolt-file.js'
 
 export const HASH_BYTES = 32
 const BLOCK_BYTES = 512
 const LENGTH_BYTES = 8
-/** What a file of etcd's store has at byte 16. */
-const BOLT_MAGIC = 0xed0cdaed
-const BOLT_MAGIC_AT = 16
 
 export interface SavedSnapshot {
   readonly head: SnapshotHead
   readonly fileBytes: number
   /** Of the whole file but its last 32 bytes, which hold it too; hexadecimal. */
   readonly sha256: string
-  /** The state, as a state machine reads it back. */
-  chunks(): AsyncIterable<Uint8Array>
+  /** From etcd with authentication enabled: all members derive the token secret from the file. */
+  readonly derivesSecret: boolean
+  /** The state, as a state machine reads it back. A conversion creates and removes the directory `scratch`. */
+  chunks(scratch: string): AsyncIterable<Uint8Array>
 }
 
 const refused = (path: string, why: string, hint: string): BalsaError => new BalsaError('INVALID', `${path} ${why}`, { hint })
-const DAMAGED_HINT = 'The file is damaged or was not copied whole: take another one.'
+const DAMAGED_HINT = 'The file is corrupt or incomplete. Use another copy.'
 
-/** Reads all of it once. INVALID (refused): it is no snapshot of Balsa, or damaged. */
-export async function readSaved(path: string): Promise<SavedSnapshot> {
+/** Verifies the whole file. Throws INVALID (refused) or NEWER_VERSION. `skipHashCheck` admits an etcd file that has no checksum. */
+export async function readSaved(path: string, skipHashCheck = false): Promise<SavedSnapshot> {
   const file = await open(path, 'r')
   try {
     const { size } = await file.stat()
     const first = Buffer.alloc(Math.min(size, SNAPSHOT_HEAD_BYTES))
     await file.read(first, 0, first.length, 0)
-    if (first.length >= BOLT_MAGIC_AT + 4 && first.readUInt32LE(BOLT_MAGIC_AT) === BOLT_MAGIC)
-      throw refused(
-        path,
-        'is a snapshot of etcd',
-        'Restore it into etcd, and move it here from there: balsactl migrate --from ETCD --to BALSA.',
-      )
+    if (isBolt(first)) {
+      const trailer = Buffer.alloc(size % BLOCK_BYTES === HASH_BYTES ? HASH_BYTES : 0)
+      await file.read(trailer, 0, trailer.length, size - trailer.length)
+      return await readEtcd(path, size, trailer, skipHashCheck)
+    }
     const hashed = size - HASH_BYTES
     if (hashed < BLOCK_BYTES || hashed % BLOCK_BYTES !== 0)
-      throw refused(path, 'is no whole snapshot: its length does not fit', DAMAGED_HINT)
+      throw refused(path, 'is not a complete snapshot: its length is invalid', DAMAGED_HINT)
     const end = Buffer.alloc(LENGTH_BYTES + HASH_BYTES)
     await file.read(end, 0, end.length, hashed - LENGTH_BYTES)
     const sha256 = await hashOf(path, hashed)
     if (!sha256.equals(end.subarray(LENGTH_BYTES))) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
     const stateBytes = Number(end.readBigUInt64BE(0))
-    if (stateBytes > hashed - LENGTH_BYTES || stateBytes === 0) throw refused(path, 'is no snapshot of Balsa', DAMAGED_HINT)
+    if (stateBytes > hashed - LENGTH_BYTES || stateBytes === 0) throw refused(path, 'is not a snapshot of Balsa or etcd', DAMAGED_HINT)
     return {
-      head: headOf(path, first),
+      head: parsed(path, () => readSnapshotHead(first)),
+      derivesSecret: false,
       fileBytes: size,
       sha256: sha256.toString('hex'),
       chunks: () => createReadStream(path, { end: stateBytes - 1 }),
@@ -60,20 +60,34 @@ export async function readSaved(path: string): Promise<SavedSnapshot> {
   }
 }
 
-function headOf(path: string, first: Uint8Array): SnapshotHead {
+async function readEtcd(path: string, size: number, trailer: Buffer, skipHashCheck: boolean): Promise<SavedSnapshot> {
+  if (trailer.length === 0 && !skipHashCheck)
+    throw refused(
+      path,
+      'is an etcd database without a checksum',
+      'Use etcdctl snapshot save, or pass --skip-hash-check for a file copied from a stopped member.',
+    )
+  const sha256 = await hashOf(path, size - trailer.length)
+  if (trailer.length > 0 && !sha256.equals(trailer)) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
+  const { convertEtcdSnapshot, inspectEtcdSnapshot } = await import('../restore/etcd-snapshot.js')
+  const { head, authEnabled } = parsed(path, () => inspectEtcdSnapshot(path))
+  async function* chunks(scratch: string): AsyncGenerator<Uint8Array> {
+    // Not the SHA-256, which is printed. The salts of the password hashes make the file's contents unguessable.
+    yield* convertEtcdSnapshot(path, scratch, await hashOf(path, size, createHmac('sha256', 'balsa token secret')))
+  }
+  return { head, fileBytes: size, sha256: sha256.toString('hex'), derivesSecret: authEnabled, chunks }
+}
+
+function parsed<Result>(path: string, read: () => Result): Result {
   try {
-    return readSnapshotHead(first)
+    return read()
   } catch (cause) {
-    const why = messageOf(cause)
-    throw new BalsaError('INVALID', `${path} is no snapshot that this version reads: ${why}`, {
-      cause,
-      hint: 'Restore it with the version that saved it.',
-    })
+    if (!(cause instanceof BalsaError) || cause.code !== 'MALFORMED') throw cause
+    throw new BalsaError('INVALID', `cannot read the snapshot ${path}: ${cause.message}`, { cause, hint: DAMAGED_HINT })
   }
 }
 
-async function hashOf(path: string, bytes: number): Promise<Buffer> {
-  const hash = createHash('sha256')
+async function hashOf(path: string, bytes: number, hash: Hash | ReturnType<typeof createHmac> = createHash('sha256')): Promise<Buffer> {
   for await (const chunk of createReadStream(path, { end: bytes - 1 }) as AsyncIterable<Buffer>) hash.update(chunk)
   return hash.digest()
 }

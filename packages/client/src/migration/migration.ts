@@ -13,6 +13,7 @@ import { lookAt, pairsAt, sideBySide } from './key-space.js'
 import { MappedLeases } from './leases.js'
 import { type Note, NOTE_KEY } from './note.js'
 import { type Change, type Step, Target } from './target.js'
+import { RevisionFloor } from './revision-floor.js'
 
 export interface MigrationOptions {
   readonly from: EtcdClient
@@ -26,6 +27,8 @@ export interface MigrationOptions {
   readonly batch?: number
   /** Also into a target that has keys already: those that the source has not are deleted. */
   readonly force?: boolean
+  /** Do not raise the target's revision to the source's. Safe only if no client remembers a revision. */
+  readonly allowLowerRevisions?: boolean
   readonly onProgress?: (progress: MigrationProgress) => void
 }
 
@@ -75,16 +78,20 @@ export class Migration {
   readonly #space: KeyRange
   readonly #target: Target
   readonly #leases: MappedLeases
+  readonly #floor: RevisionFloor | null
   /** The target may hold keys that the source has not. */
   #mayHaveMore: boolean
   copied = 0
   deleted = 0
   followed = 0
+  /** Whether `finish` compacted the target's history. */
+  compacted = false
 
   private constructor(options: MigrationOptions, space: KeyRange, target: Target, mayHaveMore: boolean) {
     this.#options = options
     this.#space = space
     this.#target = target
+    this.#floor = options.allowLowerRevisions === true ? null : new RevisionFloor(options.to, () => target.say(target.revision))
     this.#mayHaveMore = mayHaveMore
     const { prefix = new Uint8Array(0) } = options
     this.#leases = new MappedLeases({ ...options, moves: (key) => bytesEqual(key.subarray(0, prefix.length), prefix) })
@@ -110,12 +117,12 @@ export class Migration {
     const isOurs = found !== null && found.source === note.source && found.prefix === note.prefix
     if (found !== null && !isOurs && !force) {
       throw new BalsaError('INVALID', `the target is in the middle of a migration from cluster ${found.source}`, {
-        hint: 'Finish that one, or begin anew with force.',
+        hint: 'Finish that migration, or start over with --force.',
       })
     }
     if (found === null && target.count > 0 && !force) {
       throw new BalsaError('INVALID', `the target has ${target.count} keys already`, {
-        hint: 'Take an empty cluster or another prefix; with force, the keys that the source has not are deleted.',
+        hint: 'Use an empty cluster or another prefix, or pass --force to delete the keys that the source lacks.',
       })
     }
     if (isOurs) writer.startAt(found.revision)
@@ -156,6 +163,7 @@ export class Migration {
     // What an interrupted copy has left under way must arrive before the target's keys are listed: it may put one that has to go.
     await this.#target.recover()
     const { revision } = await lookAt(from, this.#space)
+    await this.#floor?.reach(revision, signal)
     const { changed, surplus } = await this.#differences(revision, signal)
     // From the first write on, wherever this ends.
     this.#mayHaveMore = true
@@ -223,7 +231,8 @@ export class Migration {
     const asked = this.#options.from.call(Txn, { success }, { repeatable: true }).then(({ responses }) =>
       responses.map(({ response }) => {
         const [pair] = response?.case === 'responseRange' ? response.value.kvs : []
-        if (pair === undefined) throw new BalsaError('MALFORMED', `a key that was there at revision ${revision} is not there any more`)
+        if (pair === undefined)
+          throw new BalsaError('MALFORMED', `the source listed a key at revision ${revision} but did not return its value`)
         return pair
       }),
     )
@@ -261,6 +270,7 @@ export class Migration {
   async *#changes(signal: AbortSignal): AsyncGenerator<Step, void, undefined> {
     for await (const changed of changesFrom(this.#options.from, this.#space, this.revision + 1, signal)) {
       if (changed.revision <= this.revision && changed.events.length > 0) continue
+      await this.#floor?.reach(changed.revision, signal)
       const changes = await this.#changesOf(changed)
       yield { revision: changed.revision, changes, urgent: changed.last }
       if (changed.events.length === 0) continue
@@ -342,8 +352,30 @@ export class Migration {
 
   /** The target is on its own from now on, and its leases have their whole time. */
   async finish(): Promise<void> {
+    if (this.#floor !== null) {
+      await this.#floor.reach((await lookAt(this.#options.from, this.#space)).revision + 1)
+      await this.#compactTarget()
+    }
     await this.#leases.renewAll()
     await this.#target.finish()
+  }
+
+  /**
+   * The target's history shows the copy, not what happened at the source. Compacting it makes clients with a revision from the source list
+   * again. A target that also holds other keys keeps its history.
+   */
+  async #compactTarget(): Promise<void> {
+    const { to, prefix = new Uint8Array(0) } = this.#options
+    try {
+      const [own, all] = [await lookAt(to, this.#space), await lookAt(to, prefixRange(new Uint8Array(0)))]
+      const noteOutside = bytesEqual(NOTE_KEY.subarray(0, prefix.length), prefix) ? 0 : 1
+      if (all.count > own.count + noteOutside) return
+      await to.call(KVService.methods.Compact, { revision: all.revision }, { repeatable: true })
+    } catch (error) {
+      if (error instanceof BalsaError && error.code === 'PERMISSION_DENIED') return
+      if (!(error instanceof BalsaError) || error.code !== 'COMPACTED') throw error
+    }
+    this.compacted = true
   }
 
   /** Leases of the target are not kept alive any more. */

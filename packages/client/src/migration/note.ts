@@ -33,8 +33,8 @@ export function decodeNote(bytes: Uint8Array): Note {
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
   }
-  throw new BalsaError('INVALID', `the key ${keyToString(NOTE_KEY)} of the target holds something else than the note of a migration`, {
-    hint: 'Delete it, if nobody needs it.',
+  throw new BalsaError('INVALID', `the key ${keyToString(NOTE_KEY)} of the target is not a migration progress record`, {
+    hint: 'Delete or rename that key, then run the command again.',
   })
 }
 

@@ -189,7 +189,7 @@ export class Target {
       // Whoever has a million keys has to know which one it is.
       const name = JSON.stringify(new TextDecoder().decode(key.subarray(0, SHOWN_KEY_BYTES)))
       const pair = `key ${name}${key.length > SHOWN_KEY_BYTES ? '...' : ''} of ${key.length} bytes, with a value of ${put.value?.length ?? 0}`
-      throw new BalsaError('TOO_LARGE', `the target does not take the ${pair}: ${error.message}`, {
+      throw new BalsaError('TOO_LARGE', `the target rejected the ${pair}: ${error.message}`, {
         hint: 'Make it smaller in the source, or delete it there; then run the same command again.',
         cause: error,
       })
@@ -239,8 +239,8 @@ export class Target {
 }
 
 const another = (): BalsaError =>
-  new BalsaError('INVALID', 'another migration writes into the target, or somebody has changed its note', {
-    hint: 'See that only one migration runs; the next run goes on from what the target has.',
+  new BalsaError('INVALID', 'another migration is writing to the target, or its progress key was changed', {
+    hint: 'Stop the other migration, then run the command again to resume.',
   })
 
 const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean => (a === null || b === null ? a === b : bytesEqual(a, b))

@@ -9,7 +9,7 @@ import { Authorizer, type KeysOfLease } from './authorizer.js'
 /**
  * All of them together: some thousand users and permissions. They are in the memory of every member, and written whole with each change.
  */
-const MAX_AUTH_BYTES = 512 * 1024
+export const MAX_AUTH_BYTES: number = 512 * 1024
 
 /** The users and roles of the state machine, and what follows from them. */
 export class Guard {

@@ -49,6 +49,7 @@ import { endsHeavyLeases } from '../mvcc/lease-writes.js'
 import { type KvStateMachineOptions, type LongCommands, maxClusterVersionOf } from './machine-options.js'
 import { StoreReads } from './store-reads.js'
 import { admissionRefusal } from './admission.js'
+import { reclaimingDisk } from './reclaiming-disk.js'
 
 export type { KvStateMachineOptions, LongCommands }
 
@@ -148,10 +149,10 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return checkHistory(this.#store.counters.cluster, this.revision, seen)
   }
 
-  /** `cutRevision`: how far the size limit has compacted in this process. `isSweeping`: compacted revisions still take space. */
-  get history(): { compactedRevision: number; cutRevision: number; maxBytes: number; isSweeping: boolean } {
-    const { compactedRevision, cutRevision, cluster, sweepFrom } = this.#store.counters
-    return { compactedRevision, cutRevision, maxBytes: cluster.maxHistoryBytes, isSweeping: sweepFrom !== null }
+  /** `cutRevision`: how far the size limit has compacted in this process. */
+  get history(): { compactedRevision: number; cutRevision: number; maxBytes: number } {
+    const { compactedRevision, cutRevision, cluster } = this.#store.counters
+    return { compactedRevision, cutRevision, maxBytes: cluster.maxHistoryBytes }
   }
 
   /** Returns why a client's command must not enter the log, or null. A lagging member should catch up before it reports the error. */
@@ -165,7 +166,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   get disk(): BackendDisk {
-    return this.#backend
+    return reclaimingDisk(this.#backend, this.#clock, () => this.#store.counters.sweepFrom)
   }
 
   /** See {@link KvStats.noSpace}. */
@@ -190,7 +191,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** When an `advance` has something to do though nobody else writes, in cluster time; 0 = now, null = never. See {@link Upkeep}. */
   get advanceAtMs(): number | null {
     if (this.#held !== null) return null
-    const [store, sessions] = [this.#store.advanceAtMs, this.#sessions.sweepAtMs]
+    const [store, sessions] = [this.#store.advanceAfter(this.timeMs), this.#sessions.sweepAtMs]
     const atMs = store === null || sessions === null ? (store ?? sessions) : Math.min(store, sessions)
     return atMs !== null && atMs <= this.timeMs ? 0 : atMs
   }

@@ -43,6 +43,9 @@ const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', '
 /** What a client changes. Leases are still kept alive, and end. */
 const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])
 
+/** Time that no entry has recorded is lost at a leader change, which extends every lease. This bounds the loss in an idle cluster. */
+const LEASE_CHECKPOINT_MS = 60_000
+
 const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
 
 const metadataOf = (record: StoredHead | undefined): KeyMetadata | null =>
@@ -94,10 +97,11 @@ export class MvccStore {
   }
 
   /** When the leader should propose an `advance`, in cluster time, though nobody else writes; 0 = at once, null = never. */
-  get advanceAtMs(): number | null {
+  advanceAfter(timeMs: number): number | null {
     if (this.#counters.sweepFrom !== null) return 0
     const deadline = this.#leases.earliestMs(this.backend)
-    return deadline === null ? null : deadline + 1
+    if (deadline === null) return null
+    return this.#counters.cluster.version < 2 ? deadline + 1 : Math.min(deadline + 1, timeMs + LEASE_CHECKPOINT_MS)
   }
 
   /** Whether the command may delete all keys of a lease. Does not read the tables. */

@@ -60,13 +60,21 @@ export class VersionWriter {
     this.#history.flush(this.#batch)
   }
 
-  put(key: ByteString, value: Uint8Array, lease: bigint, withStored = false): Written {
+  /** `imported` overrides what would follow from the previous version. */
+  put(
+    key: ByteString,
+    value: Uint8Array,
+    lease: bigint,
+    withStored = false,
+    imported?: Pick<RecordHead, 'createRevision' | 'version'>,
+  ): Written {
     const batch = this.#batch
     // The journal keeps what it is given.
     const isKept = withStored || this.#journal !== null
     const stored = isKept || batch.peek === undefined ? batch.get('current', key) : batch.peek('current', key)
     const previous = stored === undefined ? undefined : decodeHead(stored)
-    const head = this.#head(previous, lease, 0)
+    const next = this.#head(previous, lease, 0)
+    const head = imported === undefined ? next : { ...next, createRevision: imported.createRevision, version: imported.version }
     // First: what was peeked at does not outlast the deletion of the key from its lease.
     this.#supersede(key, head, previous, stored)
     const bytes = this.#encode(head, value, EMPTY)

@@ -27,6 +27,7 @@ export interface MigrateFlags extends CommonFlags {
   readonly finish?: boolean
   readonly batch?: string
   readonly force?: boolean
+  readonly allowLowerRevisions?: boolean
 }
 
 /** What etcd allows in a transaction, less the note of the migration. */
@@ -36,17 +37,18 @@ const CALL_MS = 15_000
 /** Between two lines about progress: where each takes the place of the last, and where they are kept. */
 const TERMINAL_LINE_MS = 250
 const LOG_LINE_MS = 5000
+const NOT_COMPACTED = 'Warning: the target was not compacted. Restart clients that resume watches or lists from a revision of the source.\n'
 
 export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   const { once = false, finish = false, force = false } = flags
   if (flags.from === undefined || flags.to === undefined)
-    throw new UsageError('--from and --to are needed: host:port of members of each cluster')
+    throw new UsageError('--from and --to are required: the endpoints (host:port) of each cluster')
   const [sources, targets] = [readEndpoints(flags.from, '--from'), readEndpoints(flags.to, '--to')]
   const tls = readTls(flags, [...sources, ...targets])
   const sourceTls = { ...tls, ...readTls({ cacert: flags.fromCacert, cert: flags.fromCert, key: flags.fromKey }, sources, '--from-') }
   const targetTls = { ...tls, ...readTls({ cacert: flags.toCacert, cert: flags.toCert, key: flags.toKey }, targets, '--to-') }
-  if (finish && !once) throw new UsageError('--finish belongs to --once: without that, Ctrl-C finishes the migration')
+  if (finish && !once) throw new UsageError('--finish requires --once; without --once, Ctrl-C finishes the migration')
   const batch = wholeNumber(flags.batch, '--batch') ?? 1
   if (batch < 1 || batch > MOST_BATCHED) throw new UsageError(`--batch must be between 1 and ${MOST_BATCHED}`)
   const clock = new NodeClock()
@@ -74,14 +76,18 @@ export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
       prefix,
       batch,
       force,
+      allowLowerRevisions: flags.allowLowerRevisions === true,
       onProgress: (progress) => lines.show(progress),
     })
-    if (migration.revision > 0) io.err(`balsactl migrate: goes on behind revision ${migration.revision} of the source\n`)
+    if (migration.revision > 0) io.err(`balsactl migrate: resuming after revision ${migration.revision} of the source\n`)
     const compared = await run(migration, once, io)
     const isLast = finish || !once
     const comparison = isLast ? await migration.confirm(compared) : compared
     lines.end()
-    if (comparison.equal && isLast) await migration.finish()
+    if (comparison.equal && isLast) {
+      await migration.finish()
+      if (!migration.compacted) io.err(NOT_COMPACTED)
+    }
     await io.out(report(migration, comparison, options))
     return comparison.equal ? EXIT.ok : EXIT.failed
   } finally {
@@ -96,12 +102,12 @@ async function run(migration: Migration, once: boolean, io: Io): Promise<Compari
     try {
       await migration.copy(signal)
       if (once) return
-      io.err('balsactl migrate: everything is copied; following. Stop whoever writes to the source, then press Ctrl-C\n')
+      io.err('balsactl migrate: everything is copied; following. Stop all writers of the source, then press Ctrl-C\n')
       await migration.follow(signal)
     } catch (error) {
       if (!(error instanceof BalsaError) || error.code !== 'ABORTED' || !signal.aborted) throw error
       throw new BalsaError('ABORTED', 'interrupted before everything was copied', {
-        hint: 'Run the same command again: it goes on where it was.',
+        hint: 'Run the same command again to resume.',
         cause: error,
       })
     }

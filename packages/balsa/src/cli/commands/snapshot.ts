@@ -1,7 +1,7 @@
 import { lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { snapshotBytes } from '@balsa/client'
-import { crc32, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
+import { crc32, isVolumeEntry, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
 import { BalsaError, foundFromState, foundingConfiguration } from '@balsa/raft'
 import { drawId, escapeControl, formatId, parseConfig, type ServerConfig } from '@balsa/server'
 import { untilInterrupted } from '../interrupt.js'
@@ -14,8 +14,13 @@ import { withCalls } from '../store.js'
 import { exitCodeOf, UsageError } from '../text.js'
 import { memberTls } from '../tls.js'
 import { askStatus } from './member-report.js'
+import { MAX_CLUSTER_VERSION, rebaseSnapshot } from '@balsa/kv'
+import { type BumpFlags, readBump } from '../revision-bump.js'
+import { wholeNumber } from '../selection.js'
 
-export interface RestoreFlags extends CommonFlags {
+export interface RestoreFlags extends CommonFlags, BumpFlags {
+  readonly maxClusterVersion?: string
+  readonly skipHashCheck?: boolean
   readonly name?: string
   readonly dataDir?: string
   readonly initialCluster?: string
@@ -82,12 +87,12 @@ const fetchFrom = (path: string, options: CommonOptions, signal: AbortSignal): P
 /** The rename puts the file in the place of whatever is there: for root that was /dev/stdout, gone for every process of the machine. */
 async function requireReplaceable(path: string): Promise<void> {
   const present = await lstat(path).catch(() => null)
-  if (present !== null && !present.isFile()) throw new UsageError(`${path} is there already, and no file that a backup could replace`)
+  if (present !== null && !present.isFile()) throw new UsageError(`${path} exists and is not a regular file; choose another path`)
 }
 
-export async function status(path: string, flags: CommonFlags, io: Io): Promise<ExitCode> {
+export async function status(path: string, flags: RestoreFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
-  const saved = await readSaved(path)
+  const saved = await readSaved(path, flags.skipHashCheck)
   await io.out(output === 'json' ? json(describe(path, saved)) : textOf(path, saved))
   return EXIT.ok
 }
@@ -96,20 +101,23 @@ export async function status(path: string, flags: CommonFlags, io: Io): Promise<
  * What one leaves that was interrupted: the next begins anew in the same place. With the file `identity` it is done, and the directory a
  * member's.
  */
-const LEFT_BY_A_RESTORE = /^(?:store-1|identity\.tmp|lock-.*\.sock)$/
+const LEFT_BY_A_RESTORE = /^(?:store-1|etcd-import\.tmp|identity\.tmp|lock-.*\.sock)$/
 
 /** Makes the data directory of one member of a new cluster that begins with what the snapshot holds. */
 export async function restore(path: string, flags: RestoreFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
-  const saved = await readSaved(path)
+  const clusterVersion = Math.min(MAX_CLUSTER_VERSION, wholeNumber(flags.maxClusterVersion, '--max-cluster-version') ?? MAX_CLUSTER_VERSION)
+  const bump = readBump(flags)
+  const saved = await readSaved(path, flags.skipHashCheck)
   const config = configOf(flags, saved)
   await mkdir(dirname(config.dataDir), { recursive: true })
   const present = await readdir(config.dataDir).catch(() => [])
-  if (!present.every((name) => LEFT_BY_A_RESTORE.test(name)))
-    throw new BalsaError('DATA_DIRECTORY', `${config.dataDir} is not empty`, { hint: 'Give a directory that does not exist yet.' })
+  if (!present.every((name) => LEFT_BY_A_RESTORE.test(name) || isVolumeEntry(name)))
+    throw new BalsaError('DATA_DIRECTORY', `${config.dataDir} is not empty`, { hint: 'Restore into a new or empty directory.' })
   const directory = await openDataDirectory(config.dataDir)
   try {
     const { clusterId, memberId, members } = config
+    const chunks = rebaseSnapshot(saved.chunks(join(directory.path, 'etcd-import.tmp')), { ...bump, clusterVersion })
     await foundFromState({
       fileSystem: new NodeFileSystem(),
       directory: directory.path,
@@ -117,12 +125,15 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
       identity: { clusterId, memberId },
       incarnation: drawId(new NodeRandom()),
       configuration: foundingConfiguration(members),
-      state: { index: Math.max(1, saved.head.appliedIndex), timeMs: saved.head.timeMs, chunks: saved.chunks() },
+      state: { index: Math.max(1, saved.head.appliedIndex), timeMs: saved.head.timeMs, chunks },
     })
   } finally {
     await directory.close()
   }
-  await io.out(output === 'json' ? json(made(path, saved, config)) : done(path, saved, config, flags))
+  if (saved.derivesSecret)
+    io.err('Warning: the token secret is derived from the snapshot. Once the cluster runs, replace it with: balsactl auth enable\n')
+  const startRevision = saved.head.revision + bump.bumpRevision
+  await io.out(output === 'json' ? json({ ...made(path, saved, config), startRevision }) : done(path, saved, config, flags))
   return EXIT.ok
 }
 
@@ -180,11 +191,20 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
   const member = { name, address: members.find((one) => one.name === name)?.address ?? '', clientAddress: '' }
   const secure = [initialCluster, initialAdvertisePeerUrls].some((urls) => urls !== undefined && urls.search(HTTPS) >= 0)
   // Should its directory be missing one day, it must not found a cluster of its own.
-  const others = initialCluster === undefined ? {} : { others: `--initial-cluster ${initialCluster}` }
+  const passed = Object.entries({ 'initial-cluster': initialCluster, 'max-cluster-version': flags.maxClusterVersion })
+  const line = passed.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag} ${value}`])).join(' ')
+  const others = line === '' ? {} : { others: line }
   return (
     `${escapeControl(dataDir)} is member ${name} of the new cluster ${formatId(clusterId)} (${members.map((one) => one.name).join(', ')}), with ${textOf(path, saved)}` +
-    'Clients of the old cluster must be restarted: one that keeps its session can lose writes if the cluster id is the same as before.\n' +
-    `${members.length > 1 ? 'Restore the same file for each of the others, with the same --initial-cluster. ' : ''}Then start it with its addresses:\n` +
+    `${revisionNote(saved, flags)}\n` +
+    `${members.length > 1 ? 'Restore the same file on the other members, with the same cluster and revision flags. ' : ''}Then start it with its addresses:\n` +
     `  ${startCommand(member, { secure, dataDir, ...others })}\n`
   )
+}
+
+function revisionNote({ head }: SavedSnapshot, flags: RestoreFlags): string {
+  const { bumpRevision, markCompacted } = readBump(flags)
+  const start = `The cluster starts at revision ${head.revision + bumpRevision}`
+  if (bumpRevision > 0 && markCompacted) return `${start}; older revisions are compacted.`
+  return `${start}. If clients have seen revisions after the snapshot, restore with --bump-revision and --mark-compacted.`
 }

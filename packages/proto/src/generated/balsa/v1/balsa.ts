@@ -104,6 +104,128 @@ export const StampType: MessageType<Stamp, StampInit> = {
   write: writeStamp,
 }
 
+export interface BumpRevisionRequest {
+  /** No effect if the store has reached this revision. At most 2^52. */
+  readonly atLeast: number
+}
+
+/** What is left out has its default. */
+export interface BumpRevisionRequestInit {
+  readonly atLeast?: number | undefined
+}
+
+export const newBumpRevisionRequest = (): BumpRevisionRequest => ({ atLeast: 0 })
+
+const BumpRevisionRequestFields: ReadonlySet<number> = new Set([1])
+
+/** A field that comes again replaces what is there, a message is merged, a list goes on. */
+export function readBumpRevisionRequest(reader: Reader, message: BumpRevisionRequest): BumpRevisionRequest {
+  const m = message as Mutable<BumpRevisionRequest>
+  while (reader.more()) {
+    const tag = reader.tag()
+    switch (tag) {
+      case 8:
+        m.atLeast = reader.uint64()
+        break
+      default:
+        reader.skip(tag, BumpRevisionRequestFields)
+    }
+  }
+  return message
+}
+
+/** In front of what the writer holds. */
+export function writeBumpRevisionRequest(writer: Writer, message: BumpRevisionRequestInit): void {
+  const v1 = message.atLeast
+  if (v1 !== undefined && v1 !== 0) writer.uint64(8, v1)
+}
+
+/** INVALID (refused) when a number does not fit its type. */
+export function encodeBumpRevisionRequest(message: BumpRevisionRequestInit): Uint8Array {
+  sharedWriter.begin()
+  writeBumpRevisionRequest(sharedWriter, message)
+  return sharedWriter.finish()
+}
+
+/** MALFORMED (refused) when the bytes are no such message. Fields of type bytes are views of `bytes`. */
+export const decodeBumpRevisionRequest = (bytes: Uint8Array): BumpRevisionRequest => readBumpRevisionRequest(new Reader(bytes, 'balsa.v1.BumpRevisionRequest'), newBumpRevisionRequest())
+
+export const BumpRevisionRequestType: MessageType<BumpRevisionRequest, BumpRevisionRequestInit> = {
+  name: 'balsa.v1.BumpRevisionRequest',
+  fields: [
+    { number: 1, name: 'at_least', property: 'atLeast', kind: 'uint64' },
+  ],
+  create: newBumpRevisionRequest,
+  encode: encodeBumpRevisionRequest,
+  decode: decodeBumpRevisionRequest,
+  read: readBumpRevisionRequest,
+  write: writeBumpRevisionRequest,
+}
+
+export interface BumpRevisionResponse {
+  readonly header: etcdserverpbHeader.ResponseHeader | null
+}
+
+/** What is left out has its default. */
+export interface BumpRevisionResponseInit {
+  readonly header?: etcdserverpbHeader.ResponseHeaderInit | null | undefined
+}
+
+export const newBumpRevisionResponse = (): BumpRevisionResponse => ({ header: null })
+
+const BumpRevisionResponseFields: ReadonlySet<number> = new Set([1])
+
+/** A field that comes again replaces what is there, a message is merged, a list goes on. */
+export function readBumpRevisionResponse(reader: Reader, message: BumpRevisionResponse): BumpRevisionResponse {
+  const m = message as Mutable<BumpRevisionResponse>
+  while (reader.more()) {
+    const tag = reader.tag()
+    switch (tag) {
+      case 10: {
+        const end = reader.open()
+        m.header = etcdserverpbHeader.readResponseHeader(reader, m.header ?? etcdserverpbHeader.newResponseHeader())
+        reader.close(end)
+        break
+      }
+      default:
+        reader.skip(tag, BumpRevisionResponseFields)
+    }
+  }
+  return message
+}
+
+/** In front of what the writer holds. */
+export function writeBumpRevisionResponse(writer: Writer, message: BumpRevisionResponseInit): void {
+  const v1 = message.header
+  if (v1 !== undefined && v1 !== null) {
+    const open = writer.open()
+    etcdserverpbHeader.writeResponseHeader(writer, v1)
+    writer.close(10, open)
+  }
+}
+
+/** INVALID (refused) when a number does not fit its type. */
+export function encodeBumpRevisionResponse(message: BumpRevisionResponseInit): Uint8Array {
+  sharedWriter.begin()
+  writeBumpRevisionResponse(sharedWriter, message)
+  return sharedWriter.finish()
+}
+
+/** MALFORMED (refused) when the bytes are no such message. Fields of type bytes are views of `bytes`. */
+export const decodeBumpRevisionResponse = (bytes: Uint8Array): BumpRevisionResponse => readBumpRevisionResponse(new Reader(bytes, 'balsa.v1.BumpRevisionResponse'), newBumpRevisionResponse())
+
+export const BumpRevisionResponseType: MessageType<BumpRevisionResponse, BumpRevisionResponseInit> = {
+  name: 'balsa.v1.BumpRevisionResponse',
+  fields: [
+    { number: 1, name: 'header', property: 'header', kind: 'message', message: () => etcdserverpbHeader.ResponseHeaderType },
+  ],
+  create: newBumpRevisionResponse,
+  encode: encodeBumpRevisionResponse,
+  decode: decodeBumpRevisionResponse,
+  read: readBumpRevisionResponse,
+  write: writeBumpRevisionResponse,
+}
+
 export interface AppendRequest {
   readonly key: Uint8Array
   readonly value: Uint8Array
@@ -2085,6 +2207,16 @@ export const StoreService = {
       request: WriteRequestType,
       response: WriteResponseType,
       http: ['/balsa/v1/write'],
+    },
+    /** Raises the store's revision without changing any key. Needs the root role and cluster version 2. */
+    BumpRevision: {
+      name: 'BumpRevision',
+      path: '/balsa.v1.Store/BumpRevision',
+      clientStreaming: false,
+      serverStreaming: false,
+      request: BumpRevisionRequestType,
+      response: BumpRevisionResponseType,
+      http: ['/balsa/v1/bump-revision'],
     },
   },
 } as const satisfies ServiceType

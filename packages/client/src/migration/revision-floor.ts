@@ -1,0 +1,65 @@
+/**
+ * Keeps the target's revision at or above the source's. Each key then gets a higher revision than it had, so fencing tokens keep rising
+ * and a compare-and-swap with a revision from the source cannot match a later version.
+ */
+import { StoreService } from '@balsa/proto/balsa-v1'
+import { KVService } from '@balsa/proto/etcdserverpb'
+import { BalsaError } from '@balsa/raft'
+import type { EtcdClient } from '../etcd/etcd-client.js'
+import { lookAt } from './key-space.js'
+import { NOTE_KEY } from './note.js'
+
+/** Revisions added beyond the need, so that following does not cost a round trip per change. */
+const HEADROOM = 128
+/** The widest gap that is closed with one write per revision. */
+const MAX_PADDING = 1_000_000
+/** The target is etcd or at cluster version 1, or the user is not root. */
+const CANNOT_BUMP: ReadonlySet<string> = new Set(['UNSUPPORTED', 'INVALID', 'FEATURE_UNAVAILABLE', 'PERMISSION_DENIED'])
+
+export class RevisionFloor {
+  readonly #to: EtcdClient
+  readonly #ensureNote: () => Promise<void>
+  /** The target has reached at least this revision. */
+  #known = 0
+
+  constructor(to: EtcdClient, ensureNote: () => Promise<void>) {
+    this.#to = to
+    this.#ensureNote = ensureNote
+  }
+
+  /** @throws UNSUPPORTED (refused) if the target is too far behind and cannot be bumped; ABORTED. */
+  async reach(revision: number, signal?: AbortSignal): Promise<void> {
+    if (this.#known > revision) return
+    await this.#refresh()
+    if (this.#known > revision) return
+    const atLeast = revision + HEADROOM
+    try {
+      await this.#to.call(StoreService.methods.BumpRevision, { atLeast }, { repeatable: true })
+      this.#known = atLeast
+    } catch (cause) {
+      if (!(cause instanceof BalsaError) || !CANNOT_BUMP.has(cause.code)) throw cause
+      if (revision - this.#known <= MAX_PADDING) return this.#pad(revision, signal)
+      throw new BalsaError('UNSUPPORTED', `cannot raise the target's revision from ${this.#known} to ${revision}: ${cause.message}`, {
+        hint:
+          'For Balsa, upgrade all members and log in as root. For etcd, create the target with etcdutl snapshot restore ' +
+          `--bump-revision ${atLeast} --mark-compacted. If no client remembers revisions, pass --allow-lower-revisions.`,
+        cause,
+      })
+    }
+  }
+
+  /** Rewrites the progress key with its own value, which does not disturb the transactions that compare it. */
+  async #pad(revision: number, signal?: AbortSignal): Promise<void> {
+    await this.#ensureNote()
+    const touch = () => this.#to.call(KVService.methods.Put, { key: NOTE_KEY, ignoreValue: true }, { repeatable: true })
+    while (this.#known <= revision) {
+      if (signal?.aborted === true) throw new BalsaError('ABORTED', 'the migration was interrupted', { cause: signal.reason })
+      await Promise.all(Array.from({ length: HEADROOM }, touch))
+      await this.#refresh()
+    }
+  }
+
+  async #refresh(): Promise<void> {
+    this.#known = (await lookAt(this.#to, { key: NOTE_KEY, rangeEnd: new Uint8Array(0) })).revision
+  }
+}

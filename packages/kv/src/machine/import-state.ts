@@ -1,0 +1,125 @@
+/** Builds a state from the contents of another store, keeping its revision numbers. */
+import { BalsaError } from '@balsa/raft'
+import { encodeAuth, writeAuth } from '../auth/auth-codec.js'
+import type { AuthState } from '../auth/auth-state.js'
+import { MAX_AUTH_BYTES } from '../auth/guard.js'
+import type { Backend, WriteBatch } from '../backend/backend.js'
+import { type ByteString, keyFromString } from '../backend/byte-string.js'
+import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, MAX_VALUE_BYTES } from '../model/limits.js'
+import { newCounters, writeCounters } from '../mvcc/counters.js'
+import { HistoryEnd } from '../mvcc/history.js'
+import { setLease } from '../mvcc/leases.js'
+import type { KeyRecord } from '../mvcc/record.js'
+import { VersionWriter } from '../mvcc/writer.js'
+import { SessionTable } from './sessions.js'
+import { encodeSnapshot } from './snapshot-codec.js'
+import { StateHash } from './state-hash.js'
+
+export interface ImportedChange {
+  readonly revision: number
+  readonly key: ByteString
+  /** Null for a deletion. Deleting the empty key only advances the revision. */
+  readonly record: Omit<KeyRecord, 'modRevision'> | null
+}
+
+export interface ImportedState {
+  /** In revision order: at least the version of each key at `compactedRevision`, and all later changes. */
+  readonly changes: Iterable<ImportedChange>
+  readonly compactedRevision: number
+  /** Each starts with its full TTL. */
+  readonly leases: Iterable<{ readonly id: bigint; readonly ttlMs: number }>
+  readonly auth: AuthState
+}
+
+/**
+ * Yields the state stream of `state`, at log index 1. `scratch` is an empty backend that sorts the data, and is useless afterwards.
+ *
+ * @throws TOO_LARGE (refused) if a live key, or the users and roles, exceed the limits of this store.
+ */
+export async function* importState(state: ImportedState, scratch: Backend): AsyncGenerator<Uint8Array> {
+  const authBytes = encodeAuth(state.auth).length
+  if (authBytes > MAX_AUTH_BYTES)
+    throw new BalsaError('TOO_LARGE', `cannot import users and roles: they take ${authBytes} bytes, the limit is ${MAX_AUTH_BYTES}`)
+  const write = (run: (batch: WriteBatch) => unknown): Promise<void> | null => {
+    scratch.write(scratch.appliedIndex + 1, run)
+    return scratch.ready()
+  }
+  const keys = new KeyImport(scratch, state.compactedRevision)
+  for (const changes of byRevision(state.changes)) await write((batch) => keys.add(batch, changes))
+  keys.requireComplete()
+  for (const { id, ttlMs } of state.leases) await write((batch) => setLease(batch, id, Math.min(ttlMs, MAX_LEASE_TTL_MS), 0))
+  await write((batch) => keys.finish(batch))
+  await write((batch) => writeAuth(batch, state.auth))
+  yield* encodeSnapshot({ appliedIndex: 1, stateHash: keys.hash, tables: scratch.snapshot(), sessions: new SessionTable().cut() })
+}
+
+/** Keeps only the last change of a key in each revision: etcd allows several, this store does not. */
+function* byRevision(changes: Iterable<ImportedChange>): Generator<Iterable<ImportedChange>> {
+  let [revision, group] = [0, new Map<ByteString, ImportedChange>()]
+  for (const change of changes) {
+    if (change.revision < revision) throw new BalsaError('MALFORMED', `revision ${change.revision} follows revision ${revision}`)
+    if (change.revision > revision && group.size > 0) {
+      yield group.values()
+      group = new Map()
+    }
+    revision = change.revision
+    group.set(change.key, change)
+  }
+  yield group.values()
+}
+
+/** Where an old version cannot be represented, the history is compacted past it rather than served wrongly. */
+class KeyImport {
+  /** Lets members that were restored from different data show up as diverged. */
+  readonly hash = new StateHash()
+  readonly #counters = newCounters()
+  readonly #history: HistoryEnd
+  /** Keys whose latest version exceeds the limits, with the size of its value. */
+  readonly #tooLarge = new Map<ByteString, number>()
+
+  constructor(scratch: Backend, compactedRevision: number) {
+    this.#history = new HistoryEnd(scratch)
+    this.#counters.compactedRevision = compactedRevision
+  }
+
+  add(batch: WriteBatch, changes: Iterable<ImportedChange>): void {
+    const counters = this.#counters
+    const versions = new VersionWriter(batch, counters, this.#history)
+    for (const { revision, key, record } of changes) {
+      counters.revision = revision - 1
+      let hasGap = this.#tooLarge.delete(key)
+      if (key === '' || key.length > MAX_KEY_BYTES || (record?.value.length ?? 0) > MAX_VALUE_BYTES) {
+        if (record !== null) this.#tooLarge.set(key, record.value.length)
+      } else if (record === null) versions.remove(key)
+      else {
+        const { previous } = versions.put(key, record.value, record.lease, false, record)
+        hasGap ||= previous !== undefined && previous.createRevision !== record.createRevision
+        this.hash.bytes(record.value)
+      }
+      if (hasGap) counters.compactedRevision = Math.max(counters.compactedRevision, revision)
+      counters.revision = revision
+      this.hash.number(revision)
+    }
+    this.#history.flush(batch)
+  }
+
+  requireComplete(): void {
+    const [first] = this.#tooLarge
+    if (first === undefined) return
+    const [key, valueBytes] = first
+    const name = JSON.stringify(new TextDecoder().decode(keyFromString(key.slice(0, 100))))
+    const sizes = `key and value have ${key.length} and ${valueBytes} bytes, the limits are ${MAX_KEY_BYTES} and ${MAX_VALUE_BYTES}`
+    throw new BalsaError('TOO_LARGE', `cannot import the key ${name}: ${sizes}`, {
+      hint: 'Shrink or delete it in the source, and save a new snapshot.',
+    })
+  }
+
+  finish(batch: WriteBatch): void {
+    const { revision, compactedRevision } = this.#counters
+    writeCounters(batch, {
+      ...this.#counters,
+      revision: Math.max(revision, compactedRevision),
+      sweepFrom: compactedRevision > 0 ? '' : null,
+    })
+  }
+}
