@@ -147,6 +147,8 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
     .option('--dry-run', 'show what would happen, change nothing')
     .option('--yes <cluster>', 'do it without asking; the id of the cluster that is given up, as this command shows it')
     .option('--force', 'also when a majority is left, and from the directory of a learner')
+    .option('--bump-revision <n>', 'add n to the revision, so that no revision is used twice')
+    .option('--mark-compacted', 'compact at the new revision, so that watchers list again')
     .action(choose('recover', async (flags) => (await import('./commands/recover.js')).recover(flags, io)))
 }
 
@@ -160,6 +162,7 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
   withCommon(snapshot.command('status'), [{ does: 'is it whole, and what is in it?', line: 'balsactl snapshot status backup.snapshot' }])
     .description('Checks a saved snapshot and shows its revision, keys and size. Asks no cluster.')
     .argument('<file>')
+    .option('--skip-hash-check', 'accept an etcd database file that has no checksum')
     .action(choose('snapshot status', async (flags, [file = '']) => (await load()).status(file, flags, io)))
   withCommon(snapshot.command('restore'), [
     { does: 'a cluster of one', line: 'balsactl snapshot restore backup.snapshot --data-dir new.balsa' },
@@ -175,6 +178,10 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
     .option('--initial-cluster <name=url,...>', 'all members of the new cluster, as balsad has it (default: this one alone)')
     .option('--initial-cluster-token <token>', 'the same for all of them (default: made of the snapshot)')
     .option('--initial-advertise-peer-urls <url>', 'where the others reach this member (default: what --initial-cluster says)')
+    .option('--bump-revision <n>', 'add n to the revision, so that no revision is used twice')
+    .option('--mark-compacted', 'compact at the new revision, so that watchers list again')
+    .option('--max-cluster-version <n>', 'start at this cluster version (default: the highest)')
+    .option('--skip-hash-check', 'accept an etcd database file that has no checksum')
     .action(choose('snapshot restore', async (flags, [file = '']) => (await load()).restore(file, flags, io)))
 }
 
@@ -205,6 +212,7 @@ function addMigration(program: Command, io: Io, choose: Choose): void {
     .option('--finish', 'with --once: that was the last run')
     .option('--batch <number>', 'so many revisions of the source may share one of the target: faster, and their order is lost (default: 1)')
     .option('--force', 'also into a target that has keys; those that the source has not are deleted')
+    .option('--allow-lower-revisions', "do not raise the target's revision to the source's")
     .action(choose('migrate', async (flags) => (await import('./commands/migrate.js')).migrate(flags, io)))
 }
 

@@ -172,6 +172,8 @@ export interface BackendDisk {
    * nothing has changed.
    */
   defragment?(): Promise<void>
+  /** Waits until compacted revisions no longer count in `usedBytes`. Provided by `KvStateMachine.disk`, not by backends. */
+  reclaim?(): Promise<void>
 }
 
 export interface Backend extends TableReader, BackendDisk {

@@ -26,6 +26,8 @@ export interface RefoundOptions extends StoreOptions {
   readonly incarnation: number
   /** What the new cluster begins with: this member as its only voter. */
   readonly configuration: Configuration
+  /** Appended after the old log, with the term and time of its last entry. They are applied before any new command. */
+  readonly commands?: readonly Uint8Array[]
   /** Length of a segment file; see DurableStorageOptions. Default 16 MiB. */
   readonly segmentBytes?: number
 }
@@ -93,7 +95,7 @@ async function copyLog(options: RefoundOptions, old: ReadStore, home: string): P
     head,
   )
   try {
-    for await (const entry of entriesBehind(options, old, head.lastIndex)) {
+    for await (const entry of withCommands(entriesBehind(options, old, head.lastIndex), head, options.commands ?? [])) {
       const room = writer.addEntry(entry.type === EntryType.configuration ? { ...entry, type: EntryType.noop, payload: NOTHING } : entry)
       if (room !== null) await room
     }
@@ -102,6 +104,16 @@ async function copyLog(options: RefoundOptions, old: ReadStore, home: string): P
   } finally {
     await writer.close()
   }
+}
+
+async function* withCommands(entries: AsyncIterable<Entry>, head: LogHead, commands: readonly Uint8Array[]): AsyncGenerator<Entry> {
+  let last = { index: head.lastIndex, term: head.lastTerm, timeMs: head.timeMs }
+  for await (const entry of entries) {
+    last = entry
+    yield entry
+  }
+  if (commands.length > 0 && last.index === 0) throw new BalsaError('NOT_RECOVERABLE', 'cannot extend the log: it has no entries')
+  for (const [at, payload] of commands.entries()) yield { ...last, index: asIndex(last.index + 1 + at), type: EntryType.command, payload }
 }
 
 const lastIndexOf = ({ log, snapshot }: ReadStore): LogIndex => (log.discard ? (snapshot?.meta.index ?? ZERO_INDEX) : log.state.lastIndex)
@@ -121,7 +133,8 @@ async function* entriesBehind({ fileSystem, crc32 }: RefoundOptions, old: ReadSt
 /** What was written is read back from the beginning before anything relies on it. */
 async function verify(options: RefoundOptions, old: ReadStore, home: string, stored: StoredIdentity): Promise<void> {
   const { log, snapshot } = await readHome({ ...options, directory: home }, stored)
-  const found = { lastIndex: log.state.lastIndex, runs: log.state.runs, snapshot: snapshot?.meta.index ?? 0 }
+  const lastIndex = log.state.lastIndex - (options.commands?.length ?? 0)
+  const found = { lastIndex, runs: log.state.runs.filter(({ firstIndex }) => firstIndex <= lastIndex), snapshot: snapshot?.meta.index ?? 0 }
   const behind = old.snapshot?.meta.index ?? 0
   const runs = old.log.discard ? [] : old.log.state.runs
   const wanted = { lastIndex: lastIndexOf(old), runs: trimmed(runs, behind, lastIndexOf(old)), snapshot: behind }

@@ -3,6 +3,7 @@
  * pool sync the log, and a commit would wait for whoever logs in.
  */
 import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:crypto'
+import { createRequire } from 'node:module'
 import { type MessagePort, Worker } from 'node:worker_threads'
 import { bytesEqual } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
@@ -29,7 +30,12 @@ interface Job {
   readonly password: string
   readonly salt: Uint8Array
   readonly costLog2: number
+  /** Path of the bcrypt library, for a hash that etcd made. `salt` is then the start of that hash, and the result a whole hash. */
+  readonly bcrypt?: string
 }
+
+const BCRYPT = /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z\d]{53}$/
+const BCRYPT_SALT_BYTES = 29
 
 const isSame = (a: Job, b: Job): boolean => a.password === b.password && bytesEqual(a.salt, b.salt) && a.costLog2 === b.costLog2
 
@@ -37,7 +43,12 @@ const isSame = (a: Job, b: Job): boolean => a.password === b.password && bytesEq
 function runThread(load: (name: string) => unknown, keyBytes: number): void {
   const { parentPort } = load('node:worker_threads') as { readonly parentPort: MessagePort }
   const crypto = load('node:crypto') as { readonly scryptSync: typeof scryptSync }
-  parentPort.on('message', ({ password, salt, costLog2 }: Job) => {
+  parentPort.on('message', ({ password, salt, costLog2, bcrypt }: Job) => {
+    if (bcrypt !== undefined) {
+      const modules = load('node:module') as { readonly createRequire: typeof createRequire }
+      const library = modules.createRequire(bcrypt)(bcrypt) as { hashSync(text: string, settings: string): string }
+      return parentPort.postMessage(new TextEncoder().encode(library.hashSync(password, String.fromCharCode(...salt))))
+    }
     const options = { N: 2 ** costLog2, r: 8, p: 1, maxmem: 256 * 2 ** costLog2 * 8 }
     parentPort.postMessage(new Uint8Array(crypto.scryptSync(password, salt, keyBytes, options)))
   })
@@ -73,6 +84,11 @@ export class Passwords {
    * any more. Rejects as `hash` does, and with ABORTED (refused).
    */
   async isRight({ user, password }: NameAndPassword, hash: Uint8Array | null, from = '', signal?: AbortSignal): Promise<boolean> {
+    if (hash !== null && BCRYPT.test(Buffer.from(hash).toString('latin1'))) {
+      const require = createRequire(typeof __filename === 'string' ? __filename : import.meta.url)
+      const job = { password, salt: hash.subarray(0, BCRYPT_SALT_BYTES), costLog2: 0, bcrypt: require.resolve('bcryptjs') }
+      return timingSafeEqual(await this.#derive(job, from, signal), hash)
+    }
     const known = hash !== null && hash.length === HEAD_BYTES + SALT_BYTES + KEY_BYTES && hash[0] === FORMAT && hash[1] === COST_LOG2
     const salt = known ? hash.subarray(HEAD_BYTES, HEAD_BYTES + SALT_BYTES) : this.#saltOfNobody(user)
     const key = await this.#derive({ password, salt, costLog2: COST_LOG2 }, from, signal)

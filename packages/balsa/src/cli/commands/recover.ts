@@ -9,8 +9,9 @@ import { type CommonFlags, commonOptions } from '../options.js'
 import { json, table } from '../output.js'
 import { nameOf, planRecovery, type RecoveryPlan, roleOf, type Survivor } from '../recovery-plan.js'
 import { UsageError } from '../text.js'
+import { bumpCommands, type BumpFlags } from '../revision-bump.js'
 
-export interface RecoverFlags extends CommonFlags {
+export interface RecoverFlags extends CommonFlags, BumpFlags {
   readonly dataDir?: readonly string[]
   readonly yes?: string
   readonly dryRun?: boolean
@@ -37,9 +38,10 @@ export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
       survivors.push({ directory, survey: await survey(directory, lock.path) })
     }
     const plan = planRecovery(survivors, flags.force === true)
+    const commands = bumpCommands(flags, plan.kept.directory)
     if (output !== 'json') await io.out(explain(plan, survivors))
     const confirmed = flags.dryRun !== true && (await confirm(plan, flags, output === 'json', io))
-    const identity = confirmed ? await make(plan, locks[survivors.indexOf(plan.kept)]?.path ?? '') : null
+    const identity = confirmed ? await make(plan, locks[survivors.indexOf(plan.kept)]?.path ?? '', commands) : null
     if (output === 'json') await io.out(json(report(plan, survivors, identity)))
     else if (identity !== null) await io.out(done(plan, identity))
     return identity !== null || flags.dryRun === true || output === 'json' ? EXIT.ok : EXIT.failed
@@ -131,13 +133,21 @@ async function confirm(plan: RecoveryPlan, { yes }: RecoverFlags, isJson: boolea
   return false
 }
 
-async function make(plan: RecoveryPlan, path: string): Promise<Identity> {
+async function make(plan: RecoveryPlan, path: string, commands: readonly Uint8Array[]): Promise<Identity> {
   const random = new NodeRandom()
   const { memberId } = plan.kept.survey.identity
   let clusterId = drawId(random)
   while (clusterId === plan.clusterId) clusterId = drawId(random)
   const identity = { clusterId, memberId }
-  await refoundStore({ fileSystem, directory: path, crc32, identity, incarnation: drawId(random), configuration: plan.configuration })
+  await refoundStore({
+    fileSystem,
+    directory: path,
+    crc32,
+    identity,
+    incarnation: drawId(random),
+    configuration: plan.configuration,
+    commands,
+  })
   return identity
 }
 

@@ -3,6 +3,7 @@ import { BalsaError } from '@balsa/raft'
 import {
   type AppendRequest,
   type AppendResponseInit,
+  type BumpRevisionResponseInit,
   type Stamp,
   StoreService as StoreMethods,
   type WriteRequest,
@@ -30,7 +31,13 @@ export class StoreService {
     return [
       unary(methods.Append, (request) => this.append(request).catch(rethrow)),
       unary(methods.Write, (request) => this.write(request).catch(rethrow)),
+      unary(methods.BumpRevision, ({ atLeast }) => this.#bumpRevision(atLeast).catch(rethrow)),
     ]
+  }
+
+  async #bumpRevision(atLeast: number): Promise<BumpRevisionResponseInit> {
+    const command: WriteCommand = { type: 'bumpRevision', stamp: null, by: 0, atLeast, markCompacted: false }
+    return { header: this.#member.header(fitting(await this.#member.execute(command), 'compacted').revision) }
   }
 
   async append({ key, value, stamp }: AppendRequest): Promise<AppendResponseInit> {

@@ -157,10 +157,11 @@ export class KvService {
     })
   }
 
-  async compact({ revision }: CompactionRequest): Promise<CompactionResponseInit> {
+  async compact({ revision, physical }: CompactionRequest): Promise<CompactionResponseInit> {
     // Revision 0 and less were compacted before anything was written.
     if (revision <= 0) throw statusOfCode('COMPACTED', 'there is no such revision')
     const compacted = await this.#member.write({ type: 'compact', stamp: null, revision }, 'compacted')
+    if (physical) await this.#member.disk.reclaim?.()
     return { header: this.#member.header(compacted.revision) }
   }
 }

@@ -11,8 +11,8 @@ export const MEMBER = 0x2000
 export class LocalStore implements MemberStore {
   readonly clusterId = CLUSTER
   readonly memberId = MEMBER
-  readonly machine = new KvStateMachine()
-  readonly watches = this.machine.watches
+  readonly machine: KvStateMachine
+  readonly watches: KvStateMachine['watches']
   /** Cluster time of the next command, ms. */
   timeMs = 1
   /** Thrown by the next calls, when set. */
@@ -21,6 +21,11 @@ export class LocalStore implements MemberStore {
   /** What the others have applied already: here it arrives with the next linearizable read. */
   late: readonly ClientCommand[] = []
   #index = 0
+
+  constructor(machine: KvStateMachine = new KvStateMachine()) {
+    this.machine = machine
+    this.watches = machine.watches
+  }
 
   term(): number {
     return 7

@@ -31,6 +31,8 @@ import { ETCD_API_VERSION } from './version.js'
 /** What etcdctl expects of a saved snapshot: whole blocks, and the hash of all of them behind. */
 const BLOCK_BYTES = 512
 const LENGTH_BYTES = 8
+const QUOTA_POLL_MS = 50
+const QUOTA_POLLS = 24
 
 /** etcdserverpb.Maintenance */
 export class MaintenanceService {
@@ -68,11 +70,22 @@ export class MaintenanceService {
     const raise = action === AlarmRequest_AlarmAction.ACTIVATE
     await this.#member.command({ type: 'alarm', raise, alarm: { kind, member: BigInt.asIntN(64, memberID) } })
     const isIt = (entry: AlarmMember): boolean => entry.memberID === memberID && entry.alarm === alarm
+    if (!raise && kind === 'noSpace') await this.#untilQuotaChecked(isIt)
     const after = await this.#member.alarms(false)
     return {
       header: this.#member.header(),
       alarms: raise ? after.filter(isIt) : before.filter((entry) => isIt(entry) && !after.some(isIt)),
     }
+  }
+
+  /** Members clear their own quota alarms on a timer. Waiting for it lets the caller's next write succeed if there is space again. */
+  async #untilQuotaChecked(isIt: (entry: AlarmMember) => boolean): Promise<void> {
+    const { clock, disk } = this.#member
+    const isRaised = async (): Promise<boolean> => (await this.#member.alarms(false)).some(isIt)
+    if (!(await isRaised())) return
+    await disk.reclaim?.().catch(rethrow)
+    for (let polls = 0; polls < QUOTA_POLLS && disk.usedBytes <= this.#member.quotaBytes && (await isRaised()); polls++)
+      await new Promise<void>((resolve) => void clock.setTimer(QUOTA_POLL_MS, resolve))
   }
 
   /** Nothing can be gone back to; in etcd's words, the target is never the right one. */

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import type { BackendDisk } from '@balsa/kv'
-import { asMemberId, BalsaError, SeededRandom } from '@balsa/raft'
+import { type BackendDisk, KvStateMachine } from '@balsa/kv'
+import { asMemberId, BalsaError, SeededRandom, ManualClock } from '@balsa/raft'
 import type { Divergence, Suspect } from '@balsa/service'
 import { AlarmRequest_AlarmAction, AlarmType, DowngradeRequest_DowngradeAction, newPutRequest } from '@balsa/proto/etcdserverpb'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
@@ -250,6 +250,8 @@ describe('leases', () => {
   })
 
   it('tell what is left of them, and which keys they hold', async () => {
+    const elapsed = new ManualClock()
+    store = new LocalStore(new KvStateMachine({ clock: elapsed }))
     await service().grant({ TTL: 10, ID: 1n })
     const key = new Uint8Array([107])
     await store.execute({
@@ -259,8 +261,9 @@ describe('leases', () => {
     })
     expect(await service().timeToLive({ ID: 1n, keys: true })).toMatchObject({ TTL: 10, grantedTTL: 10, keys: [key] })
     expect(await service().timeToLive({ ID: 1n, keys: false })).toMatchObject({ keys: [] })
-    store.timeMs += 3500
+    elapsed.advance(3500)
     expect(await service().timeToLive({ ID: 1n, keys: false })).toMatchObject({ TTL: 6 })
+    expect(store.machine.appliedIndex).toBe(2)
     expect(await service().timeToLive({ ID: 2n, keys: false })).toMatchObject({ TTL: -1 })
     expect((await service().leases()).leases).toEqual([{ ID: 1n }])
     await service().revoke({ ID: 1n })
