@@ -172,6 +172,8 @@ export interface RecoveredState {
   readonly timeMs: number
   /** First entry in the log that a witness holds in place of a command; null or missing when there is none. */
   readonly strippedFrom?: LogIndex | null
+  /** Set after a log reset: a log covers everything that this member ever acknowledged only if it has an entry of at least this term. */
+  readonly voteFloor?: Term
   /** The newest entries, contiguous up to lastIndex, as many as are worth keeping in memory (may be empty). */
   readonly tail: readonly Entry[]
 }

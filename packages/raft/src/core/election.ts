@@ -176,6 +176,7 @@ export function permitsTransfer(state: CoreState, leaderTerm: number, untilRound
 
 /** Paper, section 5.4.1: the later term wins, then the longer log. Counts what a snapshot replaced. */
 function isUpToDate(state: CoreState, message: RequestVote): boolean {
+  if (message.lastLogTerm < state.voteFloor) return false
   const { lastTerm, lastIndex } = state.log
   return message.lastLogTerm > lastTerm || (message.lastLogTerm === lastTerm && message.lastLogIndex >= lastIndex)
 }

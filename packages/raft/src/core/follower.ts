@@ -1,8 +1,9 @@
-import { BalsaError, invariant } from '../errors.js'
+import { invariant } from '../errors.js'
 import type { Entry, LogIndex } from '../types.js'
 import { asIndex, EntryType, ZERO_TERM } from '../types.js'
 import { followLeader } from './election.js'
 import { adoptConfiguration, configurationChanged } from './leader.js'
+import { LostLogError } from './lost-log.js'
 import type { AppendEntries, AppendRejection, Heartbeat } from './messages.js'
 import { compactLog } from './snapshot-receiving.js'
 import type { CoreState } from './state.js'
@@ -121,13 +122,14 @@ function respond(state: CoreState, message: AppendEntries, matchIndex: LogIndex,
 export function handleHeartbeat(state: CoreState, message: Heartbeat): void {
   hear(state, message)
   if (message.commit > state.log.lastIndex) {
-    throw new BalsaError(
-      'CORRUPT',
+    throw new LostLogError(
       `the leader knows that this member acknowledged entry ${message.commit}, but its log ends at ${state.log.lastIndex}: a part was lost, or this is an older copy`,
+      'peer',
     )
   }
   state.commitTo(message.commit)
   // A read's confirmation does not wait for a disk; the term it carries does (see CoreState.send).
-  const { id, term, health } = state
+  const { id, term } = state
+  const health = state.isDiskFull ? 'slow' : state.health
   state.send({ type: 'heartbeatResponse', from: id, to: message.from, term, round: message.round, stamp: stampOf(state), health })
 }

@@ -6,6 +6,7 @@ import { asIndex, EntryType, ZERO_INDEX } from '../types.js'
 import type { Proposal } from './effects.js'
 import { changeCommitted, leaveWithChange, promoteJoining, retire } from './change.js'
 import { becomeFollower } from './election.js'
+import { fullDiskRefusal } from './full-disk.js'
 import { beat } from './lease.js'
 import { isJoint, leaveJoint, mayFollow, replicationTargets } from './membership.js'
 import { Patience } from './patience.js'
@@ -121,6 +122,11 @@ export function configurationChanged(state: CoreState): void {
 }
 
 export function propose(state: CoreState, leadership: Leadership, proposals: readonly Proposal[]): void {
+  const full = fullDiskRefusal(state, leadership)
+  if (full !== null) {
+    for (const { ref } of proposals) state.proposalOutcome({ ref, refused: full, leaderId: state.id })
+    return
+  }
   const { logCacheBytes, maxUncommittedBytes } = state.options
   const accepted: Proposal[] = []
   let bytes = leadership.uncommittedBytes

@@ -71,6 +71,8 @@ export interface CoreOptions {
   readonly retryMs?: number
   /** Least time between two appends to a peer that keeps up; what is proposed meanwhile travels together. 0: at once. */
   readonly appendIntervalMs?: number
+  /** While `isFull`, the member reports itself as slow; a leader refuses proposals and transfers leadership. Default: none (null). */
+  readonly disk?: { readonly isFull: boolean } | null
 }
 
 export type ResolvedCoreOptions = Required<CoreOptions>
@@ -103,6 +105,7 @@ const DEFAULTS: Omit<ResolvedCoreOptions, 'id' | 'random'> = {
   spareDelayMs: 0,
   retryMs: 0,
   appendIntervalMs: 0,
+  disk: null,
 }
 
 /** Fills in defaults and refuses settings that are unknown or cannot work: CONFIG (fatal). */

@@ -1,6 +1,7 @@
 import type { Entry, LogIndex, Term } from '../types.js'
 import { asIndex } from '../types.js'
 import type { AppendEntriesResponse, AppendRejection, HeartbeatResponse } from './messages.js'
+import { handOverIfFull } from './full-disk.js'
 import { beat } from './lease.js'
 import type { Progress } from './progress.js'
 import { confirmRound } from './read-index.js'
@@ -246,6 +247,7 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
   answerCame(state, progress)
   confirmRound(state, leadership, progress, message)
   progress.health = message.health
+  handOverIfFull(state, leadership, progress)
   if (progress.state === 'snapshot') {
     continueSnapshot(state, progress)
     return

@@ -75,6 +75,8 @@ export class CoreState {
   role: Role = 'follower'
   term: Term
   votedFor: MemberId | null
+  /** This member helps no log whose last term is below this to win an election, its own included. See repair/fence.ts. */
+  readonly voteFloor: Term
   leaderId: MemberId | null = null
   readonly log: LogView
   readonly membership: Membership
@@ -167,6 +169,7 @@ export class CoreState {
     this.term = isBehind ? snapshot.term : hardState.term
     this.#durableTerm = this.term
     this.votedFor = isBehind ? null : hardState.votedFor
+    this.voteFloor = recovered.voteFloor ?? ZERO_TERM
     this.log = new LogView(recovered)
     this.snapshotMeta = recovered.snapshot
     this.strippedFrom = recovered.strippedFrom ?? null
@@ -194,6 +197,10 @@ export class CoreState {
     return this.strippedFrom === null && (this.snapshotMeta === null || !isStateless(this.snapshotMeta))
   }
 
+  get isDiskFull(): boolean {
+    return this.options.disk?.isFull === true
+  }
+
   get isWitness(): boolean {
     return !this.holdsData || isWitness(this.configuration, this.id)
   }
@@ -204,6 +211,7 @@ export class CoreState {
    * (thesis, section 4.2.2). It does not count itself then.
    */
   get promotable(): boolean {
+    if (this.log.lastTerm < this.voteFloor) return false
     if (this.isWitness) return false
     if (isVoter(this.configuration, this.id)) return true
     const { membership, commitIndex } = this

@@ -51,7 +51,8 @@ const isBetter = (one: Progress, other: Progress): boolean =>
   (one.health === 'slow') === (other.health === 'slow') ? one.matchIndex > other.matchIndex : other.health === 'slow'
 
 /** A witness votes, but has nothing to lead with. Whom a change under way removes would have to hand over at once. */
-const mayLead = ({ configuration }: CoreState, id: MemberId): boolean => configuration.voters.includes(id) && !isWitness(configuration, id)
+export const mayLead = ({ configuration }: CoreState, id: MemberId): boolean =>
+  configuration.voters.includes(id) && !isWitness(configuration, id)
 
 /** Asks a member that has the whole log to campaign, by a leader that makes no more rounds. */
 export function handOver(state: CoreState, target: MemberId): void {

@@ -1,16 +1,26 @@
 /** Everything durable of one member, over the FileSystem port: identity, log and snapshots in one directory. */
 import type { PersistEffect } from '../core/effects.js'
+import { LostLogError } from '../core/lost-log.js'
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
-import { type Configuration, type Entry, type Identity, type LogIndex, type SnapshotMeta, ZERO_INDEX, ZERO_TERM } from '../types.js'
+import {
+  type Configuration,
+  type Entry,
+  type Identity,
+  type LogIndex,
+  type SnapshotMeta,
+  type Term,
+  ZERO_INDEX,
+  ZERO_TERM,
+} from '../types.js'
 import { homeOf, IDENTITY_NAME, readIdentity, writeIdentity } from './identity-file.js'
 import { readEntriesFromDisk } from './log-reader.js'
 import { LogState } from './log-state.js'
 import { HeadOrigin, type LogHead, SECTOR_BYTES } from './record.js'
 import { checkIdentity, type RecoveredLog, recoverLog } from './recovery.js'
 import { isSegmentName, isSpareName, segmentName, segmentNumbers } from './segment.js'
-import { MAX_SEGMENT_BYTES, SegmentWriter, type WriterOptions } from './segment-writer.js'
+import { type DurablePosition, MAX_SEGMENT_BYTES, SegmentWriter, type WriterOptions } from './segment-writer.js'
 import { FileSnapshotStore, isSnapshotName } from './snapshot-store.js'
 import { SparePool } from './spare-pool.js'
 import type { Storage } from './storage.js'
@@ -43,7 +53,7 @@ export interface DurableStorageOptions {
   readonly cacheBytes?: number
 }
 
-const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
+export const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
 const SMALLEST_SEGMENT_BYTES = 4096
 const DEFAULT_CACHE_BYTES = 8 * 1024 * 1024
 
@@ -77,7 +87,7 @@ export class DurableStorage implements Storage {
    */
   static async open(given: DurableStorageOptions): Promise<DurableStorage> {
     const { fileSystem, identity, crc32 } = given
-    const { incarnation, directory, home, isNew } = await locate(given)
+    const { incarnation, directory, home, isNew, voteFloor } = await locate(given)
     const walDirectory = given.walDirectory === given.directory ? undefined : given.walDirectory
     if (isNew && walDirectory !== undefined) {
       await refuseForeignLog(fileSystem, walDirectory)
@@ -108,7 +118,7 @@ export class DurableStorage implements Storage {
     const newState = (meta: SnapshotMeta, hardState: LogHead['hardState']): LogState => new LogState(headAt(meta, hardState))
     const hooks = { install: (meta: SnapshotMeta) => snapshots.install(meta), latest: () => snapshots.latest }
     return new DurableStorage(options, {
-      recovered: describe(state, snapshots.latest, log, baseConfiguration()),
+      recovered: { ...describe(state, snapshots.latest, log, baseConfiguration()), ...(voteFloor === undefined ? {} : { voteFloor }) },
       tail: state.cache.read(state.cache.firstIndex, state.lastIndex, Number.POSITIVE_INFINITY) ?? [],
       snapshots,
       tornAt: log?.tornAt ?? null,
@@ -151,6 +161,11 @@ export class DurableStorage implements Storage {
     }
   }
 
+  /** A live view: copy it to keep a value. */
+  get durablePosition(): DurablePosition {
+    return this.#writer.durable
+  }
+
   get logBytes(): number {
     return this.#wal.state.bytes
   }
@@ -177,6 +192,7 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   readonly home: number
   readonly incarnation: number
   readonly isNew: boolean
+  readonly voteFloor?: Term | undefined
 }> {
   await fileSystem.makeDirectory(directory)
   // A name that a killed process left behind may not be durable yet, and what follows relies on what it sees.
@@ -184,9 +200,13 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   if (!(await fileSystem.list(directory)).includes(IDENTITY_NAME)) return { directory, home: 0, incarnation, isNew: true }
   const stored = await readIdentity(fileSystem, directory, crc32)
   checkIdentity(identity, stored, `${directory}/${IDENTITY_NAME}`)
+  const { repair } = stored
+  if (repair !== undefined && repair.stage !== 'catchUp') {
+    throw new LostLogError(`${directory} lacks log records that this member had acknowledged, and its repair is not complete`, 'local')
+  }
   const home = homeOf(directory, stored.home)
   if (home !== directory) await fileSystem.syncDirectory(home)
-  return { directory: home, home: stored.home, incarnation: stored.incarnation, isNew: false }
+  return { directory: home, home: stored.home, incarnation: stored.incarnation, isNew: false, voteFloor: repair?.term }
 }
 
 /** What a recovery from a lost quorum left behind: the old store, or the beginning of a new one that never came to count. */
@@ -223,13 +243,17 @@ function headAt(meta: SnapshotMeta, hardState: LogHead['hardState']): LogHead {
   return { origin: HeadOrigin.installed, lastIndex: index, lastTerm: term, timeMs, hardState, configuration }
 }
 
-async function foundLog(options: WriterOptions): Promise<{ readonly writer: SegmentWriter; readonly state: LogState }> {
+/** Creates an empty log. */
+export async function foundLog(
+  options: WriterOptions,
+  hardState: LogHead['hardState'] = { term: ZERO_TERM, votedFor: null },
+): Promise<{ readonly writer: SegmentWriter; readonly state: LogState }> {
   const head: LogHead = {
     origin: HeadOrigin.initial,
     lastIndex: ZERO_INDEX,
     lastTerm: ZERO_TERM,
     timeMs: 0,
-    hardState: { term: ZERO_TERM, votedFor: null },
+    hardState,
     configuration: options.baseConfiguration(),
   }
   const writer = await SegmentWriter.create(options, head)

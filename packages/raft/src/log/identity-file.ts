@@ -5,13 +5,17 @@
  * The incarnation is drawn at random when the directory is made, so that peers tell it from another one of the same member (0: none was
  * given). Log and snapshots stand beside the file when `home` is 0, else in the folder `store-<home>`: a recovery from a lost quorum
  * builds a whole new store in a folder of its own and then replaces this file, so that there is only the old one or only the new one.
+ *
+ * During a repair a trailer follows, under the same checksum: u8 stage (1 lost, 2 reset, 3 catch-up), and from stage 2 on u64 term |
+ * u64 leader | configuration. Release 0.1.0 accepts exactly 40 bytes, so it refuses a directory whose votes it would not restrict.
  */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
-import { asMemberId, type Identity } from '../types.js'
-import { getU64, setU64, viewOf } from './record.js'
-import { requireFormat } from './format-version.js'
+import { asMemberId, asTerm, type Configuration, type Identity, type MemberId, type Term } from '../types.js'
+import { encodeConfiguration } from './configuration-codec.js'
+import { configurationAt, getU64, setU64, viewOf } from './record.js'
+import { newerVersion, requireFormat } from './format-version.js'
 import { replaceFile } from './replace-file.js'
 
 /** The file that every data directory has, from its first start on. */
@@ -21,11 +25,26 @@ const FORMAT_VERSION = 2
 const FILE_BYTES = 40
 const MAX_FILE_BYTES = 1024 * 1024
 
+const STAGES = ['lost', 'reset', 'catchUp'] as const
+const TRAILER_FIXED_BYTES = 17
+
+/** What a new, empty log starts with. `leader` leads `term`; see repair/fence.ts. */
+export interface ResetPoint {
+  readonly term: Term
+  readonly leader: MemberId
+  readonly configuration: Configuration
+}
+
+/** `lost`: the log must not be used. `reset`: it is being replaced. `catchUp`: the new log has no entry of `term` yet. */
+export type RepairRecord = { readonly stage: 'lost' } | (ResetPoint & { readonly stage: 'reset' | 'catchUp' })
+
 export interface StoredIdentity extends Identity {
   /** Which data directory of the member this is; 0 when it was made without. */
   readonly incarnation: number
   /** Number of the folder that log and snapshots are in; 0 = beside the identity file. */
   readonly home: number
+  /** Present until a repair is complete. */
+  readonly repair?: RepairRecord | undefined
 }
 
 /** Where log and snapshots are. */
@@ -42,7 +61,9 @@ export async function makeHome(fileSystem: FileSystem, directory: string, number
 }
 
 export async function writeIdentity(fileSystem: FileSystem, directory: string, identity: StoredIdentity, crc32: Crc32): Promise<void> {
-  const bytes = new Uint8Array(FILE_BYTES)
+  const trailer = encodeTrailer(identity.repair)
+  const bytes = new Uint8Array(FILE_BYTES + trailer.length)
+  bytes.set(trailer, FILE_BYTES)
   const view = viewOf(bytes)
   view.setUint32(4, MAGIC, true)
   view.setUint32(8, FORMAT_VERSION, true)
@@ -75,8 +96,30 @@ export async function readIdentity(fileSystem: FileSystem, directory: string, cr
       memberId: asMemberId(getU64(view, 24)),
       incarnation: getU64(view, 32),
       home: view.getUint32(12, true),
+      ...(bytes.length === FILE_BYTES ? {} : { repair: decodeTrailer(bytes.subarray(FILE_BYTES), path) }),
     }
   } finally {
     await handle.close()
   }
+}
+
+function encodeTrailer(repair: RepairRecord | undefined): Uint8Array {
+  if (repair === undefined) return new Uint8Array(0)
+  const stage = STAGES.indexOf(repair.stage) + 1
+  if (repair.stage === 'lost') return Uint8Array.of(stage)
+  const configuration = encodeConfiguration(repair.configuration)
+  const bytes = new Uint8Array(TRAILER_FIXED_BYTES + configuration.length)
+  bytes[0] = stage
+  setU64(viewOf(bytes), 1, repair.term)
+  setU64(viewOf(bytes), 9, repair.leader)
+  bytes.set(configuration, TRAILER_FIXED_BYTES)
+  return bytes
+}
+
+function decodeTrailer(bytes: Uint8Array, path: string): RepairRecord {
+  const stage = STAGES[(bytes[0] ?? 0) - 1]
+  if (stage === undefined) throw newerVersion(path, `unknown repair stage ${bytes[0]}`)
+  if (stage === 'lost') return { stage }
+  const configuration = configurationAt(bytes.subarray(TRAILER_FIXED_BYTES), path)
+  return { stage, term: asTerm(getU64(viewOf(bytes), 1)), leader: asMemberId(getU64(viewOf(bytes), 9)), configuration }
 }

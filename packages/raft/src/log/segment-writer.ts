@@ -81,7 +81,18 @@ interface ActiveSegment {
 
 type MutableTail = { -readonly [Key in keyof Tail]: Tail[Key] }
 
+/** How far the log is durable. The pair (term, sequence) never decreases over the life of a data directory. */
+export interface DurablePosition {
+  readonly term: number
+  /** Sequence number of the next record. */
+  readonly sequence: number
+  /** Term of the last entry. */
+  readonly lastTerm: number
+}
+
 export class SegmentWriter {
+  /** Updated in place. */
+  readonly durable = { term: 0, sequence: 0, lastTerm: 0 }
   readonly #options: WriterOptions
   readonly #encoder: BatchEncoder
   readonly #segments: SegmentInfo[]
@@ -127,7 +138,14 @@ export class SegmentWriter {
     }
     writer.mark()
     await syncOrFail(writer.#requireActive().handle)
+    writer.#noteDurable()
     return writer
+  }
+
+  #noteDurable(): void {
+    this.durable.term = this.#tail.hardState.term
+    this.durable.sequence = this.#nextSequence
+    this.durable.lastTerm = this.#tail.lastTerm
   }
 
   get segments(): readonly SegmentInfo[] {
@@ -220,6 +238,7 @@ export class SegmentWriter {
       this.#nextBatch += 1
       this.#nextSequence = this.#encoder.nextSequence
       this.#encoder.begin(this.#nextSequence)
+      this.#noteDurable()
       if (active.offset * 2 > active.info.capacity) this.#options.spares.prepare()
     })
   }
@@ -269,6 +288,7 @@ export class SegmentWriter {
     this.#nextSequence = again?.nextSequence ?? encoder.nextSequence
     for (const { record, offset } of again?.places ?? []) this.#count(record, segment, offset)
     this.#encoder.begin(this.#nextSequence)
+    this.#noteDurable()
     // Opened anew, so that errors name the file as it is called now.
     this.#active = { info, handle: await fileSystem.open(this.#path(segment), 'readwrite'), offset: end + (again?.bytes.length ?? 0) }
   }

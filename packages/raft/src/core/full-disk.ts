@@ -1,0 +1,23 @@
+/** A leader whose disk is full. Safety is not involved: it only refuses proposals and starts ordinary leadership transfers. */
+import type { Progress } from './progress.js'
+import type { CoreState, Leadership } from './state.js'
+import { mayLead, startTransfer } from './transfer.js'
+
+/** No caller waits for this transfer; the references of callers start at 1. */
+const NO_CALLER = 0
+
+/** Members with a full disk report themselves as slow. If all of them are full, the leader stays and keeps serving reads. */
+const canTakeOver = (state: CoreState, { id, health, lastContactMs }: Progress): boolean =>
+  mayLead(state, id) && health !== 'slow' && state.nowMs - lastContactMs < state.options.electionTimeoutMs
+
+/** Why proposals are refused now. While a successor is in sight, clients get a code that they retry. */
+export function fullDiskRefusal(state: CoreState, leadership: Leadership): 'NO_SPACE' | 'TRANSFER_IN_PROGRESS' | null {
+  if (!state.isDiskFull) return null
+  return leadership.peers.some((peer) => canTakeOver(state, peer)) ? 'TRANSFER_IN_PROGRESS' : 'NO_SPACE'
+}
+
+/** Called when `peer` has just reported its health. */
+export function handOverIfFull(state: CoreState, leadership: Leadership, peer: Progress): void {
+  if (!state.isDiskFull || leadership.transfer !== null || peer.matchIndex < state.commitIndex || !canTakeOver(state, peer)) return
+  startTransfer(state, leadership, { type: 'transfer', ref: NO_CALLER, target: peer.id })
+}

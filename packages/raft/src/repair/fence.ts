@@ -1,0 +1,63 @@
+/**
+ * Lets a member X that can no longer trust its term, vote or log start again with an empty log. X acknowledges nothing meanwhile.
+ *
+ *  1. X sends the leader a ReadIndex request with a fresh nonce. An answer in term T proves that a majority without X was still in T
+ *     after X stopped. So every leader of a later term is elected after that, and has never heard from X's old log.
+ *  2. X answers a heartbeat with term T + 1. The leader steps down and the others hold an election.
+ *  3. X repeats the request. An answer in a term F > T proves that a majority without X has committed an entry of term F.
+ *
+ * X then starts in term F with its vote given to F's leader, and with F as its vote floor. That covers all of its old promises:
+ *
+ *  - Acknowledgements. They all date from terms below F, so whatever they helped to commit precedes F's first entry. X votes only for
+ *    logs that reach term F, and does not campaign until its own does.
+ *  - Votes in terms up to F. X never votes in those terms again.
+ *  - Votes in later terms. Those candidates asked before F's first entry existed. A majority accepted that entry while still in term F,
+ *    and refuses them, so they cannot win whatever X does.
+ *  - No leader of term F or later has a match index for the old log, and all of them ignore delayed acknowledgements of older terms.
+ *
+ * Only messages that release 0.1.0 knows are used.
+ */
+import type { Message } from '../core/messages.js'
+import { asTerm, type MemberId, type Term } from '../types.js'
+
+interface Reign {
+  readonly term: Term
+  readonly leader: MemberId
+}
+
+export class Fence {
+  /** The result of step 3. */
+  result: Reign | null = null
+  readonly #id: MemberId
+  readonly #nonce: number
+  #heard: Reign | null = null
+  #confirmed: Term | null = null
+
+  constructor(id: MemberId, nonce: number) {
+    this.#id = id
+    this.#nonce = nonce
+  }
+
+  /** Step 1 is done: the cluster works without this member. */
+  get hasMajority(): boolean {
+    return this.#confirmed !== null
+  }
+
+  receive(message: Message): void {
+    const { term, from: leader } = message
+    const isFromLeader = message.type === 'heartbeat' || message.type === 'appendEntries'
+    if (isFromLeader && term > (this.#heard?.term ?? 0)) this.#heard = { term, leader }
+    if (message.type !== 'readIndexResponse' || message.request !== this.#nonce || typeof message.index !== 'number') return
+    this.#confirmed ??= term
+    if (term > this.#confirmed) this.result = { term, leader }
+  }
+
+  /** The message to send now, if any. `mayDepose` allows step 2. */
+  next(mayDepose: boolean): Message | null {
+    if (this.#heard === null || this.result !== null) return null
+    const { term, leader: to } = this.#heard
+    const from = this.#id
+    if (this.#confirmed === null || term > this.#confirmed) return { type: 'readIndexRequest', from, to, term, request: this.#nonce }
+    return mayDepose ? { type: 'heartbeatResponse', from, to, term: asTerm(term + 1), round: 0, stamp: 0, health: 'unknown' } : null
+  }
+}

@@ -1,0 +1,48 @@
+/** The files that a repair works on, and how it sets them aside. */
+import { BalsaError } from '../errors.js'
+import { homeOf, readIdentity, type StoredIdentity } from '../log/identity-file.js'
+import type { StoreOptions } from '../log/survey.js'
+import { findLogDirectory } from '../log/wal-directory.js'
+import type { FileSystem } from '../ports/file-system.js'
+
+export const QUARANTINE_SUFFIX = '.damaged'
+
+export interface MemberFiles extends StoreOptions {
+  readonly identity: StoredIdentity
+  /** Holds the snapshots. */
+  readonly home: string
+  readonly logDirectory: string
+}
+
+export async function locateFiles({ fileSystem, directory, crc32 }: StoreOptions): Promise<MemberFiles> {
+  const identity = await readIdentity(fileSystem, directory, crc32)
+  const home = homeOf(directory, identity.home)
+  return { fileSystem, directory, crc32, identity, home, logDirectory: await findLogDirectory(fileSystem, home, identity) }
+}
+
+/** Whether a repair can help with this error. Data of a newer version is not damage. */
+export const isDamage = (error: unknown): error is BalsaError =>
+  error instanceof BalsaError && (error.code === 'CORRUPT' || error.code === 'MISSING_SEGMENT')
+
+/** For `catch`: turns damage into null and rethrows everything else. */
+export function nullIfDamaged(error: unknown): null {
+  if (isDamage(error)) return null
+  throw error
+}
+
+/** Durably renames the matching files to `NAME.damaged`. When it is repeated after a crash, the first copy is kept. */
+export async function quarantine(fileSystem: FileSystem, directory: string, matches: (name: string) => boolean): Promise<void> {
+  const names = await fileSystem.list(directory)
+  for (const name of names.filter(matches)) {
+    const path = `${directory}/${name}`
+    await (names.includes(name + QUARANTINE_SUFFIX) ? fileSystem.remove(path) : fileSystem.rename(path, path + QUARANTINE_SUFFIX))
+  }
+  await fileSystem.syncDirectory(directory)
+}
+
+/** Removes what an earlier repair set aside, so that repairs do not fill the disk. */
+export async function removeQuarantined(fileSystem: FileSystem, directory: string): Promise<void> {
+  for (const name of await fileSystem.list(directory)) {
+    if (name.endsWith(QUARANTINE_SUFFIX)) await fileSystem.remove(`${directory}/${name}`)
+  }
+}

@@ -1,0 +1,209 @@
+/**
+ * The transport of a running member. It serves log entries to damaged peers and detects a rolled-back data directory.
+ *
+ * Members report how far their logs are durable, and remember the reports of their peers. After a start a member asks each peer what it
+ * remembers, and reports nothing to that peer before the answer. The answer thus describes an earlier process: if it is beyond where the
+ * log stood at this start, durable records are gone. A peer's other messages wait for its answer, so a member never forms a quorum
+ * with a peer that knows better. Delaying or dropping a message is always safe.
+ */
+import { LostLogError } from '../core/lost-log.js'
+import { BalsaError, messageOf } from '../errors.js'
+import { writeIdentity } from '../log/identity-file.js'
+import type { DurablePosition } from '../log/segment-writer.js'
+import type { Clock, Timer } from '../ports/clock.js'
+import type { Lane, Transport, TransportHandlers } from '../ports/transport.js'
+import { formatId, type Member, type MemberId } from '../types.js'
+import type { VersionRange } from '../wire/handshake.js'
+import { type DiskSpace, isDiskFull } from './disk-space.js'
+import type { MemberFiles } from './files.js'
+import {
+  decodeRepairMessage,
+  isRepairMessage,
+  type Position,
+  REPAIR_VERSION,
+  type RepairMessage,
+  sendRepairMessage,
+  tryDecode,
+} from './messages.js'
+import { savePositions } from './peer-positions.js'
+import { FetchServer } from './salvage.js'
+
+/** Least time between two reports, and between two saves. An idle cluster does neither. */
+const REPORT_MS = 250
+const SAVE_MS = 2000
+const MAX_HELD_MESSAGES = 8
+const NOWHERE: Position = { term: 0, sequence: 0 }
+
+const isBeyond = (a: Position, b: Position): boolean => (a.term - b.term || a.sequence - b.sequence) > 0
+
+interface GuardParts {
+  readonly files: MemberFiles
+  readonly clock: Clock
+  readonly nonce: number
+  readonly durable: DurablePosition
+  readonly positions: Map<MemberId, Position>
+  readonly space: DiskSpace
+}
+
+export class GuardedTransport implements Transport {
+  readonly peerVersion?: (peer: MemberId) => number | null
+  readonly #inner: Transport
+  readonly #parts: GuardParts
+  readonly #server: FetchServer
+  readonly #startedAt: Position
+  /** Peers whose memory agrees with this directory. */
+  readonly #agreed = new Set<MemberId>()
+  readonly #held = new Map<MemberId, Uint8Array[]>()
+  #handlers: TransportHandlers | null = null
+  #peers: readonly MemberId[] = []
+  #ownVersion: number = REPAIR_VERSION
+  #voteFloor: number
+  #reportedSequence = 0
+  #reportPause: Timer | null = null
+  #nextSave: Timer | null = null
+  #savedMs = -Infinity
+  #writes: Promise<void> = Promise.resolve()
+
+  constructor(inner: Transport, parts: GuardParts) {
+    this.#inner = inner
+    this.#parts = parts
+    this.#server = new FetchServer(parts.files, inner, false)
+    this.#startedAt = { ...parts.durable }
+    const { repair } = parts.files.identity
+    this.#voteFloor = repair?.stage === 'catchUp' ? repair.term : Infinity
+    if (inner.peerVersion !== undefined) this.peerVersion = inner.peerVersion.bind(inner)
+  }
+
+  start(handlers: TransportHandlers): Promise<void> {
+    this.#handlers = handlers
+    this.#parts.space.start()
+    return this.#inner.start({
+      ...handlers,
+      onMessage: (from, bytes) => this.#receive(from, bytes),
+      onPeerState: (peer, up) => {
+        if (up) this.#contact(peer)
+        else this.#disconnected(peer)
+        handlers.onPeerState?.(peer, up)
+      },
+    })
+  }
+
+  setPeers(members: readonly Member[], removed?: readonly MemberId[]): void {
+    this.#peers = members.map(({ id }) => id).filter((id) => id !== this.#parts.files.identity.memberId)
+    for (const id of removed ?? []) this.#parts.positions.delete(id)
+    this.#inner.setPeers(members, removed)
+  }
+
+  setVersions(range: VersionRange): void {
+    this.#ownVersion = range.max
+    this.#inner.setVersions?.(range)
+  }
+
+  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number): void {
+    this.#inner.send(to, lane, message, version)
+    if (this.#reportPause === null) this.#report()
+  }
+
+  flush(): void {
+    this.#inner.flush?.()
+  }
+
+  #disconnected(peer: MemberId): void {
+    this.#held.delete(peer)
+    this.#save()
+  }
+
+  /** A peer of unknown version counts as new. The transport drops what the peer cannot read. */
+  #supports(peer: MemberId): boolean {
+    return Math.min(this.#ownVersion, this.peerVersion?.(peer) ?? REPAIR_VERSION) >= REPAIR_VERSION
+  }
+
+  /** Reports the position to a peer that has answered, and asks any other. */
+  #contact(peer: MemberId): void {
+    if (!this.#supports(peer)) return
+    const { nonce, durable } = this.#parts
+    sendRepairMessage(this.#inner, peer, this.#agreed.has(peer) ? { kind: 'position', position: durable } : { kind: 'recall', nonce })
+  }
+
+  readonly #report = (): void => {
+    const { durable, clock } = this.#parts
+    this.#reportPause = null
+    if (this.#handlers === null) return
+    const hasMoved = durable.sequence !== this.#reportedSequence
+    const due = hasMoved ? this.#peers : this.#peers.filter((peer) => !this.#agreed.has(peer))
+    if (due.length === 0 && !hasMoved) return
+    this.#reportedSequence = durable.sequence
+    this.#reportPause = clock.setTimer(REPORT_MS, this.#report)
+    for (const peer of due) this.#contact(peer)
+    this.#endRepair()
+  }
+
+  /** A durable entry of the floor's term makes the floor redundant: the first entry of that term is committed, and is never truncated. */
+  #endRepair(): void {
+    const { fileSystem, directory, identity, crc32 } = this.#parts.files
+    if (this.#parts.durable.lastTerm < this.#voteFloor) return
+    this.#voteFloor = Infinity
+    this.#write(() => writeIdentity(fileSystem, directory, { ...identity, repair: undefined }, crc32))
+  }
+
+  #receive(from: MemberId, bytes: Uint8Array): void {
+    if (this.#handlers === null) return
+    const message = isRepairMessage(bytes) ? tryDecode(decodeRepairMessage, bytes) : null
+    if (message !== null) return this.#handle(from, message)
+    if (this.#agreed.has(from) || !this.#supports(from)) return this.#handlers.onMessage(from, bytes)
+    this.#held.set(from, [...(this.#held.get(from) ?? []), bytes].slice(-MAX_HELD_MESSAGES))
+    this.#contact(from)
+  }
+
+  #handle(from: MemberId, message: RepairMessage): void {
+    const { positions, nonce, clock } = this.#parts
+    const known = positions.get(from) ?? NOWHERE
+    if (message.kind === 'fetch') this.#server.serve(from, message)
+    if (message.kind === 'recall') sendRepairMessage(this.#inner, from, { kind: 'recalled', nonce: message.nonce, position: known })
+    if (message.kind === 'recalled' && message.nonce === nonce && !this.#agreed.has(from)) this.#judge(from, message.position)
+    if (message.kind === 'position' && isBeyond(message.position, known) && this.#peers.includes(from)) {
+      positions.set(from, message.position)
+      this.#nextSave ??= clock.setTimer(Math.max(0, this.#savedMs + SAVE_MS - clock.now()), () => this.#save())
+    }
+  }
+
+  #judge(peer: MemberId, remembered: Position): void {
+    if (isBeyond(remembered, this.#startedAt)) {
+      const text = ({ term, sequence }: Position): string => `term ${term}, record ${sequence}`
+      const found = `its log ended at ${text(this.#startedAt)}, but member ${formatId(peer)} has seen it at ${text(remembered)}`
+      this.#handlers?.onExpelled?.(new LostLogError(`${this.#parts.files.directory} is an older copy or has lost writes: ${found}`, 'peer'))
+      return
+    }
+    this.#agreed.add(peer)
+    this.#contact(peer)
+    for (const bytes of this.#held.get(peer) ?? []) this.#handlers?.onMessage(peer, bytes)
+    this.#held.delete(peer)
+  }
+
+  #save(): void {
+    if (this.#nextSave === null) return
+    this.#nextSave.cancel()
+    this.#nextSave = null
+    this.#savedMs = this.#parts.clock.now()
+    this.#write(() => savePositions(this.#parts.files, this.#parts.positions))
+  }
+
+  /** No promise depends on these writes, so a full disk skips them. Any other failure stops the member. */
+  #write(work: () => Promise<void>): void {
+    this.#writes = this.#writes.then(work).catch((cause: unknown) => {
+      if (isDiskFull(cause)) return
+      this.#handlers?.onExpelled?.(cause instanceof BalsaError ? cause : new BalsaError('IO_ERROR', messageOf(cause), { cause }))
+    })
+  }
+
+  async close(): Promise<void> {
+    if (this.#handlers !== null) for (const peer of this.#agreed) this.#contact(peer)
+    this.flush()
+    this.#handlers = null
+    this.#reportPause?.cancel()
+    this.#parts.space.close()
+    this.#endRepair()
+    this.#save()
+    await Promise.all([this.#inner.close(), this.#writes, this.#server.idle()])
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * Peer messages of self-repair (cluster version 2): u8 63 | u8 kind | the fields of the kind in the order below. Numbers are varints, a
+ * missing configuration is zero bytes long, and an entry is index | term | timeMs | u8 type | payload.
+ */
+import { BalsaError } from '../errors.js'
+import { decodeConfiguration, encodeConfiguration } from '../log/configuration-codec.js'
+import type { Random } from '../ports/clock.js'
+import type { Transport } from '../ports/transport.js'
+import { asIndex, asTerm, type Configuration, type Entry, type EntryType, type MemberId } from '../types.js'
+import { ByteReader, ByteWriter } from '../wire/bytes.js'
+
+const TYPE = 63
+export const REPAIR_VERSION = 2
+const KINDS = ['position', 'recall', 'recalled', 'fetch', 'fetched'] as const
+
+/** See DurablePosition. */
+export interface Position {
+  readonly term: number
+  readonly sequence: number
+}
+
+export type RepairMessage =
+  /** The sender's log is durable up to here. */
+  | { readonly kind: 'position'; readonly position: Position }
+  /** Asks for the highest position that the sender has ever reported to the receiver. */
+  | { readonly kind: 'recall'; readonly nonce: number }
+  | { readonly kind: 'recalled'; readonly nonce: number; readonly position: Position }
+  | Fetch
+  | Fetched
+
+/** Asks for the readable entries among `count` from index `from` on. */
+export interface Fetch {
+  readonly kind: 'fetch'
+  readonly from: number
+  readonly count: number
+}
+
+export interface Fetched {
+  readonly kind: 'fetched'
+  readonly from: number
+  /** The sender is itself waiting for a repair. */
+  readonly isDamaged: boolean
+  /** The configuration below the sender's log. */
+  readonly base: Configuration | null
+  readonly entries: readonly Entry[]
+}
+
+export const isRepairMessage = (bytes: Uint8Array): boolean => bytes[0] === TYPE
+
+export const drawNonce = (random: Random): number => Math.floor(random.next() * 2 ** 48)
+
+export function sendRepairMessage(transport: Pick<Transport, 'send'>, to: MemberId, message: RepairMessage): void {
+  const writer = new ByteWriter()
+  writer.u8(TYPE)
+  writer.u8(KINDS.indexOf(message.kind))
+  if ('nonce' in message) writer.varint(message.nonce)
+  if ('position' in message) writePosition(writer, message.position)
+  if ('from' in message) writer.varint(message.from)
+  if (message.kind === 'fetch') writer.varint(message.count)
+  if (message.kind === 'fetched') writeFetched(writer, message)
+  transport.send(to, message.kind === 'fetched' ? 'append' : 'control', writer.take(), REPAIR_VERSION)
+}
+
+export function writePosition(writer: ByteWriter, { term, sequence }: Position): void {
+  writer.varint(term)
+  writer.varint(sequence)
+}
+
+export const readPosition = (reader: ByteReader): Position => ({ term: reader.varint('term'), sequence: reader.varint('sequence') })
+
+function writeFetched(writer: ByteWriter, { isDamaged, base, entries }: Fetched): void {
+  writer.boolean(isDamaged)
+  writer.bytes(base === null ? new Uint8Array(0) : encodeConfiguration(base))
+  writer.varint(entries.length)
+  for (const { index, term, timeMs, type, payload } of entries) {
+    for (const value of [index, term, timeMs]) writer.varint(value)
+    writer.u8(type)
+    writer.bytes(payload)
+  }
+}
+
+/** Null if the bytes are malformed. Requests are repeated, so such a message is simply dropped. */
+export function tryDecode<Message>(decode: (bytes: Uint8Array) => Message, bytes: Uint8Array): Message | null {
+  try {
+    return decode(bytes)
+  } catch (error) {
+    if (error instanceof BalsaError && error.code === 'MALFORMED') return null
+    throw error
+  }
+}
+
+/** Throws MALFORMED (refused). */
+export function decodeRepairMessage(bytes: Uint8Array): RepairMessage {
+  const reader = new ByteReader(bytes.subarray(1), 'repair message')
+  const kind = KINDS[reader.u8('kind')] ?? reader.fail('kind', 'unknown')
+  switch (kind) {
+    case 'position':
+      return { kind, position: readPosition(reader) }
+    case 'recall':
+      return { kind, nonce: reader.varint('nonce') }
+    case 'recalled':
+      return { kind, nonce: reader.varint('nonce'), position: readPosition(reader) }
+    case 'fetch':
+      return { kind, from: reader.varint('from'), count: reader.varint('count') }
+    case 'fetched':
+      return readFetched(reader)
+  }
+}
+
+function readFetched(reader: ByteReader): Fetched {
+  const from = reader.varint('from')
+  const isDamaged = reader.boolean('isDamaged')
+  const base = reader.bytes('base')
+  const entries = Array.from({ length: reader.count('entries', 5) }, () => ({
+    index: asIndex(reader.varint('index')),
+    term: asTerm(reader.varint('term')),
+    timeMs: reader.varint('timeMs'),
+    // An entry is used only if it reproduces the checksum in the receiver's own log.
+    type: reader.u8('type') as EntryType,
+    payload: reader.bytes('payload'),
+  }))
+  return { kind: 'fetched', from, isDamaged, base: base.length === 0 ? null : decodeConfiguration(base), entries }
+}

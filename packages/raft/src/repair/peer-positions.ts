@@ -1,0 +1,43 @@
+/**
+ * The file `peer-positions`: the highest durable log position that each peer has reported.
+ *
+ *   u32 crc over the rest | varints: format (1), clusterId, own incarnation, then for each peer: id, term, sequence
+ *
+ * It is evidence, not a promise. A stale or missing row only weakens rollback detection, so an unreadable file counts as empty.
+ */
+import { viewOf } from '../log/record.js'
+import { readFile, replaceFile } from '../log/replace-file.js'
+import { asMemberId, type MemberId } from '../types.js'
+import { ByteReader, ByteWriter } from '../wire/bytes.js'
+import type { MemberFiles } from './files.js'
+import { type Position, readPosition, writePosition } from './messages.js'
+
+const NAME = 'peer-positions'
+const FORMAT = 1
+
+const headOf = ({ identity }: MemberFiles): number[] => [FORMAT, identity.clusterId, identity.incarnation]
+
+export async function loadPositions(files: MemberFiles): Promise<Map<MemberId, Position>> {
+  const { fileSystem, directory, crc32 } = files
+  const positions = new Map<MemberId, Position>()
+  if (!(await fileSystem.exists(`${directory}/${NAME}`))) return positions
+  const bytes = await readFile(fileSystem, `${directory}/${NAME}`)
+  if (bytes.length <= 4 || viewOf(bytes).getUint32(0, true) !== crc32(bytes.subarray(4))) return positions
+  const reader = new ByteReader(bytes.subarray(4), NAME)
+  if (headOf(files).some((value) => reader.varint('head') !== value)) return positions
+  while (reader.remaining > 0) positions.set(asMemberId(reader.varint('id')), readPosition(reader))
+  return positions
+}
+
+export function savePositions(files: MemberFiles, positions: ReadonlyMap<MemberId, Position>): Promise<void> {
+  const writer = new ByteWriter()
+  writer.u32(0)
+  for (const value of headOf(files)) writer.varint(value)
+  for (const [id, position] of positions) {
+    writer.varint(id)
+    writePosition(writer, position)
+  }
+  const bytes = writer.take()
+  viewOf(bytes).setUint32(0, files.crc32(bytes.subarray(4)), true)
+  return replaceFile(files.fileSystem, files.directory, NAME, bytes)
+}

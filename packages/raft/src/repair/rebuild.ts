@@ -1,0 +1,87 @@
+/** The two repairs that discard files: rebuilding the state from the local log, and starting over with an empty log. */
+import { DEFAULT_SEGMENT_BYTES, foundLog } from '../log/durable-storage.js'
+import { type ResetPoint, writeIdentity } from '../log/identity-file.js'
+import { recoverLog } from '../log/recovery.js'
+import { isSegmentName } from '../log/segment.js'
+import { readSnapshotState } from '../log/snapshot-file.js'
+import { isSnapshotName } from '../log/snapshot-store.js'
+import { SparePool } from '../log/spare-pool.js'
+import { readStore } from '../log/survey.js'
+import { type MemberFiles, nullIfDamaged, quarantine, removeQuarantined } from './files.js'
+
+/** A snapshot of at most this size is taken for a reference to the durable state. A wrong guess only selects a slower repair. */
+const MAX_REFERENCE_BYTES = 32
+
+export interface RebuildOptions {
+  /** Durably sets the state machine's own files aside, so that it opens empty. May be repeated after a crash. */
+  quarantineState(): Promise<void>
+  readonly segmentBytes?: number | undefined
+}
+
+/** What the state can be rebuilt from without a peer: a complete snapshot, a log that starts at index 1, or nothing. */
+export async function findRebuildSource(files: MemberFiles): Promise<'snapshot' | 'log' | null> {
+  const { fileSystem, logDirectory: directory } = files
+  if (((await verifySnapshot(files).catch(nullIfDamaged)) ?? 0) > MAX_REFERENCE_BYTES) return 'snapshot'
+  const log = await recoverLog({ ...files, directory, cacheBytes: 0, snapshot: null }, await fileSystem.list(directory)).catch(
+    nullIfDamaged,
+  )
+  return log === null ? null : 'log'
+}
+
+/** Reads the log and the whole snapshot. Returns the size of the snapshot's state. Throws CORRUPT, MISSING_SEGMENT (fatal). */
+export async function verifySnapshot(files: MemberFiles): Promise<number> {
+  const { snapshot } = await readStore(files)
+  if (snapshot === null) return 0
+  const handle = await files.fileSystem.open(snapshot.path, 'read')
+  try {
+    let bytes = 0
+    for await (const chunk of readSnapshotState(handle, files.crc32)) bytes += chunk.length
+    return bytes
+  } finally {
+    await handle.close()
+  }
+}
+
+/**
+ * Sets the state aside if the next start can compute it again. Returns whether it did.
+ *
+ * Safety: the term, the vote and every log entry stay as they are, and the state is a function of the log.
+ */
+export async function rebuildState(files: MemberFiles, options: RebuildOptions): Promise<boolean> {
+  const source = await findRebuildSource(files)
+  if (source === null) return false
+  await options.quarantineState()
+  if (source === 'log') await quarantine(files.fileSystem, files.home, isSnapshotName)
+  return true
+}
+
+/**
+ * Replaces state, snapshots and log by an empty log at `point`, which a Fence has produced.
+ *
+ * Safety: the identity file records the point before any file is touched. While it says `reset` no version opens the log, and this
+ * function runs again. While it says `catchUp` the log opens only with the vote floor.
+ */
+export async function resetLog(files: MemberFiles, point: ResetPoint, options: RebuildOptions): Promise<void> {
+  const { fileSystem, directory, home, logDirectory, identity, crc32 } = files
+  const { segmentBytes = DEFAULT_SEGMENT_BYTES } = options
+  if (identity.repair?.stage !== 'reset') for (const each of new Set([home, logDirectory])) await removeQuarantined(fileSystem, each)
+  await writeIdentity(fileSystem, directory, { ...identity, repair: { ...point, stage: 'reset' } }, crc32)
+  await options.quarantineState()
+  await quarantine(fileSystem, home, isSnapshotName)
+  await quarantine(fileSystem, logDirectory, isSegmentName)
+  const spares = new SparePool(fileSystem, logDirectory, segmentBytes)
+  await spares.removeLeftovers(await fileSystem.list(logDirectory))
+  const { writer } = await foundLog(
+    {
+      ...files,
+      directory: logDirectory,
+      incarnation: identity.incarnation,
+      segmentBytes,
+      spares,
+      baseConfiguration: () => point.configuration,
+    },
+    { term: point.term, votedFor: point.leader },
+  )
+  await writer.close()
+  await writeIdentity(fileSystem, directory, { ...identity, repair: { ...point, stage: 'catchUp' } }, crc32)
+}

@@ -1,0 +1,144 @@
+/** Reads what is intact in a log that may be damaged, or in use. Entries that later ones replaced are among the results. */
+import {
+  alignToSector,
+  BATCH_HEADER_BYTES,
+  configurationAt,
+  type DecodedRecord,
+  decodeBatchHeader,
+  decodeRecord,
+  entryRecordBytes,
+  getU64,
+  type LogRecord,
+  peekRecordBytes,
+  RECORD_HEADER_BYTES,
+  RecordType,
+  SECTOR_BYTES,
+  viewOf,
+} from '../log/record.js'
+import { readFile } from '../log/replace-file.js'
+import { decodeSegmentHeader, FIRST_BATCH_OFFSET, type SegmentHeader, segmentName, segmentNumbers } from '../log/segment.js'
+import { MAX_BATCH_BYTES } from '../log/segment-writer.js'
+import type { Crc32 } from '../ports/checksum.js'
+import type { Transport } from '../ports/transport.js'
+import { type Configuration, type Entry, EntryType, type MemberId } from '../types.js'
+import { type MemberFiles, nullIfDamaged } from './files.js'
+import { type Fetch, sendRepairMessage } from './messages.js'
+
+/** Offsets in a record; see record.ts. */
+const TYPE_AT = 8
+const ENTRY_TYPE_AT = RECORD_HEADER_BYTES + 24
+
+export function intactRecord(bytes: Uint8Array, at: number, crc32: Crc32): DecodedRecord | null {
+  try {
+    return decodeRecord(bytes, at, crc32, () => 'the log')
+  } catch (error) {
+    return nullIfDamaged(error)
+  }
+}
+
+export function intactHeader(bytes: Uint8Array, path: string, crc32: Crc32): SegmentHeader | null {
+  try {
+    return decodeSegmentHeader(bytes, path, crc32)
+  } catch (error) {
+    return nullIfDamaged(error)
+  }
+}
+
+/** Visits heads and the wanted entries in the order of writing. `wants` sees unverified fields, which saves most checksums. */
+async function scan(
+  files: MemberFiles,
+  wants: (index: number, type: number) => boolean,
+  visit: (record: LogRecord) => void,
+): Promise<void> {
+  const { fileSystem, logDirectory, crc32, identity } = files
+  for (const segment of segmentNumbers(await fileSystem.list(logDirectory))) {
+    const path = `${logDirectory}/${segmentName(segment)}`
+    const bytes = await readFile(fileSystem, path)
+    const view = viewOf(bytes)
+    const salt = intactHeader(bytes, path, crc32)?.salt ?? identity.incarnation >>> 0
+    for (let offset = FIRST_BATCH_OFFSET; offset < bytes.length; offset += SECTOR_BYTES) {
+      const header = decodeBatchHeader(bytes, offset, crc32)
+      if (header?.segment !== segment || header.salt !== salt || header.offset !== offset) continue
+      const end = Math.min(bytes.length, offset + BATCH_HEADER_BYTES + header.bodyBytes)
+      for (let at = offset + BATCH_HEADER_BYTES; at + ENTRY_TYPE_AT < end; at += peekRecordBytes(bytes, at) ?? end) {
+        const isWanted =
+          bytes[at + TYPE_AT] === RecordType.head || wants(getU64(view, at + RECORD_HEADER_BYTES), view.getUint8(at + ENTRY_TYPE_AT))
+        const decoded = isWanted ? intactRecord(bytes, at, crc32) : null
+        if (decoded !== null) visit(decoded.record)
+      }
+      offset = alignToSector(end) - SECTOR_BYTES
+    }
+  }
+}
+
+export interface SalvagedMembership {
+  /** From the oldest readable head: the initial configuration or a committed one. */
+  base: Configuration | null
+  /** The newest readable one. It only says which peers to ask. */
+  newest: Configuration | null
+}
+
+export async function salvageMembership(files: MemberFiles): Promise<SalvagedMembership> {
+  const found: SalvagedMembership = { base: null, newest: null }
+  let inLog: Configuration | null = null
+  const visit = (record: LogRecord): void => {
+    if (record.type === 'entry') inLog = configurationAt(record.entry.payload, files.logDirectory)
+    if (record.type !== 'head') return
+    found.base ??= record.head.configuration
+    found.newest = record.head.configuration
+  }
+  await scan(files, (_, type) => type === EntryType.configuration, visit)
+  return { base: found.base, newest: inLog ?? found.newest }
+}
+
+export async function salvageEntries(
+  files: MemberFiles,
+  { from, count }: Fetch,
+): Promise<{ base: Configuration | null; entries: Entry[] }> {
+  const entries = new Map<number, Entry>()
+  let base: Configuration | null = null
+  let bytes = 0
+  const visit = (record: LogRecord): void => {
+    if (record.type === 'head') base ??= record.head.configuration
+    if (record.type !== 'entry') return
+    const { entry } = record
+    bytes += entryRecordBytes(entry)
+    entries.set(entry.index, { ...entry, payload: new Uint8Array(entry.payload) })
+  }
+  await scan(
+    files,
+    (index, type) => index >= from && index < from + count && type !== EntryType.stripped && bytes < 2 * MAX_BATCH_BYTES,
+    visit,
+  )
+  return { base, entries: [...entries.values()] }
+}
+
+/** Answers `fetch` requests from the files, one at a time for each peer. */
+export class FetchServer {
+  readonly #files: MemberFiles
+  readonly #transport: Transport
+  readonly #isDamaged: boolean
+  readonly #serving = new Map<MemberId, Promise<void>>()
+
+  constructor(files: MemberFiles, transport: Transport, isDamaged: boolean) {
+    this.#files = files
+    this.#transport = transport
+    this.#isDamaged = isDamaged
+  }
+
+  serve(peer: MemberId, request: Fetch): void {
+    if (this.#serving.has(peer)) return
+    const served = salvageEntries(this.#files, request)
+      .then((found) =>
+        sendRepairMessage(this.#transport, peer, { kind: 'fetched', from: request.from, isDamaged: this.#isDamaged, ...found }),
+      )
+      // Compaction may remove a segment during the scan. The peer asks again.
+      .catch(() => undefined)
+      .finally(() => this.#serving.delete(peer))
+    this.#serving.set(peer, served)
+  }
+
+  async idle(): Promise<void> {
+    await Promise.all(this.#serving.values())
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Opens a member and repairs its storage when that fails. A repair runs only while no replica is open, so a damaged member neither leads,
+ * votes nor serves. The methods, from the cheapest, each with its safety argument:
+ *
+ *  - `patch` (patch.ts) restores damaged log entries from any peer.
+ *  - `rebuild` (rebuild.ts) computes the state again from the local log or snapshot.
+ *  - `reset` (fence.ts) starts over with an empty log. Files are set aside only after a majority has proved that it works without them.
+ */
+import type { AbortSignalLike } from '../abort-listeners.js'
+import { LostLogError } from '../core/lost-log.js'
+import { BalsaError } from '../errors.js'
+import type { DurableStorage } from '../log/durable-storage.js'
+import { findIdentity, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
+import { IncarnationTable } from '../log/incarnation-table.js'
+import { readStore, type StoreOptions } from '../log/survey.js'
+import type { Clock, Random } from '../ports/clock.js'
+import type { Transport } from '../ports/transport.js'
+import { PEER_PROTOCOL } from '../wire/handshake.js'
+import { type DiskSpace, isDiskFull } from './disk-space.js'
+import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
+import { GuardedTransport } from './guarded-transport.js'
+import { drawNonce } from './messages.js'
+import { type DamagedBatch, findDamagedBatch, patchBatch } from './patch.js'
+import { loadPositions } from './peer-positions.js'
+import { type RebuildOptions, rebuildState, resetLog } from './rebuild.js'
+import { salvageMembership } from './salvage.js'
+import { RepairSession } from './session.js'
+
+export type RepairMethod = 'patch' | 'rebuild' | 'reset'
+
+export type RepairEvent =
+  | { readonly type: 'damaged'; readonly error: BalsaError }
+  /** Repeated while the repair makes no progress. */
+  | { readonly type: 'waiting'; readonly for: 'peers' | 'space' }
+  | { readonly type: 'repaired'; readonly method: RepairMethod }
+
+export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
+  readonly clock: Clock
+  readonly random: Random
+  readonly maxClusterVersion?: number | undefined
+  /** A new transport for this member, not yet started. */
+  createTransport(identity: StoredIdentity, peers: IncarnationTable): Transport
+  onEvent(event: RepairEvent): void
+}
+
+const ROUND_MS = 250
+const REMINDER_ROUNDS = 40
+/** More rebuilds and resets than this within the window mean a failing disk or a bug. Each reset costs the cluster an election. */
+const MAX_REPAIRS = 5
+const WINDOW_MS = 600_000
+
+const unrepairable = (damage: BalsaError, reason: string, hint: string): BalsaError =>
+  new BalsaError(damage.code, `${damage.message}; automatic repair is not possible: ${reason}`, { cause: damage, hint })
+
+export class SelfRepair {
+  readonly #options: SelfRepairOptions
+  #recent: { readonly atMs: number; readonly method: RepairMethod }[] = []
+
+  constructor(options: SelfRepairOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Calls `open` until it succeeds, with a repair after each CORRUPT or MISSING_SEGMENT. `open` must close what it opened when it fails.
+   * `damage` is the error that stopped the previous replica. Waits for peers for as long as they may help.
+   *
+   * @throws The damage with advice if it cannot be repaired, ABORTED after `signal`, and any other error of `open`.
+   */
+  async open<Opened>(
+    open: () => Promise<Opened>,
+    { damage, signal }: { readonly damage?: BalsaError | undefined; readonly signal?: AbortSignalLike | undefined } = {},
+  ): Promise<Opened> {
+    for (let found = damage; ; ) {
+      if (found !== undefined) await this.#repair(found, signal)
+      try {
+        return await open()
+      } catch (error) {
+        if (!isDamage(error)) throw error
+        found = error
+      }
+    }
+  }
+
+  /** Wraps the transport of the replica. Writes wait for `space` from the transport's start until its close. */
+  async attach(transport: Transport, storage: DurableStorage, space: DiskSpace): Promise<Transport> {
+    const { clock, random } = this.#options
+    const files = await locateFiles(this.#options)
+    const positions = await loadPositions(files)
+    return new GuardedTransport(transport, { files, clock, nonce: drawNonce(random), durable: storage.durablePosition, positions, space })
+  }
+
+  async #repair(damage: BalsaError, signal?: AbortSignalLike): Promise<void> {
+    const options = this.#options
+    const { fileSystem, directory, crc32, clock } = options
+    if ((await findIdentity(fileSystem, directory, crc32)) === null) throw damage
+    options.onEvent({ type: 'damaged', error: damage })
+    this.#recent = this.#recent.filter(({ atMs }) => clock.now() - atMs < WINDOW_MS)
+    const method = await this.#attempt(await locateFiles(options), damage, signal)
+    if (method !== 'patch') this.#recent.push({ atMs: clock.now(), method })
+    options.onEvent({ type: 'repaired', method })
+  }
+
+  async #attempt(files: MemberFiles, damage: BalsaError, signal?: AbortSignalLike): Promise<RepairMethod> {
+    const options = this.#options
+    const { fileSystem, directory, crc32, identity } = files
+    const { repair } = identity
+    if (repair?.stage === 'reset') return this.#withSpace(() => resetLog(files, repair, options), signal).then(() => 'reset')
+    if (damage instanceof LostLogError && damage.evidence === 'peer') {
+      await this.#withSpace(() => writeIdentity(fileSystem, directory, { ...identity, repair: { stage: 'lost' } }, crc32), signal)
+    }
+    if (this.#recent.length >= MAX_REPAIRS) {
+      throw unrepairable(damage, `the damage came back after ${MAX_REPAIRS} repairs`, 'Check the disk, then run balsactl member replace.')
+    }
+    const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
+    // This reads every segment header, so a newer format behind the damage ends the repair before it changes anything.
+    const membership = await salvageMembership(files)
+    const isLost = damage instanceof LostLogError || repair?.stage === 'lost'
+    const batch = isLost ? null : await nextPatch(files)
+    if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, []), signal))) return 'patch'
+    const isAlone = (membership.newest?.members.length ?? 1) === 1 && !peers.hasOthersThan([])
+    const rebuilds = this.#recent.filter(({ method }) => method === 'rebuild').length
+    if (!isLost && (isAlone || rebuilds < 2) && (await this.#withSpace(() => rebuildState(files, options), signal))) return 'rebuild'
+    if (isAlone)
+      throw unrepairable(damage, 'there is no other member', 'Keep the directory, and restore a backup with balsactl snapshot restore.')
+    const transport = options.createTransport(identity, peers)
+    transport.setVersions?.({ min: PEER_PROTOCOL.min, max: options.maxClusterVersion ?? PEER_PROTOCOL.max })
+    const session = new RepairSession(files, transport, membership, drawNonce(options.random))
+    try {
+      await session.start()
+      const method = await this.#fromPeers(files, session, batch, signal)
+      if (method !== null) return method
+    } finally {
+      await session.close()
+    }
+    const hint = 'Stop all members and run balsactl recover with one --data-dir for each of them.'
+    throw unrepairable(damage, 'the healthy members are no majority', hint)
+  }
+
+  async #fromPeers(
+    files: MemberFiles,
+    session: RepairSession,
+    first: DamagedBatch | null,
+    signal?: AbortSignalLike,
+  ): Promise<RepairMethod | null> {
+    let next = first
+    for (let round = 1; !session.isHopeless; round++) {
+      const batch = next
+      session.round(batch?.request)
+      await this.#pause(round, 'peers', signal)
+      const point = session.resetPoint
+      if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, session.entries), signal))) {
+        session.progressed()
+        next = await nextPatch(files)
+        if (next === null) return 'patch'
+      } else if (point !== null) {
+        await this.#withSpace(async () => resetLog(await locateFiles(files), point, this.#options), signal)
+        return 'reset'
+      }
+    }
+    return null
+  }
+
+  /** Every step of a repair can be repeated, as after a crash. */
+  async #withSpace<Result>(step: () => Promise<Result>, signal?: AbortSignalLike): Promise<Result> {
+    for (let round = 0; ; round++) {
+      try {
+        return await step()
+      } catch (error) {
+        if (!isDiskFull(error)) throw error
+      }
+      await this.#pause(round, 'space', signal)
+    }
+  }
+
+  async #pause(round: number, reason: 'peers' | 'space', signal?: AbortSignalLike): Promise<void> {
+    if (round % REMINDER_ROUNDS === 0) this.#options.onEvent({ type: 'waiting', for: reason })
+    await new Promise<void>((resolve) => this.#options.clock.setTimer(ROUND_MS, resolve))
+    if (signal?.aborted === true)
+      throw new BalsaError('ABORTED', `the repair of ${this.#options.directory} was aborted while it waited for ${reason}`)
+  }
+}
+
+/** Null if the log opens, or if its damage is beyond a patch. */
+export async function nextPatch(files: MemberFiles): Promise<DamagedBatch | null> {
+  return (await readStore(files).catch(nullIfDamaged)) === null ? findDamagedBatch(files) : null
+}

@@ -1,0 +1,80 @@
+import type { FileHandle, FileSystem } from '../ports/file-system.js'
+import { type DiskSpace, isDiskFull } from './disk-space.js'
+
+/** A file system whose operations wait for free space instead of failing. Syncs are never repeated; see disk-space.ts. */
+export function waitingFileSystem(inner: FileSystem, space: DiskSpace): FileSystem {
+  return {
+    open: (path, mode) =>
+      mode === 'read' ? inner.open(path, mode) : space.retry(async () => new WaitingHandle(await inner.open(path, mode), space)),
+    list: (directory) => inner.list(directory),
+    exists: (path) => inner.exists(path),
+    makeDirectory: (directory) => space.retry(() => inner.makeDirectory(directory)),
+    rename: (from, to) => space.retry(() => inner.rename(from, to)),
+    remove: (path) => space.retry(() => inner.remove(path)),
+    syncDirectory: (directory) => inner.syncDirectory(directory),
+  }
+}
+
+/** `write` is synchronous, so blocked writes queue up and every other call waits behind them. Writers sync every few MiB at most. */
+class WaitingHandle implements FileHandle {
+  readonly path: string
+  readonly #inner: FileHandle
+  readonly #space: DiskSpace
+  /** Settles with the last queued write. It stays rejected after a failure. */
+  #queue: Promise<void> | null = null
+
+  constructor(inner: FileHandle, space: DiskSpace) {
+    this.path = inner.path
+    this.#inner = inner
+    this.#space = space
+  }
+
+  write(position: number, data: Uint8Array): void {
+    try {
+      if (this.#queue === null) return this.#inner.write(position, data)
+    } catch (error) {
+      if (!isDiskFull(error) || !this.#space.waits) throw error
+    }
+    // Callers reuse their buffers.
+    const copy = new Uint8Array(data)
+    const queue = this.#afterWrites(async () => {
+      await this.#space.retry(() => this.#inner.write(position, copy))
+      if (this.#queue === queue) this.#queue = null
+    })
+    this.#queue = queue
+    // The next call on this handle reports the failure.
+    queue.catch(() => undefined)
+  }
+
+  #afterWrites<Result>(call: () => Promise<Result>): Promise<Result> {
+    return this.#queue === null ? call() : this.#queue.then(call)
+  }
+
+  datasync(): Promise<void> | null {
+    if (this.#queue === null) return this.#inner.datasync()
+    return this.#queue.then(() => this.#inner.datasync() ?? undefined)
+  }
+
+  size(): Promise<number> {
+    return this.#afterWrites(() => this.#inner.size())
+  }
+
+  read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
+    return this.#afterWrites(() => this.#inner.read(position, length, memory))
+  }
+
+  truncate(size: number): Promise<void> {
+    return this.#afterWrites(() => this.#space.retry(() => this.#inner.truncate(size)))
+  }
+
+  async close(): Promise<void> {
+    try {
+      await this.#queue
+    } catch (error) {
+      // The member is stopping, and these bytes were never synced.
+      if (!isDiskFull(error)) throw error
+    } finally {
+      await this.#inner.close()
+    }
+  }
+}
