@@ -185,6 +185,17 @@ export class SimDisk {
     this.log.refresh(new Map(), this.#namesGeneration)
   }
 
+  /** Copies the durable files. The returned function puts the copy back. */
+  checkpoint(): () => void {
+    const copies = [...this.#require(this.home).durable].map(([name, { durable }]) => ({ name, bytes: durable.read(0, durable.size) }))
+    return () => {
+      this.wipe()
+      this.makeDirectory(this.home)
+      for (const { name, bytes } of copies) this.create(`${this.home}/${name}`).write(0, bytes)
+      this.kill()
+    }
+  }
+
   /** Takes a file away, as nobody should. */
   loseFile(name: string): void {
     const home = this.#require(this.home)

@@ -205,6 +205,8 @@ export class SimFile {
     this.#version.value++
     if (position === 0) {
       const segment = segmentOf(data)
+      // A repair writes a whole segment at once.
+      if (segment !== null && data.length > SECTOR_BYTES) return this.rescan()
       if (segment !== null || this.segment !== null) {
         this.segment = segment
         this.batches = []

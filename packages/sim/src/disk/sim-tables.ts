@@ -16,7 +16,7 @@ import {
   TABLES,
   type WriteBatch,
 } from '@balsa/kv'
-import { ByteReader, ByteWriter, type IncomingState, type SharedState } from '@balsa/raft'
+import { BalsaError, ByteReader, ByteWriter, type IncomingState, type SharedState } from '@balsa/raft'
 import type { DiskPort } from './disk-port.js'
 import { ioError } from './sim-disk.js'
 
@@ -32,12 +32,29 @@ export class DurableTables {
   content: BackendSnapshot | null = null
   /** Another member's, received as a whole and not adopted yet. */
   staged: { readonly index: number; readonly bytes: Uint8Array } | null = null
+  isDamaged = false
 
   get appliedIndex(): number {
     return this.content?.appliedIndex ?? 0
   }
 
+  verify(): void {
+    if (this.isDamaged) throw new BalsaError('CORRUPT', 'the data file is damaged')
+  }
+
+  /** Copies the tables. The returned function puts the copy back. */
+  checkpoint(): () => void {
+    const { content, staged } = this
+    const backend = new MemoryBackend({ persistent: true })
+    if (content !== null) backend.write(content.appliedIndex, (batch) => copy(content, batch))
+    return () => {
+      this.content = content === null ? null : backend.snapshot()
+      this.staged = staged
+    }
+  }
+
   wipe(): void {
+    this.isDamaged = false
     this.content = null
     this.staged = null
   }
@@ -110,6 +127,7 @@ export class SimTables implements Backend {
 
   write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result {
     if (this.#failure !== null) throw this.#failure
+    this.#durable.verify()
     const result = this.#inner.write(appliedIndex, run, reached)
     this.#waiting++
     this.#begin()

@@ -4,6 +4,7 @@ import type { SimFile } from '../disk/sim-file.js'
 import type { SimMember } from '../world/sim-member.js'
 import { GOOD_DISK } from '../world/world.js'
 import { type Arena, duration, type Fault } from './fault.js'
+import { damageEveryLog, damageState, rollBack } from './repair-faults.js'
 
 /** Changes what the disk of one member does, for a while. */
 function forAWhile(arena: Arena, name: string, victim: SimMember, change: Partial<DiskConditions>, forMs: number): void {
@@ -84,6 +85,7 @@ export const bitFlip: Fault = (arena) => {
   const { world, random } = arena
   const victim = drawSpare(arena)
   if (victim === null) return
+  if ((random.bool(0.3) && damageEveryLog(arena)) || (random.bool(0.3) && damageState(arena, victim))) return
   const ending = random.pick(['.log', '.log', '.snap', '.snap', 'identity'])
   const names = victim.disk.durableNames().filter((each) => each.endsWith(ending))
   if (names.length === 0) return
@@ -113,6 +115,7 @@ export const lostFile: Fault = (arena) => {
   const { world, random } = arena
   const victim = drawSpare(arena)
   if (victim === null) return
+  if (random.bool() && rollBack(arena, victim)) return
   if (victim.life !== null) world.crash(victim, 'loses a file')
   const names = victim.disk.durableNames().filter((name) => isNoticed(victim, name))
   arena.restartLater(victim, random.next() * 1000)

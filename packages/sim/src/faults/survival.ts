@@ -12,6 +12,8 @@ export class Survival {
   readonly #possible: () => readonly Configuration[]
   /** Asked for, and perhaps in no log yet. */
   readonly planned = new Set<Configuration>()
+  /** A fault has used up all redundancy: no more damage or permanent loss in this run. */
+  isExhausted = false
 
   constructor(world: World, possible: () => readonly Configuration[]) {
     this.#world = world
@@ -20,6 +22,7 @@ export class Survival {
 
   /** May this one be damaged, or never come back? */
   mayLose(victim: SimMember): boolean {
+    if (this.isExhausted) return false
     if (victim.lost) return true
     const isLost = (id: MemberId): boolean => id === victim.id || this.#isLost(id)
     return [...this.#possible(), ...this.planned].every((configuration) => survives(configuration, isLost))

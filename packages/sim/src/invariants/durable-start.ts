@@ -23,6 +23,7 @@ interface Promised {
 export class DurableStart implements Observer {
   readonly name = 'durable-start'
   readonly #ledger: Ledger
+  readonly #generations = new Map<number, number>()
   readonly #promised = new Map<number, Promised>()
 
   constructor(ledger: Ledger) {
@@ -60,6 +61,10 @@ export class DurableStart implements Observer {
     const { world, id, wiped } = life.member
     // A disk that was taken away keeps nothing; what comes of it is that nobody may listen (see election-safety and durable-commit).
     if (wiped) this.#promised.delete(id)
+    // After a reset or a rollback, durable-repair.ts checks what is left of its promises.
+    const { generation } = life.member.repair
+    if (generation !== (this.#generations.get(id) ?? 0)) this.#promised.delete(id)
+    this.#generations.set(id, generation)
     const { term, vote, stableIndex, stableTerm } = this.#of(id)
     if (core.term < term) violate(world, this.name, `member ${id} starts in term ${core.term}, it has said ${term}`)
     if (vote !== null && vote.term === core.term && core.votedFor !== vote.candidate)

@@ -1,0 +1,101 @@
+import {
+  type BalsaError,
+  crc32,
+  DiskSpace,
+  type DurableStorage,
+  type FileSystem,
+  type IncarnationTable,
+  isDamage,
+  SelfRepair,
+  type Transport,
+  waitingFileSystem,
+} from '@balsa/raft'
+import type { Life, SimMember } from '../world/sim-member.js'
+import { Violation } from '../world/violation.js'
+
+/** The repair stage in the identity file, and its value while the log is being replaced. */
+const STAGE_AT = 40
+const RESET_STAGE = 2
+
+/** What one life opens its storage and replica with. */
+export interface GuardedDisk {
+  readonly fileSystem: FileSystem
+  readonly space: DiskSpace
+  attach(transport: Transport, storage: DurableStorage): Promise<Transport>
+}
+
+/** Runs the production repair code for one member. A repair takes a life of its own, because a life has one state machine. */
+export class SimRepair {
+  /** Grows whenever the log is reset or rolled back: what the member recorded before is no longer on its disk. */
+  generation = 0
+  /** The directory was rolled back, every peer can know, and the log has not been reset yet. */
+  isRolledBack = false
+  /** Of the newest life that opened the log. */
+  storage: DurableStorage | null = null
+  readonly #member: SimMember
+  /** Kept in memory by the process, so a crash during the repair forgets it. */
+  #damage: BalsaError | null = null
+  #life: Life | null = null
+  #isRepairing = false
+
+  constructor(member: SimMember) {
+    this.#member = member
+  }
+
+  /** A life has ended with `error`. Returns whether the next one will attempt a repair. */
+  willRepair(error: BalsaError | null): boolean {
+    const { world, id } = this.#member
+    if (error?.code === 'DISK_FULL' && this.#life?.replica) {
+      world.fail(new Violation('survives-full-disk', `member ${id} stopped: ${error.message}`))
+    }
+    if (!isDamage(error)) return false
+    if (!this.#isRepairing) this.#damage = error
+    else if (!error.message.includes('identity file'))
+      world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
+    return !this.#isRepairing
+  }
+
+  /** Begins a life. Null if the life was spent on a repair and has ended. */
+  async begin(life: Life, connect: (incarnation: number, peers: IncarnationTable) => Transport): Promise<GuardedDisk | null> {
+    const { world, disk, tables, id, random } = this.#member
+    const note = (what: string): void => {
+      world.coverage.hit(what)
+      world.trace.add(world.nowMs, id, what)
+    }
+    const repair = new SelfRepair({
+      fileSystem: life.port,
+      directory: disk.home,
+      crc32,
+      clock: life.clock,
+      random: random.fork(),
+      segmentBytes: world.options.storage.segmentBytes,
+      createTransport: ({ incarnation }, peers) => connect(incarnation, peers),
+      quarantineState: () => life.port.call('rename', 'tables', () => this.#quarantineState()),
+      onEvent: (event) => note(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`),
+    })
+    const damage = this.#damage
+    this.#damage = null
+    this.#life = life
+    this.#isRepairing = damage !== null
+    if (damage !== null) {
+      await repair.open(() => Promise.resolve(), { damage })
+      if (life.alive) world.lifeEnded(life, null)
+      return null
+    }
+    tables.verify()
+    const space = new DiskSpace(life.clock, (error) => note(error === null ? 'resumed after a full disk' : 'waits for disk space'))
+    const attach = (transport: Transport, storage: DurableStorage): Promise<Transport> => {
+      this.storage = storage
+      return repair.attach(transport, storage, space)
+    }
+    return { fileSystem: waitingFileSystem(life.port, space), space, attach }
+  }
+
+  #quarantineState(): void {
+    const { disk, tables } = this.#member
+    tables.wipe()
+    if (disk.durableFile('identity')?.read(STAGE_AT, 1)[0] !== RESET_STAGE) return
+    this.generation++
+    this.isRolledBack = false
+  }
+}

@@ -1,0 +1,104 @@
+/** Damage that self-repair must undo. The disk faults `bitFlip` and `lostFile` choose these some of the time. */
+import { ByteReader } from '@balsa/raft'
+import type { SimFile } from '../disk/sim-file.js'
+import type { SimMember } from '../world/sim-member.js'
+import type { Arena } from './fault.js'
+
+const BATCH_HEADER_BYTES = 56
+/** Of an entry's record, without the payload. */
+const RECORD_BYTES = 41
+/** Records that a start may add by itself. */
+const STARTUP_RECORDS = 3
+
+function note({ world }: Arena, victim: SimMember, fault: string): void {
+  victim.damaged = true
+  world.coverage.hit(`disk ${fault}`)
+  world.trace.add(world.nowMs, victim.id, `fault ${fault}`)
+}
+
+/** The next batch or the next start finds it. */
+export function damageState(arena: Arena, victim: SimMember): boolean {
+  if (!arena.plan.durableState) return false
+  victim.tables.isDamaged = true
+  note(arena, victim, 'damaged state')
+  return true
+}
+
+/** These faults rely on a fixed set of healthy members that all speak the repair protocol. */
+const isPlainCluster = ({ world, plan }: Arena): boolean =>
+  plan.rates.change === 0 && world.members.length === plan.size && plan.size >= 3 && world.members.every(({ lost }) => !lost)
+
+/** Entries that begin a batch, extend the log, and have a durable batch behind them. */
+function* entrySites({ disk }: SimMember): Generator<{ file: SimFile; offset: number; index: number; term: number }> {
+  for (const name of disk.durableNames().filter((each) => each.endsWith('.log'))) {
+    const file = disk.durableFile(name)
+    for (let at = 1; file !== undefined && at < file.batches.length - 2; at++) {
+      const before = file.batches[at - 1]?.records.at(-1)
+      const { records = [], offset = 0 } = file.batches[at] ?? {}
+      const [first] = records
+      if (first?.type === 'entry' && before?.type === 'entry' && before.index + 1 === first.index) yield { file, offset, ...first }
+    }
+  }
+}
+
+/** Damages a different entry on every member and stops them all, so that no leader can help. */
+export function damageEveryLog(arena: Arena): boolean {
+  const { world, random } = arena
+  if (!isPlainCluster(arena)) return false
+  const logs = world.members.map(({ disk }) => disk.durableLog())
+  const chosen = new Map<number, { file: SimFile; offset: number }>()
+  for (const member of world.members) {
+    const sites = [...entrySites(member)].filter(
+      ({ index, term }) => !chosen.has(index) && logs.every((log) => index > log.snapshotIndex && log.termAt(index) === term),
+    )
+    if (sites.length === 0) return false
+    const site = random.pick(sites)
+    chosen.set(site.index, site)
+  }
+  arena.survival.isExhausted = true
+  for (const member of world.members) {
+    world.crash(member, 'all logs are damaged')
+    note(arena, member, 'damaged every log')
+    arena.restartLater(member, random.next() * 1000)
+  }
+  for (const { file, offset } of chosen.values()) file.flip(offset + BATCH_HEADER_BYTES + random.int(RECORD_BYTES), random.int(8))
+  return true
+}
+
+/** The record sequence of `victim` that `peer` has on its disk. */
+function rememberedSequence(peer: SimMember, victim: SimMember): number {
+  const file = peer.disk.durableFile('peer-positions')
+  if (file === undefined) return 0
+  const reader = new ByteReader(file.read(4, Infinity))
+  const row = (): number[] => [reader.varint('id'), reader.varint('term'), reader.varint('sequence')]
+  for (row(); reader.remaining > 0; ) {
+    const [id, , sequence = 0] = row()
+    if (id === victim.id) return sequence
+  }
+  return 0
+}
+
+/** Copies a directory now, and puts the copy back once every peer has seen the member get further. */
+export function rollBack(arena: Arena, victim: SimMember): boolean {
+  const { world, random, plan } = arena
+  const { storage } = victim.repair
+  if (!isPlainCluster(arena) || plan.core.preVote === false || !victim.running || victim.life?.port.busy !== 0 || storage === null)
+    return false
+  const { sequence } = storage.durablePosition
+  const { incarnation } = victim
+  const restores = [victim.disk.checkpoint(), victim.tables.checkpoint()]
+  const attempt = (): void => {
+    if (!isPlainCluster(arena) || !arena.survival.mayLose(victim) || victim.incarnation !== incarnation) return
+    const isKnown = world.members.every((peer) => peer === victim || rememberedSequence(peer, victim) > sequence + STARTUP_RECORDS)
+    if (!isKnown) return arena.later(500, attempt)
+    world.crash(victim, 'is rolled back')
+    note(arena, victim, 'rolled back')
+    for (const restore of restores) restore()
+    arena.survival.isExhausted = true
+    victim.repair.generation++
+    victim.repair.isRolledBack = true
+    arena.restartLater(victim, random.next() * 1000)
+  }
+  attempt()
+  return true
+}
