@@ -11,9 +11,8 @@ import { BalsaError, messageOf } from '../errors.js'
 import { writeIdentity } from '../log/identity-file.js'
 import type { DurablePosition } from '../log/segment-writer.js'
 import type { Clock, Timer } from '../ports/clock.js'
-import type { Lane, Transport, TransportHandlers } from '../ports/transport.js'
+import type { Lane, Transport, TransportHandlers, VersionRange } from '../ports/transport.js'
 import { formatId, type Member, type MemberId } from '../types.js'
-import type { VersionRange } from '../wire/handshake.js'
 import { type DiskSpace, isDiskFull } from './disk-space.js'
 import type { MemberFiles } from './files.js'
 import {
@@ -25,14 +24,13 @@ import {
   sendRepairMessage,
   tryDecode,
 } from './messages.js'
-import { savePositions } from './peer-positions.js'
+import { NOWHERE, savePositions } from './peer-positions.js'
 import { FetchServer } from './salvage.js'
 
 /** Least time between two reports, and between two saves. An idle cluster does neither. */
 const REPORT_MS = 250
 const SAVE_MS = 2000
 const MAX_HELD_MESSAGES = 8
-const NOWHERE: Position = { term: 0, sequence: 0 }
 
 const isBeyond = (a: Position, b: Position): boolean => (a.term - b.term || a.sequence - b.sequence) > 0
 

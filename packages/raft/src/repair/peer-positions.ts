@@ -15,6 +15,9 @@ import { type Position, readPosition, writePosition } from './messages.js'
 const NAME = 'peer-positions'
 const FORMAT = 1
 
+/** The position of a peer that has never reported. */
+export const NOWHERE: Position = { term: 0, sequence: 0 }
+
 const headOf = ({ identity }: MemberFiles): number[] => [FORMAT, identity.clusterId, identity.incarnation]
 
 export async function loadPositions(files: MemberFiles): Promise<Map<MemberId, Position>> {

@@ -7,7 +7,8 @@ import type { Entry, MemberId } from '../types.js'
 import { decodeMessage, encodeMessage } from '../wire/message-codec.js'
 import { Fence } from './fence.js'
 import type { MemberFiles } from './files.js'
-import { decodeRepairMessage, type Fetch, type Fetched, isRepairMessage, sendRepairMessage, tryDecode } from './messages.js'
+import { decodeRepairMessage, type Fetch, type Fetched, isRepairMessage, type Position, sendRepairMessage, tryDecode } from './messages.js'
+import { loadPositions, NOWHERE } from './peer-positions.js'
 import { FetchServer, type SalvagedMembership } from './salvage.js'
 
 /** An answer costs a peer a scan of its log, so a peer that has answered is asked again only every so many rounds. */
@@ -20,12 +21,14 @@ const NO_ENTRIES: Fetch = { kind: 'fetch', from: 0, count: 0 }
 
 export class RepairSession {
   readonly #id: MemberId
+  readonly #files: MemberFiles
   readonly #transport: Transport
   readonly #membership: SalvagedMembership
   readonly #fence: Fence
   readonly #server: FetchServer
   /** The newest answer of each known peer. */
   readonly #peers = new Map<MemberId, Fetched | null>()
+  #positions: ReadonlyMap<MemberId, Position> = new Map()
   #expelled: BalsaError | null = null
   #rounds = 0
   #majorityRounds = 0
@@ -33,13 +36,15 @@ export class RepairSession {
 
   constructor(files: MemberFiles, transport: Transport, membership: SalvagedMembership, nonce: number) {
     this.#id = files.identity.memberId
+    this.#files = files
     this.#transport = transport
     this.#membership = membership
     this.#fence = new Fence(this.#id, nonce)
     this.#server = new FetchServer(files, transport, true)
   }
 
-  start(): Promise<void> {
+  async start(): Promise<void> {
+    this.#positions = await loadPositions(this.#files)
     const members = this.#membership.newest?.members ?? []
     for (const { id } of members) this.#meet(id)
     this.#transport.setPeers(members)
@@ -58,6 +63,10 @@ export class RepairSession {
     if (isRepairMessage(bytes)) {
       const message = tryDecode(decodeRepairMessage, bytes)
       if (message?.kind === 'fetch') this.#server.serve(from, message)
+      // A peer that has just started listens to this member only after the answer.
+      if (message?.kind === 'recall') {
+        sendRepairMessage(this.#transport, from, { ...message, kind: 'recalled', position: this.#positions.get(from) ?? NOWHERE })
+      }
       if (message?.kind === 'fetched') this.#peers.set(from, message)
     } else {
       const message = tryDecode(decodeMessage, bytes)
