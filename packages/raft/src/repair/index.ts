@@ -1,5 +1,5 @@
+export { type Diagnosis, diagnoseStore } from './diagnosis.js'
 export { DiskSpace, diskFullRefusal } from './disk-space.js'
 export { isDamage, quarantine, removeQuarantined } from './files.js'
-export { isRepairMessage } from './messages.js'
 export { type RepairEvent, type RepairMethod, SelfRepair, type SelfRepairOptions } from './self-repair.js'
 export { waitingFileSystem } from './waiting-file-system.js'

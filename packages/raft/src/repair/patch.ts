@@ -17,6 +17,7 @@ import {
 import { readFile, replaceFile } from '../log/replace-file.js'
 import { segmentName, segmentNumbers } from '../log/segment.js'
 import { type ScannedBatch, SegmentScanner } from '../log/segment-scanner.js'
+import { readStore } from '../log/survey.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { Entry } from '../types.js'
 import { type MemberFiles, nullIfDamaged, QUARANTINE_SUFFIX, removeQuarantined } from './files.js'
@@ -42,8 +43,9 @@ export interface DamagedBatch extends BatchSite {
   readonly request: Fetch
 }
 
-/** The first batch that is unreadable but has kept a checksum to verify a repair against. */
-export async function findDamagedBatch(files: MemberFiles): Promise<DamagedBatch | null> {
+/** The first batch that is unreadable but has kept a checksum to verify a repair against. Null if the log opens. */
+export async function nextPatch(files: MemberFiles): Promise<DamagedBatch | null> {
+  if ((await readStore(files).catch(nullIfDamaged)) !== null) return null
   for (const segment of segmentNumbers(await files.fileSystem.list(files.logDirectory))) {
     const site = await findInvalidBatch(files, segment).catch(nullIfDamaged)
     if (site === null) continue
@@ -118,21 +120,33 @@ function addRecord(encoder: BatchEncoder, record: LogRecord): void {
   else encoder.addHardState(record.hardState)
 }
 
-/** Repairs the batch on disk if the entries of `sources`, one list for each peer, suffice. Returns whether they did. */
-export async function patchBatch(files: MemberFiles, damaged: DamagedBatch, sources: readonly (readonly Entry[])[]): Promise<boolean> {
-  const { fileSystem, logDirectory, crc32 } = files
+/** One list of entries for each peer. */
+type Sources = readonly (readonly Entry[])[]
+
+/** The original bytes of the batch, or null if `sources` do not suffice. */
+export function restoreBatch(damaged: DamagedBatch, sources: Sources, crc32: Crc32): Uint8Array | null {
   // Peers may differ in uncommitted entries, so each one takes precedence once.
   for (const preferred of sources.length === 0 ? [[]] : sources) {
     const copies = new Map<number, Entry>([...sources.flat(), ...preferred].map((entry) => [entry.index, entry]))
     const batch = rebuild(damaged, crc32, (index) => copies.get(index))
-    if (batch === null) continue
-    const name = segmentName(damaged.place.segment)
-    await removeQuarantined(fileSystem, logDirectory)
-    await replaceFile(fileSystem, logDirectory, name + QUARANTINE_SUFFIX, damaged.bytes)
-    const repaired = new Uint8Array(damaged.bytes)
-    repaired.set(batch, damaged.place.offset)
-    await replaceFile(fileSystem, logDirectory, name, repaired)
-    return true
+    if (batch !== null) return batch
   }
-  return false
+  return null
+}
+
+/** Repairs the batch on disk if `sources` suffice. Returns whether they did. */
+export async function patchBatch(
+  { fileSystem, logDirectory, crc32 }: MemberFiles,
+  damaged: DamagedBatch,
+  sources: Sources,
+): Promise<boolean> {
+  const batch = restoreBatch(damaged, sources, crc32)
+  if (batch === null) return false
+  const name = segmentName(damaged.place.segment)
+  await removeQuarantined(fileSystem, logDirectory)
+  await replaceFile(fileSystem, logDirectory, name + QUARANTINE_SUFFIX, damaged.bytes)
+  const repaired = new Uint8Array(damaged.bytes)
+  repaired.set(batch, damaged.place.offset)
+  await replaceFile(fileSystem, logDirectory, name, repaired)
+  return true
 }

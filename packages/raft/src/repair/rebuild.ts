@@ -21,22 +21,22 @@ export interface RebuildOptions {
 /** What the state can be rebuilt from without a peer: a complete snapshot, a log that starts at index 1, or nothing. */
 export async function findRebuildSource(files: MemberFiles): Promise<'snapshot' | 'log' | null> {
   const { fileSystem, logDirectory: directory } = files
-  if (((await verifySnapshot(files).catch(nullIfDamaged)) ?? 0) > MAX_REFERENCE_BYTES) return 'snapshot'
+  if ((await verifySnapshot(files).catch(nullIfDamaged)) === true) return 'snapshot'
   const log = await recoverLog({ ...files, directory, cacheBytes: 0, snapshot: null }, await fileSystem.list(directory)).catch(
     nullIfDamaged,
   )
   return log === null ? null : 'log'
 }
 
-/** Reads the log and the whole snapshot. Returns the size of the snapshot's state. Throws CORRUPT, MISSING_SEGMENT (fatal). */
-export async function verifySnapshot(files: MemberFiles): Promise<number> {
+/** Reads the log and the whole snapshot. Returns whether the snapshot holds the state. Throws CORRUPT, MISSING_SEGMENT (fatal). */
+export async function verifySnapshot(files: MemberFiles): Promise<boolean> {
   const { snapshot } = await readStore(files)
-  if (snapshot === null) return 0
+  if (snapshot === null) return false
   const handle = await files.fileSystem.open(snapshot.path, 'read')
   try {
     let bytes = 0
     for await (const chunk of readSnapshotState(handle, files.crc32)) bytes += chunk.length
-    return bytes
+    return bytes > MAX_REFERENCE_BYTES
   } finally {
     await handle.close()
   }

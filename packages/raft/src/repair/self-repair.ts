@@ -12,15 +12,15 @@ import { BalsaError } from '../errors.js'
 import type { DurableStorage } from '../log/durable-storage.js'
 import { findIdentity, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
-import { readStore, type StoreOptions } from '../log/survey.js'
+import type { StoreOptions } from '../log/survey.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
 import { type DiskSpace, isDiskFull } from './disk-space.js'
-import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
+import { isDamage, locateFiles, type MemberFiles } from './files.js'
 import { GuardedTransport } from './guarded-transport.js'
 import { drawNonce } from './messages.js'
-import { type DamagedBatch, findDamagedBatch, patchBatch } from './patch.js'
+import { type DamagedBatch, nextPatch, patchBatch } from './patch.js'
 import { loadPositions } from './peer-positions.js'
 import { type RebuildOptions, rebuildState, resetLog } from './rebuild.js'
 import { salvageMembership } from './salvage.js'
@@ -38,8 +38,8 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly clock: Clock
   readonly random: Random
   readonly maxClusterVersion?: number | undefined
-  /** A new transport for this member, not yet started. */
-  createTransport(identity: StoredIdentity, peers: IncarnationTable): Transport
+  /** A new transport for this member, not yet started. Null for a member without a network. */
+  readonly createTransport: ((identity: StoredIdentity, peers: IncarnationTable) => Transport) | null
   onEvent(event: RepairEvent): void
 }
 
@@ -81,12 +81,17 @@ export class SelfRepair {
     }
   }
 
-  /** Wraps the transport of the replica. Writes wait for `space` from the transport's start until its close. */
+  /** Wraps the transport of the replica. Writes wait for `space` from the transport's start until its close. Closes `storage` on failure. */
   async attach(transport: Transport, storage: DurableStorage, space: DiskSpace): Promise<Transport> {
     const { clock, random } = this.#options
-    const files = await locateFiles(this.#options)
-    const positions = await loadPositions(files)
-    return new GuardedTransport(transport, { files, clock, nonce: drawNonce(random), durable: storage.durablePosition, positions, space })
+    try {
+      const files = await locateFiles(this.#options)
+      const positions = await loadPositions(files)
+      return new GuardedTransport(transport, { files, clock, nonce: drawNonce(random), durable: storage.durablePosition, positions, space })
+    } catch (error) {
+      await Promise.allSettled([storage.close()])
+      throw error
+    }
   }
 
   async #repair(damage: BalsaError, signal?: AbortSignalLike): Promise<void> {
@@ -117,12 +122,13 @@ export class SelfRepair {
     const isLost = damage instanceof LostLogError || repair?.stage === 'lost'
     const batch = isLost ? null : await nextPatch(files)
     if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, []), signal))) return 'patch'
-    const isAlone = (membership.newest?.members.length ?? 1) === 1 && !peers.hasOthersThan([])
+    const { createTransport } = options
+    const isAlone = createTransport === null || ((membership.newest?.members.length ?? 1) === 1 && !peers.hasOthersThan([]))
     const rebuilds = this.#recent.filter(({ method }) => method === 'rebuild').length
     if (!isLost && (isAlone || rebuilds < 2) && (await this.#withSpace(() => rebuildState(files, options), signal))) return 'rebuild'
     if (isAlone)
       throw unrepairable(damage, 'there is no other member', 'Keep the directory, and restore a backup with balsactl snapshot restore.')
-    const transport = options.createTransport(identity, peers)
+    const transport = createTransport(identity, peers)
     transport.setVersions?.({ min: PEER_PROTOCOL.min, max: options.maxClusterVersion ?? PEER_PROTOCOL.max })
     const session = new RepairSession(files, transport, membership, drawNonce(options.random))
     try {
@@ -178,9 +184,4 @@ export class SelfRepair {
     if (signal?.aborted === true)
       throw new BalsaError('ABORTED', `the repair of ${this.#options.directory} was aborted while it waited for ${reason}`)
   }
-}
-
-/** Null if the log opens, or if its damage is beyond a patch. */
-export async function nextPatch(files: MemberFiles): Promise<DamagedBatch | null> {
-  return (await readStore(files).catch(nullIfDamaged)) === null ? findDamagedBatch(files) : null
 }

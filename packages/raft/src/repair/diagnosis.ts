@@ -1,0 +1,50 @@
+/** What self-repair could do for stopped members. Changes nothing. */
+import type { BalsaError } from '../errors.js'
+import { LostLogError } from '../core/lost-log.js'
+import { type StoreOptions, type StoreSurvey, surveyStore } from '../log/survey.js'
+import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
+import { nextPatch, restoreBatch } from './patch.js'
+import { findRebuildSource, verifySnapshot } from './rebuild.js'
+import { salvageEntries } from './salvage.js'
+
+export type Diagnosis =
+  | { readonly damage: null; readonly survey: StoreSurvey }
+  /** `isRepairable`: without a leader, from its own files or from the logs of the other stores. */
+  | { readonly damage: BalsaError; readonly isRepairable: boolean }
+
+/**
+ * `verifyState` checks the state machine's own files and returns their applied index, or null if there are none. It throws CORRUPT
+ * if they are damaged or end before `referredIndex`.
+ */
+export async function diagnoseStore(
+  store: StoreOptions,
+  others: readonly StoreOptions[],
+  verifyState: (referredIndex: number) => Promise<number | null>,
+): Promise<Diagnosis> {
+  let files: MemberFiles | null = null
+  try {
+    files = await locateFiles(store)
+    if (files.identity.repair?.stage === 'reset') throw new LostLogError(`${store.directory} is in the middle of a reset`, 'local')
+    const survey = await surveyStore(store)
+    const isComplete = await verifySnapshot(files)
+    const applied = (await verifyState(isComplete || !survey.holdsData ? 0 : survey.snapshotIndex)) ?? 0
+    if (applied <= survey.lastIndex) return { damage: null, survey }
+    throw new LostLogError(`${store.directory}: the state is at index ${applied}, but the log ends at ${survey.lastIndex}`, 'local')
+  } catch (damage) {
+    if (!isDamage(damage)) throw damage
+    const isLost = damage instanceof LostLogError || files?.identity.repair?.stage === 'lost'
+    return { damage, isRepairable: files !== null && !isLost && (await isRepairable(files, others)) }
+  }
+}
+
+async function isRepairable(files: MemberFiles, others: readonly StoreOptions[]): Promise<boolean> {
+  if ((await findRebuildSource(files)) !== null) return true
+  const batch = await nextPatch(files)
+  if (batch === null) return false
+  const sources = []
+  for (const other of others) {
+    const peer = await locateFiles(other).catch(nullIfDamaged)
+    if (peer !== null) sources.push((await salvageEntries(peer, batch.request)).entries)
+  }
+  return restoreBatch(batch, sources, files.crc32) !== null
+}

@@ -1,0 +1,64 @@
+import { describe, expect, it } from 'vitest'
+import { RaftCore } from '../core/core.js'
+import { appendFrom, heartbeatFrom, LoneCore, voteRequest } from '../core/lone-core.test-support.js'
+import type { Message } from '../core/messages.js'
+import { asIndex, asMemberId, asTerm } from '../types.js'
+import { Fence } from './fence.js'
+
+const SELF = asMemberId(1)
+const NONCE = 77
+const answer = (term: number, request = NONCE, index: number | 'NOT_LEADER' = 9): Message => ({
+  type: 'readIndexResponse',
+  from: asMemberId(2),
+  to: SELF,
+  term: asTerm(term),
+  request,
+  index: typeof index === 'number' ? asIndex(index) : index,
+})
+
+describe('Fence', () => {
+  it('needs a confirmed leader, and then a confirmed leader of a later term', () => {
+    const fence = new Fence(SELF, NONCE)
+    expect(fence.next(true)).toBeNull()
+    fence.receive(heartbeatFrom(2, 4))
+    fence.receive(answer(3, NONCE + 1))
+    fence.receive(answer(4, NONCE, 'NOT_LEADER'))
+    expect(fence.next(true)).toMatchObject({ type: 'readIndexRequest', term: 4 })
+    fence.receive(answer(4))
+    fence.receive(answer(4))
+    expect(fence.next(false)).toBeNull()
+    expect(fence.next(true)).toMatchObject({ type: 'heartbeatResponse', term: 5 })
+    fence.receive(heartbeatFrom(2, 6))
+    expect(fence.result).toBeNull()
+    expect(fence.next(true)).toMatchObject({ type: 'readIndexRequest', term: 6 })
+    fence.receive(answer(6))
+    expect(fence.result).toEqual({ term: 6, leader: 2 })
+  })
+})
+
+describe('a member with a vote floor', () => {
+  function afterReset(): LoneCore {
+    const lone = new LoneCore({ term: 6, votedFor: 2 })
+    lone.core = new RaftCore({ id: SELF, random: { next: () => 0 } }, { ...lone.disk.recover(), voteFloor: asTerm(6) }, 0)
+    return lone
+  }
+
+  it.each([
+    [5, false],
+    [6, true],
+  ])('answers a candidate whose log ends in term %i with %s', (term, granted) => {
+    const lone = afterReset()
+    lone.receive(voteRequest(3, 7, { last: [100, term] }))
+    expect(lone.last('requestVoteResponse').granted).toBe(granted)
+  })
+
+  it.each([
+    [5, 'follower'],
+    [6, 'preCandidate'],
+  ])('with a log up to term %i is a %s after an election timeout', (term, role) => {
+    const lone = afterReset()
+    lone.receive(appendFrom(2, 6, { terms: [term] }))
+    lone.tick(10_000)
+    expect(lone.core.role).toBe(role)
+  })
+})
