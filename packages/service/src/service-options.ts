@@ -37,6 +37,8 @@ export interface ServiceOptions extends Partial<RequestLimits> {
   readonly clientLimits?: Partial<ClientLimits>
   /** Above this size on disk, writes that add data are refused with NO_SPACE. Default: no limit. */
   readonly quotaBackendBytes?: number
+  /** While it is full the member forwards no writes, because it could not apply them to answer. */
+  readonly disk?: { readonly isFull: boolean }
   readonly autoCompaction?: AutoCompactionSetting | null
   /** The size at which history is compacted regardless of its age. Default (null): see `LeaderDutyOptions`. */
   readonly maxHistoryBytes?: number | null
@@ -62,6 +64,7 @@ export const serviceSettings = (options: ServiceOptions): ServiceSettings => ({
   electionTimeoutMs: DEFAULT_ELECTION_TIMEOUT_MS,
   clientLimits: {},
   quotaBackendBytes: Number.POSITIVE_INFINITY,
+  disk: { isFull: false },
   autoCompaction: null,
   maxHistoryBytes: null,
   divergenceCheckMs: 5000,

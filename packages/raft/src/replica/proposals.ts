@@ -2,6 +2,7 @@ import type { Proposal, ProposalOutcome } from '../core/effects.js'
 import type { ErrorCode } from '../errors.js'
 import { BalsaError, invariant } from '../errors.js'
 import { NumberMap } from '../number-map.js'
+import { diskFullRefusal } from '../repair/disk-space.js'
 import type { LogIndex, MemberId, Term } from '../types.js'
 import { EntryType, ZERO_INDEX, ZERO_TERM } from '../types.js'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from './calls.js'
@@ -348,6 +349,8 @@ export function refusalError(code: ErrorCode, leaderId: MemberId | null, leaderA
       return overloaded('the limit of the log or of pending reads is reached')
     case 'TRANSFER_IN_PROGRESS':
       return new BalsaError(code, 'leadership is being transferred', { hint: 'Try again soon.' })
+    case 'NO_SPACE':
+      return diskFullRefusal()
     case 'TRANSFER_FAILED':
       return new BalsaError(code, 'the target did not take over in time')
     default:

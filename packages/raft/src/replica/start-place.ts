@@ -1,4 +1,5 @@
-import { BalsaError, invariant } from '../errors.js'
+import { LostLogError } from '../core/lost-log.js'
+import { type BalsaError, invariant } from '../errors.js'
 import type { Storage } from '../log/storage.js'
 import type { StateMachine } from '../ports/state-machine.js'
 import { asIndex } from '../types.js'
@@ -29,8 +30,8 @@ export async function startMachine(machine: StateMachine, storage: Storage): Pro
 }
 
 function aheadOfLog(held: number, lastIndex: number): BalsaError {
-  return new BalsaError(
-    'CORRUPT',
+  return new LostLogError(
     `the state holds everything up to index ${held}, but the log ends at index ${lastIndex}: it was removed, or is an older copy`,
+    'local',
   )
 }

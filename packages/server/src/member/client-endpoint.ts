@@ -159,6 +159,7 @@ export class ClientEndpoint {
         ),
         clusterVersion: this.#parts.machine.clusterVersion,
         maxClusterVersion: this.#parts.machine.maxClusterVersion,
+        storage: this.#parts.health.status,
         diskFreeBytes: freeDiskBytes(this.#parts.directory.path),
       }),
       metricsText: () => metrics.registry.render() + this.#etcdMetrics(),

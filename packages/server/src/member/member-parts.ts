@@ -23,6 +23,7 @@ import {
   type MemberId,
   type Random,
   type Transport,
+  waitingFileSystem,
 } from '@balsa/raft'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
 import { drawId } from '../base/ids.js'
@@ -34,6 +35,7 @@ import { Fate, logOvergrown, transportLog, watchRemoval, watchReplica } from './
 import { advertisedClientAddress, advertisedPeerAddress, type MemberOptions, type MemberSettings, withDefaults } from './member-options.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 import { aloneAfterMs, checkName } from './own-directory.js'
+import { StorageHealth } from './storage-health.js'
 
 /** The components below the service: data directory, log, state machine, peer transport and replica. */
 export interface Parts {
@@ -42,6 +44,7 @@ export interface Parts {
   readonly random: Random
   readonly logger: Logger
   readonly fate: Fate
+  readonly health: StorageHealth
   readonly metrics: MemberMetrics
   /** Closing it closes the tables. The host keeps the lock. */
   readonly directory: DataDirectory
@@ -58,6 +61,7 @@ export interface MemberHost {
   readonly settings: MemberSettings
   /** Holds the lock on the data directory. */
   readonly lock: DataDirectory
+  readonly health: StorageHealth
   readonly clock: Clock
   readonly random: Random
 }
@@ -79,15 +83,28 @@ export async function openHost(options: MemberOptions): Promise<MemberHost> {
     options.logger === undefined ? {} : { onWarning: (text) => settings.logger.warn({}, text) },
   )
   if (ports !== 'none') await withFreePorts(lock, options.listenPeer, ports === 'all' ? options.listenClient : undefined)
-  return { settings, lock, clock: new NodeClock(), random: new NodeRandom() }
+  const base = { settings, lock, clock: new NodeClock(), random: new NodeRandom() }
+  const host: MemberHost = {
+    ...base,
+    health: new StorageHealth(base, ({ incarnation }, peers) => createTransport(host, incarnation, peers)),
+  }
+  return host
 }
 
 /** Opens tables and log, and starts consensus. If it fails, only the host's lock remains. */
-export async function openParts(host: MemberHost, { damage }: OpenPartsOptions = {}): Promise<Parts> {
-  if (damage !== undefined) throw damage
+export function openParts(host: MemberHost, options: OpenPartsOptions = {}): Promise<Parts> {
+  return host.health.open(() => openOnce(host), options)
+}
+
+async function openOnce(host: MemberHost): Promise<Parts> {
+  const { space } = host.health
   const { settings } = host
   const lock = { path: host.lock.path, close: () => Promise.resolve() }
-  const tables = { fileSystem: settings.fileSystem, onOvergrown: (overgrown: Overgrown) => logOvergrown(settings.logger, overgrown) }
+  const tables = {
+    fileSystem: waitingFileSystem(settings.fileSystem ?? new NodeFileSystem(), space),
+    retryWhenFull: space.retry,
+    onOvergrown: (overgrown: Overgrown) => logOvergrown(settings.logger, overgrown),
+  }
   const { directory, backend } = settings.stateMachine === undefined ? await openTables(lock, tables) : { directory: lock }
   try {
     return await openConsensus(host, directory, backend)
@@ -98,7 +115,7 @@ export async function openParts(host: MemberHost, { damage }: OpenPartsOptions =
 }
 
 async function openConsensus(host: MemberHost, directory: DataDirectory, backend?: LmdbBackend): Promise<Parts> {
-  const { settings: options, clock, random } = host
+  const { settings: options, clock, random, health } = host
   const { logger } = options
   const metrics = createMemberMetrics()
   const fate = new Fate()
@@ -112,7 +129,10 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
   // A leader goes on with its peers while its own disk works, and does not need it for a quorum.
   const mayWait = (): boolean => opened !== null && opened.role !== 'leader'
   const files = {
-    fileSystem: new MeteredFileSystem(options.fileSystem ?? new NodeFileSystem({ mayWait }), clock, metrics),
+    fileSystem: waitingFileSystem(
+      new MeteredFileSystem(options.fileSystem ?? new NodeFileSystem({ mayWait }), clock, metrics),
+      health.space,
+    ),
     directory: directory.path,
     crc32,
   }
@@ -142,11 +162,14 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
   if (stillMs > 0)
     logger.info({ forMs: stillMs }, 'it is alone by its log, and keeps still at first: members that have met it on another disk would call')
   const hooks: ReplicaHooks = { service: null }
-  const replica = await openReplica({ ...options, identity }, { clock, random, storage, stillMs, machine, metrics, transport, hooks })
+  const replica = await openReplica(
+    { ...options, identity },
+    { clock, random, storage, stillMs, machine, metrics, health, transport, hooks },
+  )
   opened = replica
   const peersUp = watchReplica(replica, metrics, logger)
   watchRemoval(replica, fate, clock, options.electionTimeoutMs)
-  return { options, clock, random, logger, fate, metrics, directory, storage, machine, replica, transport, hooks, peersUp }
+  return { options, clock, random, logger, fate, health, metrics, directory, storage, machine, replica, transport, hooks, peersUp }
 }
 
 type PeerTransport = Transport & Pick<TcpTransport, 'clientAddressOf' | 'hasMoved'>

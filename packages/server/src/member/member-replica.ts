@@ -2,6 +2,7 @@ import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, M
 import { type Clock, type DurableStorage, type MemberId, type Random, Replica, type Transport } from '@balsa/raft'
 import type { KvReplica, MemberService } from '@balsa/service'
 import type { MemberSettings } from './member-options.js'
+import type { StorageHealth } from './storage-health.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import { meteredStateMachine, MeteredTransport } from '../base/metrics/metered-ports.js'
 
@@ -34,7 +35,7 @@ export interface ReplicaHooks {
 const isRead = ({ type }: KvQuery): boolean => type === 'get' || type === 'range' || type === 'scan' || type === 'txn'
 
 /** Consensus with the limits of a server: a member answers thousands of callers, and what one of them wants may not hold up the others. */
-export function openReplica(
+export async function openReplica(
   options: MemberSettings & { readonly identity: { readonly clusterId: number; readonly memberId: MemberId } },
   parts: {
     readonly clock: Clock
@@ -44,6 +45,7 @@ export function openReplica(
     readonly machine: KvStateMachine
     readonly metrics: MemberMetrics
     readonly transport: Transport
+    readonly health: StorageHealth
     readonly hooks: ReplicaHooks
   },
 ): Promise<KvReplica> {
@@ -53,7 +55,7 @@ export function openReplica(
     identity: options.identity,
     clock,
     random,
-    transport: new MeteredTransport(transport, metrics),
+    transport: new MeteredTransport(await parts.health.repair.attach(transport, storage, parts.health.space), metrics),
     storage,
     stateMachine: meteredStateMachine<CommandResult, KvQuery, KvAnswer>(machine, clock, metrics, isRead),
     maxClusterVersion: machine.maxClusterVersion,
@@ -63,6 +65,7 @@ export function openReplica(
       heartbeatIntervalMs: options.heartbeatIntervalMs,
       electionTimeoutMs: options.electionTimeoutMs,
       leaseReads: options.leaseReads,
+      disk: parts.health.space,
       aloneAfterMs: stillMs,
       spareDelayMs: SPARE_DELAY_MS,
       absenceMs: ABSENCE_MS,

@@ -104,11 +104,11 @@ describe('tables that do not belong to the log', () => {
     await expect(Member.start({ ...optionsOf(cluster), dataDir: old })).rejects.toMatchObject({
       code: 'CORRUPT',
       message: expect.stringMatching(/holds everything up to index \d+, but the log ends at index \d+/),
-      hint: expect.stringContaining('Do not restore an older copy'),
+      hint: expect.stringContaining('balsactl snapshot restore'),
     })
   })
 
-  it('older ones, and none, are refused when the log begins behind them', async () => {
+  it('older ones, and none, are rebuilt from a log that is still complete', async () => {
     const cluster = await started(1, { maxLogBytes: 20_000 })
     await put(sole(cluster), 0, 100)
     await sole(cluster).close()
@@ -121,15 +121,15 @@ describe('tables that do not belong to the log', () => {
     for (const tables of [old, null]) {
       await rm(join(dataDir, 'tables'), { recursive: true })
       if (tables !== null) await cp(tables, join(dataDir, 'tables'), { recursive: true })
-      await expect(Member.start(optionsOf(cluster))).rejects.toMatchObject({
-        code: 'CORRUPT',
-        message: expect.stringMatching(/log begins behind index \d+, but the store on disk ends at index \d+/),
-        hint: expect.stringMatching(/Do not restore an older copy.*balsactl member replace/),
-      })
+      const back = await start(cluster, 0, optionsOf(cluster))
+      expect([back.status().keys, back.metrics.repairs.get({ method: 'rebuild' })]).toEqual([2500, 1])
+      await put(back, 0, 100)
+      await eventually(() => back.replica.status().firstIndex > 400)
+      await back.close()
     }
   })
 
-  it('files that are no tables are refused with their path', async () => {
+  it('files that are no tables are set aside and rebuilt', async () => {
     const cluster = await started(1, {})
     await put(sole(cluster), 0, 10)
     await sole(cluster).close()
@@ -139,11 +139,10 @@ describe('tables that do not belong to the log', () => {
       ['CURRENT', bytes('../../etc/passwd\n')],
     ] as const) {
       await writeFile(join(tables, name), content)
-      await expect(Member.start(optionsOf(cluster))).rejects.toMatchObject({
-        code: 'CORRUPT',
-        message: expect.stringContaining(join(tables, name)),
-        hint: expect.stringMatching(/Do not restore an older copy.*balsactl member replace/),
-      })
+      const back = await start(cluster, 0, optionsOf(cluster))
+      expect(back.status().keys).toBe(10)
+      expect(await readdir(tables)).toContain(`${name}.damaged`)
+      await back.close()
     }
   })
 

@@ -117,6 +117,7 @@ export class RunningMember {
       crc32,
       metrics,
       version: VERSION,
+      disk: this.parts.health.space,
       authenticator: this.doorkeeper,
       clientLimits: limits,
       clientAddress: () => options.advertiseClient ?? this.clientAddress,

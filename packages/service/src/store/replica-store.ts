@@ -10,7 +10,7 @@ import {
   type RangeRequest,
   type WatchHub,
 } from '@balsa/kv'
-import { type AgedAnswer, BalsaError, type Clock, invariant, type MemberId, type Replica } from '@balsa/raft'
+import { type AgedAnswer, BalsaError, type Clock, diskFullRefusal, invariant, type MemberId, type Replica } from '@balsa/raft'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
 import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
@@ -26,6 +26,7 @@ export interface ReplicaStoreOptions {
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
   readonly peers: Pick<PeerClient, 'write'>
   readonly clock: Clock
+  readonly disk?: { readonly isFull: boolean }
   readonly metrics: Pick<ServiceMetrics, 'proposals' | 'commitLatency'>
   readonly status: () => MemberStatus
 }
@@ -143,6 +144,7 @@ export class ReplicaStore implements MemberStore {
   #send(command: ClientCommand, encoded: Uint8Array, { untilMs, forward = true }: WriteOptions): Promise<{ result: CommandResult }> {
     const { replica, admission } = this.#options
     const { id, leaderId } = replica
+    if (forward && leaderId !== id && this.#options.disk?.isFull === true) return Promise.reject(diskFullRefusal())
     if (forward && leaderId !== null && leaderId !== id && !replica.canForward) return this.#relay(leaderId, command, encoded, untilMs)
     return admission.propose(encoded, { untilMs, forward }, command)
   }

@@ -37,7 +37,7 @@ export class Nemesis implements Arena {
     this.plan = plan
     this.random = world.random.fork()
     this.survival = survival
-    world.onLifeEnded = (member, error) => this.#ended(member, error?.code ?? null)
+    world.onLifeEnded = (member, error) => this.#ended(member, member.repair.willRepair(error) ? null : (error?.code ?? null))
   }
 
   start(): void {
@@ -89,7 +89,7 @@ export class Nemesis implements Arena {
     })
   }
 
-  /** What a supervisor does: starts again what stopped, but not what found damage. */
+  /** What a supervisor does: starts again what stopped, but not after damage that cannot be repaired. */
   #ended(member: SimMember, code: string | null): void {
     if (code === 'CORRUPT' || code === 'MISSING_SEGMENT' || code === 'IDENTITY_MISMATCH') {
       member.out = true

@@ -5,6 +5,7 @@ import { CompactionCovered } from './compaction-covered.js'
 import { ConfigurationRules } from './configuration-rules.js'
 import { DurableCommit } from './durable-commit.js'
 import { DurablePromises } from './durable-promises.js'
+import { DurableRepair } from './durable-repair.js'
 import { DurableStart } from './durable-start.js'
 import { ElectionSafety } from './election-safety.js'
 import { FollowedLeader } from './followed-leader.js'
@@ -44,6 +45,7 @@ export function invariantsOf(bounds: MemoryBounds): Invariants {
     new LeaderCompleteness(ledger),
     new DurableCommit(ledger),
     new DurablePromises(),
+    new DurableRepair(ledger),
     new DurableStart(ledger),
     machines,
     new SnapshotReplay(),

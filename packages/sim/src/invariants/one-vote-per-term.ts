@@ -28,10 +28,12 @@ export class OneVotePerTerm implements Observer {
   #vote(member: SimMember, term: number, candidate: number): void {
     // It has forgotten its votes, and nobody may count new ones.
     if (member.wiped) return
-    let votes = this.#votes.get(member.id)
+    // Votes from before a log reset can no longer elect anybody; election-safety checks that.
+    const key = member.id * 1024 + member.repair.generation
+    let votes = this.#votes.get(key)
     if (votes === undefined) {
       votes = new Map()
-      this.#votes.set(member.id, votes)
+      this.#votes.set(key, votes)
     }
     const earlier = votes.get(term)
     if (earlier !== undefined && earlier !== candidate) {

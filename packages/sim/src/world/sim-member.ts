@@ -10,9 +10,11 @@ import {
   Replica,
   type SeededRandom,
   type StateMachine,
+  type Transport,
 } from '@balsa/raft'
 import { type DiskConditions, type DiskHooks, type DiskOperation, DiskPort } from '../disk/disk-port.js'
 import { SimDisk } from '../disk/sim-disk.js'
+import { SimRepair } from '../disk/sim-repair.js'
 import { DurableTables } from '../disk/sim-tables.js'
 import { type ClockShape, MemberClock } from './member-clock.js'
 import { ObservedCore } from './observed-core.js'
@@ -96,6 +98,7 @@ export class SimMember {
   readonly disk: SimDisk
   /** What is on it of a state that has tables of its own there. */
   readonly tables = new DurableTables()
+  readonly repair: SimRepair = new SimRepair(this)
   readonly random: SeededRandom
   readonly clockShape: ClockShape
   readonly diskConditions: DiskConditions
@@ -233,12 +236,23 @@ export class SimMember {
     })
   }
 
+  #connect(life: Life, incarnation: number, meetings: IncarnationTable): Transport {
+    return this.world.network.transport(this.id, life, {
+      incarnation,
+      meetings,
+      accepted: (from, given) => this.#accepted(from, given),
+      refused: (why) => this.#refused(life, why),
+    })
+  }
+
   async #open(life: Life): Promise<void> {
     const { world } = this
     const { options } = world
     const identity: Identity = { clusterId: options.clusterId, memberId: this.id }
+    const disk = await this.repair.begin(life, (incarnation, meetings) => this.#connect(life, incarnation, meetings))
+    if (disk === null) return
     const storage = await DurableStorage.open({
-      fileSystem: life.port,
+      fileSystem: disk.fileSystem,
       directory: this.disk.home,
       identity,
       initialConfiguration: this.initialConfiguration,
@@ -263,15 +277,10 @@ export class SimMember {
       identity,
       clock: life.clock,
       random: this.random.fork(),
-      transport: world.network.transport(this.id, life, {
-        incarnation: storage.incarnation,
-        meetings,
-        accepted: (from, given) => this.#accepted(from, given),
-        refused: (why) => this.#refused(life, why),
-      }),
+      transport: await disk.attach(this.#connect(life, storage.incarnation, meetings), storage),
       storage,
       stateMachine: new ObservedMachine(service.machine, life, service.fingerprint),
-      core: options.core,
+      core: { ...options.core, disk: disk.space },
       snapshots: options.snapshots,
       limits: options.limits,
       slowness: options.slowness ?? {},
