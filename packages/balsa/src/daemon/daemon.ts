@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import {
   createLogger,
@@ -9,15 +11,16 @@ import {
   type MemberTls,
   openMemberTls,
   parseConfig,
+  peerPortOf,
   type ServerConfig,
   VERSION,
 } from '@balsa/server'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { NodeClock } from '@balsa/host'
-import { addressKeeperOf } from './address-keeper.js'
-import { daemonHelp } from './help.js'
-import { logOutput } from './log-output.js'
+import { daemonHelp, daemonVersion } from './help.js'
+import { openLogTargets } from './log-output.js'
 import { startingPoint } from './starting-point.js'
+import { notifyReady } from './systemd.js'
 
 /** Exit codes of balsad. */
 const EXIT = { ok: 0, fatal: 1, configuration: 2 } as const
@@ -39,7 +42,7 @@ export function fatalLine(error: unknown): string {
 
 /** What is printed on standard output once the member serves. */
 export function readyLine(
-  { advertiseClient, advertisePeer, clientTlsSetting }: Pick<ServerConfig, 'advertiseClient' | 'advertisePeer' | 'clientTlsSetting'>,
+  { advertiseClientUrls: [url] = [], advertisePeer }: Pick<ServerConfig, 'advertiseClientUrls' | 'advertisePeer'>,
   member: Pick<Member, 'status' | 'dataDir'>,
 ): string {
   const { name, memberId, clusterId, members } = member.status()
@@ -47,14 +50,13 @@ export function readyLine(
   // What is not the usual thing is said.
   const kind = role === 'voter' ? 'member' : role
   const ids = `${kind} ${formatId(memberId)}, cluster ${formatId(clusterId)} of ${members.length}`
-  const url = `${clientTlsSetting === null ? 'http' : 'https'}://${advertiseClient}`
   return `ready: ${name} (${ids}), clients and web console at ${url}, peers at ${advertisePeer}, data in ${escapeControl(member.dataDir)}, pid ${process.pid}`
 }
 
 /** Runs `balsad` until a signal or a fatal error ends it. Sets the process's exit code. */
 export async function runDaemon(args: readonly string[]): Promise<void> {
-  if (args.includes('--help') || args.includes('-h')) return void process.stdout.write(daemonHelp())
-  if (args.includes('--version')) return void process.stdout.write(`balsad ${VERSION}\n`)
+  if (args.some((argument) => /^--?h(?:elp)?$/.test(argument))) return void process.stdout.write(daemonHelp())
+  if (args.some((argument) => /^--?version$/.test(argument))) return void process.stdout.write(daemonVersion())
   // A reader of the output that has gone must not end the member.
   process.stdout.on('error', () => undefined)
   process.stderr.on('error', () => undefined)
@@ -65,19 +67,21 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
   process.on('uncaughtException', (error) => {
     logger?.error(
       { ...errorFields(error), ...(error.stack === undefined ? {} : { stack: error.stack }) },
-      'uncaught exception: the process ends',
+      'exiting after an uncaught exception',
     )
     process.stderr.write(`${fatalLine(error)}\n`)
     // Also when a full pipe has not taken that: nothing may be answered any more.
     process.exit(EXIT.fatal)
   })
   try {
-    const config = parseConfig(args, process.env)
+    const config = parseConfig(args, process.env, (dataDir) => existsSync(join(dataDir, 'identity')))
+    const log = openLogTargets(config.logOutputs ?? [], (lines) => logger?.warn({ lines }, 'dropped log lines that could not be written'))
+    process.on('SIGUSR1', log.reopen)
     logger = createLogger({
       level: config.logLevel,
       format: config.logFormat,
       base: { member: config.name },
-      write: logOutput(process.stderr, (lines) => logger?.warn({ lines }, 'lines of the log were dropped: nobody read them')),
+      write: log.write,
     })
     await runMember(config, logger)
     if (process.stderr.writableLength + process.stdout.writableLength > 0) exitSoon()
@@ -95,7 +99,8 @@ function exitSoon(): void {
 }
 
 async function runMember(config: ServerConfig, logger: Logger): Promise<void> {
-  for (const warning of config.warnings) logger.warn({}, warning)
+  // A setting that has no effect is reported at every log level.
+  for (const warning of config.warnings) logger[config.logLevel === 'error' ? 'error' : 'warn']({}, warning)
   const tls = await openMemberTls(config, { clock: new NodeClock(), logger })
   try {
     await runWith(tls, config, logger)
@@ -105,9 +110,14 @@ async function runMember(config: ServerConfig, logger: Logger): Promise<void> {
 }
 
 async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Promise<void> {
-  const { clientTls, peerTls } = tls
-  const start = await startingPoint(config, { logger, tls: clientTls?.source.current ?? null })
-  const member = await Member.start({ ...config, ...start, clientTls, peerTls, logger })
+  const certificates = tls.clientTls?.source.current
+  const peerPort = peerPortOf({ ...config, ...tls }, new NodeClock())
+  const start = await startingPoint(config, {
+    logger,
+    tls: certificates === undefined ? null : { ...certificates, ...certificates.outgoing },
+    getMembers: (address, timeoutMs) => peerPort.getMembers(address, timeoutMs),
+  })
+  const member = await Member.start({ ...config, ...start, ...tls, logger })
   logger.info(
     {
       memberId: formatId(start.memberId),
@@ -126,6 +136,7 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
     // In the words that wrappers of etcd wait for.
     logger.info({ clients: member.clientAddress }, 'ready to serve client requests')
     process.stdout.write(`${readyLine(config, member)}\n`)
+    void notifyReady(process.env['NOTIFY_SOCKET'], logger)
     void keeper.run()
   })
   const fatal = await member.stopped

@@ -1,4 +1,6 @@
+import { appendFileSync, closeSync, constants, openSync } from 'node:fs'
 import type { Writable } from 'node:stream'
+import { BalsaError, messageOf } from '@balsa/raft'
 
 /** Of lines that wait for a reader who does not read. */
 const MOST_WAITING_BYTES = 1024 * 1024
@@ -20,5 +22,60 @@ export function logOutput(
       dropped = 0
       onDropped(lines)
     })
+  }
+}
+
+export interface LogTarget {
+  readonly write: (line: string) => void
+  /** Opens log files anew, after a rotation. */
+  readonly reopen?: () => void
+}
+
+/** Under systemd, standard error goes to the journal. */
+const STANDARD_ERROR = /^(?:default|systemd\/journal|(?:\/dev\/)?stderr)$/
+
+/** The targets of --log-outputs as one. Throws CONFIG if a file cannot be opened. */
+export function openLogTargets(names: readonly string[], onDropped: (lines: number) => void): Required<LogTarget> {
+  const distinct = new Set(
+    names.length === 0 ? ['stderr'] : names.map((name) => name.replace(STANDARD_ERROR, 'stderr').replace(/^\/dev\/(?=stdout$)/, '')),
+  )
+  const targets = [...distinct].map(
+    (name): LogTarget =>
+      name === 'stderr' || name === 'stdout' ? { write: logOutput(process[name], onDropped) } : logFile(name, onDropped),
+  )
+  return {
+    write: (line) => {
+      for (const target of targets) target.write(line)
+    },
+    reopen: () => {
+      for (const target of targets) target.reopen?.()
+    },
+  }
+}
+
+/** Written synchronously, so that the last line before an exit is kept. A full disk drops lines and does not stop the member. */
+function logFile(path: string, onDropped: (lines: number) => void): LogTarget {
+  const open = (): number => openSync(path, constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK, 0o640)
+  let descriptor: number | null
+  let dropped = 0
+  try {
+    descriptor = open()
+  } catch (cause) {
+    throw new BalsaError('CONFIG', `--log-outputs: cannot open ${path}: ${messageOf(cause)}`, { cause })
+  }
+  return {
+    write: (line) => {
+      try {
+        appendFileSync((descriptor ??= open()), line)
+        if (dropped > 0) setImmediate(onDropped, dropped)
+        dropped = 0
+      } catch {
+        dropped++
+      }
+    },
+    reopen: () => {
+      if (descriptor !== null) closeSync(descriptor)
+      descriptor = null
+    },
   }
 }

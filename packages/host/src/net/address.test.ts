@@ -52,7 +52,7 @@ describe('parseAddress', () => {
   })
 
   it('names what is wrong', () => {
-    expect(() => parseAddress('ftp://host:80')).toThrow('in front of the host is http://')
+    expect(() => parseAddress('ftp://host:80')).toThrow('the scheme must be http://')
     expect(() => parseAddress('::1:80')).toThrow('needs brackets')
   })
 

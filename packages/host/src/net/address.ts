@@ -7,6 +7,18 @@ export interface HostPort {
   readonly port: number
 }
 
+export interface ListenAddress extends HostPort {
+  /** A Unix socket, instead of host and port. */
+  readonly path?: string
+  /** With a wildcard host: listen on both IPv4 and IPv6, as far as the system has them. */
+  readonly dualStack?: boolean
+}
+
+export interface Listener extends ListenAddress {
+  /** Accepts connections without TLS although the member has certificates. */
+  readonly plain?: boolean
+}
+
 const MAX_HOST_LENGTH = 253
 
 /**
@@ -15,12 +27,12 @@ const MAX_HOST_LENGTH = 253
  */
 export function parseAddress(text: string): HostPort {
   const bare = text.replace(/^(?:https?|tcp):\/\//i, '').replace(/\/$/, '')
-  if (bare.includes('://')) refuse(text, 'what may stand in front of the host is http://, https:// or tcp://')
+  if (bare.includes('://')) refuse(text, 'the scheme must be http://, https:// or tcp://')
   const colon = bare.lastIndexOf(':')
   if (colon < 0) refuse(text, 'it has no port')
   const portText = bare.slice(colon + 1)
   const port = Number(portText)
-  if (!/^\d{1,5}$/.test(portText) || port > 65_535) refuse(text, `«${printable(portText)}» is no port`)
+  if (!/^\d{1,5}$/.test(portText) || port > 65_535) refuse(text, `"${printable(portText)}" is not a valid port`)
   if (port === 0) refuse(text, 'port 0 cannot be reached')
   return { host: parseHost(text, bare.slice(0, colon)), port }
 }
@@ -37,24 +49,28 @@ export function isLoopback(host: string): boolean {
 }
 
 /** Nobody but this machine reaches a listener there: what is loopback, and the name that means it. */
-export const isLocalHost = (host: string): boolean => host === 'localhost' || isLoopback(host)
+export const isLocalHost = (host: string): boolean => host.toLowerCase() === 'localhost' || isLoopback(host)
+
+export const isLocalListener = ({ host, path }: ListenAddress): boolean => path !== undefined || isLocalHost(host)
 
 function parseHost(text: string, host: string): string {
   if (host.startsWith('[')) {
     const inner = host.endsWith(']') ? host.slice(1, -1) : ''
-    if (isIP(inner) !== 6) refuse(text, 'what stands in brackets is no IPv6 address')
+    if (isIP(inner) !== 6) refuse(text, 'the brackets do not hold an IPv6 address')
     return inner
   }
   if (host.includes(':')) refuse(text, 'an IPv6 address needs brackets, as in [::1]:2380')
   if (host.length === 0) refuse(text, 'it has no host')
-  if (host.length > MAX_HOST_LENGTH || !/^[\w.-]+$/.test(host)) refuse(text, 'the host has characters that no name has, or is too long')
+  if (host.length > MAX_HOST_LENGTH || !/^[\w.-]+$/.test(host)) refuse(text, 'the host name has invalid characters or is too long')
   // Four numbers that are no IPv4 address would go to the resolver as a name, and old resolvers read 010 as octal.
   if (/^[\d.]+$/.test(host) && isIP(host) !== 4) refuse(text, 'the host is neither an IPv4 address nor a name')
   return host
 }
 
 function refuse(text: string, reason: string): never {
-  throw new BalsaError('INVALID', `«${printable(text)}» is no address: ${reason}`, { hint: 'Write host:port, for example 127.0.0.1:2380.' })
+  throw new BalsaError('INVALID', `invalid address "${printable(text)}": ${reason}`, {
+    hint: 'Write host:port, for example 127.0.0.1:2380.',
+  })
 }
 
 /** Addresses come from outside, and end up in log lines. */

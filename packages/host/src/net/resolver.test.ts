@@ -22,13 +22,25 @@ describe('Resolver', () => {
     expect(asked).toEqual([])
   })
 
-  it('asks one question at a time, equal ones once', () => {
+  it('resolves a healthy name while dead names keep timing out', () => {
     const { asked, results, resolve } = setup()
-    for (const host of ['a', 'b', 'a']) resolve(host)
-    expect(asked.map(({ host }) => host)).toEqual(['a'])
+    for (const host of ['dead1', 'dead2']) resolve(host)
+    for (const { answer } of asked.splice(0)) answer({ failure: 'timeout' })
+    for (const host of ['dead1', 'dead2', 'healthy']) resolve(host)
+    expect(asked.map(({ host }) => host)).toEqual(['dead1', 'healthy'])
+    asked[1]?.answer({ addresses: ['127.0.0.1'] })
+    expect(results.at(-1)).toBe('healthy 127.0.0.1')
+    asked[0]?.answer({ failure: 'timeout' })
+    expect(asked[2]?.host).toBe('dead2')
+  })
+
+  it('runs two lookups at a time, and equal ones once', () => {
+    const { asked, results, resolve } = setup()
+    for (const host of ['a', 'b', 'a', 'c']) resolve(host)
+    expect(asked.map(({ host }) => host)).toEqual(['a', 'b'])
     asked[0]?.answer({ addresses: ['1.1.1.1'] })
     expect(results).toEqual(['a 1.1.1.1', 'a 1.1.1.1'])
-    expect(asked.map(({ host }) => host)).toEqual(['a', 'b'])
+    expect(asked.map(({ host }) => host)).toEqual(['a', 'b', 'c'])
     asked[1]?.answer({ failure: 'no b' })
     expect(results.at(-1)).toBe('no b')
   })

@@ -25,10 +25,12 @@ const MAX_CACHED_NAMES = 256
 /** Whoever waits for so long is given what the name meant last: the system gives up a server that is silent after many seconds only. */
 const LAST_KNOWN_AFTER_MS = 1000
 
+/** libuv gives lookups at most half of its four threads, so more would only wait in its queue, where no name can overtake another. */
+const MAX_LOOKUPS = 2
+
 /**
- * Names to addresses. The system's resolver occupies a thread of the pool that file syncs need too, and may do so for many seconds:
- * so at most one question is under way, equal questions share it, and IP literals ask nothing. While the name servers are away, names mean
- * what they meant last: members and clients that have known each other must be able to connect again.
+ * Resolves host names. A system lookup can block a thread for many seconds, so callers share a lookup, and names that failed last time get
+ * one slot between them: dead names never keep a healthy peer from being resolved. While DNS is down, a name keeps its last addresses.
  */
 export class Resolver {
   readonly #clock: Clock
@@ -36,7 +38,8 @@ export class Resolver {
   readonly #cache = new Map<string, { readonly addresses: readonly string[]; readonly untilMs: number }>()
   /** By name, in order of their first question. */
   readonly #waiting = new Map<string, Waiting>()
-  #busy = false
+  readonly #running = new Set<string>()
+  readonly #failed = new Set<string>()
 
   constructor(clock: Clock, lookupName: Lookup = systemLookup) {
     this.#clock = clock
@@ -73,12 +76,17 @@ export class Resolver {
   }
 
   #next(): void {
-    if (this.#busy) return
-    const [host] = this.#waiting.keys()
+    if (this.#running.size >= MAX_LOOKUPS) return
+    const queued = [...this.#waiting.keys()].filter((name) => !this.#running.has(name))
+    const host =
+      queued.find((name) => !this.#failed.has(name)) ?? ([...this.#running].some((name) => this.#failed.has(name)) ? undefined : queued[0])
     if (host === undefined) return
-    this.#busy = true
+    this.#running.add(host)
     this.#lookup(host, (result) => {
-      this.#busy = false
+      this.#running.delete(host)
+      if (this.#failed.size >= MAX_CACHED_NAMES) this.#failed.clear()
+      if ('failure' in result) this.#failed.add(host)
+      else this.#failed.delete(host)
       if ('addresses' in result) this.#remember(host, result.addresses)
       this.#settle(host, 'addresses' in result ? result : (this.#cache.get(host) ?? result))
       this.#next()

@@ -14,13 +14,13 @@ describe('socketFailure', () => {
     ],
     [
       Object.assign(new Error('C0:error'), { code: 'ERR_SSL_WRONG_VERSION_NUMBER', reason: 'wrong version number' }),
-      'no TLS is spoken there (wrong version number)',
+      'the other side does not use TLS (wrong version number)',
     ],
     [
       Object.assign(new Error('write EPROTO 80BC:error:0A00010B:SSL routines:ssl3_get_record:wrong version number:../deps/x.c:350:\n'), {
         code: 'EPROTO',
       }),
-      'no TLS is spoken there (wrong version number)',
+      'the other side does not use TLS (wrong version number)',
     ],
     [Object.assign(new Error('Host: a is not for b'), { code: 'ERR_TLS_CERT_ALTNAME_INVALID', reason: 'b' }), 'Host: a is not for b'],
   ])('says of %s: %s', (error, text) => expect(socketFailure(error)).toBe(text))

@@ -7,5 +7,5 @@ export function socketFailure(error: NodeJS.ErrnoException & { readonly reason?:
   // Not every error that passes on what OpenSSL said has it in a field of its own.
   const reason = code.startsWith('ERR_SSL_') ? error.reason : /:SSL routines:[^:]*:([^:]+):/.exec(message)?.[1]
   if (reason === undefined) return message === '' ? code : message
-  return NOT_TLS.has(reason) ? `no TLS is spoken there (${reason})` : reason
+  return NOT_TLS.has(reason) ? `the other side does not use TLS (${reason})` : reason
 }

@@ -1,6 +1,8 @@
-import { connect, createServer, type Server, type Socket } from 'node:net'
+import { lookup } from 'node:dns/promises'
+import { lstat, unlink } from 'node:fs/promises'
+import { connect, createServer, isIP, type ListenOptions, type Server, type Socket } from 'node:net'
 import { BalsaError } from '@balsa/raft'
-import { formatAddress, type HostPort } from './address.js'
+import { formatAddress, type HostPort, type ListenAddress } from './address.js'
 import type { DataDirectory } from '../fs/data-directory.js'
 
 /** Of every connection. Keep-alive finds an other side that is gone when there is no traffic at all; with traffic, pings are sooner. */
@@ -10,12 +12,15 @@ export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitial
 export interface ConnectTarget extends HostPort {
   /** The host as it is configured: a name that a certificate can be checked against. */
   readonly name: string
+  /** A Unix socket, instead of host and port. */
+  readonly path?: string
 }
 
 /** Begins to connect. `onReady` once bytes may be sent (TLS: after the other side has proved who it is). Failures are socket errors. */
 export type Connect = (target: ConnectTarget, onReady: () => void) => Socket
 
-export const connectPlain: Connect = ({ host, port }, onReady) => connect({ host, port, ...SOCKET_OPTIONS }, onReady)
+export const connectPlain: Connect = ({ host, port, path }, onReady) =>
+  connect({ ...(path === undefined ? { host, port } : { path }), ...SOCKET_OPTIONS }, onReady)
 
 /**
  * Connections that may wait to be accepted, unless the system allows fewer. When thousands of clients come back at once, those beyond it
@@ -23,33 +28,66 @@ export const connectPlain: Connect = ({ host, port }, onReady) => connect({ host
  */
 const BACKLOG = 4096
 
-/** Resolves when `server` listens there, for `whom`; throws CONFIG (fatal) when it cannot. */
-export function listenAt(server: Server, { host, port }: HostPort, whom: 'peers' | 'clients'): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onError = (cause: NodeJS.ErrnoException): void => {
-      const message = `cannot listen for ${whom} at ${formatAddress({ host, port })}: ${cause.code ?? cause.message}`
-      const hint =
-        cause.code === 'EADDRINUSE'
-          ? 'Another process listens there. Choose another port or stop it.'
-          : 'Check the host and the port to listen on.'
-      reject(new BalsaError('CONFIG', message, { cause, hint }))
-    }
-    server.once('error', onError)
-    server.listen({ host, port, exclusive: true, backlog: BACKLOG }, () => {
-      server.removeListener('error', onError)
+/** The size of `sun_path`, less its terminator. Node.js 20 truncates a longer path silently. */
+const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
+
+/** Resolves when `server` listens at the address. Throws CONFIG (fatal) if it cannot. */
+export async function listenAt(server: Server, at: ListenAddress, whom: 'peers' | 'clients'): Promise<void> {
+  const { host, port, path } = at
+  try {
+    if (path !== undefined) await listenOnPath(server, path)
+    else if (at.dualStack === true) await listen(server, { port })
+    else await listen(server, { host: isIP(host) === 0 ? await preferIpv4(host) : host, port })
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException
+    const hint =
+      code === 'EADDRINUSE' ? 'Another process listens there. Choose another port or stop it.' : 'Check the host and the port to listen on.'
+    throw new BalsaError('CONFIG', `cannot listen for ${whom} at ${path ?? formatAddress(at)}: ${code ?? message}`, { cause, hint })
+  }
+}
+
+const listen = (server: Server, options: ListenOptions): Promise<void> =>
+  new Promise((resolve, reject) => {
+    server.once('error', reject)
+    server.listen({ ...options, exclusive: true, backlog: BACKLOG }, () => {
+      server.removeListener('error', reject)
       resolve()
     })
   })
+
+/** As in etcd. Where localhost resolves to ::1 first, clients of 127.0.0.1 would otherwise be refused. */
+async function preferIpv4(name: string): Promise<string> {
+  const found = await lookup(name, { all: true })
+  return (found.find(({ family }) => family === 4) ?? found[0])?.address ?? name
 }
+
+/** Replaces the socket that a killed process left behind, but never a live socket or another kind of file. */
+async function listenOnPath(server: Server, path: string): Promise<void> {
+  if (Buffer.byteLength(path) > MAX_SOCKET_PATH_BYTES) throw new Error(`the path is longer than ${MAX_SOCKET_PATH_BYTES} bytes`)
+  const existing = await lstat(path).catch(() => null)
+  if (existing?.isSocket() === false) throw new Error('the path exists and is not a socket')
+  if (existing !== null && (await isAbandoned(path))) await unlink(path)
+  await listen(server, { path })
+}
+
+const isAbandoned = (path: string): Promise<boolean> =>
+  new Promise((resolve) => {
+    const probe = connect({ path }, () => probe.destroy())
+    probe.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'ECONNREFUSED')).on('close', () => resolve(false))
+  })
 
 /**
  * Makes sure that a member can listen there before its directory is founded: the id of a new cluster is made of its addresses, so whoever
  * then chooses a free port would find the directory to be of another cluster. Throws CONFIG (fatal), and closes the directory.
  */
-export async function withFreePorts(directory: DataDirectory, peers: HostPort, clients?: HostPort): Promise<DataDirectory> {
+export async function withFreePorts(
+  directory: DataDirectory,
+  peers: ListenAddress | readonly ListenAddress[],
+  clients: ListenAddress | readonly ListenAddress[] = [],
+): Promise<DataDirectory> {
   try {
-    await tryListening(peers, 'peers')
-    if (clients !== undefined) await tryListening(clients, 'clients')
+    for (const at of [peers].flat()) await tryListening(at, 'peers')
+    for (const at of [clients].flat()) await tryListening(at, 'clients')
     return directory
   } catch (error) {
     await directory.close()
@@ -57,7 +95,7 @@ export async function withFreePorts(directory: DataDirectory, peers: HostPort, c
   }
 }
 
-async function tryListening(at: HostPort, whom: 'peers' | 'clients'): Promise<void> {
+async function tryListening(at: ListenAddress, whom: 'peers' | 'clients'): Promise<void> {
   const server = createServer((socket) => socket.destroy())
   await listenAt(server, at, whom)
   await new Promise((resolve) => server.close(resolve))

@@ -80,8 +80,8 @@ describe('TcpDialer', () => {
     const failing = new Resolver(new CountingClock(), (host, answer) => answer({ failure: `no ${host}` }))
     const cases: [string, Partial<TcpDialerOptions>, RegExp][] = [
       [`127.0.0.1:${port}`, {}, /ECONNREFUSED/],
-      ['nonsense', {}, /is no address/],
-      ['', {}, /is no address/],
+      ['nonsense', {}, /invalid address/],
+      ['', {}, /invalid address/],
       ['somewhere:1', { resolver: failing }, /no somewhere/],
     ]
     for (const [endpoint, options, reason] of cases) {
@@ -116,6 +116,15 @@ describe('TcpDialer', () => {
       await until(() => log.length === echoes, 'the echo')
     }
     expect(tried).toEqual(['silent', 'refusing', '127.0.0.1', '127.0.0.1'])
+  })
+
+  it('reaches a name within one attempt although its first address drops packets', async () => {
+    const [, port] = (await bench.listen((socket) => socket.pipe(socket))).split(':')
+    const resolver = new Resolver(new CountingClock(), (_, answer) => answer({ addresses: ['silent', '127.0.0.1'] }))
+    const connect: Connect = (target, onReady) => (target.host === 'silent' ? new Socket() : connectPlain(target, onReady))
+    const { log } = dial(`name:${port}`, { resolver, connect })
+    await until(() => log.length > 0, 'the connection')
+    expect(log).toEqual(['open'])
   })
 
   it('gives up at its time-out, and when it is closed while connecting', async () => {

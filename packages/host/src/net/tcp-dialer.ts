@@ -16,6 +16,8 @@ export interface TcpDialerOptions {
 
 /** How long `close` waits for the other side to take what was written. */
 const LINGER_MS = 1000
+/** How long one of a name's addresses may stay silent before the next one is tried. */
+const ADDRESS_TIMEOUT_MS = 750
 
 /** Connections to `host:port` (or `http://host:port`) for the client. */
 export class TcpDialer implements Dialer {
@@ -117,13 +119,18 @@ class TcpConnection implements Connection {
   attach(socket: Socket, otherwise: (() => void) | null): void {
     this.#socket = socket
     let isReached = false
-    socket.once('connect', () => (isReached = true))
+    const timeout = otherwise === null ? null : this.#clock.setTimer(ADDRESS_TIMEOUT_MS, () => socket.destroy())
+    socket.once('connect', () => {
+      isReached = true
+      timeout?.cancel()
+    })
     let reason = 'closed by the other side'
     socket.on('error', (error) => (reason = socketFailure(error)))
     socket.on('data', (data: Uint8Array) => {
       if (!this.closed) this.#handlers.onData(data)
     })
     socket.on('close', () => {
+      timeout?.cancel()
       if (!isReached && !this.closed && otherwise !== null) return otherwise()
       this.#timer?.cancel()
       this.closed = true

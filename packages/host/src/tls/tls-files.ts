@@ -1,19 +1,51 @@
-import { X509Certificate } from 'node:crypto'
-import { readFile, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
 import { BalsaError, type Clock, messageOf, type Timer } from '@balsa/raft'
-import { holdsPem, type PemKind, secureContextOptions, type TlsOptions } from './tls-options.js'
+import { readPemFile } from './pem.js'
+import { readRevokedSerials } from './x509.js'
+import { secureContextOptions, type TlsOptions } from './tls-options.js'
 
 /** Names of files in PEM. */
 export interface TlsFileNames {
   readonly cert: string
   readonly key: string
   readonly ca: string | null
+  /** A certificate revocation list, in PEM or DER. */
+  readonly crl?: string
+  /** For outgoing connections. Default: `cert` and `key`. */
+  readonly outgoing?: KeyPair
+}
+
+interface KeyPair {
+  readonly cert: string
+  readonly key: string
+}
+
+/** Rules for connections, beyond the choice of certificates. */
+export interface TlsPolicy {
+  /** An OpenSSL cipher list. */
+  readonly ciphers?: string
+  readonly minVersion?: 'TLSv1.2' | 'TLSv1.3'
+  readonly maxVersion?: 'TLSv1.2' | 'TLSv1.3'
+  /** The other side's certificate must have one of these common names. */
+  readonly allowedNames?: readonly string[]
+  /** The other side's certificate must be valid for one of these hosts. */
+  readonly allowedHosts?: readonly string[]
+  /** A connecting peer's certificate need not match its peer address. */
+  readonly skipPeerHostCheck?: boolean
+  /** Peers present no certificate. */
+  readonly anonymousPeers?: boolean
+  /** Outgoing connections accept any certificate, as self-signed ones require. */
+  readonly trustAnyServer?: boolean
+  /** A client's common name does not log it in as a user. */
+  readonly noCertificateLogin?: boolean
 }
 
 /** Certificates that may be replaced while they are in use. */
 export interface TlsSource {
-  readonly current: Required<Pick<TlsOptions, 'cert' | 'key'>> & TlsOptions
+  readonly current: Required<Pick<TlsOptions, 'cert' | 'key'>> &
+    TlsOptions & { readonly outgoing?: KeyPair; readonly revokedSerials?: ReadonlySet<string> }
+  readonly policy?: TlsPolicy
   /** Called after each replacement. */
   onChange(listener: () => void): void
 }
@@ -30,6 +62,7 @@ const LOOK_EVERY_MS = 10_000
  */
 export class TlsFiles implements TlsSource {
   current: TlsSource['current']
+  policy: TlsPolicy = {}
   readonly #names: TlsFileNames
   readonly #listeners: (() => void)[] = []
   readonly #check: Check
@@ -102,10 +135,10 @@ export class TlsFiles implements TlsSource {
 }
 
 /** What changes when a file is written or replaced. */
-async function stampOf({ cert, key, ca }: TlsFileNames): Promise<string> {
+async function stampOf({ cert, key, ca, crl, outgoing }: TlsFileNames): Promise<string> {
   const parts = await Promise.all(
-    [cert, key, ca].map(async (name) => {
-      if (name === null) return ''
+    [cert, key, ca, crl, outgoing?.cert, outgoing?.key].map(async (name) => {
+      if (typeof name !== 'string') return ''
       const { ino, size, mtimeMs } = await stat(name)
       return `${ino} ${size} ${mtimeMs}`
     }),
@@ -113,38 +146,24 @@ async function stampOf({ cert, key, ca }: TlsFileNames): Promise<string> {
   return parts.join(', ')
 }
 
-async function load({ cert, key, ca }: TlsFileNames, check: Check): Promise<TlsSource['current']> {
+async function load(names: TlsFileNames, check: Check): Promise<TlsSource['current']> {
+  const { ca, crl, outgoing } = names
   const loaded = {
-    cert: await readPem(cert, 'CERTIFICATE'),
-    key: await readPem(key, 'PRIVATE KEY'),
-    ...(ca === null ? {} : { ca: await readPem(ca, 'CERTIFICATE') }),
-  }
-  try {
-    createSecureContext(secureContextOptions(loaded))
-  } catch (error) {
-    throw new BalsaError('CONFIG', `${cert} and ${key} cannot be used: ${messageOf(error)}`, { cause: error })
+    ...(await loadPair(names)),
+    ...(ca === null ? {} : { ca: await readPemFile(ca, 'CERTIFICATE') }),
+    ...(outgoing === undefined ? {} : { outgoing: await loadPair(outgoing) }),
+    ...(crl === undefined ? {} : { revokedSerials: await readRevokedSerials(crl) }),
   }
   check(loaded.cert)
   return loaded
 }
 
-async function readPem(file: string, what: PemKind): Promise<string> {
-  let text: string
+async function loadPair({ cert, key }: KeyPair): Promise<KeyPair> {
+  const pair = { cert: await readPemFile(cert, 'CERTIFICATE'), key: await readPemFile(key, 'PRIVATE KEY') }
   try {
-    text = await readFile(file, 'utf8')
+    createSecureContext(secureContextOptions(pair))
   } catch (error) {
-    throw new BalsaError('CONFIG', `${file} cannot be read: ${messageOf(error)}`, { cause: error })
+    throw new BalsaError('CONFIG', `${cert} and ${key} cannot be used: ${messageOf(error)}`, { cause: error })
   }
-  if (!holdsPem(text, what)) throw new BalsaError('CONFIG', `${file} holds no ${what.toLowerCase()} in PEM`)
-  if (what === 'CERTIFICATE') requireWhole(file, text)
-  return text
-}
-
-/** TLS takes authorities up to the first one that it cannot read, and says nothing: a half-written file would lock everybody out. */
-function requireWhole(file: string, text: string): void {
-  try {
-    for (const block of text.split(/(?=-----BEGIN )/)) if (/^-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/.test(block)) new X509Certificate(block)
-  } catch (error) {
-    throw new BalsaError('CONFIG', `${file} holds a certificate that is cut short or damaged: ${messageOf(error)}`, { cause: error })
-  }
+  return pair
 }

@@ -6,7 +6,7 @@ const usual = { host: 'localhost', purposes: ['server', 'client'], nowMs: Date.p
 
 it('certificateEndsSoon tells of the last tenth', () => {
   const at = (day: string) => certificateEndsSoon(pem('server.pem'), Date.parse(day))
-  expect([at('2109-12-01'), at('2110-02-01')]).toEqual([null, 'it ends on Jan  1 00:00:00 2120 GMT'])
+  expect([at('2109-12-01'), at('2110-02-01')]).toEqual([null, 'it expires on Jan  1 00:00:00 2120 GMT'])
 })
 
 describe('certificateFault', () => {

@@ -2,12 +2,13 @@ import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { createSecureContext } from 'node:tls'
 import { BalsaError, type ErrorCode, messageOf } from '@balsa/raft'
+import { normalizePem, pemFault } from './pem.js'
 
-/** In PEM; a file may hold several certificates. */
+/** Certificates and a key as PEM text, not as file names. */
 export interface TlsOptions {
-  /** Whose certificates are trusted. Default: whom Node.js trusts. */
+  /** Trusted CA certificates. Default: the root CAs of Node.js. */
   readonly ca?: string | Uint8Array
-  /** Certificate (with those between it and the authority behind it) and key of this side. */
+  /** This side's certificate, followed by any intermediate certificates. */
   readonly cert?: string | Uint8Array
   readonly key?: string | Uint8Array
 }
@@ -19,15 +20,10 @@ export const secureContextOptions = ({
   key,
 }: TlsOptions): { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer; readonly minVersion: 'TLSv1.2' } => ({
   minVersion: 'TLSv1.2',
-  ...(ca === undefined ? {} : { ca: Buffer.from(ca) }),
-  ...(cert === undefined ? {} : { cert: Buffer.from(cert) }),
-  ...(key === undefined ? {} : { key: Buffer.from(key) }),
+  ...(ca === undefined ? {} : { ca: Buffer.from(normalizePem(ca)) }),
+  ...(cert === undefined ? {} : { cert: Buffer.from(normalizePem(cert)) }),
+  ...(key === undefined ? {} : { key: Buffer.from(normalizePem(key)) }),
 })
-
-export type PemKind = 'CERTIFICATE' | 'PRIVATE KEY'
-
-/** Whether there is such a thing in it. Keys say of what kind they are before that. */
-export const holdsPem = (given: string | Uint8Array, what: PemKind): boolean => Buffer.from(given).includes(`${what}-----`)
 
 /**
  * Looks at what a program was given before anybody is asked with it: later it would throw for each connection. Throws `code`. The usual
@@ -42,11 +38,9 @@ export function requireTls(tls: TlsOptions, code: ErrorCode): void {
     ['key', key, 'PRIVATE KEY'],
   ] as const) {
     if (given === undefined) continue
-    if (!(typeof given === 'string' || given instanceof Uint8Array) || !holdsPem(given, what))
-      throw refuse(
-        `tls: ${name} holds no ${what.toLowerCase()} in PEM`,
-        'Give what is in the file, as readFileSync reads it, not its name.',
-      )
+    const fault = pemFault(typeof given === 'string' || given instanceof Uint8Array ? normalizePem(given) : '', what)
+    if (fault !== null)
+      throw refuse(`tls: ${name} ${fault}`, 'Pass the contents of a PEM file, for example from readFileSync, not its name.')
   }
   if ((cert === undefined) !== (key === undefined)) throw refuse('tls: cert and key go together')
   try {
@@ -61,16 +55,20 @@ const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as
 
 /**
  * Why others would not take a certificate, in words; null when nothing speaks against it. `host`: the name or IP address under which they
- * reach its owner. Whether they trust who signed it is theirs to say.
+ * reach its owner; null for any. Whether they trust who signed it is theirs to say.
  */
 export function certificateFault(
   cert: string | Uint8Array,
-  { host, purposes, nowMs }: { readonly host: string; readonly purposes: readonly (keyof typeof PURPOSES)[]; readonly nowMs: number },
+  {
+    host,
+    purposes,
+    nowMs,
+  }: { readonly host: string | null; readonly purposes: readonly (keyof typeof PURPOSES)[]; readonly nowMs: number },
 ): string | null {
   const certificate = new X509Certificate(cert)
   if (nowMs < Date.parse(certificate.validFrom)) return `it is not valid before ${certificate.validFrom}`
   if (nowMs > Date.parse(certificate.validTo)) return `it has expired on ${certificate.validTo}`
-  const covered = isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)
+  const covered = host === null ? '' : isIP(host) === 0 ? certificate.checkHost(host.replace(/\.$/, '')) : certificate.checkIP(host)
   if (covered === undefined) return `it is for ${certificate.subjectAltName ?? 'no name'}, not for ${host}`
   // Absent: for everything.
   const allowed = certificate.keyUsage as readonly string[] | undefined
@@ -82,5 +80,5 @@ export function certificateFault(
 export function certificateEndsSoon(cert: string | Uint8Array, nowMs: number): string | null {
   const { validFrom, validTo } = new X509Certificate(cert)
   const endMs = Date.parse(validTo)
-  return endMs - nowMs < (endMs - Date.parse(validFrom)) / 10 ? `it ends on ${validTo}` : null
+  return endMs - nowMs < (endMs - Date.parse(validFrom)) / 10 ? `it expires on ${validTo}` : null
 }

@@ -1,22 +1,88 @@
-import { constants } from 'node:crypto'
+import { constants, X509Certificate } from 'node:crypto'
 import { isIP, type Server, type Socket } from 'node:net'
-import { checkServerIdentity, connect, createServer, TLSSocket } from 'node:tls'
+import {
+  checkServerIdentity,
+  connect,
+  type ConnectionOptions,
+  createServer,
+  DEFAULT_CIPHERS,
+  type DetailedPeerCertificate,
+  type SecureContextOptions,
+  type Server as TlsServer,
+  TLSSocket,
+} from 'node:tls'
 import type { Clock } from '@balsa/raft'
 import type { PeerSockets } from '../net/peer-sockets.js'
 import { socketFailure } from '../net/socket-failure.js'
 import { type ConnectTarget, SOCKET_OPTIONS } from '../net/sockets.js'
 import { TcpDialer } from '../net/tcp-dialer.js'
-import type { TlsSource } from './tls-files.js'
+import type { TlsPolicy, TlsSource } from './tls-files.js'
 import { secureContextOptions, type TlsOptions } from './tls-options.js'
+import { canonicalSerial } from './x509.js'
 
 /** Node.js itself waits for two minutes. */
 const HANDSHAKE_TIMEOUT_MS = 5000
 
+interface Dialing {
+  readonly current: TlsOptions & Pick<TlsSource['current'], 'outgoing'>
+  readonly policy?: TlsPolicy
+}
+
+/** Connections whose certificate admits them but does not name a user. */
+const withoutLogin = new WeakSet<Socket>()
+
+function protocolOptions({ ciphers, minVersion = 'TLSv1.2', maxVersion }: TlsPolicy = {}): SecureContextOptions {
+  // A list without TLS 1.3 suites restricts TLS 1.2 only, as in etcd.
+  const modern = ciphers?.includes('TLS_') === true ? [] : DEFAULT_CIPHERS.split(':').filter((name) => name.startsWith('TLS_'))
+  return { minVersion, maxVersion, ciphers: ciphers === undefined ? undefined : [...modern, ciphers].join(':') }
+}
+
+/** The options of node:tls for an outgoing connection. */
+export const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => ({
+  ...secureContextOptions({ ...current, ...current.outgoing }),
+  ...protocolOptions(policy),
+  ...(policy?.trustAnyServer === true ? { rejectUnauthorized: false } : {}),
+})
+
+/** Why a certificate from a trusted CA is rejected nevertheless, or null. */
+function rejectionOf(
+  socket: TLSSocket,
+  { revokedSerials }: TlsSource['current'],
+  { allowedNames, allowedHosts }: TlsPolicy = {},
+): string | null {
+  if (revokedSerials === undefined && allowedNames === undefined && allowedHosts === undefined) return null
+  const leaf = socket.getPeerCertificate(true) as DetailedPeerCertificate | null
+  if (leaf?.serialNumber === undefined) return 'no certificate'
+  // A root is its own issuer, and its serial number is not from the list's CA.
+  const chain = new Set([leaf])
+  for (const { issuerCertificate: issuer } of chain) if (issuer !== undefined && issuer.issuerCertificate !== issuer) chain.add(issuer)
+  const revoked = [...chain].find(({ serialNumber }) => revokedSerials?.has(canonicalSerial(serialNumber)))
+  if (revoked !== undefined) return `certificate ${revoked.serialNumber} is revoked`
+  const name: unknown = leaf.subject?.CN
+  if (allowedNames?.some((allowed) => allowed === name) === false) return `common name ${JSON.stringify(name)} is not allowed`
+  const certificate = new X509Certificate(leaf.raw)
+  const covers = (host: string): boolean =>
+    (isIP(host) === 0 ? certificate.checkHost(host, { subject: 'never' }) : certificate.checkIP(host)) !== undefined
+  return allowedHosts?.some(covers) === false ? `certificate for ${leaf.subjectaltname ?? 'no host'} matches no allowed host name` : null
+}
+
+/** Returns a check for new connections. Those that pass are closed later if a reloaded list revokes their certificate. */
+function certificateGate(source: TlsSource): (socket: TLSSocket) => string | null {
+  const open = new Set<TLSSocket>()
+  source.onChange(() => {
+    for (const socket of open) if (rejectionOf(socket, source.current) !== null) socket.destroy()
+  })
+  return (socket) => {
+    if (source.current.revokedSerials !== undefined) open.add(socket.once('close', () => open.delete(socket)))
+    return rejectionOf(socket, source.current, source.policy)
+  }
+}
+
 /** As `Connect` says; the certificate of the other side has to be for `name`. */
-function connectTls({ host, port, name }: ConnectTarget, tls: TlsOptions, onReady: () => void): Socket {
-  // RFC 6066, section 3: an IP address is no server name.
-  const serverName = isIP(name) === 0 ? { servername: name } : {}
-  const socket = connect({ host, port, ...serverName, ...secureContextOptions(tls) }, onReady)
+function connectTls({ host, port, name, path }: ConnectTarget, tls: Dialing, onReady: () => void): TLSSocket {
+  // RFC 6066, section 3: a server name is not an IP address and has no trailing dot.
+  const serverName = isIP(name) === 0 ? { servername: name.replace(/\.$/, '') } : {}
+  const socket = connect({ host, port, path, ...serverName, ...outgoingTlsOptions(tls) }, onReady)
   socket.setNoDelay(true)
   socket.setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay)
   return socket
@@ -37,8 +103,9 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
   const { demandCertificate, protocols } = options
   // A session that is resumed shows no certificate: one that has ended would get in for hours more.
   const secureOptions = demandCertificate ? constants.SSL_OP_NO_TICKET : 0
-  const context = () => ({ ...secureContextOptions(source.current), secureOptions })
-  const server = createServer(
+  const context = () => ({ ...secureContextOptions(source.current), ...protocolOptions(source.policy), secureOptions })
+  const gate = certificateGate(source)
+  const server: TlsServer = createServer(
     {
       ...context(),
       requestCert: demandCertificate,
@@ -48,7 +115,13 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
       ...(protocols === undefined ? {} : { ALPNProtocols: [...protocols] }),
       ...SOCKET_OPTIONS,
     },
-    onConnection,
+    (socket) => {
+      const rejection = demandCertificate ? gate(socket) : null
+      if (source.policy?.noCertificateLogin === true) withoutLogin.add(socket)
+      if (rejection === null) return onConnection(socket)
+      server.emit('tlsClientError', new Error(rejection), socket)
+      socket.destroy()
+    },
   )
   source.onChange(() => server.setSecureContext(context()))
   return server
@@ -72,19 +145,36 @@ export function onHandshakeFailure(server: Server, tell: (reason: string, socket
 
 /** Common name of the certificate with which the other side has proved who it is; empty: there is none, or not one name. */
 export function certificateNameOf(socket: Socket): string {
-  if (!(socket instanceof TLSSocket) || !socket.authorized) return ''
+  if (!(socket instanceof TLSSocket) || !socket.authorized || withoutLogin.has(socket)) return ''
   // Whatever its types say: a list where there are several, nothing where no certificate was asked for.
   const name: unknown = socket.getPeerCertificate().subject?.CN
   return typeof name === 'string' ? name : ''
 }
 
-/** Between members both sides prove who they are, always. */
-export const tlsPeerSockets = (source: TlsSource): PeerSockets => ({
-  connect: (target, onReady) => connectTls(target, source.current, onReady),
-  createServer: (onConnection) => createTlsServer(source, { demandCertificate: true }, onConnection),
-  isFor: (socket, host) => checkServerIdentity(host, (socket as TLSSocket).getPeerCertificate()) === undefined,
-})
+/** Mutual TLS between members, unless the policy allows anonymous peers. */
+export function tlsPeerSockets(source: TlsSource): PeerSockets {
+  const { anonymousPeers = false, skipPeerHostCheck = false, allowedNames } = source.policy ?? {}
+  const gate = certificateGate(source)
+  return {
+    connect: (target, onReady) => {
+      const socket = connectTls(target, source, () => {
+        const rejection = gate(socket)
+        if (rejection === null) onReady()
+        else socket.destroy(new Error(rejection))
+      })
+      return socket
+    },
+    createServer: (onConnection) => createTlsServer(source, { demandCertificate: !anonymousPeers }, onConnection),
+    isFor: (socket, host) => {
+      if (anonymousPeers || skipPeerHostCheck) return true
+      const certificate = (socket as TLSSocket).getPeerCertificate()
+      // A client-only certificate names no host; the operator has vouched for its common name.
+      if (allowedNames !== undefined && certificate.subjectaltname === undefined) return true
+      return checkServerIdentity(host, certificate) === undefined
+    },
+  }
+}
 
 /** To members, for their clients. `tls` null: in the clear. */
-export const dialerFor = (clock: Clock, tls: { readonly current: TlsOptions } | null): TcpDialer =>
-  new TcpDialer({ clock, ...(tls === null ? {} : { connect: (target, onReady) => connectTls(target, tls.current, onReady) }) })
+export const dialerFor = (clock: Clock, tls: Dialing | null): TcpDialer =>
+  new TcpDialer({ clock, ...(tls === null ? {} : { connect: (target, onReady) => connectTls(target, tls, onReady) }) })

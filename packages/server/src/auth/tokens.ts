@@ -11,6 +11,8 @@ export interface Claim {
   readonly passwordRevision: number
   /** By the clocks of the members, since 1970. */
   readonly endsMs: number
+  /** Use does not extend a JWT, and its revision may be newer than the password. */
+  readonly isJwt?: boolean
 }
 
 export interface TokenKey {

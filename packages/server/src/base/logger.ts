@@ -1,5 +1,6 @@
 import type { Logger } from '@balsa/service'
-import { pino } from 'pino'
+import type * as Pino from 'pino'
+import { requireLibrary } from './require-library.js'
 
 export { errorFields, type Logger, SILENT_LOGGER } from '@balsa/service'
 
@@ -22,6 +23,7 @@ const MAX_TEXT = 1000
 /** A pino logger that writes whole lines to `write`. */
 export function createLogger(options: LoggerOptions): Logger {
   const write = (line: string): void => options.write(options.format === 'json' ? escapeJson(line) : prettyLine(line))
+  const { pino } = requireLibrary('pino') as typeof Pino
   const logger = pino(
     {
       level: options.level,

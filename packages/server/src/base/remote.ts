@@ -23,4 +23,8 @@ export function networkOf(address: string): string {
   return [...groups, ...Array.from({ length: zeros }, () => '0'), ...rest].slice(0, IPV6_GROUPS / 2).join(':')
 }
 
-export const remoteOf = (socket: Socket): Remote => ({ address: addressOf(socket), certificateName: certificateNameOf(socket) })
+export const remoteOf = (socket: Socket): Remote => ({
+  address: addressOf(socket),
+  certificateName: certificateNameOf(socket),
+  ...('encrypted' in socket ? { isEncrypted: true } : {}),
+})

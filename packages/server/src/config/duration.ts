@@ -1,12 +1,13 @@
-/** Durations as etcd's flags write them. */
+/** Durations in the syntax of etcd's flags. */
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
+const UNITS: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
+const PART = /(\d+(?:\.\d+)?|\.\d+)(ns|us|µs|ms|s|m|h)/gy
 
-/** In ms: `72h`, `1h30m`, `100ms`, 0. Null = no such text. */
+/** Milliseconds of `72h`, `1h30m`, `100ms` or `0`. Null for any other text. */
 export function parseDuration(text: string): number | null {
   if (text === '0') return 0
-  if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/.test(text)) return null
+  if (text === '' || text.replace(PART, '') !== '') return null
   let total = 0
-  for (const [, count = '', unit = ''] of text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)) total += Number(count) * (UNITS[unit] ?? 0)
+  for (const [, count = '', unit = ''] of text.matchAll(PART)) total += Number(count) * (UNITS[unit] ?? 0)
   return Number.isSafeInteger(Math.round(total)) ? Math.round(total) : null
 }

@@ -1,386 +1,233 @@
-/** The flags of `balsad` as data: parsing, `--help` and the documents all come from this table. */
-import { DEFAULT_TXN_OPERATIONS, MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS } from '@balsa/kv'
-import { BalsaError, DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS, nearest } from '@balsa/raft'
+/** The flags of `balsad` as data. The parser, `--help` and docs/flags.md all follow this table. */
+import { DEFAULT_TXN_OPERATIONS, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS } from '@balsa/raft'
 import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 import { LOG_FORMATS, LOG_LEVELS } from '../base/logger.js'
-import { type ForeignFlag, foreignFlag, NEW_NAMES } from './foreign-flags.js'
 
-interface FlagBase {
+/** What a number counts. `ms`, `seconds` and `bytes` also accept a unit suffix; `duration` requires one. */
+type Unit = 'ms' | 'seconds' | 'duration' | 'bytes' | 'count' | 'percent' | 'years' | 'version'
+
+export type Flag = {
   readonly help: string
-  /** As text, as the operator would write it. Absent: there is none, or it follows from other flags (then `help` says so). */
-  readonly default?: string
-  /** What stands for the value in --help. */
+  /** As the operator would write it. Absent if there is none, or if it follows from other flags. */
+  readonly default?: string | undefined
+  /** The placeholder in --help. */
   readonly value: string
-}
+  /** etcd has no such flag, so it still applies beside --config-file. */
+  readonly balsaOnly?: boolean
+} & (
+  | { readonly kind: 'text' | 'boolean' }
+  | { readonly kind: 'integer'; readonly value: Unit; readonly min: number; readonly max: number }
+  | { readonly kind: 'choice'; readonly choices: readonly string[] }
+)
 
-export type Flag = FlagBase &
-  (
-    | { readonly kind: 'text' }
-    | { readonly kind: 'boolean' }
-    | { readonly kind: 'integer'; readonly min: number; readonly max: number }
-    | { readonly kind: 'choice'; readonly choices: readonly string[] }
-  )
+const text = (value: string, help: string, standard?: string): Flag => ({ kind: 'text', value, help, default: standard })
+const toggle = (help: string, standard = false): Flag => ({ kind: 'boolean', value: '', help, default: String(standard) })
+const integer = (value: Unit, [min, max]: readonly [number, number], standard: string | number | undefined, help: string): Flag => ({
+  kind: 'integer',
+  value,
+  min,
+  max,
+  help,
+  default: standard?.toString(),
+})
+const choice = (value: string, choices: readonly string[], standard: string, help: string): Flag => ({
+  kind: 'choice',
+  value,
+  choices,
+  help,
+  default: standard,
+})
+const own = (flag: Flag): Flag => ({ ...flag, balsaOnly: true })
 
 const MIB = 1024 * 1024
-/** What a gigabit network carries. To send so much takes about a tenth of the leader's event loop. */
+const TIB = MIB * MIB
+const ANY = Number.MAX_SAFE_INTEGER
+/** What a gigabit network carries. Sending at this rate takes about a tenth of the leader's event loop. */
 export const DEFAULT_SNAPSHOT_BYTES_PER_SECOND: number = 120 * MIB
+export const TLS_VERSIONS = ['TLS1.2', 'TLS1.3'] as const
 
-export const FLAGS = {
-  name: { kind: 'text', value: 'name', default: 'default', help: 'Name of this member.' },
-  'data-dir': {
-    kind: 'text',
-    value: 'directory',
-    help: 'Where log and snapshots are kept; created for the owner only. Default: NAME.balsa',
-  },
-  'listen-peer-urls': { kind: 'text', value: 'url', default: 'http://127.0.0.1:2380', help: 'Address to listen on for the other members.' },
-  'initial-advertise-peer-urls': {
-    kind: 'text',
-    value: 'url',
-    help: 'Address under which the other members reach this one. Default: the listen address.',
-  },
-  'listen-client-urls': {
-    kind: 'text',
-    value: 'url',
-    default: 'http://127.0.0.1:2379',
-    help: 'Address to listen on for clients, health and metrics.',
-  },
-  'advertise-client-urls': {
-    kind: 'text',
-    value: 'url',
-    help: 'Address under which clients reach this member. Default: the listen address.',
-  },
-  'initial-cluster': {
-    kind: 'text',
-    value: 'name=url,...',
-    help: 'All founding members with their peer addresses; the same on each. Default: this member alone. A restart ignores it.',
-  },
-  'initial-cluster-token': {
-    kind: 'text',
-    value: 'token',
-    default: 'balsa-cluster',
-    help: 'Makes ids differ between clusters whose members have equal names.',
-  },
-  'initial-cluster-state': {
-    kind: 'choice',
-    value: 'state',
-    choices: ['new', 'existing'],
-    default: 'new',
-    help: 'What a member with an empty data directory does: found a cluster, or join one (existing). A restart ignores it.',
-  },
-  join: {
-    kind: 'text',
-    value: 'host:port,...',
-    help: 'Client addresses of the running cluster that this member joins; it must be listed there already (balsactl member add).',
-  },
-  'heartbeat-interval': {
-    kind: 'integer',
-    value: 'ms',
-    min: 5,
-    max: 10_000,
-    default: String(DEFAULT_HEARTBEAT_INTERVAL_MS),
-    help: 'How often an idle leader is heard.',
-  },
-  'election-timeout': {
-    kind: 'integer',
-    value: 'ms',
-    min: 10,
-    max: 50_000,
-    default: String(DEFAULT_ELECTION_TIMEOUT_MS),
-    help: 'Silence after which a member campaigns; drawn between this and twice this. Up to four times as long where messages come late.',
-  },
-  'lease-reads': {
-    kind: 'boolean',
-    value: '',
-    default: 'false',
-    help: 'The leader answers linearizable reads alone while a majority has confirmed it lately. Trusts the clocks; the same on every member.',
-  },
-  'max-clock-drift': {
-    kind: 'integer',
-    value: 'percent',
-    min: 1,
-    max: 1000,
-    default: '10',
-    help: 'With --lease-reads: no clock of a member runs faster than that of another by more than this. The same on every member.',
-  },
-  'automatic-transfer': {
-    kind: 'boolean',
-    value: '',
-    default: 'true',
-    help: 'A leader whose disk or event loop is slow for five seconds, or whose state proves wrong, hands its leadership to a member that is not.',
-  },
-  'max-log-bytes': {
-    kind: 'integer',
-    value: 'bytes',
-    min: -1,
-    max: 1024 * 1024 * MIB,
-    default: String(64 * MIB),
-    help: 'Log size that triggers a snapshot and compaction; -1 = never.',
-  },
-  'snapshot-bytes-per-second': {
-    kind: 'integer',
-    value: 'bytes',
-    min: MIB,
-    max: 1024 * 1024 * MIB,
-    default: String(DEFAULT_SNAPSHOT_BYTES_PER_SECOND),
-    help: 'How fast the leader sends its whole state to members that are new or far behind, all together. More takes more of its time from clients.',
-  },
-  'quota-backend-bytes': {
-    kind: 'integer',
-    value: 'bytes',
-    min: -1,
-    max: 1024 * 1024 * 1024 * MIB,
-    default: '0',
-    help: 'What the store may take on disk: above it writes that add are refused (NO_SPACE) until something was deleted and compacted; 0 or -1 = no limit.',
-  },
-  'max-cluster-version': { kind: 'integer', value: 'version', min: 1, max: 2, default: '2', help: 'Highest cluster version to announce.' },
-  'max-request-bytes': {
-    kind: 'integer',
-    value: 'bytes',
-    min: 1024,
-    max: MAX_REQUEST_BYTES,
-    default: String(MAX_REQUEST_BYTES),
-    help: 'Largest key and value together in one request.',
-  },
-  'max-txn-ops': {
-    kind: 'integer',
-    value: 'count',
-    min: 1,
-    max: MAX_TXN_OPERATIONS,
-    default: String(DEFAULT_TXN_OPERATIONS),
-    help: 'Most conditions, and most operations in each list, of a transaction; the same on every member.',
-  },
-  'max-connections': {
-    kind: 'integer',
-    value: 'count',
-    min: 16,
-    max: 1_000_000,
-    default: String(DEFAULT_CLIENT_LIMITS.maxConnections),
-    help: 'Clients that may be connected at a time; an idle one costs about 10 KiB. Fewer when the process may not open as many files.',
-  },
-  'max-connections-per-address': {
-    kind: 'integer',
-    value: 'count',
-    min: 1,
-    max: 1_000_000,
-    default: String(DEFAULT_CLIENT_LIMITS.maxConnectionsPerAddress),
-    help: 'The same from one address.',
-  },
-  'log-level': { kind: 'choice', value: 'level', choices: LOG_LEVELS, default: 'info', help: 'Least important lines to write.' },
-  'log-format': {
-    kind: 'choice',
-    value: 'format',
-    choices: LOG_FORMATS,
-    default: 'json',
-    help: 'Lines for machines (json) or for people (pretty).',
-  },
-  'auto-compaction-mode': {
-    kind: 'choice',
-    value: 'mode',
-    choices: ['periodic', 'revision'],
-    default: 'periodic',
-    help: 'What --auto-compaction-retention counts: time, or revisions.',
-  },
-  'auto-compaction-retention': {
-    kind: 'text',
-    value: 'retention',
-    default: '0',
-    help: 'Old revisions are compacted when they are older than this (72h, 30m; a bare number is hours), or more than so many; 0 = only beyond the limits of the store.',
-  },
-  'watch-progress-notify-interval': {
-    kind: 'text',
-    value: 'duration',
-    default: '10m',
-    help: "How often a watch of etcd's API that asked for it hears that nothing has happened; 100ms or more.",
-  },
-  cors: {
-    kind: 'text',
-    value: 'origin,...',
-    default: '',
-    help: "Web pages that browsers may let in to etcd's JSON gateway, such as http://localhost:8080; * = all.",
-  },
-  'cert-file': {
-    kind: 'text',
-    value: 'file',
-    help: 'Certificate of this member for clients (PEM), with https:// in --listen-client-urls; read again when it changes, as all of these files.',
-  },
-  'key-file': { kind: 'text', value: 'file', help: 'The key of --cert-file.' },
-  'client-cert-auth': {
-    kind: 'boolean',
-    value: '',
-    default: 'false',
-    help: 'Only clients with a certificate of --trusted-ca-file get in.',
-  },
-  'trusted-ca-file': {
-    kind: 'text',
-    value: 'file',
-    help: 'Authority of the certificates of clients, and of those that the members show them.',
-  },
-  'peer-cert-file': {
-    kind: 'text',
-    value: 'file',
-    help: 'Certificate of this member for the other members, with https:// in --listen-peer-urls. It must be for the host that they know it under.',
-  },
-  'peer-key-file': { kind: 'text', value: 'file', help: 'The key of --peer-cert-file.' },
-  'peer-trusted-ca-file': {
-    kind: 'text',
-    value: 'file',
-    help: 'Authority of the certificates of all members; better one that signs nothing else.',
-  },
-  insecure: {
-    kind: 'boolean',
-    value: '',
-    default: 'false',
-    help: 'Allow listening beyond loopback where nobody has to prove who they are: without TLS, or for clients without --client-cert-auth.',
-  },
-} as const satisfies Record<string, Flag>
+const MEMBER = {
+  name: text('name', 'Name of this member.', 'default'),
+  'data-dir': text('directory', 'Directory for the data file, log and snapshots. Default: NAME.balsa'),
+  'wal-dir': text('directory', 'Separate directory for the write-ahead log. Default: the data directory.'),
+  'config-file': text('file', "Read the settings from a YAML or JSON file in etcd's format."),
+}
+
+const LISTENERS = {
+  'listen-client-urls': text('url,...', 'Where to listen for clients: http, https, unix or unixs URLs.', 'http://127.0.0.1:2379'),
+  'advertise-client-urls': text('url,...', 'Where clients reach this member. Default: the listen URLs.'),
+  'listen-peer-urls': text('url,...', 'Where to listen for the other members.', 'http://127.0.0.1:2380'),
+  'initial-advertise-peer-urls': text('url,...', 'Where the other members reach this one. Default: the listen URLs.'),
+  'listen-client-http-urls': text('url,...', 'Extra listeners for the JSON gateway, console, health checks and metrics.'),
+  'listen-metrics-urls': text('url,...', 'Extra listeners for health checks and metrics only.'),
+  insecure: own(toggle('Allow listeners beyond loopback that require no client certificate or peer secret.')),
+  cors: text('origin,...', 'Web origins that may call the JSON gateway, such as http://localhost:8080, or * for all.'),
+  'host-whitelist': text('host,...', 'Host names that HTTP requests without TLS may use, or * for all.', '*'),
+  'enable-grpc-gateway': toggle('Serve the JSON gateway. The console needs it for keys and watches.', true),
+}
+
+const CLUSTER = {
+  'initial-cluster': text('name=url,...', 'Peer URLs of all initial members, the same on each. Default: this member alone.'),
+  'initial-cluster-token': text('token', 'Gives different ids to clusters with the same member names.', 'balsa-cluster'),
+  'initial-cluster-state': choice('state', ['new', 'existing'], 'new', 'On an empty data directory: bootstrap a cluster, or join one.'),
+  join: own(text('host:port,...', 'Client addresses of the cluster to join. Run balsactl member add first.')),
+  'max-cluster-version': own(integer('version', [1, 2], 2, 'Highest cluster version to announce. 1 allows a rollback to 0.1.0.')),
+  'heartbeat-interval': integer('ms', [5, 10_000], DEFAULT_HEARTBEAT_INTERVAL_MS, "Time between an idle leader's heartbeats."),
+  'election-timeout': integer(
+    'ms',
+    [10, 50_000],
+    DEFAULT_ELECTION_TIMEOUT_MS,
+    'A follower starts an election after one to two such timeouts without a leader. Grows up to fourfold on a slow network.',
+  ),
+  'lease-reads': own(toggle('Serve linearizable reads from a leader lease. Relies on clock rates; set it on every member.')),
+  'max-clock-drift': own(
+    integer('percent', [1, 1000], 10, 'With --lease-reads: largest difference in clock rate. The same on every member.'),
+  ),
+  'automatic-transfer': own(
+    toggle('Transfer leadership when the disk or event loop is slow for five seconds, or the state diverges.', true),
+  ),
+}
+
+const STORAGE = {
+  'quota-backend-bytes': integer(
+    'bytes',
+    [-1, 1024 * TIB],
+    0,
+    'Store size above which writes that add data fail with NO_SPACE. 0 or -1: no quota.',
+  ),
+  'auto-compaction-mode': choice('mode', ['periodic', 'revision'], 'periodic', 'Whether the retention is a time or a number of revisions.'),
+  'auto-compaction-retention': text(
+    'retention',
+    'History to keep: a duration (30m; a bare number is hours) or a number of revisions. 0: at least 15 minutes.',
+    '0',
+  ),
+  'max-history-bytes': own(
+    integer('bytes', [MIB, 1024 * TIB], undefined, 'Disk space for old revisions; the oldest are compacted beyond it. Default: 2GiB'),
+  ),
+  'max-log-bytes': own(integer('bytes', [-1, TIB], '64MiB', 'Raft log size that triggers a snapshot and log compaction. -1: never.')),
+  'snapshot-bytes-per-second': own(
+    integer(
+      'bytes',
+      [MIB, TIB],
+      `${DEFAULT_SNAPSHOT_BYTES_PER_SECOND / MIB}MiB`,
+      'Total rate at which the leader sends its state to new or lagging members.',
+    ),
+  ),
+}
+
+const LIMITS = {
+  'max-request-bytes': integer('bytes', [1024, ANY], MAX_REQUEST_BYTES, 'Largest total size of the keys and values in one request.'),
+  'max-txn-ops': integer(
+    'count',
+    [1, ANY],
+    DEFAULT_TXN_OPERATIONS,
+    'Most conditions, and most operations per branch, in a transaction. The same on every member.',
+  ),
+  'max-connections': own(integer('count', [16, 1_000_000], DEFAULT_CLIENT_LIMITS.maxConnections, 'Most open client connections.')),
+  'max-connections-per-address': own(
+    integer('count', [1, 1_000_000], DEFAULT_CLIENT_LIMITS.maxConnectionsPerAddress, 'Most open client connections from one IP address.'),
+  ),
+  'max-concurrent-streams': integer(
+    'count',
+    [0, 2 ** 32 - 1],
+    10_000,
+    'Most open streams on one HTTP/2 connection. 0: no limit per connection.',
+  ),
+  'grpc-keepalive-interval': integer('duration', [0, ANY], '2h', 'Ping a gRPC client after this much silence. 0: never.'),
+  'grpc-keepalive-timeout': integer(
+    'duration',
+    [0, ANY],
+    '20s',
+    'Close the connection if that ping gets no response in this time. 0: never.',
+  ),
+  'watch-progress-notify-interval': integer('duration', [0, ANY], '10m', 'Time between progress notifications on an idle etcd watch.'),
+}
+
+const CLIENT_TLS = {
+  'cert-file': text('file', 'Server certificate (PEM) for https client URLs. All TLS files are reloaded when they change.'),
+  'key-file': text('file', 'Private key of --cert-file.'),
+  'trusted-ca-file': text('file', 'CA certificates that sign client certificates.'),
+  'client-cert-auth': toggle('Require a client certificate (mTLS). Its common name is the user name.'),
+  'client-crl-file': text('file', 'Revocation list (PEM or DER) for client certificates.'),
+  'client-cert-allowed-cn': own(text('name,...', 'Accept only client certificates with one of these common names.')),
+  'client-cert-allowed-hostname': text('host,...', 'Accept only client certificates that are valid for one of these hosts.'),
+  'client-cert-file': text('file', "Certificate for connections to other members' client ports. Default: --cert-file."),
+  'client-key-file': text('file', 'Private key of --client-cert-file.'),
+  'auto-tls': toggle('Generate a self-signed certificate for clients. Encrypts, but does not authenticate.'),
+}
+
+const PEER_TLS = {
+  'peer-secret-file': own(text('file', 'Shared secret that authenticates and encrypts peer traffic without certificates.')),
+  'peer-cert-file': text('file', "Certificate (PEM) for peer traffic, valid for this member's advertised peer host."),
+  'peer-key-file': text('file', 'Private key of --peer-cert-file.'),
+  'peer-trusted-ca-file': text('file', 'CA certificates that sign peer certificates. Use a CA that signs nothing else.'),
+  'peer-client-cert-auth': toggle('Require a certificate from peers. Always on with --peer-trusted-ca-file.'),
+  'peer-crl-file': text('file', 'Revocation list (PEM or DER) for peer certificates.'),
+  'peer-cert-allowed-cn': text('name,...', 'Accept only peer certificates with one of these common names.'),
+  'peer-cert-allowed-hostname': text('host,...', 'Accept only peer certificates that are valid for one of these hosts.'),
+  'peer-skip-client-san-verification': toggle("Do not match a connecting peer's certificate against its peer URL."),
+  'peer-client-cert-file': text('file', 'Certificate for outgoing peer connections. Default: --peer-cert-file.'),
+  'peer-client-key-file': text('file', 'Private key of --peer-client-cert-file.'),
+  'peer-auto-tls': toggle('Generate a self-signed certificate for peers. Encrypts, but does not authenticate.'),
+}
+
+const SECURITY = {
+  'cipher-suites': text('suite,...', "Allowed cipher suites, by their IANA names. Default: Node.js's list."),
+  'tls-min-version': choice('version', TLS_VERSIONS, 'TLS1.2', 'Oldest TLS version to accept.'),
+  'tls-max-version': choice('version', TLS_VERSIONS, 'TLS1.3', 'Newest TLS version to accept.'),
+  'self-signed-cert-validity': integer('years', [1, 1000], 1, 'Lifetime of the certificates that auto-TLS generates.'),
+  'auth-token': text('type', 'Login tokens: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m.', 'simple'),
+  'auth-token-ttl': integer('seconds', [0, 2 ** 32], undefined, 'A simple token expires this long after its last use. Default: 24h'),
+}
+
+const LOGGING = {
+  'log-level': choice('level', LOG_LEVELS, 'info', 'Lowest level to log.'),
+  'log-format': choice('format', LOG_FORMATS, 'json', 'Format of the log lines.'),
+  'log-outputs': text('target,...', 'Where to log: stderr, stdout or file paths. SIGUSR1 reopens the files.', 'stderr'),
+}
+
+const GROUPS = {
+  Member: MEMBER,
+  Listeners: LISTENERS,
+  Cluster: CLUSTER,
+  Storage: STORAGE,
+  Limits: LIMITS,
+  'Client TLS': CLIENT_TLS,
+  'Peer TLS': PEER_TLS,
+  'Ciphers and tokens': SECURITY,
+  Logging: LOGGING,
+}
+
+export const FLAGS = { ...MEMBER, ...LISTENERS, ...CLUSTER, ...STORAGE, ...LIMITS, ...CLIENT_TLS, ...PEER_TLS, ...SECURITY, ...LOGGING }
 
 export type FlagName = keyof typeof FLAGS
 export const FLAG_NAMES = Object.keys(FLAGS) as readonly FlagName[]
 
-export const configError = (message: string, hint?: string): BalsaError =>
-  new BalsaError('CONFIG', message, hint === undefined ? {} : { hint })
+export const isFlagName = (name: string): name is FlagName => Object.hasOwn(FLAGS, name)
 
 export const environmentName = (flag: FlagName): string => `BALSA_${flag.toUpperCase().replaceAll('-', '_')}`
 
-export type RawFlags = ReadonlyMap<FlagName, { readonly text: string; readonly source: string }>
-
-const isFlagName = (name: string): name is FlagName => Object.hasOwn(FLAGS, name)
-
-/** The same flag as etcd's environment names it. */
-const etcdEnvironmentName = (flag: string): string => `ETCD_${flag.toUpperCase().replaceAll('-', '_')}`
-
-/** etcd passes over its variables when they are empty, and files for it may list all of them. */
-const saysNothing = (source: string, text: string): boolean => text === '' && source.startsWith('ETCD_')
-
-/**
- * Command line over environment (BALSA_ over ETCD_), all as text. Flags of etcd that change nothing here are passed over. Throws CONFIG
- * (fatal) for unknown flags (with the nearest known one), for flags that are given twice, without a value, and for arguments that are no
- * flags.
- */
-export function readFlags(args: readonly string[], environment: Readonly<Record<string, string | undefined>>): RawFlags {
-  const raw = new Map<FlagName, { readonly text: string; readonly source: string }>()
-  const older = [...NEW_NAMES].map(([old, name]) => [etcdEnvironmentName(old), name as FlagName] as const)
-  const sources = [
-    ...older,
-    ...FLAG_NAMES.flatMap((name) => [etcdEnvironmentName(name), environmentName(name)].map((source) => [source, name] as const)),
-  ]
-  for (const [source, name] of sources) {
-    const text = environment[source]
-    if (text !== undefined && !saysNothing(source, text)) raw.set(name, { text, source })
-  }
-  for (const [source, text = ''] of Object.entries(environment)) {
-    if (!/^ETCD_[A-Z0-9_]+$/.test(source) || saysNothing(source, text)) continue
-    const foreign = foreignFlag(source.slice(5).toLowerCase().replaceAll('_', '-'))
-    if (foreign !== null) checkForeign(foreign, text, source)
-  }
-  const seen = new Set<FlagName>()
-  for (let at = 0; at < args.length; at++) {
-    const split = splitFlag(args[at] ?? '')
-    const foreign = foreignFlag(split.name)
-    if (foreign !== null) {
-      const bare = split.value === null && (args[at + 1] === undefined || /^--?[a-z]/.test(args[at + 1] ?? ''))
-      checkForeign(foreign, split.value ?? (bare ? 'true' : (args[++at] ?? '')), `--${split.name}`)
-      continue
-    }
-    if (!isFlagName(split.name)) throw unknownFlag(split.name)
-    const { value } = split
-    const { name } = split as { readonly name: FlagName }
-    if (seen.has(name)) throw configError(`--${name} is given twice`)
-    seen.add(name)
-    let text = value
-    if (text === null) text = FLAGS[name].kind === 'boolean' ? 'true' : (args[++at] ?? null)
-    if (text === null || (value === null && /^--[a-z]/.test(text))) throw configError(`--${name} needs a value: <${FLAGS[name].value}>`)
-    raw.set(name, { text, source: `--${name}` })
-  }
-  return raw
-}
-
-function splitFlag(argument: string): { readonly name: string; readonly value: string | null } {
-  const match = /^--?(\w[\w-]*)(?:=([\s\S]*))?$/.exec(argument)
-  const name = match?.[1]
-  if (name === undefined)
-    throw configError(`unexpected argument ${JSON.stringify(argument.slice(0, 100))}`, 'balsad takes flags only; see balsad --help')
-  return { name: NEW_NAMES.get(name) ?? name, value: match?.[2] ?? null }
-}
-
-function unknownFlag(name: string): BalsaError {
-  const meant = nearest(name, FLAG_NAMES)
-  return configError(
-    `unknown flag --${name.slice(0, 100)}${meant === null ? '' : `: did you mean --${meant}?`}`,
-    'balsad --help lists all flags',
+/** The table for --help and the documentation. */
+export function describeFlags(): readonly {
+  readonly flag: string
+  readonly environment: string
+  readonly help: string
+  readonly group: string
+}[] {
+  return Object.entries(GROUPS).flatMap(([group, flags]) =>
+    Object.keys(flags)
+      .filter(isFlagName)
+      .map((name) => {
+        const flag = FLAGS[name]
+        const choices = flag.kind === 'choice' ? ` One of ${flag.choices.join(', ')}.` : ''
+        const standard = flag.default === undefined ? '' : ` Default: ${flag.default}`
+        return {
+          flag: `--${name}${flag.value === '' ? '' : ` <${flag.value}>`}`,
+          environment: environmentName(name),
+          help: `${flag.help}${choices}${standard}`,
+          group,
+        }
+      }),
   )
-}
-
-/** Throws CONFIG when it asks for something that is not there. */
-function checkForeign(foreign: ForeignFlag, text: string, source: string): void {
-  if (foreign.refused !== undefined && !(foreign.allowed ?? []).includes(text))
-    throw configError(`${source}${text === '' ? '' : ` ${JSON.stringify(text.slice(0, 100))}`}: ${foreign.refused}`)
-}
-
-/** One file often has them for both programs. */
-const VARIABLES_OF_BALSACTL = ['BALSA_ENDPOINTS', 'BALSA_USER', 'BALSA_PASSWORD']
-
-/**
- * BALSA_ variables that no part of Balsa reads, and ETCD_ ones that are nearly a flag: most likely a slip of the pen, which should not pass
- * in silence.
- */
-export function unknownEnvironment(environment: Readonly<Record<string, string | undefined>>): readonly string[] {
-  const known = [...FLAG_NAMES.map(environmentName), ...VARIABLES_OF_BALSACTL]
-  return Object.keys(environment)
-    .filter((name) => /^(?:BALSA|ETCD)_/.test(name) && !known.includes(name))
-    .flatMap((name) => {
-      const etcds = name.startsWith('ETCD_')
-      const flag = name.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-')
-      if (etcds && (FLAG_NAMES.some((known) => known === flag) || foreignFlag(flag) !== null || NEW_NAMES.has(flag))) return []
-      const meant = nearest(name, etcds ? FLAG_NAMES.map(etcdEnvironmentName) : known)
-      // Whoever runs containers has ETCD_ variables that are meant for others.
-      if (etcds && meant === null) return []
-      return [`environment variable ${name} is not known${meant === null ? '' : `: did you mean ${meant}?`}`]
-    })
-}
-
-/** Text of a flag from wherever it was given; null when nowhere and it has no default. */
-export function flagText(raw: RawFlags, name: FlagName): string | null {
-  const flag: Flag = FLAGS[name]
-  return raw.get(name)?.text ?? flag.default ?? null
-}
-
-/** Where a value came from, for errors. */
-const sourceOf = (raw: RawFlags, name: FlagName): string => raw.get(name)?.source ?? `--${name}`
-
-export function integerFlag(raw: RawFlags, name: FlagName): number {
-  const flag: Flag = FLAGS[name]
-  if (flag.kind !== 'integer') throw configError(`--${name} is not a number`)
-  const text = flagText(raw, name) ?? ''
-  const value = /^(?:0|-?[1-9]\d*)$/.test(text) ? Number(text) : Number.NaN
-  if (!Number.isSafeInteger(value) || value < flag.min || value > flag.max) {
-    throw configError(
-      `${sourceOf(raw, name)} must be an integer from ${flag.min} to ${flag.max} (${flag.value}), not ${JSON.stringify(text.slice(0, 100))}`,
-    )
-  }
-  return value
-}
-
-export function choiceFlag<const C extends string>(raw: RawFlags, name: FlagName, choices: readonly C[]): C {
-  const text = flagText(raw, name) ?? ''
-  const choice = choices.find((candidate) => candidate === text)
-  if (choice === undefined)
-    throw configError(`${sourceOf(raw, name)} must be ${choices.join(' or ')}, not ${JSON.stringify(text.slice(0, 100))}`)
-  return choice
-}
-
-export const booleanFlag = (raw: RawFlags, name: FlagName): boolean => choiceFlag(raw, name, ['true', 'false']) === 'true'
-
-/** The table for --help and the documents. */
-export function describeFlags(): readonly { readonly flag: string; readonly environment: string; readonly help: string }[] {
-  return FLAG_NAMES.map((name) => {
-    const flag: Flag = FLAGS[name]
-    const choices = flag.kind === 'choice' ? ` One of ${flag.choices.join(', ')}.` : ''
-    const standard = flag.default === undefined ? '' : ` Default: ${flag.default}`
-    return {
-      flag: `--${name}${flag.value === '' ? '' : ` <${flag.value}>`}`,
-      environment: environmentName(name),
-      help: `${flag.help}${choices}${standard}`,
-    }
-  })
 }

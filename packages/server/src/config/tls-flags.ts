@@ -1,60 +1,138 @@
-/** What the flags say of TLS at the two ports of a member: one for clients, one for the other members. */
-import type { TlsFileNames } from '@balsa/host'
-import { booleanFlag, configError, type FlagName, flagText, type RawFlags } from './flags.js'
+/** The TLS flags of the client listeners and of the peer listeners. */
+import { join } from 'node:path'
+import { isLocalListener, type TlsFileNames, type TlsPolicy } from '@balsa/host'
+import { readCipherSuites } from './cipher-suites.js'
+import { type FlagName, TLS_VERSIONS } from './flags.js'
+import { configError, type Settings } from './settings.js'
+import { formatUrl, type Url } from './urls.js'
 
 export interface TlsSetting {
   readonly files: TlsFileNames
-  /** Whoever connects has to prove who he is, too. */
+  /** The connecting side must present a trusted certificate. */
   readonly demandCertificate: boolean
+  readonly policy?: TlsPolicy
+  /** Auto-TLS: generate `files`, unless they exist and are still good. */
+  readonly selfSigned?: { readonly hosts: readonly string[]; readonly years: number }
 }
 
-interface Door {
-  readonly listen: FlagName
-  readonly cert: FlagName
-  readonly key: FlagName
-  readonly ca: FlagName
+type Side = 'client' | 'peer'
+
+function flagsOf(side: Side) {
+  const prefix = side === 'peer' ? 'peer-' : ''
+  return {
+    cert: `${prefix}cert-file`,
+    key: `${prefix}key-file`,
+    ca: `${prefix}trusted-ca-file`,
+    demand: `${prefix}client-cert-auth`,
+    auto: `${prefix}auto-tls`,
+    outgoingCert: `${prefix}client-cert-file`,
+    outgoingKey: `${prefix}client-key-file`,
+    crl: `${side}-crl-file`,
+    names: `${side}-cert-allowed-cn`,
+    hosts: `${side}-cert-allowed-hostname`,
+  } as const satisfies Record<string, FlagName>
 }
 
-const DOORS = {
-  client: { listen: 'listen-client-urls', cert: 'cert-file', key: 'key-file', ca: 'trusted-ca-file' },
-  peer: { listen: 'listen-peer-urls', cert: 'peer-cert-file', key: 'peer-key-file', ca: 'peer-trusted-ca-file' },
-} as const satisfies Record<string, Door>
-
-export type DoorName = keyof typeof DOORS
-
-/** Null: in the clear. Throws CONFIG for half a setting: what was meant to be safe must not run in the clear. */
-export function readTlsSetting(raw: RawFlags, name: DoorName): TlsSetting | null {
-  const { listen, cert, key, ca } = DOORS[name]
-  const demandCertificate = name === 'peer' || booleanFlag(raw, 'client-cert-auth')
-  const files = { cert: fileOf(raw, cert), key: fileOf(raw, key), ca: fileOf(raw, ca) }
-  if (!/^https:/i.test(flagText(raw, listen) ?? '')) {
-    const given =
-      [cert, key, ca].find((flag) => fileOf(raw, flag) !== null) ?? (name === 'client' && demandCertificate ? 'client-cert-auth' : null)
-    if (given === null) return null
-    throw configError(`--${given} is for TLS, and --${listen} is not https://`, `Write --${listen} https://…, or leave --${given} out.`)
+/** Null means no TLS. Throws CONFIG for an incomplete setting: a check that the operator asked for is never dropped. */
+export function readTlsSetting(
+  settings: Settings,
+  side: Side,
+  urls: readonly (Url & { readonly flag: FlagName })[],
+  dataDir: string,
+): TlsSetting | null {
+  const flags = flagsOf(side)
+  const secure = urls.find(({ tls }) => tls === true)
+  const given = readPair(settings, flags.cert, flags.key)
+  const generated = { cert: join(dataDir, `auto-tls-${side}.pem`), key: join(dataDir, `auto-tls-${side}.pem`) }
+  const pair = settings.boolean(flags.auto) ? (given ?? generated) : given
+  const policy = readPolicy(settings, side)
+  const hasSecret = side === 'peer' && settings.path('peer-secret-file') !== null
+  if (hasSecret && pair !== null) throw configError('--peer-secret-file cannot be combined with peer certificates', 'Remove one of them.')
+  if (secure !== undefined && pair === null && !hasSecret)
+    throw configError(`--${secure.flag} ${formatUrl(secure)} needs --${flags.cert} and --${flags.key}, or --${flags.auto}`)
+  // Peer certificates beside an http URL are the first step of a move to TLS.
+  if (pair === null || (secure === undefined && side === 'client')) return withoutTls(settings, side)
+  if (given !== null && settings.boolean(flags.auto)) settings.warnings.push(`--${flags.auto} is ignored because --${flags.cert} is set`)
+  for (const url of urls)
+    if (url.tls !== true && url.flag !== 'listen-metrics-urls')
+      settings.warnings.push(`--${url.flag} ${formatUrl(url)} accepts connections without TLS or a certificate`)
+  const demandCertificate = demandsCertificate(settings, side, urls)
+  if (side === 'peer' && given === null && demandCertificate)
+    throw configError('--peer-auto-tls generates a certificate that --peer-trusted-ca-file would reject', 'Remove one of them.')
+  const outgoing = readPair(settings, flags.outgoingCert, flags.outgoingKey)
+  const crl = settings.path(flags.crl)
+  const whole: TlsPolicy = {
+    ...policy,
+    ...(given === null ? { trustAnyServer: true } : {}),
+    ...(side === 'peer' && !demandCertificate ? { anonymousPeers: true } : {}),
+    ...(side === 'client' && demandCertificate && !settings.boolean(flags.demand) ? { noCertificateLogin: true } : {}),
   }
-  if (files.cert === null || files.key === null)
-    throw configError(`--${listen} is https://: --${cert} and --${key} must name certificate and key`)
-  if (demandCertificate && files.ca === null) {
-    const why = name === 'peer' ? `members prove to each other who they are` : '--client-cert-auth demands certificates'
-    throw configError(`${why}: --${ca} must name the authority that they come from`)
+  return {
+    files: { ...pair, ca: settings.path(flags.ca), ...(outgoing === null ? {} : { outgoing }), ...(crl === null ? {} : { crl }) },
+    demandCertificate,
+    ...(Object.keys(whole).length === 0 ? {} : { policy: whole }),
+    ...(given === null
+      ? { selfSigned: { hosts: urls.map(({ at }) => at.host), years: settings.integer('self-signed-cert-validity') } }
+      : {}),
   }
-  return { files: { cert: files.cert, key: files.key, ca: files.ca }, demandCertificate }
 }
 
-const fileOf = (raw: RawFlags, flag: FlagName): string | null => {
-  const text = flagText(raw, flag) ?? ''
-  return text === '' ? null : text
+function readPair(settings: Settings, certFlag: FlagName, keyFlag: FlagName): { readonly cert: string; readonly key: string } | null {
+  const [cert, key] = [settings.path(certFlag), settings.path(keyFlag)]
+  if (cert !== null && key !== null) return { cert, key }
+  if (cert === null && key === null) return null
+  throw configError(cert === null ? `--${keyFlag} needs --${certFlag}` : `--${certFlag} needs --${keyFlag}`)
 }
 
-/**
- * Throws CONFIG for an address whose scheme says something else than that of the port that it belongs to. One without a scheme fits always.
- */
-export function checkScheme(flag: string, text: string, name: DoorName, tls: boolean): void {
-  const said = /^(https?):/i.exec(text)?.[1]?.toLowerCase()
-  const wanted = tls ? 'https' : 'http'
-  if (said === undefined || said === wanted) return
-  const { listen, cert } = DOORS[name]
-  const hint = tls ? undefined : `For TLS write --${listen} https://… with --${cert}; all members do.`
-  throw configError(`${flag} ${JSON.stringify(text.slice(0, 100))} must begin with ${wanted}://, as --${listen} does`, hint)
+/** The first flag that restricts which certificates are accepted. */
+function restrictionOf(settings: Settings, side: Side): FlagName | undefined {
+  const { demand, names, hosts, crl } = flagsOf(side)
+  return [names, hosts, crl].find((flag) => settings.path(flag) !== null) ?? (settings.boolean(demand) ? demand : undefined)
+}
+
+function withoutTls(settings: Settings, side: Side): null {
+  const { cert, ca, outgoingCert, auto, demand } = flagsOf(side)
+  const cause = `no ${side} listener uses certificates`
+  const restriction = restrictionOf(settings, side)
+  // Release 0.1.0 starts with --peer-client-cert-auth and no TLS.
+  if (restriction !== undefined && restriction !== 'peer-client-cert-auth')
+    throw configError(`--${restriction} cannot be enforced: ${cause}`, `Use https in --listen-${side}-urls, or remove the flag.`)
+  const unused = [
+    ...[cert, ca, outgoingCert].filter((flag) => settings.path(flag) !== null),
+    ...[auto, demand].filter((flag) => settings.boolean(flag)),
+  ]
+  for (const flag of unused) settings.warnings.push(`--${flag} is ignored: ${cause}`)
+  return null
+}
+
+function demandsCertificate(settings: Settings, side: Side, urls: readonly Url[]): boolean {
+  const { ca, demand } = flagsOf(side)
+  const restriction = restrictionOf(settings, side)
+  if (settings.path(ca) === null) {
+    if (restriction !== undefined) throw configError(`--${restriction} needs --${ca}, the CA that signs the certificates`)
+    return false
+  }
+  if (side === 'peer' || restriction !== undefined || settings.path('config-file') !== null) return true
+  // In etcd a CA alone requires certificates. Release 0.1.0 did not, so the flags that it accepted keep their meaning.
+  if (!settings.boolean('insecure') && urls.some(({ at }) => !isLocalListener(at))) return true
+  if (!settings.has(demand))
+    settings.warnings.push(
+      `--${ca} alone does not require client certificates on loopback or with --insecure: set --${demand} to true or false`,
+    )
+  return false
+}
+
+function readPolicy(settings: Settings, side: Side): TlsPolicy {
+  const { names, hosts } = flagsOf(side)
+  const [min, max] = [settings.choice('tls-min-version', TLS_VERSIONS), settings.choice('tls-max-version', TLS_VERSIONS)]
+  if (min > max) throw configError(`--tls-min-version ${min} is newer than --tls-max-version ${max}`)
+  const ciphers = readCipherSuites(settings)
+  return {
+    ...(min === 'TLS1.3' ? { minVersion: 'TLSv1.3' } : {}),
+    ...(max === 'TLS1.2' ? { maxVersion: 'TLSv1.2' } : {}),
+    ...(ciphers === '' ? {} : { ciphers }),
+    ...(settings.path(names) === null ? {} : { allowedNames: settings.list(names) }),
+    ...(settings.path(hosts) === null ? {} : { allowedHosts: settings.list(hosts) }),
+    ...(side === 'peer' && settings.boolean('peer-skip-client-san-verification') ? { skipPeerHostCheck: true } : {}),
+  }
 }

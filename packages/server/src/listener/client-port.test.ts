@@ -604,7 +604,7 @@ describe('listening', () => {
     port = new ClientPort({ ...options, insecure: false })
     await expect(port.listen()).rejects.toMatchObject({
       code: 'CONFIG',
-      message: expect.stringMatching(/not loopback, and nobody has to prove who they are/),
+      message: expect.stringMatching(/not loopback and has no authentication/),
     })
     port = new ClientPort({ ...options, insecure: true })
     await port.listen()

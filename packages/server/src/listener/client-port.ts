@@ -1,21 +1,14 @@
 import type { Server as HttpServer } from 'node:http'
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
-import {
-  createTlsServer,
-  formatAddress,
-  type HostPort,
-  isLocalHost,
-  listenAt,
-  onHandshakeFailure,
-  SOCKET_OPTIONS,
-  type TlsSource,
-} from '@balsa/host'
+import { createServer, type Server, type Socket } from 'node:net'
+import { createTlsServer, formatAddress, isLocalListener, listenAt, onHandshakeFailure, SOCKET_OPTIONS, type TlsSource } from '@balsa/host'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { type ClientLimits, type ClientStream, type NativeServer, sweepEvery } from '@balsa/service'
 import type { GrpcServer } from '../transport/grpc/grpc-server.js'
 import { PREFACE } from '../transport/http2/frames.js'
 import type { Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
+import type { ClientListener } from '../config/listeners.js'
+import { restrictToProbes } from './http.js'
 import { addressOf, remoteOf } from '../base/remote.js'
 
 /** How clients and a member prove to each other who they are. */
@@ -26,7 +19,9 @@ export interface ClientTls {
 }
 
 export interface ClientPortOptions {
-  readonly listen: HostPort
+  readonly listen: ClientListener
+  /** More listeners, which share the limits of the first. */
+  readonly alsoListen?: readonly ClientListener[] | undefined
   /** Default: everything goes in the clear (null). */
   readonly tls?: ClientTls | null
   /** Allows an address beyond loopback although anybody who reaches it gets in. */
@@ -51,6 +46,8 @@ const HTTP2_START = Buffer.from(PREFACE).subarray(0, 'PRI * HTTP/2.0'.length)
 /** How long a connection may take to take over the last answers before it is destroyed. */
 const LINGER_MS = 1000
 const REFUSED_TOLD_EVERY_MS = 60_000
+/** Metrics listeners may exceed the connection limits by this much, so that a busy member still passes its liveness probe. */
+const PROBE_CONNECTIONS = 8
 
 type Kind = 'new' | 'balsa' | 'grpc' | 'http'
 
@@ -82,7 +79,7 @@ export class ClientPort {
   readonly metrics: MemberMetrics
   draining = false
   readonly #options: ClientPortOptions
-  readonly #server: Server
+  readonly #servers: readonly { readonly listener: ClientListener; readonly server: Server }[]
   /** All connections, also those whose TLS handshake has not ended. */
   readonly #sockets = new Set<Socket>()
   readonly #clients = new Set<Client>()
@@ -96,21 +93,24 @@ export class ClientPort {
     this.clock = options.clock
     this.limits = options.native.limits
     this.metrics = options.metrics
-    this.#server = options.tls ? this.#tlsServer(options.tls) : this.#plainServer()
-    // Before anything that TLS does: a connection too many costs no handshake.
-    this.#server.prependListener('connection', (socket: Socket) => this.#admit(socket))
+    this.#servers = [options.listen, ...(options.alsoListen ?? [])].map((listener) => {
+      const server = options.tls && listener.plain !== true ? this.#tlsServer(options.tls, listener) : this.#plainServer(listener)
+      // Before anything that TLS does: a connection too many costs no handshake.
+      server.prependListener('connection', (socket: Socket) => this.#admit(socket, listener))
+      return { listener, server }
+    })
   }
 
-  #plainServer(): Server {
-    const options = { allowHalfOpen: true, ...SOCKET_OPTIONS }
-    return createServer(options, (socket) => this.#accept(socket))
+  #plainServer(listener: ClientListener): Server {
+    return createServer({ allowHalfOpen: true, ...SOCKET_OPTIONS }, (socket) => this.#accept(socket, listener))
   }
 
-  #tlsServer({ source, demandCertificate }: ClientTls): Server {
+  #tlsServer({ source, demandCertificate }: ClientTls, listener: ClientListener): Server {
     const { handshakeTimeoutMs } = this.limits
-    // Clients of gRPC offer h2 alone. Who offers both, as browsers and curl do, wants pages and JSON, which are there over HTTP/1.1.
-    const options = { demandCertificate, allowHalfOpen: true, handshakeTimeoutMs, protocols: ['http/1.1', 'h2'] }
-    const server = createTlsServer(source, options, (socket) => this.#accept(socket))
+    // A proxy offers both protocols, and can carry gRPC only if it gets h2.
+    const protocols = listener.serves === undefined ? ['h2', 'http/1.1'] : ['http/1.1']
+    const options = { demandCertificate, allowHalfOpen: true, handshakeTimeoutMs, protocols }
+    const server = createTlsServer(source, options, (socket) => this.#accept(socket, listener))
     onHandshakeFailure(server, (detail, socket, connection) => {
       this.metrics.connectionsCut.increment({ reason: 'tls' })
       this.#tellOfRefused(addressOf(connection), detail)
@@ -124,27 +124,29 @@ export class ClientPort {
     const nowMs = this.clock.now()
     const level = nowMs - this.#toldOfRefusedMs < REFUSED_TOLD_EVERY_MS ? 'debug' : 'warn'
     if (level === 'warn') this.#toldOfRefusedMs = nowMs
-    this.#options.logger[level]({ remote, reason: 'tls', detail }, 'a client was refused by TLS; more of them in a minute are only counted')
+    this.#options.logger[level]({ remote, reason: 'tls', detail }, 'TLS handshake with a client failed (logged once a minute)')
   }
 
   /** Throws CONFIG (fatal): not loopback and not insecure, or the address cannot be listened on. */
   async listen(): Promise<void> {
-    const { listen, insecure, tls } = this.#options
-    const guarded = insecure || tls?.demandCertificate === true
-    if (!guarded && !isLocalHost(listen.host)) {
-      const message = `refused to listen for clients at ${formatAddress(listen)}: it is not loopback, and nobody has to prove who they are`
-      const hint = 'Listen on 127.0.0.1, demand certificates of clients, or allow it with --insecure (option insecure).'
-      throw new BalsaError('CONFIG', message, { hint })
+    const { insecure, tls } = this.#options
+    for (const { listener, server } of this.#servers) {
+      const isAuthenticated = tls?.demandCertificate === true && listener.plain !== true
+      if (!insecure && !isAuthenticated && !isLocalListener(listener)) {
+        const message = `cannot listen for clients at ${formatAddress(listener)}: it is not loopback and has no authentication`
+        const hint = 'Listen on 127.0.0.1, require client certificates, or allow it with --insecure (option insecure).'
+        throw new BalsaError('CONFIG', message, { hint })
+      }
+      await listenAt(server, listener, 'clients')
+      server.on('error', (error) => this.#options.logger.error({ error: error.message }, 'the client listener failed'))
     }
-    await listenAt(this.#server, listen, 'clients')
-    this.#server.on('error', (error) => this.#options.logger.error({ error: error.message }, 'the client port failed'))
     this.#sweeper = sweepEvery(this.clock, this.limits.sweepIntervalMs, () => this.#sweep())
   }
 
   /** `host:port` that is listened on; null before `listen` and after `close`. */
   get address(): string | null {
-    const bound = this.#server.address() as AddressInfo | null
-    return bound === null ? null : formatAddress({ host: bound.address, port: bound.port })
+    const bound = this.#servers[0]?.server.address() ?? null
+    return bound === null || typeof bound === 'string' ? bound : formatAddress({ host: bound.address, port: bound.port })
   }
 
   connections(kind: Kind): number {
@@ -156,7 +158,7 @@ export class ClientPort {
   /** Takes no connections and no requests any more, and waits until those under way are answered, or for `timeoutMs`. */
   async drain(timeoutMs: number): Promise<void> {
     this.draining = true
-    this.#server.close()
+    for (const { server } of this.#servers) server.close()
     const untilMs = this.clock.now() + timeoutMs
     this.#options.native.drain()
     const grpc = this.#options.grpc.drain(timeoutMs)
@@ -174,7 +176,7 @@ export class ClientPort {
   async #close(): Promise<void> {
     this.draining = true
     this.#sweeper?.cancel()
-    const listener = new Promise<void>((resolve) => this.#server.close(() => resolve()))
+    const listeners = this.#servers.map(({ server }) => new Promise((resolve) => server.close(resolve)))
     this.#options.native.close()
     const sockets = [...this.#clients].map(({ socket, kind }) => {
       const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
@@ -188,14 +190,14 @@ export class ClientPort {
     await Promise.all(sockets)
     // What is left has not got through its TLS handshake.
     for (const socket of this.#sockets) socket.destroy()
-    await listener
+    await Promise.all(listeners)
   }
 
   /** Counts a connection, or closes it at once. */
-  #admit(socket: Socket): void {
+  #admit(socket: Socket, { serves }: ClientListener): void {
     const remote = addressOf(socket)
     this.#logErrors(socket)
-    const refused = this.#refusal(remote)
+    const refused = this.#refusal(remote, serves === 'metrics' ? PROBE_CONNECTIONS : 0)
     if (refused !== null) {
       this.metrics.connectionsRefused.increment({ limit: refused })
       socket.destroy()
@@ -208,13 +210,14 @@ export class ClientPort {
   }
 
   /** From here on bytes may be sent. With TLS it is another socket than the one that was admitted. */
-  #accept(socket: Socket): void {
+  #accept(socket: Socket, { serves }: ClientListener): void {
     if (socket.destroyed) return
-    if (this.#options.tls) this.#logErrors(socket)
+    if ('encrypted' in socket) this.#logErrors(socket)
+    if (serves === 'metrics') restrictToProbes(socket)
     const client: Client = { socket, sinceMs: this.clock.now(), kind: 'new' }
     this.#clients.add(client)
     socket.once('close', () => this.#clients.delete(client))
-    this.#sniff(client)
+    this.#sniff(client, serves !== undefined)
   }
 
   /** What happens to a connection is no reason to end the process; the close event follows. */
@@ -223,10 +226,10 @@ export class ClientPort {
     socket.on('error', (error) => this.#options.logger.debug({ remote, error: error.message }, 'client connection failed'))
   }
 
-  #refusal(remote: string): 'total' | 'perAddress' | 'closing' | null {
+  #refusal(remote: string, extra: number): 'total' | 'perAddress' | 'closing' | null {
     if (this.draining) return 'closing'
-    if (this.#sockets.size >= this.limits.maxConnections) return 'total'
-    return (this.#byAddress.get(remote) ?? 0) >= this.limits.maxConnectionsPerAddress ? 'perAddress' : null
+    if (this.#sockets.size >= this.limits.maxConnections + extra) return 'total'
+    return (this.#byAddress.get(remote) ?? 0) >= this.limits.maxConnectionsPerAddress + extra ? 'perAddress' : null
   }
 
   #forget(socket: Socket, remote: string): void {
@@ -236,13 +239,13 @@ export class ClientPort {
     else this.#byAddress.set(remote, left)
   }
 
-  #sniff(client: Client): void {
+  #sniff(client: Client, isHttpOnly: boolean): void {
     const { socket } = client
     let head: Buffer = Buffer.alloc(0)
     const onEnd = (): void => void socket.destroy()
     const onData = (data: Buffer): void => {
       head = head.length === 0 ? data : Buffer.concat([head, data])
-      const kind = kindOf(head)
+      const kind = isHttpOnly ? 'http' : kindOf(head)
       if (kind === 'new') return
       socket.removeListener('data', onData)
       socket.removeListener('end', onEnd)

@@ -21,6 +21,8 @@ export interface HttpSource {
   /** JSON without secrets. */
   status(): object
   metricsText(): string
+  /** Host names that requests without TLS may use, against DNS rebinding. None, or `*`, allows all. */
+  readonly allowedHosts?: readonly string[] | undefined
   /** What all members say of themselves, as JSON without secrets. */
   cluster(): Promise<object>
 }
@@ -68,6 +70,21 @@ const PAGES = '/console (for browsers), /healthz, /readyz, /metrics and /status'
 const text = (code: number, body: string): Page => ({ code, type: 'text/plain; charset=utf-8', body: `${body}\n` })
 const json = (code: number, body: object): Page => ({ code, type: 'application/json; charset=utf-8', body: `${JSON.stringify(body)}\n` })
 
+const PROBE_PATH = /^\/(?:metrics|healthz?|(?:livez|readyz)(?:\/\w+)?)$/
+const probesOnly = new WeakSet<Socket>()
+
+/** This connection gets only health checks and metrics. */
+export const restrictToProbes = (socket: Socket): void => void probesOnly.add(socket)
+
+function isAllowedHost({ socket, headers }: IncomingMessage, { allowedHosts = [] }: HttpSource): boolean {
+  if (allowedHosts.length === 0 || 'encrypted' in socket || probesOnly.has(socket)) return true
+  const host = (headers.host ?? '')
+    .replace(/:\d+$/, '')
+    .replace(/^\[|\]$/g, '')
+    .toLowerCase()
+  return allowedHosts.some((allowed) => allowed === '*' || allowed.toLowerCase() === host)
+}
+
 /**
  * Health, readiness, metrics, status and the console. It never listens: connections are handed to it with `emit('connection')`. Close it
  * with `closeAllConnections()` and `close()`.
@@ -94,6 +111,9 @@ export function createHttpServer(
     oneAtATime(answers, source.scheduler ?? Scheduler.of(new NodeClock()), (request, response) => {
       const [path = '', query = ''] = (request.url ?? '').split('?', 2)
       if (request.headers.host === undefined && request.httpVersion === '1.1') response.writeHead(400, { Connection: 'close' }).end()
+      else if (probesOnly.has(request.socket) && !PROBE_PATH.test(path))
+        send(request, response, text(404, 'not found: this listener serves /metrics, /health, /livez and /readyz'))
+      else if (!isAllowedHost(request, source)) send(request, response, text(421, 'the Host header is not listed in --host-whitelist'))
       else if (front?.handle(path, query, request, response) === true) metrics.httpRequests.increment({ path: 'etcd' })
       else answer(request, response, path, query, source, metrics)
     }),
@@ -180,7 +200,7 @@ function answer(
   const page =
     path === CLUSTER && isRead(request) ? source.cluster().then((report) => json(200, report)) : pageOf(request, path, query, source)
   if (!(page instanceof Promise)) return send(request, response, page)
-  const failed = (error: unknown): Page => text(500, `the members could not be asked: ${messageOf(error)}`)
+  const failed = (error: unknown): Page => text(500, `cannot query the members: ${messageOf(error)}`)
   void page.catch(failed).then((answered) => send(request, response, answered))
 }
 

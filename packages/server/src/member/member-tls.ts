@@ -1,66 +1,72 @@
-/** The certificates of a member, as its flags name them. */
+/** The certificates, keys and secrets that a member's flags name. */
 import { stat } from 'node:fs/promises'
-import { certificateEndsSoon, certificateFault, parseAddress, TlsFiles, type TlsSource } from '@balsa/host'
-import { BalsaError, type Clock } from '@balsa/raft'
-import type { ClientTls } from '../listener/client-port.js'
-import type { ServerConfig } from '../config/config.js'
+import {
+  certificateEndsSoon,
+  certificateFault,
+  ensureSelfSigned,
+  parseAddress,
+  pskPeerSockets,
+  readTextFile,
+  TlsFiles,
+  type TlsSource,
+} from '@balsa/host'
+import { BalsaError, type Clock, messageOf } from '@balsa/raft'
+import { type JwtTokens, openJwtTokens } from '../auth/jwt-tokens.js'
 import { errorFields, type Logger } from '../base/logger.js'
+import type { ServerConfig } from '../config/config.js'
 import type { TlsSetting } from '../config/tls-flags.js'
+import type { ClientTls } from '../listener/client-port.js'
 
 export interface MemberTls {
   readonly clientTls: ClientTls | null
   readonly peerTls: TlsSource | null
-  /** Looks at the files no more. */
+  readonly peerSecret?: string
+  readonly jwtTokens?: JwtTokens
+  /** Stops watching the files. */
   close(): void
 }
 
+type Config = Pick<ServerConfig, 'clientTlsSetting' | 'peerTlsSetting' | 'advertiseClient' | 'advertisePeer'> & Partial<ServerConfig>
+
+interface Context {
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly today?: () => number
+}
+
+interface Usage {
+  readonly flag: string
+  readonly address: string
+  readonly purposes: readonly ('server' | 'client')[]
+  /** A certificate for another host or purpose stops the start. Otherwise it causes a warning. */
+  readonly mustFit: boolean
+}
+
 /**
- * Reads the files, and reads them again when they change. Throws CONFIG (fatal) for files that cannot be used, and for certificates that
- * others would not take: has expired, is for another host, is not for what it would be used for.
+ * Reads the files, and reloads certificates when they change.
+ * @throws CONFIG (fatal) for an unusable file, an expired certificate, or a peer certificate that the other members would reject.
  */
-export async function openMemberTls(
-  config: Pick<ServerConfig, 'clientTlsSetting' | 'peerTlsSetting' | 'advertiseClient' | 'advertisePeer'>,
-  { clock, logger, today = Date.now }: { readonly clock: Clock; readonly logger: Logger; readonly today?: () => number },
-): Promise<MemberTls> {
-  const open = async (setting: TlsSetting | null, flag: string, address: string): Promise<TlsFiles | null> => {
-    if (setting === null) return null
-    // A member is a client of the others, too: of their peer ports, and of the client port of the leader.
-    const purposes = setting.demandCertificate ? (['server', 'client'] as const) : (['server'] as const)
-    const faultOf = (cert: string | Uint8Array): string | null =>
-      certificateFault(cert, { host: parseAddress(address).host, purposes, nowMs: today() })
-    const files = await TlsFiles.read(setting.files, (cert) => {
-      const fault = faultOf(cert)
-      if (fault !== null) throw new BalsaError('CONFIG', `${flag} ${setting.files.cert}: ${fault}`)
-    })
-    if (await isPublic(setting.files.key))
-      logger.warn({ file: setting.files.key }, 'every user of this machine can read this key: chmod 600')
-    let known: string | null = null
-    files.watch(
-      clock,
-      (failure) => {
-        if (failure !== null) return logger.warn(errorFields(failure), 'the new certificates cannot be used, the old ones stay')
-        known = null
-        logger.info({ file: setting.files.cert }, 'new certificates are in use')
-      },
-      () => {
-        // Nothing else would say so before a connection breaks, perhaps days later, and then with all members.
-        const ended = faultOf(files.current.cert)
-        const news = ended ?? certificateEndsSoon(files.current.cert, today())
-        const meaning =
-          ended === null ? 'replace the file before' : 'connections that stand go on, new ones fail until the file is replaced'
-        if (news !== null && news !== known) logger.warn({ file: setting.files.cert }, `${news}: ${meaning}`)
-        known = news
-      },
-    )
-    return files
+export async function openMemberTls(config: Config, context: Context): Promise<MemberTls> {
+  const { clientTlsSetting, peerTlsSetting, peerSecretFile, jwt } = config
+  const secrets = {
+    ...(peerSecretFile === undefined ? {} : { peerSecret: await readSecret(peerSecretFile, context.logger) }),
+    ...(jwt === undefined ? {} : { jwtTokens: await openJwtTokens(jwt) }),
   }
-  const { clientTlsSetting, peerTlsSetting, advertiseClient, advertisePeer } = config
-  const client = await open(clientTlsSetting, '--cert-file', advertiseClient)
-  const peer = await open(peerTlsSetting, '--peer-cert-file', advertisePeer).catch((error: unknown) => {
+  // Clients may well use another name than the advertised one.
+  const clientUsage: Usage = { flag: '--cert-file', address: config.advertiseClient, purposes: ['server'], mustFit: false }
+  const peerUsage: Usage = {
+    flag: '--peer-cert-file',
+    address: config.advertisePeer,
+    purposes: peerTlsSetting?.demandCertificate === true && peerTlsSetting.files.outgoing === undefined ? ['server', 'client'] : ['server'],
+    mustFit: config.members?.length !== 1 || config.state === 'existing',
+  }
+  const client = await open(clientTlsSetting, clientUsage, context)
+  const peer = await open(peerTlsSetting, peerUsage, context).catch((error: unknown) => {
     client?.close()
     throw error
   })
   return {
+    ...secrets,
     clientTls: client === null ? null : { source: client, demandCertificate: clientTlsSetting?.demandCertificate ?? false },
     peerTls: peer,
     close: () => {
@@ -70,8 +76,55 @@ export async function openMemberTls(
   }
 }
 
-/** Where a file has such rights at all. */
-async function isPublic(file: string): Promise<boolean> {
+async function open(setting: TlsSetting | null, usage: Usage, { clock, logger, today = Date.now }: Context): Promise<TlsFiles | null> {
+  if (setting === null) return null
+  const { selfSigned, files: names } = setting
+  const file = names.cert
+  const host = usage.address === '' ? 'localhost' : parseAddress(usage.address).host
+  if (selfSigned !== undefined) await ensureSelfSigned(file, [host, ...selfSigned.hosts], selfSigned.years, today())
+  const timeFault = (cert: string | Uint8Array): string | null => certificateFault(cert, { host: null, purposes: [], nowMs: today() })
+  let { mustFit } = usage
+  const files = await TlsFiles.read(names, (cert) => {
+    const fault = certificateFault(cert, { host, purposes: usage.purposes, nowMs: today() })
+    // A reload never replaces a certificate that fits with one that does not.
+    if (fault === null) mustFit = true
+    else if (mustFit || timeFault(cert) !== null) throw new BalsaError('CONFIG', `${usage.flag} ${file}: ${fault}`)
+    else logger.warn({ file }, `${usage.flag} will be rejected at the advertised address: ${fault}`)
+  })
+  files.policy = setting.policy ?? {}
+  await warnIfPublic(names.key, logger)
+  let reported: string | null = null
+  files.watch(
+    clock,
+    (failure) => {
+      if (failure !== null) return logger.warn(errorFields(failure), 'cannot reload the TLS files; keeping the previous ones')
+      reported = null
+      logger.info({ file }, 'reloaded the TLS files')
+    },
+    () => {
+      // Otherwise the first sign would be a broken connection, perhaps days later and on all members at once.
+      const fault = timeFault(files.current.cert) ?? certificateEndsSoon(files.current.cert, today())
+      if (fault !== null && fault !== reported) logger.warn({ file }, `renew the certificate, or new connections will fail: ${fault}`)
+      reported = fault
+    },
+  )
+  return files
+}
+
+/** Surrounding white space is not part of the secret: editors differ in whether they end a file with a newline. */
+async function readSecret(file: string, logger: Logger): Promise<string> {
+  try {
+    const secret = (await readTextFile(file)).trim()
+    pskPeerSockets(secret)
+    await warnIfPublic(file, logger)
+    return secret
+  } catch (cause) {
+    const hint = 'Create one with openssl rand -hex 32, and copy it to every member.'
+    throw new BalsaError('CONFIG', `--peer-secret-file ${file}: ${messageOf(cause)}`, { cause, hint })
+  }
+}
+
+async function warnIfPublic(file: string, logger: Logger): Promise<void> {
   const { mode } = await stat(file)
-  return process.platform !== 'win32' && (mode & 0o004) !== 0
+  if (process.platform !== 'win32' && (mode & 0o004) !== 0) logger.warn({ file }, 'every user of this machine can read this key: chmod 600')
 }

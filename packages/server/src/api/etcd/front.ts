@@ -1,15 +1,16 @@
 /** What stands before a member for clients of etcd: gRPC, and JSON over HTTP/1.1. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { type Principal, saysFull } from '@balsa/kv'
-import { BalsaError } from '@balsa/raft'
+import type { Principal } from '@balsa/kv'
 import type { MemberStore } from '@balsa/service'
-import { createGrpcServer, type GrpcServer } from '../../transport/grpc/grpc-server.js'
+import { createGrpcServer, type GrpcServer, type GrpcServerOptions } from '../../transport/grpc/grpc-server.js'
 import { balsaEndpoints } from '../balsa-v1/services.js'
 import { guardedEndpoints } from '../guarded-endpoints.js'
 import { errorFields, type Logger } from '../../base/logger.js'
 import { type Endpoint, grpcMethods } from './endpoint.js'
 import { statusOfError } from './errors.js'
+import { GrpcMetrics } from '../../base/metrics/grpc-metrics.js'
+import { HealthChecks, type HealthPage } from './health-checks.js'
 import { Gateway } from './gateway.js'
 import { EtcdMember, type EtcdMemberOptions } from './member.js'
 import { etcdEndpoints } from './services.js'
@@ -25,9 +26,16 @@ export interface EtcdFrontOptions extends Omit<EtcdMemberOptions, 'principal' | 
   /** Of web pages that browsers may let in to the gateway; `*` = all. */
   readonly corsOrigins: readonly string[]
   readonly logger: Logger
+  /** False turns the JSON gateway off. */
+  readonly gateway?: boolean | undefined
+  readonly grpcLimits?: GrpcServerOptions['limits']
+  readonly serveHttp?: GrpcServerOptions['serveHttp']
 }
 
 export class EtcdFront implements HttpFront {
+  readonly grpcMetrics: GrpcMetrics
+  readonly #health: HealthChecks
+  readonly #servesGateway: boolean
   readonly #grpc: GrpcServer
   /** For this member itself, and what it says of itself. */
   readonly #member: EtcdMember
@@ -42,13 +50,19 @@ export class EtcdFront implements HttpFront {
       hasLeader: () => this.#member.hasLeader,
     })
     this.#gateway = new Gateway(endpoints, options.clock, options.corsOrigins)
+    this.#servesGateway = options.gateway ?? true
+    this.#health = new HealthChecks(this.#member, options.ready)
+    const methods = grpcMethods(endpoints)
+    this.grpcMetrics = new GrpcMetrics(methods)
     this.#grpc = createGrpcServer({
-      methods: grpcMethods(endpoints),
+      methods,
+      metrics: this.grpcMetrics,
+      serveHttp: options.serveHttp,
       clock: options.clock,
       // Whoever may have that many may also give them all up at once, and keep his watches.
-      limits: { maxConcurrentStreams: MAX_CONCURRENT_STREAMS, resetBurst: MAX_CONCURRENT_STREAMS },
+      limits: { maxConcurrentStreams: MAX_CONCURRENT_STREAMS, resetBurst: MAX_CONCURRENT_STREAMS, ...options.grpcLimits },
       onError: (error, path) => {
-        logger.error({ path, ...errorFields(error) }, 'a call failed in a way that nobody foresaw')
+        logger.error({ path, ...errorFields(error) }, 'request failed with an internal error')
         return statusOfError(error)
       },
       onConnectionEnd: ({ code, reason, remoteAddress }) => {
@@ -83,44 +97,20 @@ export class EtcdFront implements HttpFront {
   }
 
   handle(path: string, query: string, request: IncomingMessage, response: ServerResponse): boolean {
-    if (this.#gateway.handle(path, request, response)) return true
-    if (path === '/version') page(response, 200, { etcdserver: ETCD_API_VERSION, etcdcluster: ETCD_API_VERSION, storage: ETCD_API_VERSION })
-    else if (path === '/health') void this.#health(query, response)
-    else return false
-    return true
-  }
-
-  /**
-   * Healthy = this member can read what the cluster has agreed on, or could if it were no witness; with `serializable=true`, that it
-   * answers at all. Not while there is an alarm, unless `exclude` names it; of states that differ, not while most others contradict this
-   * member's.
-   */
-  async #health(query: string, response: ServerResponse): Promise<void> {
-    const asked = new URLSearchParams(query)
-    const unhealthy = (reason: string): void => page(response, 503, { health: 'false', reason })
-    const excluded = new Set(asked.getAll('exclude'))
-    if (this.#member.divergence?.suspect === 'this' && !excluded.has('CORRUPT')) return unhealthy('ALARM CORRUPT')
-    try {
-      const consistency = asked.get('serializable') === 'true' ? 'stale' : 'linearizable'
-      const { answer } = await this.#member.store.readWithAge({ type: 'stats' }, { consistency, untilMs: this.#member.untilMs() })
-      const { noSpace, alarms } = answer
-      const raised = new Set(alarms.map(({ kind }) => kind))
-      if ((noSpace || saysFull(alarms)) && !excluded.has('NOSPACE')) return unhealthy('ALARM NOSPACE')
-      if (raised.has('corrupt') && !excluded.has('CORRUPT')) return unhealthy('ALARM CORRUPT')
-      page(response, 200, { health: 'true', reason: '' })
-    } catch (error) {
-      // A witness says that it has no data only when a majority has confirmed the read.
-      const isWitness = this.#member.isWitness && error instanceof BalsaError && error.code === 'UNAVAILABLE'
-      if (isWitness) page(response, 200, { health: 'true', reason: '' })
-      else unhealthy(statusOfError(error).message)
-    }
+    if (this.#servesGateway && this.#gateway.handle(path, request, response)) return true
+    const page = path === '/version' ? Promise.resolve(VERSION_PAGE) : this.#health.page(path, query)
+    void page?.then((ready) => send(response, ready))
+    return page !== null
   }
 }
 
-function page(response: ServerResponse, status: number, body: object): void {
+const VERSION_PAGE: HealthPage = {
+  status: 200,
+  body: { etcdserver: ETCD_API_VERSION, etcdcluster: ETCD_API_VERSION, storage: ETCD_API_VERSION },
+}
+
+function send(response: ServerResponse, { status, body }: HealthPage): void {
   if (response.destroyed) return
-  const text = JSON.stringify(body)
-  response
-    .writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(text), 'Cache-Control': 'no-store' })
-    .end(text)
+  const [type, text] = typeof body === 'string' ? ['text/plain; charset=utf-8', body] : ['application/json', JSON.stringify(body)]
+  response.writeHead(status, { 'Content-Type': type, 'Content-Length': Buffer.byteLength(text), 'Cache-Control': 'no-store' }).end(text)
 }

@@ -117,7 +117,7 @@ export class Gateway {
       for (const [name, value] of Object.entries(CORS)) response.setHeader(name, value)
     }
     if (origin !== undefined && !this.#allows(origin) && !isOwnPage(origin, request)) {
-      fail(response, new GrpcError(GrpcCode.PERMISSION_DENIED, `etcdserver: pages of ${origin} are not let in (--cors)`))
+      fail(response, new GrpcError(GrpcCode.PERMISSION_DENIED, `etcdserver: origin ${origin} is not allowed (--cors)`))
     } else if (request.method === 'OPTIONS') {
       response.writeHead(200, { 'Content-Length': 0 }).end()
     } else if (endpoint === undefined) fail(response, new GrpcError(GrpcCode.NOT_FOUND, 'Not Found'))

@@ -1,5 +1,7 @@
 /** The figures that dashboards and alerts for etcd look for, under etcd's names, behind Balsa's own on `/metrics`. */
 import type { BackendDisk, KvStats, MemberStatus } from '@balsa/kv'
+import type { MemberMetrics } from '../../base/metrics/member-metrics.js'
+import { formatValue, metricHeader } from '../../base/metrics/registry.js'
 import { ETCD_API_VERSION } from './version.js'
 
 export interface EtcdFigures {
@@ -10,15 +12,25 @@ export interface EtcdFigures {
   readonly leaderChanges: number
   readonly watchers: number
   readonly disk: BackendDisk
+  /** Infinity: none. */
+  readonly quotaBytes: number
+  /** Null: unknown. */
+  readonly diskFreeBytes: number | null
+  readonly metrics: Pick<MemberMetrics, 'peers' | 'syncDuration' | 'cpu'>
 }
+
+const WAL_FSYNC = 'etcd_disk_wal_fsync_duration_seconds'
 
 type Row = readonly [name: string, type: 'gauge' | 'counter', help: string, value: number, labels?: string]
 
 /** In the text format of Prometheus. */
-export function etcdMetrics({ status, stats, pendingProposals, failedProposals, leaderChanges, watchers, disk }: EtcdFigures): string {
+export function etcdMetrics(figures: EtcdFigures): string {
+  const { status, stats, pendingProposals, failedProposals, leaderChanges, watchers, disk, quotaBytes, diskFreeBytes, metrics } = figures
   const { leaderId, memberId, commitIndex, appliedIndex, members } = status
   const { usedBytes, totalBytes = usedBytes } = disk
   const isLearner = members.some(({ id, role }) => id === memberId && role === 'learner')
+  // Without a quota the disk is the limit, and the alerts on low space should say so in time.
+  const limitBytes = Number.isFinite(quotaBytes) ? quotaBytes : totalBytes + (diskFreeBytes ?? Infinity)
   const rows: readonly Row[] = [
     ['etcd_server_has_leader', 'gauge', 'Whether a leader is known.', Number(leaderId !== null)],
     ['etcd_server_is_leader', 'gauge', 'Whether this member leads.', Number(leaderId === memberId)],
@@ -31,17 +43,21 @@ export function etcdMetrics({ status, stats, pendingProposals, failedProposals, 
     ['etcd_server_version', 'gauge', 'Version of the API.', 1, `server_version="${ETCD_API_VERSION}"`],
     ['etcd_server_id', 'gauge', 'Id of this member.', 1, `server_id="${memberId.toString(16)}"`],
     ['etcd_cluster_version', 'gauge', 'Version of the API.', 1, `cluster_version="${ETCD_API_VERSION.replace(/\.\d+$/, '')}"`],
+    ['etcd_server_quota_backend_bytes', 'gauge', 'The quota, or without one the data file plus the free disk space.', limitBytes],
+    ['process_cpu_seconds_total', 'counter', 'CPU time since the start.', metrics.cpu.get({})],
     ['etcd_mvcc_db_total_size_in_bytes', 'gauge', 'Bytes of the data file, free pages included.', totalBytes],
-    ['etcd_mvcc_db_total_size_in_use_in_bytes', 'gauge', 'Bytes that are used of it, and what is on its way there.', usedBytes],
+    ['etcd_mvcc_db_total_size_in_use_in_bytes', 'gauge', 'Bytes in use in the data file, pending writes included.', usedBytes],
     ['etcd_debugging_mvcc_keys_total', 'gauge', 'Keys.', stats.keys],
     ['etcd_debugging_mvcc_current_revision', 'gauge', 'Revision of the store.', stats.revision],
     ['etcd_debugging_mvcc_compact_revision', 'gauge', 'Newest compacted revision.', stats.compactedRevision],
     ['etcd_debugging_mvcc_watcher_total', 'gauge', 'Open watches.', watchers],
   ]
   const lines = rows.flatMap(([name, type, help, value, labels]) => [
-    `# HELP ${name} ${help}`,
-    `# TYPE ${name} ${type}`,
-    `${name}${labels === undefined ? '' : `{${labels}}`} ${value}`,
+    metricHeader(name, type, help),
+    `${name}${labels === undefined ? '' : `{${labels}}`} ${formatValue(value)}`,
   ])
+  lines.push(metricHeader(WAL_FSYNC, 'histogram', 'Duration of one fsync of the log.'))
+  metrics.syncDuration.render(lines, WAL_FSYNC)
+  metrics.peers.render(lines, new Map(members.filter(({ id }) => id !== memberId).map(({ id }) => [id, id.toString(16)])))
   return `${lines.join('\n')}\n`
 }

@@ -1,6 +1,7 @@
 /** Every metric of a member, declared in one place; docs/metrics.md is tested against it. */
 import type { Role } from '@balsa/raft'
 import { CUT_REASONS, OUTCOMES, REQUEST_TYPES } from '@balsa/service'
+import { PeerMetrics } from './peer-metrics.js'
 import { exponentialBounds, Registry } from './registry.js'
 
 export const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']
@@ -37,7 +38,14 @@ export interface MemberMetrics extends ReturnType<typeof createMemberMetrics> {}
 
 export function createMemberMetrics() {
   const registry = new Registry()
-  return { registry, ...consensusMetrics(registry), ...storageMetrics(registry), ...clientMetrics(registry), ...processMetrics(registry) }
+  return {
+    registry,
+    peers: new PeerMetrics(),
+    ...consensusMetrics(registry),
+    ...storageMetrics(registry),
+    ...clientMetrics(registry),
+    ...processMetrics(registry),
+  }
 }
 
 function consensusMetrics(r: Registry) {
@@ -103,6 +111,11 @@ function storageMetrics(r: Registry) {
     syncDuration: r.histogram(
       'balsa_disk_sync_duration_seconds',
       'Time of one sync of a file to disk (log and snapshots).',
+      LATENCY_BOUNDS,
+    ),
+    backendCommit: r.histogram(
+      'etcd_disk_backend_commit_duration_seconds',
+      'Duration of one durable commit of the data file.',
       LATENCY_BOUNDS,
     ),
     writtenBytes: r.counter('balsa_disk_written_bytes_total', 'Bytes written to files of the data directory.'),

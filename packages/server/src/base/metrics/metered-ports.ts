@@ -17,6 +17,7 @@ import { type MemberMetrics, MESSAGE_TYPES, type MessageTypeName } from './membe
 export type PortMetrics = Pick<
   MemberMetrics,
   | 'messagesSent'
+  | 'peers'
   | 'bytesSent'
   | 'messagesReceived'
   | 'bytesReceived'
@@ -47,6 +48,7 @@ export class MeteredTransport implements Transport {
         const labels = { type: typeOf(message) }
         messagesReceived.increment(labels)
         bytesReceived.increment(labels, message.length)
+        this.#metrics.peers.of(from).receivedBytes += message.length
         handlers.onMessage(from, message)
       },
     })
@@ -68,6 +70,7 @@ export class MeteredTransport implements Transport {
     const labels = { type: typeOf(message), lane }
     this.#metrics.messagesSent.increment(labels)
     this.#metrics.bytesSent.increment(labels, message.length)
+    this.#metrics.peers.of(to).sentBytes += message.length
     this.#inner.send(to, lane, message, version)
   }
 

@@ -60,7 +60,7 @@ export class Registry {
     for (const collector of this.#collectors) collector()
     const lines: string[] = []
     for (const metric of this.#metrics.values()) {
-      lines.push(`# HELP ${metric.name} ${escapeHelp(metric.help)}`, `# TYPE ${metric.name} ${metric.type}`)
+      lines.push(metricHeader(metric.name, metric.type, metric.help))
       metric.render(lines)
     }
     return `${lines.join('\n')}\n`
@@ -185,16 +185,21 @@ export class Histogram implements Metric {
     }
   }
 
-  render(lines: string[]): void {
+  /** `labels` are formatted already, without braces. */
+  render(lines: string[], name = this.name, labels = ''): void {
+    const [beforeBound, alone] = labels === '' ? ['', ''] : [`${labels},`, `{${labels}}`]
     let cumulative = 0
     this.#bounds.forEach((bound, at) => {
       cumulative += this.#counts[at] ?? 0
-      lines.push(`${this.name}_bucket{le="${formatValue(bound)}"} ${cumulative}`)
+      lines.push(`${name}_bucket{${beforeBound}le="${formatValue(bound)}"} ${cumulative}`)
     })
-    lines.push(`${this.name}_bucket{le="+Inf"} ${this.#count}`)
-    lines.push(`${this.name}_sum ${formatValue(this.#sum)}`, `${this.name}_count ${this.#count}`)
+    lines.push(`${name}_bucket{${beforeBound}le="+Inf"} ${this.#count}`)
+    lines.push(`${name}_sum${alone} ${formatValue(this.#sum)}`, `${name}_count${alone} ${this.#count}`)
   }
 }
+
+export const metricHeader = (name: string, type: MetricType, help: string): string =>
+  `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}`
 
 const labelText = (pairs: readonly (readonly [string, string])[]): string =>
   `{${pairs.map(([name, value]) => `${name}="${escapeLabel(value)}"`).join(',')}}`
@@ -202,7 +207,7 @@ const labelText = (pairs: readonly (readonly [string, string])[]): string =>
 const escapeHelp = (text: string): string => text.replace(/\\/g, '\\\\').replace(/\n/g, '\\n')
 const escapeLabel = (text: string): string => escapeHelp(text).replace(/"/g, '\\"')
 
-function formatValue(value: number): string {
+export function formatValue(value: number): string {
   if (value === Number.POSITIVE_INFINITY) return '+Inf'
   if (value === Number.NEGATIVE_INFINITY) return '-Inf'
   return String(value)

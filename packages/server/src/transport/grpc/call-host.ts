@@ -1,5 +1,6 @@
 import type { Clock } from '@balsa/raft'
 import { RequestMemory } from '@balsa/service'
+import { GrpcMetrics } from '../../base/metrics/grpc-metrics.js'
 import type { GrpcLimits } from './limits.js'
 import { GrpcCode, GrpcError } from './status.js'
 
@@ -11,6 +12,7 @@ export class CallHost {
   readonly requests: RequestMemory
   /** Whose request has not arrived, or whose handler has not settled. */
   openCalls = 0
+  metrics = new GrpcMetrics(new Map())
   /** Told of each response that has to wait for its client, with its bytes. */
   onQueued: (bytes: number) => void = () => undefined
   readonly #byAddress = new Map<string, number>()

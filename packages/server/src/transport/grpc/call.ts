@@ -3,6 +3,7 @@ import { type RequestHolder, UNCOUNTED_BYTES } from '@balsa/service'
 import { Http2Code } from '../http2/errors.js'
 import type { FlatFields } from '../http2/hpack/decoder.js'
 import type { Remote, StreamConsumer } from '../http2/stream.js'
+import type { MethodMetrics } from '../../base/metrics/grpc-metrics.js'
 import { checkedLength, MESSAGE_PREFIX_BYTES, MessageReader } from './message-reader.js'
 import { MessageQueue } from './message-queue.js'
 import { type MetadataEntry, type RequestMetadata, responseFields } from './metadata.js'
@@ -32,7 +33,10 @@ function prefixOf(length: number): Uint8Array {
 const GONE = new GrpcError(GrpcCode.CANCELLED, 'the client is gone')
 const NO_ROOM = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, 'too many unfinished requests')
 /** No refusal: its handler may have done what was asked. */
-const ENDED_FOR_ROOM = new GrpcError(GrpcCode.UNAVAILABLE, 'ended: other requests need the memory that this one has held for long')
+const ENDED_FOR_ROOM = new GrpcError(
+  GrpcCode.UNAVAILABLE,
+  'request cancelled: the server needs the memory that it has held for over five seconds',
+)
 
 const cardinality = (text: string): GrpcError => new GrpcError(GrpcCode.INTERNAL, `grpc: cardinality violation: ${text}`)
 
@@ -43,6 +47,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   readonly #info: RequestInfo
   readonly #method: Method
   readonly #startMs: number
+  readonly #metrics: MethodMetrics | undefined
   cancelled: GrpcError | null = null
   #reader: MessageReader | null = null
   /** It counts in the memory of all requests. Most never do. */
@@ -70,6 +75,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#info = info
     this.#method = method
     this.#startMs = host.nowMs()
+    this.#metrics = host.metrics.start(info.path)
     if (method.kind === 'clientStreaming' || method.kind === 'bidi') this.#requests = new MessageQueue(() => this.#taken())
   }
 
@@ -150,9 +156,14 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
 
   onData(bytes: Buffer, start: number, end: number, last: boolean): void {
     if (this.#done) return
+    this.#host.metrics.receivedBytes += end - start
     try {
       if (last && this.#takeWhole(bytes, start, end)) return
-      this.#reader ??= new MessageReader(this.#host.limits.maxMessageBytes, (message) => this.#onMessage(message))
+      this.#reader ??= new MessageReader(
+        this.#host.limits.maxMessageBytes,
+        (message) => this.#onMessage(message),
+        this.metadata.get('grpc-encoding') === 'gzip',
+      )
       this.#reader.push(bytes, start, end)
       this.#countHeld()
     } catch (error) {
@@ -167,7 +178,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   /** The common case: a request that is one frame. */
   #takeWhole(bytes: Buffer, start: number, end: number): boolean {
     const length = end - start - MESSAGE_PREFIX_BYTES
-    if (this.#reader !== null || this.#requests !== null || length < 0) return false
+    if (this.#reader !== null || this.#requests !== null || length < 0 || bytes[start] !== 0) return false
     if (checkedLength(bytes, start, this.#host.limits.maxMessageBytes) !== length) return false
     this.#request = bytes.subarray(start + MESSAGE_PREFIX_BYTES, end)
     this.#requestEnded = true
@@ -305,7 +316,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     }
     this.#sendHeaders()
     if (response instanceof Uint8Array || Array.isArray(response)) this.#sendMessage(response)
-    this.#close()
+    this.#close(GrpcCode.OK)
     if (this.#trailers.length === 0) this.#wire.end(OK, true)
     else this.#wire.end([...OK, ...this.#trailers], false)
   }
@@ -323,6 +334,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   }
 
   #sendPart(head: Uint8Array, part: Uint8Array): boolean {
+    this.#host.metrics.sentBytes += head.length + part.length
     const isTaken = this.#wire.send(head, part)
     if (!isTaken) this.#host.onQueued(part.length)
     return isTaken
@@ -337,7 +349,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   }
 
   #answer(error: GrpcError): void {
-    this.#close()
+    this.#close(error.code)
     const trailers = error.trailers.length === 0 ? this.#trailers : [...this.#trailers, ...responseFields(error.trailers)]
     if (!this.#headersSent) return this.#wire.respond(trailersOnly(error.code, error.message, trailers), false, true)
     this.#wire.end(['grpc-status', String(error.code), 'grpc-message', encodeGrpcMessage(error.message), ...trailers], false)
@@ -355,7 +367,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   /** Nobody waits for the handler any more. */
   #cancel(reason: GrpcError): void {
     this.cancelled = reason
-    this.#close()
+    this.#close(reason.code)
     this.#requests?.fail(reason)
     const listeners = this.#listeners
     this.#listeners = null
@@ -371,7 +383,8 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     }
   }
 
-  #close(): void {
+  #close(code: GrpcCode): void {
+    if (!this.#done) this.#metrics?.finish(code, this.#host.nowMs() - this.#startMs)
     this.#done = true
     if (!this.#running) this.#settled()
     this.#deadline?.cancel()

@@ -1,3 +1,4 @@
+import type { Duplex } from 'node:stream'
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '@balsa/raft'
 import { sweepEvery } from '@balsa/service'
@@ -6,19 +7,24 @@ import { Http2Code } from '../http2/errors.js'
 import type { HeaderBlock } from '../http2/header-block.js'
 import type { Http2Stream } from '../http2/stream.js'
 import { Http2Transport, type TransportEvents } from '../http2/transport.js'
+import { Http1Bridge } from '../http2/http1-bridge.js'
+import type { GrpcMetrics } from '../../base/metrics/grpc-metrics.js'
 import { remoteOf } from '../../base/remote.js'
 import { GrpcCall } from './call.js'
 import { CallHost } from './call-host.js'
 import { DEFAULT_GRPC_LIMITS, type GrpcLimits } from './limits.js'
 import type { MethodTable } from './method.js'
 import { refuse } from './refusal.js'
-import { readRequest, type RequestInfo, trailersOnly } from './request-info.js'
+import { isGrpc, readRequest, type RequestInfo, trailersOnly } from './request-info.js'
 import { GrpcCode, type GrpcError } from './status.js'
 
 export interface GrpcServerOptions {
   readonly methods: MethodTable
   readonly clock: Clock
   readonly limits?: Partial<GrpcLimits>
+  readonly metrics?: GrpcMetrics
+  /** Gets each request that is not gRPC, as an HTTP/1.1 connection. Default: such requests are refused. */
+  readonly serveHttp?: ((connection: Duplex) => void) | undefined
   /** What a handler threw that is no GrpcError: for a log, and to give it a status of its own. Default: UNKNOWN without the text. */
   readonly onError?: (error: unknown, path: string) => GrpcError | undefined
   /** A connection has ended: error code of HTTP/2 (0 regular), and the reason in words. */
@@ -45,6 +51,8 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
 const TOO_MANY_CALLS = trailersOnly(GrpcCode.RESOURCE_EXHAUSTED, 'too many calls')
 /** A stream whose answer waits is no open call any more, and takes a KiB of the heap however short that answer is. */
 const MOST_WAITING_STREAMS = 2 ** 17
+/** Open requests that are not gRPC. Each costs about as much as two HTTP/1.1 connections. */
+const MAX_HTTP_REQUESTS = 4096
 
 class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   readonly #options: GrpcServerOptions
@@ -55,6 +63,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   #dirty: Http2Transport[] = []
   #sweeper: Timer | null = null
   #draining = false
+  #httpRequests = 0
   /** Of responses that began to wait since all were counted. */
   #newlyQueuedBytes = 0
   #whenEmpty: (() => void)[] = []
@@ -65,6 +74,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     this.#clock = options.clock
     this.#host = new CallHost(options.clock, this.#limits, options.onError ?? (() => undefined))
     this.#host.onQueued = (bytes) => this.#queued(bytes)
+    if (options.metrics !== undefined) this.#host.metrics = options.metrics
   }
 
   get connections(): number {
@@ -94,11 +104,20 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
 
   onRequest(stream: Http2Stream, head: HeaderBlock, last: boolean): void {
     const info = this.#read(head)
-    if (info.method === null) return refuse(stream, info.refusal ?? TOO_MANY_CALLS, this.#clock.now())
+    if (info.method === null) return this.#onOtherRequest(stream, head, last, info)
     if (!this.#host.hasRoomFor(stream.remote.address)) return stream.respond(TOO_MANY_CALLS, true, true)
     const call = new GrpcCall(this.#host, stream, info, info.method)
     stream.consumer = call
     call.begin(last)
+  }
+
+  #onOtherRequest(stream: Http2Stream, head: HeaderBlock, last: boolean, { metadata, refusal }: RequestInfo): void {
+    const { serveHttp } = this.#options
+    if (serveHttp === undefined || isGrpc(metadata) || head.method === 'CONNECT')
+      return refuse(stream, refusal ?? TOO_MANY_CALLS, this.#clock.now())
+    if (this.#httpRequests >= MAX_HTTP_REQUESTS) return refuse(stream, [':status', '429'], this.#clock.now())
+    this.#httpRequests++
+    new Http1Bridge(stream, () => this.#httpRequests--).start(head, last, serveHttp)
   }
 
   needsFlush(transport: Http2Transport): void {

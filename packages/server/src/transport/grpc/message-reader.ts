@@ -1,3 +1,4 @@
+import { gunzipSync } from 'node:zlib'
 import { readUint32 } from '../http2/frames.js'
 import { GrpcCode, GrpcError } from './status.js'
 
@@ -13,12 +14,15 @@ export class MessageReader {
   readonly #maxMessageBytes: number
   readonly #onMessage: (message: Uint8Array) => void
   readonly #prefix = new Uint8Array(MESSAGE_PREFIX_BYTES)
+  readonly #gzip: boolean
   #prefixLength = 0
   #expected = 0
   #partial: Buffer | null = null
   #partialLength = 0
 
-  constructor(maxMessageBytes: number, onMessage: (message: Uint8Array) => void) {
+  /** `gzip`: the call has announced it, so messages may be compressed. */
+  constructor(maxMessageBytes: number, onMessage: (message: Uint8Array) => void, gzip = false) {
+    this.#gzip = gzip
     this.#maxMessageBytes = maxMessageBytes
     this.#onMessage = onMessage
   }
@@ -54,7 +58,7 @@ export class MessageReader {
       this.#prefixLength = 0
       this.#partial = null
       this.#partialLength = 0
-      this.#onMessage(message)
+      this.#onMessage(this.#prefix[0] === 0 ? message : decompress(message, this.#maxMessageBytes))
     }
   }
 
@@ -62,7 +66,7 @@ export class MessageReader {
     let at = start
     while (at < end && this.#prefixLength < MESSAGE_PREFIX_BYTES) this.#prefix[this.#prefixLength++] = bytes[at++] as number
     if (this.#prefixLength < MESSAGE_PREFIX_BYTES) return at
-    this.#expected = checkedLength(this.#prefix, 0, this.#maxMessageBytes)
+    this.#expected = checkedLength(this.#prefix, 0, this.#maxMessageBytes, this.#gzip)
     if (this.#expected === 0) {
       this.#prefixLength = 0
       this.#onMessage(new Uint8Array(0))
@@ -83,10 +87,25 @@ export class MessageReader {
 }
 
 /** Length that the prefix at `at` announces. Throws like `MessageReader.push`. */
-export function checkedLength(bytes: Uint8Array, at: number, maxMessageBytes: number): number {
-  if (bytes[at] !== 0) throw new GrpcError(GrpcCode.INTERNAL, 'grpc: compressed flag set with identity or empty encoding')
+export function checkedLength(bytes: Uint8Array, at: number, maxMessageBytes: number, gzip = false): number {
+  if (bytes[at] !== 0 && !(gzip && bytes[at] === 1))
+    throw new GrpcError(GrpcCode.INTERNAL, 'grpc: compressed flag set with identity or empty encoding')
   const length = readUint32(bytes, at + 1)
   if (length > maxMessageBytes)
     throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${length} vs. ${maxMessageBytes})`)
   return length
+}
+
+/** Stops at the limit, so a small message cannot expand into a large allocation. */
+function decompress(message: Uint8Array, maxMessageBytes: number): Uint8Array {
+  try {
+    const bytes = gunzipSync(message, { maxOutputLength: maxMessageBytes })
+    // A short result is a view that would keep zlib's whole output buffer alive.
+    return bytes.length < bytes.buffer.byteLength ? Buffer.from(bytes) : bytes
+  } catch (error) {
+    const { code, message: cause } = error as NodeJS.ErrnoException
+    if (code === 'ERR_BUFFER_TOO_LARGE')
+      throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message after decompression larger than max ${maxMessageBytes}`)
+    throw new GrpcError(GrpcCode.INTERNAL, `grpc: failed to decompress the received message: ${cause}`)
+  }
 }

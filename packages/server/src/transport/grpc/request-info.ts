@@ -52,17 +52,18 @@ export function readRequest(fields: FlatFields, verb: string, path: string, meth
   return { path, method: refusal === null ? (methods.get(path) ?? null) : null, refusal, timeoutMs, metadata }
 }
 
+export const isGrpc = (metadata: RequestMetadata): boolean => /^application\/grpc(?:$|[+;])/.test(metadata.get('content-type') ?? '')
+
 function refusalOf(metadata: RequestMetadata, verb: string, path: string, methods: MethodTable, badTimeout: boolean): FlatFields | null {
   if (verb !== 'POST') return httpError('405', `${cited(verb)}: only POST`, ['allow', 'POST'])
   const contentType = metadata.get('content-type') ?? ''
-  if (!/^application\/grpc(?:$|[+;])/.test(contentType))
-    return httpError('415', `content-type ${JSON.stringify(cited(contentType))} is not ${CONTENT_TYPE}`)
+  if (!isGrpc(metadata)) return httpError('415', `content-type ${JSON.stringify(cited(contentType))} is not ${CONTENT_TYPE}`)
   if (badTimeout) return trailersOnly(GrpcCode.INTERNAL, 'malformed grpc-timeout')
   if (!methods.has(path)) return trailersOnly(GrpcCode.UNIMPLEMENTED, whatIsUnknown(cited(path), methods))
   const encoding = metadata.get('grpc-encoding') ?? 'identity'
-  if (encoding === 'identity') return null
+  if (encoding === 'identity' || encoding === 'gzip') return null
   const message = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(cited(encoding))}`
-  return trailersOnly(GrpcCode.UNIMPLEMENTED, message, ['grpc-accept-encoding', 'identity'])
+  return trailersOnly(GrpcCode.UNIMPLEMENTED, message, ['grpc-accept-encoding', 'identity,gzip'])
 }
 
 /** A few bytes of a request may stand for a field of kilobytes that came before (HPACK): the answer must not repeat them all. */

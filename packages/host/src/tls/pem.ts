@@ -1,0 +1,53 @@
+/** PEM text as people save it. OpenSSL skips a block that it cannot parse without a word, so it only gets checked, normalized text. */
+import { X509Certificate } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { BalsaError, messageOf } from '@balsa/raft'
+import { decodeText } from '../fs/text-input.js'
+
+export type PemKind = 'CERTIFICATE' | 'PRIVATE KEY'
+
+/** Removes indentation, as left by a paste from YAML, and separates blocks that were concatenated without a newline. */
+export function normalizePem(given: string | Uint8Array): string {
+  const lines = (typeof given === 'string' ? given : decodePem(given)).split(/\r\n?|\n/).map((line) => line.trim())
+  return lines.join('\n').replace(/-----\ufeff?-----BEGIN/g, '-----\n-----BEGIN')
+}
+
+/** PEM itself is ASCII. The comments between blocks, such as the names in a CA bundle, may be in any encoding. */
+function decodePem(bytes: Uint8Array): string {
+  try {
+    return decodeText(bytes, 'PEM')
+  } catch {
+    return Buffer.from(bytes).toString('latin1')
+  }
+}
+
+/** Why normalized text is not usable as `kind`, as a phrase that follows its name. Null if it is usable. */
+export function pemFault(text: string, kind: PemKind): string | null {
+  const blocks = text.split(/(?=-----BEGIN )/).filter((block) => new RegExp(`^-----BEGIN [A-Z0-9 ]*${kind}-----`).test(block))
+  if (blocks.length === 0) return `holds no ${kind.toLowerCase()} in PEM`
+  if (/[^\n]-----BEGIN /.test(text.replace(/^#.*$/gm, ''))) return 'has text in front of a -----BEGIN line'
+  if (kind === 'PRIVATE KEY')
+    return /BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text)
+      ? 'holds an encrypted private key: remove the passphrase with openssl pkey'
+      : null
+  try {
+    for (const block of blocks) new X509Certificate(block)
+    return null
+  } catch (error) {
+    return `holds a certificate that is cut short or damaged: ${messageOf(error)}`
+  }
+}
+
+/** Throws CONFIG, naming the file. */
+export const readTlsFile = (file: string): Promise<Buffer> =>
+  readFile(file).catch((cause: unknown) => {
+    throw new BalsaError('CONFIG', `${file} cannot be read: ${messageOf(cause)}`, { cause })
+  })
+
+/** Throws CONFIG, naming the file and the cause. */
+export async function readPemFile(file: string, kind: PemKind): Promise<string> {
+  const text = normalizePem(await readTlsFile(file))
+  const fault = pemFault(text, kind)
+  if (fault !== null) throw new BalsaError('CONFIG', `${file} ${fault}`)
+  return text
+}

@@ -1,0 +1,81 @@
+/** etcd's health pages: `/health`, and the named checks of `/livez` and `/readyz`. */
+import { type KvStats, saysFull } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
+import { statusOfError } from './errors.js'
+import type { EtcdMember } from './member.js'
+
+export interface HealthPage {
+  readonly status: number
+  readonly body: string | object
+}
+
+/** Resolves with the reason for a failure, or null. */
+type Check = () => Promise<string | null>
+
+export class HealthChecks {
+  readonly #member: EtcdMember
+  readonly #groups: Readonly<Record<string, ReadonlyMap<string, Check>>>
+
+  constructor(member: EtcdMember, isReady: () => boolean) {
+    this.#member = member
+    const serializable = ['serializable_read', () => this.#read('stale', () => null)] as const
+    this.#groups = {
+      livez: new Map([serializable]),
+      readyz: new Map<string, Check>([
+        ['data_corruption', () => this.#alarm('stale', ['NOSPACE'])],
+        serializable,
+        ['linearizable_read', async () => (isReady() ? this.#read('linearizable', () => null) : 'no leader, or not caught up')],
+        ['non_learner', async () => (this.#isLearner ? 'not supported for learner' : null)],
+      ]),
+    }
+  }
+
+  /** Null for other paths, and for a plain `/livez` or `/readyz`, which keep Balsa's own format. */
+  page(path: string, query: string): Promise<HealthPage> | null {
+    const asked = new URLSearchParams(query)
+    const excluded = asked.getAll('exclude')
+    if (path === '/health') return this.#health(asked.get('serializable') === 'true', excluded)
+    const [, group = '', name] = /^\/(livez|readyz)(?:\/(\w+))?$/.exec(path) ?? []
+    const checks = this.#groups[group]
+    if (checks === undefined || !(name === undefined ? asked.has('verbose') || excluded.length > 0 : checks.has(name))) return null
+    // A learner serves every request here, so non_learner counts only when it is asked for by name.
+    const chosen = [...checks].filter(([each]) => (name === undefined ? each !== 'non_learner' && !excluded.includes(each) : each === name))
+    return run(chosen, asked.has('verbose'))
+  }
+
+  get #isLearner(): boolean {
+    const { members, memberId } = this.#member.store.status()
+    return members.some(({ id, role }) => id === memberId && role === 'learner')
+  }
+
+  async #health(serializable: boolean, excluded: readonly string[]): Promise<HealthPage> {
+    const reason = await this.#alarm(serializable ? 'stale' : 'linearizable', excluded)
+    return { status: reason === null ? 200 : 503, body: { health: String(reason === null), reason: reason ?? '' } }
+  }
+
+  async #alarm(consistency: 'stale' | 'linearizable', excluded: readonly string[]): Promise<string | null> {
+    const corrupt = excluded.includes('CORRUPT') ? null : 'ALARM CORRUPT'
+    if (corrupt !== null && this.#member.divergence?.suspect === 'this') return corrupt
+    return this.#read(consistency, ({ noSpace, alarms }) => {
+      if ((noSpace || saysFull(alarms)) && !excluded.includes('NOSPACE')) return 'ALARM NOSPACE'
+      return alarms.some(({ kind }) => kind === 'corrupt') ? corrupt : null
+    })
+  }
+
+  async #read(consistency: 'stale' | 'linearizable', judge: (stats: KvStats) => string | null): Promise<string | null> {
+    try {
+      return judge((await this.#member.store.readWithAge({ type: 'stats' }, { consistency, untilMs: this.#member.untilMs() })).answer)
+    } catch (error) {
+      // A witness reports that it has no data only after a quorum has confirmed the read.
+      return this.#member.isWitness && error instanceof BalsaError && error.code === 'UNAVAILABLE' ? null : statusOfError(error).message
+    }
+  }
+}
+
+async function run(checks: readonly (readonly [string, Check])[], verbose: boolean): Promise<HealthPage> {
+  const results = await Promise.all(checks.map(async ([name, check]) => ({ name, failure: await check() })))
+  const lines = results.map(({ name, failure }) => (failure === null ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`)).join('')
+  return results.every(({ failure }) => failure === null)
+    ? { status: 200, body: `${verbose ? lines : ''}ok\n` }
+    : { status: 503, body: lines }
+}

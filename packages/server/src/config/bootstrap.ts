@@ -1,0 +1,184 @@
+/** The flags that say which cluster a member forms or joins, and under which peer address. */
+import { isIP } from 'node:net'
+import { formatAddress, isLocalListener, parseAddress } from '@balsa/host'
+import type { Member, MemberId } from '@balsa/raft'
+import { clusterIdOf, type FoundingMember, memberIdOf } from '../base/ids.js'
+import { configError, quoted, type Settings } from './settings.js'
+import { formatUrl, isSameAddress, isWildcard, parseUrl, readUrls, type Url } from './urls.js'
+
+interface ClusterIdentity {
+  readonly clusterId: number
+  readonly memberId: MemberId
+  /** The initial members, this one included, sorted by name. */
+  readonly members: readonly Member[]
+}
+
+export interface Bootstrap extends ClusterIdentity {
+  /** The `host:port` at which the other members reach this one. */
+  readonly advertisePeer: string
+  /** All advertised peer URLs. */
+  readonly advertisePeerUrls?: readonly string[]
+  /** Every address that --initial-cluster gives for each member. */
+  readonly peerAddresses?: ReadonlyMap<MemberId, readonly string[]>
+  /** What to do with an empty data directory: bootstrap a cluster, or join a running one. */
+  readonly state: 'new' | 'existing'
+  /** Client addresses of the cluster to join. */
+  readonly join: readonly string[]
+}
+
+interface Context {
+  readonly name: string
+  readonly isRestart: boolean
+  readonly hasPeerTls: boolean
+  readonly hasClientTls: boolean
+}
+
+const MAX_NAME_LENGTH = 64
+const MAX_INITIAL_MEMBERS = 15
+
+/** The identity of an unnamed cluster of one. `openStore` uses the same, so that both can open the same directory. */
+export const DEFAULT_IDENTITY = { name: 'default', token: 'balsa-cluster', peerAddress: '127.0.0.1:2380' } as const
+
+/** Members and identity of a cluster of one. */
+export function soleMember(): ClusterIdentity {
+  const { name, token, peerAddress: address } = DEFAULT_IDENTITY
+  return identityOf(token, name, [{ name, address }])
+}
+
+/** Client addresses are not part of the initial configuration: members exchange them when they connect. */
+const identityOf = (token: string, own: string, initial: readonly FoundingMember[]): ClusterIdentity => ({
+  clusterId: clusterIdOf(token, initial),
+  memberId: memberIdOf(token, own),
+  members: initial.map(({ name, address }) => ({ id: memberIdOf(token, name), name, address, clientAddress: '' })),
+})
+
+/** What a member name must be, if this one is invalid; otherwise null. */
+export const memberNameFault = (name: string): string | null =>
+  name.length <= MAX_NAME_LENGTH && /^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(name)
+    ? null
+    : `1 to ${MAX_NAME_LENGTH} letters, digits, dots, dashes or underscores, not ${quoted(name)}`
+
+export function memberName(name: string, source: string): string {
+  const fault = memberNameFault(name)
+  if (fault !== null) throw configError(`${source} must be ${fault}`)
+  return name
+}
+
+/** Throws CONFIG. */
+export function readBootstrap(settings: Settings, context: Context): Bootstrap {
+  const { name } = context
+  const token = settings.text('initial-cluster-token') ?? ''
+  if (!/^[\x21-\x7e]{1,128}$/.test(token)) throw configError('--initial-cluster-token must be 1 to 128 printable characters without spaces')
+  const { state, join } = readState(settings, context)
+  const listed = readInitialCluster(settings, state === 'existing')
+  const advertised = readAdvertised(settings, listed.get(name), context)
+  const advertisePeer = ownAddress(settings, listed, advertised, context)
+  const cluster = listed.has(name) ? listed : new Map([[name, advertised]])
+  checkCluster(settings, cluster, state, context)
+  const initial = [...cluster].map(([member, urls]) => ({ name: member, address: mainAddress(urls) }))
+  const tlsByDefault = readUrls(settings, 'listen-peer-urls')[0]?.tls === true
+  return {
+    ...identityOf(
+      token,
+      name,
+      initial.sort((a, b) => (a.name < b.name ? -1 : 1)),
+    ),
+    advertisePeer,
+    advertisePeerUrls: advertised.map((url) => formatUrl(url, tlsByDefault)),
+    peerAddresses: new Map([...cluster].map(([member, urls]) => [memberIdOf(token, member), addressesOf(urls)])),
+    state,
+    join,
+  }
+}
+
+/** Sorted, since the cluster id must not depend on the order of the flags. Loopback counts only if there is nothing else. */
+function addressesOf(urls: readonly Url[]): readonly string[] {
+  const usable = urls.filter(({ at }) => at.port !== 0)
+  const remote = usable.filter(({ at }) => !isLocalListener(at))
+  return [...new Set((remote.length > 0 ? remote : usable).map(({ at }) => formatAddress(at)))].sort()
+}
+
+/** The address that goes into the Raft configuration. A sole member on port 0 has none, and takes the default as etcd does. */
+const mainAddress = (urls: readonly Url[]): string => addressesOf(urls)[0] ?? DEFAULT_IDENTITY.peerAddress
+
+function readState(settings: Settings, { hasClientTls }: Context): Pick<Bootstrap, 'state' | 'join'> {
+  const state = settings.choice('initial-cluster-state', ['new', 'existing'])
+  if (!settings.has('join')) return { state, join: [] }
+  if (state === 'new' && settings.has('initial-cluster-state'))
+    throw configError('--join names a running cluster, but --initial-cluster-state is new', 'Remove one of them.')
+  const urls = settings.list('join').map((text) => parseUrl('--join', text))
+  if (urls.length === 0 || urls.some(({ at, tls }) => at.path !== undefined || tls === !hasClientTls))
+    throw settings.invalid('join', `${hasClientTls ? 'https' : 'http'} URLs, like --listen-client-urls`)
+  return { state: 'existing', join: [...new Set(urls.map(({ at }) => formatAddress(at)))] }
+}
+
+type Cluster = ReadonlyMap<string, readonly Url[]>
+
+function readInitialCluster(settings: Settings, joins: boolean): Cluster {
+  const cluster = new Map<string, readonly Url[]>()
+  const parts = settings.list('initial-cluster')
+  // An unset shell variable must not turn a member into a cluster of its own.
+  if (parts.length === 0 && settings.has('initial-cluster')) throw configError('--initial-cluster: "" is not name=url')
+  for (const part of parts) {
+    const equals = part.indexOf('=')
+    if (equals < 0) throw configError(`--initial-cluster: ${quoted(part)} is not name=url`)
+    // `etcdctl member add` also prints the members that have not started yet, without a name.
+    if (equals === 0 && joins) continue
+    const name = memberName(part.slice(0, equals).trim(), '--initial-cluster: a name')
+    cluster.set(name, [...(cluster.get(name) ?? []), parseUrl(`--initial-cluster: ${name}`, part.slice(equals + 1).trim(), true)])
+  }
+  return cluster
+}
+
+function readAdvertised(settings: Settings, listed: readonly Url[] | undefined, { isRestart }: Context): readonly Url[] {
+  const given = readUrls(settings, 'initial-advertise-peer-urls')
+  if (given.length > 0) return given
+  const listened = readUrls(settings, 'listen-peer-urls')
+  if (!listened.some(({ at }) => isWildcard(at.host))) return listened
+  if (listed !== undefined) return listed
+  const message = '--listen-peer-urls listens on all addresses: set --initial-advertise-peer-urls to the URL that other members use'
+  if (settings.has('join') && !isRestart) throw configError(message)
+  settings.warnings.push(message)
+  return []
+}
+
+function ownAddress(settings: Settings, listed: Cluster, advertised: readonly Url[], { name, isRestart }: Context): string {
+  const own = listed.get(name) ?? []
+  const address = mainAddress(advertised)
+  const wanted = parseAddress(mainAddress(own))
+  const candidates = advertised.map(({ at: { host, port } }) => (port === 0 ? parseAddress(DEFAULT_IDENTITY.peerAddress) : { host, port }))
+  if (listed.size === 0) return address
+  if (own.length > 0 && candidates.some((at) => isSameAddress(at, wanted))) return mainAddress(own)
+  // One of the two is a name, so they may be the same host. The daemon resolves both before it bootstraps.
+  const mayBeAlias =
+    own.length > 0 && candidates.some(({ host, port }) => port === wanted.port && (isIP(host) === 0 || isIP(wanted.host) === 0))
+  if (mayBeAlias) return address
+  const fault =
+    own.length === 0
+      ? `--initial-cluster (${[...listed.keys()].join(', ')}) does not list this member, --name ${name}`
+      : `--initial-cluster says ${name}=${mainAddress(own)}, but this member's peer address is ${address}`
+  if (!isRestart) throw configError(fault, 'Make --name, --initial-advertise-peer-urls and --initial-cluster agree.')
+  settings.warnings.push(`${fault}; the membership in the data directory is used`)
+  return address
+}
+
+function checkCluster(settings: Settings, cluster: Cluster, state: Bootstrap['state'], { hasPeerTls }: Context): void {
+  if (cluster.size > MAX_INITIAL_MEMBERS)
+    throw configError(`--initial-cluster lists ${cluster.size} members, the limit is ${MAX_INITIAL_MEMBERS}`)
+  if (cluster.size === 1 && state === 'new') return
+  if (readUrls(settings, 'listen-peer-urls').every(({ at }) => at.port === 0))
+    throw configError('--listen-peer-urls needs a fixed port: port 0 and socket paths work only in a cluster of one')
+  const seen: FoundingMember[] = []
+  for (const [name, urls] of cluster) {
+    if (urls.every(({ at }) => at.port === 0)) throw configError(`--initial-cluster gives ${name} no URL with a host and a fixed port`)
+    if (!hasPeerTls && urls.every(({ tls }) => tls === true))
+      throw configError(`--initial-cluster gives ${name} an https URL, which needs --peer-cert-file and --peer-key-file on this member`)
+    for (const address of addressesOf(urls)) {
+      const other = seen.find((earlier) => earlier.name !== name && isSameAddress(parseAddress(earlier.address), parseAddress(address)))
+      if (other !== undefined) throw configError(`--initial-cluster gives ${other.name} and ${name} the same address ${address}`)
+      seen.push({ name, address })
+    }
+  }
+  if (cluster.size % 2 === 0)
+    settings.warnings.push(`${cluster.size} members tolerate no more failures than ${cluster.size - 1}: an odd number is better`)
+}

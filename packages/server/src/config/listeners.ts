@@ -1,0 +1,102 @@
+/** The listen flags: which sockets a member opens, and whether each is safe to open. */
+import { formatAddress, isLocalListener, type Listener } from '@balsa/host'
+import type { FlagName } from './flags.js'
+import { configError, type Settings } from './settings.js'
+import { readTlsSetting, type TlsSetting } from './tls-flags.js'
+import { formatUrl, isWildcard, overlaps, readUrls, type Url } from './urls.js'
+
+export interface ClientListener extends Listener {
+  /** `http`: no gRPC or native protocol. `metrics`: health checks and metrics only. Default: everything. */
+  readonly serves?: 'http' | 'metrics'
+}
+
+interface Listeners {
+  readonly listenPeer: Listener
+  readonly listenClient: ClientListener
+  readonly morePeerListeners: readonly Listener[]
+  readonly moreClientListeners: readonly ClientListener[]
+  readonly clientTlsSetting: TlsSetting | null
+  readonly peerTlsSetting: TlsSetting | null
+}
+
+interface ListenUrl extends Url {
+  readonly flag: FlagName
+}
+
+/** Throws CONFIG. */
+export function readListeners(settings: Settings, dataDir: string): Listeners {
+  const read = (flag: FlagName): readonly ListenUrl[] => withoutCovered(readUrls(settings, flag)).map((url) => ({ ...url, flag }))
+  const peers = read('listen-peer-urls')
+  const clients = (['listen-client-urls', 'listen-client-http-urls', 'listen-metrics-urls'] as const).flatMap(read)
+  const clientTlsSetting = readTlsSetting(settings, 'client', clients, dataDir)
+  const peerTlsSetting = readTlsSetting(settings, 'peer', peers, dataDir)
+  const [listenPeer, ...morePeerListeners] = peers.map((url) => listenerOf(settings, url, peerTlsSetting))
+  const [listenClient, ...moreClientListeners] = clients.map((url) => listenerOf(settings, url, clientTlsSetting))
+  if (listenPeer === undefined) throw settings.invalid('listen-peer-urls', 'at least one URL')
+  if (listenClient === undefined || listenClient.serves !== undefined) throw settings.invalid('listen-client-urls', 'at least one URL')
+  requireDistinct([...peers, ...clients])
+  return { listenPeer, listenClient, morePeerListeners, moreClientListeners, clientTlsSetting, peerTlsSetting }
+}
+
+/** Drops URLs that another one serves already, such as localhost beside 127.0.0.1, or either beside 0.0.0.0. */
+function withoutCovered(urls: readonly Url[]): readonly Url[] {
+  const widestFirst = urls.toSorted((a, b) => Number(isWildcard(b.at.host)) - Number(isWildcard(a.at.host)))
+  return urls.filter((url) => (widestFirst.find((other) => other.tls === url.tls && overlaps(other.at, url.at)) ?? url) === url)
+}
+
+function listenerOf(settings: Settings, url: ListenUrl, tls: TlsSetting | null): ClientListener {
+  const { at, flag } = url
+  const isPeer = flag === 'listen-peer-urls'
+  const isAuthenticated = (url.tls === true && tls?.demandCertificate === true) || (isPeer && settings.path('peer-secret-file') !== null)
+  if (!isAuthenticated && !isLocalListener(at) && !settings.boolean('insecure')) {
+    const risk = flag === 'listen-metrics-urls' ? 'read the metrics' : 'read and write all data'
+    const remedy = isPeer ? '--peer-secret-file or https with --peer-trusted-ca-file' : 'https with --client-cert-auth'
+    throw configError(
+      `--${flag} ${formatUrl(url)} is not a loopback address and has no authentication: anyone who reaches it could ${risk}`,
+      `Listen on 127.0.0.1, use ${remedy}, or pass --insecure if the network is private.`,
+    )
+  }
+  return {
+    ...at,
+    ...(isWildcard(at.host) ? { dualStack: true } : {}),
+    ...(tls !== null && url.tls !== true ? { plain: true } : {}),
+    ...(flag === 'listen-client-http-urls' ? { serves: 'http' } : {}),
+    ...(flag === 'listen-metrics-urls' ? { serves: 'metrics' } : {}),
+  }
+}
+
+function requireDistinct(urls: readonly ListenUrl[]): void {
+  for (const [index, { at, flag }] of urls.entries()) {
+    const other = urls.slice(0, index).find((earlier) => overlaps(earlier.at, at))
+    if (other === undefined) continue
+    const which = other.flag === flag ? `two URLs of --${flag}` : `--${other.flag} and --${flag}`
+    throw configError(`${which} are both ${at.path ?? formatAddress(other.at)}: they need different ports`)
+  }
+}
+
+/** `advertiseClient` is the address that other members name in redirects. It is empty if there are only Unix sockets. */
+export function readAdvertisedClient(settings: Settings): {
+  readonly advertiseClient: string
+  readonly advertiseClientUrls: readonly string[]
+} {
+  const listened = readUrls(settings, 'listen-client-urls')
+  const given = readUrls(settings, 'advertise-client-urls')
+  const vague = listened.find(({ at }) => at.path === undefined && (isWildcard(at.host) || at.port === 0))
+  if (given.length === 0 && vague !== undefined) {
+    const cause = vague.at.port === 0 ? 'uses port 0' : 'listens on all addresses'
+    throw configError(`--listen-client-urls ${formatUrl(vague)} ${cause}: set --advertise-client-urls to the URL that clients use`)
+  }
+  const rank = ({ at }: Url): number => Number(isLocalListener(at)) + Number(at.path !== undefined)
+  const urls = (given.length > 0 ? given : listened).toSorted((a, b) => rank(a) - rank(b))
+  for (const url of urls) {
+    const start = `--advertise-client-urls ${formatUrl(url)}`
+    if (isWildcard(url.at.host)) settings.warnings.push(`${start} names no host: clients that read the member list cannot use it`)
+    if (url.tls !== null && !listened.some(({ tls }) => (tls ?? false) === url.tls))
+      settings.warnings.push(`${start} has a different scheme than --listen-client-urls: this works only behind a proxy`)
+  }
+  const main = urls.find(({ at }) => at.path === undefined && at.port !== 0)
+  return {
+    advertiseClient: main === undefined ? '' : formatAddress(main.at),
+    advertiseClientUrls: urls.map((url) => formatUrl(url, listened[0]?.tls === true)),
+  }
+}

@@ -1,0 +1,109 @@
+/** Collects the settings from the command line, the environment and the config file. */
+import { nearest } from '@balsa/raft'
+import { readConfigFile } from './config-file.js'
+import { environmentName, FLAG_NAMES, FLAGS, isFlagName } from './flags.js'
+import { foreignFlag, NEW_NAMES } from './foreign-flags.js'
+import { configError, quoted, type Setting, Settings } from './settings.js'
+
+export type Environment = Readonly<Record<string, string | undefined>>
+
+/** One environment file often serves both programs. */
+const VARIABLES_OF_BALSACTL = ['BALSA_ENDPOINTS', 'BALSA_USER', 'BALSA_PASSWORD']
+
+/**
+ * Precedence: command line, BALSA_ variables, ETCD_ variables. A config file replaces etcd's flags and variables, as it does in etcd,
+ * so that a deployment which has both gets the same data directory and listeners. Throws CONFIG.
+ */
+export function readSettings(args: readonly string[], environment: Environment): Settings {
+  const warnings: string[] = []
+  const given = [
+    ...fromEnvironment(environment, 'ETCD_', warnings),
+    ...fromEnvironment(environment, 'BALSA_', warnings),
+    ...fromArguments(args, warnings),
+  ]
+  const settings = new Settings(given, warnings)
+  for (const setting of settings.all) requireCleanText(setting)
+  const file = settings.path('config-file')
+  if (file === null) return settings
+  const applies = ({ name, source }: Setting): boolean =>
+    name === 'config-file' || source.startsWith('BALSA_') || (isFlagName(name) && FLAGS[name].balsaOnly === true)
+  for (const setting of given)
+    if (!applies(setting)) warnings.push(`${setting.source} is ignored because --config-file is set: move it into ${file}`)
+  return new Settings([...readConfigFile(file, warnings), ...given.filter(applies)], warnings)
+}
+
+/** Refused rather than trimmed: an earlier start may have put data into a directory whose name ends in a carriage return. */
+function requireCleanText({ name, text, source }: Setting): void {
+  // Lists are trimmed item by item, so they may span lines.
+  if (!isFlagName(name) || FLAGS[name].value.endsWith('...') || !/[\r\n]/.test(text)) return
+  throw configError(
+    `${source} contains a ${text.includes('\r') ? 'carriage return' : 'line break'}: ${quoted(text)}`,
+    'Remove it. If the value comes from a file with CRLF line endings, convert the file to LF.',
+  )
+}
+
+function fromEnvironment(environment: Environment, prefix: 'ETCD_' | 'BALSA_', warnings: string[]): readonly Setting[] {
+  const settings: Setting[] = []
+  for (const [variable, text] of Object.entries(environment)) {
+    // A byte order mark in an environment file becomes part of the first name.
+    const source = variable.replace(/^\ufeff/, '')
+    // etcd skips empty variables, and its sample files list them all.
+    if (text === undefined || !source.startsWith(prefix) || (text === '' && prefix === 'ETCD_')) continue
+    const written = source.slice(prefix.length).toLowerCase().replaceAll('_', '-')
+    const name = NEW_NAMES.get(written) ?? written
+    if (name !== written) settings.unshift({ name, text, source })
+    else if (isFlagName(name) || (prefix === 'ETCD_' && foreignFlag(name) !== null)) settings.push({ name, text, source })
+    // Kubernetes adds NAME_PORT and NAME_SERVICE variables for every Service.
+    else if (!VARIABLES_OF_BALSACTL.includes(source) && !/_(?:PORT|SERVICE)(?:_|$)/.test(source)) {
+      const meant = nearest(
+        source,
+        FLAG_NAMES.map((flag) => environmentName(flag).replace('BALSA_', prefix)),
+      )
+      // Container images have ETCD_ variables of their own.
+      if (meant !== null || prefix === 'BALSA_')
+        warnings.push(`environment variable ${source} is not known${meant === null ? '' : `: did you mean ${meant}?`}`)
+    }
+  }
+  return settings
+}
+
+function fromArguments(args: readonly string[], warnings: string[]): readonly Setting[] {
+  const settings: Setting[] = []
+  for (let at = 0; at < args.length; at++) {
+    const [, written, value] = /^--?(\w[\w-]*)(?:=([\s\S]*))?$/.exec(args[at] ?? '') ?? []
+    if (written === undefined)
+      throw configError(`unexpected argument ${quoted(args[at] ?? '')}`, 'balsad takes flags only; see balsad --help')
+    const name = NEW_NAMES.get(written) ?? written
+    if (!isFlagName(name) && foreignFlag(name) === null) {
+      const meant = name === 'config' ? 'config-file' : nearest(name, FLAG_NAMES)
+      throw configError(
+        `unknown flag --${name.slice(0, 100)}${meant === null ? '' : `: did you mean --${meant}?`}`,
+        'balsad --help lists all flags',
+      )
+    }
+    const text = value ?? (takesNext(name, args[at + 1]) ? (args[++at] ?? '') : 'true')
+    if (settings.some((earlier) => earlier.name === name)) warnings.push(`--${name} is given more than once: the last value is used`)
+    settings.push({ name, text, source: `--${name}` })
+  }
+  return settings
+}
+
+/** Whether the next argument is the flag's value. */
+function takesNext(name: string, next: string | undefined): boolean {
+  if (!isFlagName(name)) return next !== undefined && !/^--?[a-z]/.test(next)
+  if (FLAGS[name].kind === 'boolean') return /^(?:true|false)$/i.test(next ?? '')
+  if (next === undefined || /^--[a-z]/.test(next)) throw configError(`--${name} needs a value: <${FLAGS[name].value}>`)
+  return true
+}
+
+/** Warns about every etcd flag that has no effect, and throws CONFIG for one that is unsafe to ignore. Values may be secret. */
+export function checkForeignFlags(settings: Settings, isRestart: boolean): void {
+  for (const { name, text, source } of settings.all) {
+    const foreign = foreignFlag(name)
+    if (foreign === null) continue
+    if (foreign.refused === undefined) settings.warnings.push(`${source} is ignored: ${foreign.reason}`)
+    else if (/^(?:false|f|0|off|)$/i.test(text.trim())) continue
+    else if (foreign.refused === 'atBootstrap' && isRestart) settings.warnings.push(`${source} is ignored: the cluster already exists`)
+    else throw configError(`${source} is not supported: ${foreign.reason}`)
+  }
+}
