@@ -132,6 +132,10 @@ export class Running {
         reject(new Error(`waited ${timeoutMs} ms for ${part}; there is:\n${this.out}\n${this.err}`))
       }, timeoutMs)
       this.#looks.add(look)
+      void this.ended.then((code) => {
+        clearTimeout(timer)
+        reject(new Error(`exited with ${code} before printing ${part}:\n${this.out}\n${this.err}`))
+      })
     })
   }
 

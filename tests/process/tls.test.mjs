@@ -29,7 +29,7 @@ test('members behind TLS serve on when their leader dies, and take new certifica
     await use('client')
     const up = cluster.members.filter((member) => member !== leader)
     for (const { name, logFile } of up) {
-      const renewed = async () => (await readFile(logFile, 'utf8')).split('new certificates are in use').length > 2
+      const renewed = async () => (await readFile(logFile, 'utf8')).split('reloaded the TLS files').length > 2
       await until(renewed, { what: `${name} to take the certificates for both ports` })
     }
     await cluster.start(leader)

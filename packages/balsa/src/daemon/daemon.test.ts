@@ -32,6 +32,7 @@ describe('balsad --help', () => {
   it('names every flag, shows examples and the exit codes', () => {
     const help = daemonHelp()
     for (const name of FLAG_NAMES) expect(help).toContain(`--${name}`)
+    expect(help.split('\n').filter((line) => line.length > 80)).toEqual([])
     expect(help).toMatch(/\nExamples:\n/)
     expect(help).toMatch(/Exit codes: 0 .*, 1 .*, 2 /)
   })

@@ -138,6 +138,18 @@ describe('where a member starts', () => {
     expect(asked).toEqual(['a:2379', '[::1]:3379'])
   })
 
+  it('bootstraps if its name and its advertised address resolve to the same host, waiting for the DNS record', async () => {
+    const config = parseConfig(['--initial-cluster=default=http://pod:2380'], {})
+    const start = (addresses: string[]) => {
+      let lookups = 0
+      const resolve = async (host: string) => (host !== 'pod' ? [host] : lookups++ < 2 ? Promise.reject(new Error('ENOTFOUND')) : addresses)
+      const logger = { info: () => undefined, warn: () => undefined }
+      return startingPoint(config, { fileSystem: new MemoryFileSystem(), logger, resolve, pause: () => Promise.resolve() })
+    }
+    expect(await start(['::1', '127.0.0.1'])).toMatchObject({ clusterId: config.clusterId })
+    await expect(start(['127.0.0.2'])).rejects.toThrow('they resolve to 127.0.0.2 and 127.0.0.1')
+  })
+
   it('says how to be listed, and where to ask', async () => {
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     await expect(begin(joining, [{ clusterId: 'ab', members: [row('1', 'n1', 'a:2380', 'voter')] }])).rejects.toMatchObject({

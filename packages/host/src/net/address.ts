@@ -53,6 +53,12 @@ export const isLocalHost = (host: string): boolean => host.toLowerCase() === 'lo
 
 export const isLocalListener = ({ host, path }: ListenAddress): boolean => path !== undefined || isLocalHost(host)
 
+/** A member's addresses in an order that does not depend on how they were listed. Loopback counts only if there is nothing else. */
+export function preferredAddresses(all: readonly ListenAddress[]): readonly string[] {
+  const remote = all.filter((at) => !isLocalListener(at))
+  return [...new Set((remote.length > 0 ? remote : all).map(formatAddress))].sort()
+}
+
 function parseHost(text: string, host: string): string {
   if (host.startsWith('[')) {
     const inner = host.endsWith(']') ? host.slice(1, -1) : ''

@@ -6,6 +6,7 @@ export interface Remote {
   readonly address: string
   /** Common name of the certificate that it has proved to have; empty: none. */
   readonly certificateName: string
+  readonly isEncrypted?: boolean
 }
 
 const IPV6_GROUPS = 8

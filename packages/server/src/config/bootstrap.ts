@@ -1,6 +1,6 @@
 /** The flags that say which cluster a member forms or joins, and under which peer address. */
 import { isIP } from 'node:net'
-import { formatAddress, isLocalListener, parseAddress } from '@balsa/host'
+import { formatAddress, parseAddress, preferredAddresses } from '@balsa/host'
 import type { Member, MemberId } from '@balsa/raft'
 import { clusterIdOf, type FoundingMember, memberIdOf } from '../base/ids.js'
 import { configError, quoted, type Settings } from './settings.js'
@@ -91,12 +91,8 @@ export function readBootstrap(settings: Settings, context: Context): Bootstrap {
   }
 }
 
-/** Sorted, since the cluster id must not depend on the order of the flags. Loopback counts only if there is nothing else. */
-function addressesOf(urls: readonly Url[]): readonly string[] {
-  const usable = urls.filter(({ at }) => at.port !== 0)
-  const remote = usable.filter(({ at }) => !isLocalListener(at))
-  return [...new Set((remote.length > 0 ? remote : usable).map(({ at }) => formatAddress(at)))].sort()
-}
+const addressesOf = (urls: readonly Url[]): readonly string[] =>
+  preferredAddresses(urls.map(({ at }) => at).filter(({ port }) => port !== 0))
 
 /** The address that goes into the Raft configuration. A sole member on port 0 has none, and takes the default as etcd does. */
 const mainAddress = (urls: readonly Url[]): string => addressesOf(urls)[0] ?? DEFAULT_IDENTITY.peerAddress

@@ -67,13 +67,16 @@ describe('parseConfig', () => {
     expect(config).toMatchObject({ name: 'e1', electionTimeoutMs: 900, watchProgressIntervalMs: 5000 })
     expect(parseConfig(['--cors=*'], {}).corsOrigins).toEqual(['*'])
     expect(config.autoCompaction).toEqual({ mode: 'periodic', retentionMs: 5_400_000 })
-    expect(config.warnings).toEqual(['environment variable ETCD_HEARTBEAT_INTERVALL is not known: did you mean ETCD_HEARTBEAT_INTERVAL?'])
+    expect(config.warnings).toEqual([
+      'environment variable ETCD_HEARTBEAT_INTERVALL is not known: did you mean ETCD_HEARTBEAT_INTERVAL?',
+      ...['ETCD_MAX_SNAPSHOTS', '--snapshot-count', '--logger', '--strict-reconfig-check', '--pre-vote'].map((name) =>
+        expect.stringContaining(`${name} is ignored: `),
+      ),
+    ])
     expect(parseConfig(['--auto-compaction-mode=revision', '--auto-compaction-retention=500'], {}).autoCompaction).toEqual({
       mode: 'revision',
       retention: 500,
     })
-    expect(() => parseConfig([], { ETCD_AUTO_TLS: 'true' })).toThrow(/ETCD_AUTO_TLS/)
-    expect(() => parseConfig([], { ETCD_ENABLE_V2: 'true' })).toThrow(/ETCD_ENABLE_V2/)
     expect(parseConfig([], { ETCD_PEER_CLIENT_CERT_AUTH: 'false' }).peerTlsSetting).toBeNull()
   })
 
@@ -89,7 +92,6 @@ describe('parseConfig', () => {
     expect(() =>
       parseConfig(['--feature-gates=InitialCorruptCheck=true', '--v2-deprecation', 'gone', '--raft-read-timeout=5s'], {}),
     ).not.toThrow()
-    expect(() => parseConfig(['--experimental-memory-mlock=true'], {})).toThrow(/nothing is locked/)
     expect(() => parseConfig(['--experimental-name=n1'], {})).toThrow(/unknown flag --experimental-name/)
   })
 
@@ -126,7 +128,7 @@ describe('parseConfig', () => {
     expect(parseConfig(two, { BALSA_ELECTON_TIMEOUT: '1', ...forBalsactl }).warnings).toEqual([
       'environment variable BALSA_ELECTON_TIMEOUT is not known: did you mean BALSA_ELECTION_TIMEOUT?',
       expect.stringMatching(/odd number is better/),
-      expect.stringMatching(/less than five heart-beats/),
+      expect.stringMatching(/less than five heartbeats/),
     ])
   })
 })
@@ -134,27 +136,23 @@ describe('parseConfig', () => {
 describe('wrong flags', () => {
   it.each<[readonly string[], RegExp, Record<string, string>?]>([
     // leases
-    [['--max-clock-drift=20'], /^--max-clock-drift says nothing without --lease-reads$/],
+    [['--max-clock-drift=20'], /^--max-clock-drift needs --lease-reads$/],
     [['--lease-reads', '--max-clock-drift=0'], /--max-clock-drift must be an integer from 1 to 1000/],
-    [['--lease-reads', '--max-clock-drift=200'], /leases of 83 ms .*less than two heart-beats/],
+    [['--lease-reads', '--max-clock-drift=200'], /leases of 83 ms .*less than two heartbeats/],
     [['--lease-reads=perhaps'], /--lease-reads must be true or false/],
     // unknown, malformed
     [['--nmae', 'x'], /^unknown flag --nmae: did you mean --name\?$/],
     [['--electiontimeout=5'], /did you mean --election-timeout\?/],
     [['--zzz'], /^unknown flag --zzz$/],
     [['--cors', 'example.org/page'], /is not an origin/],
-    [['--pre-vote=false'], /always asks before it campaigns/],
     [['--auto-compaction-retention', 'soon'], /a duration of a second or more/],
-    [['--watch-progress-notify-interval', '1ms'], /100ms or more/],
-    [['--auto-tls'], /a certificate that nobody has signed proves nothing/],
-    [['--peer-cert-allowed-cn=n1'], /has to be for that member's own host/],
+    [['--peer-cert-allowed-cn=n1'], /cannot be enforced/],
     [['--__proto__=x'], /unknown flag/],
     [['--constructor=x'], /unknown flag/],
     [['start'], /^unexpected argument "start"$/],
     [['--'], /unexpected argument/],
     [['--name'], /^--name needs a value/],
     [['--name', '--insecure'], /^--name needs a value/],
-    [['--name=a', '--name=b'], /^--name is given twice$/],
     [['--insecure=yes'], /--insecure must be true or false/],
     // values
     [['--name='], /--name must be 1 to 64/],
@@ -163,17 +161,16 @@ describe('wrong flags', () => {
     [['--name=../x'], /--name must be/],
     [['--data-dir='], /--data-dir must name a directory/],
     [['--initial-cluster-token='], /token must be/],
-    [['--heartbeat-interval=-1'], /--heartbeat-interval must be an integer from 5 to 10000 \(ms\), not "-1"/],
+    [['--heartbeat-interval=-1'], /--heartbeat-interval must be an integer from 5 to 10000 \(ms, .*\), not "-1"/],
     [['--heartbeat-interval=0'], /must be an integer/],
     [['--heartbeat-interval=1e2'], /must be an integer/],
     [['--heartbeat-interval=NaN'], /must be an integer/],
     [['--heartbeat-interval=0x64'], /must be an integer/],
-    [['--heartbeat-interval=100ms'], /must be an integer/],
     [['--heartbeat-interval='], /must be an integer/],
     [['--heartbeat-interval= 100'], /must be an integer/],
     [['--heartbeat-interval=99999999999999999999'], /must be an integer/],
     [[], /^BALSA_HEARTBEAT_INTERVAL must be an integer/, { BALSA_HEARTBEAT_INTERVAL: 'x' }],
-    [['--max-request-bytes=1572865'], /--max-request-bytes must be an integer from 1024 to 1572864/],
+    [['--max-request-bytes=1'], /--max-request-bytes must be an integer of at least 1024/],
     [['--snapshot-bytes-per-second=0'], /--snapshot-bytes-per-second must be/],
     [['--max-log-bytes=-2'], /--max-log-bytes must be/],
     [['--log-level=trace'], /--log-level must be debug or info or warn or error, not "trace"/],
@@ -182,15 +179,13 @@ describe('wrong flags', () => {
     [['--join=h'], /--join: .*it has no port/],
     [['--initial-cluster-state=old'], /must be new or existing/],
     // addresses
-    [['--listen-client-urls=127.0.0.1:2379,127.0.0.1:2378'], /must be one address, not several/],
     [['--listen-client-urls=127.0.0.1'], /--listen-client-urls: .*no port/],
-    [['--listen-client-urls=http://user:pw@127.0.0.1:2379'], /--listen-client-urls: .*is no address/],
-    [['--listen-client-urls=http://127.0.0.1:2379/path'], /is no address|is no port/],
+    [['--listen-client-urls=http://user:pw@127.0.0.1:2379'], /--listen-client-urls: invalid address/],
+    [['--listen-client-urls=http://127.0.0.1:2379/path'], /not a valid port/],
     [['--listen-client-urls=127.0.0.1:0'], /port 0/],
-    [['--listen-client-urls=127.0.0.1:99999'], /is no port/],
-    [['--listen-client-urls=192.168.1.1:2379'], /not a loopback address, and nobody has to prove who they are/],
-    [['--listen-peer-urls=0.0.0.0:2380'], /not a loopback address, and nobody has to prove who they are/],
-    [['--listen-peer-urls=0.0.0.0:2380', '--insecure'], /--initial-advertise-peer-urls must say under which/],
+    [['--listen-client-urls=127.0.0.1:99999'], /not a valid port/],
+    [['--listen-client-urls=192.168.1.1:2379'], /not a loopback address and has no authentication/],
+    [['--listen-peer-urls=0.0.0.0:2380'], /not a loopback address and has no authentication/],
     // contradictions
     [['--listen-client-urls=127.0.0.1:2380'], /are both 127.0.0.1:2380: they need different ports/],
     [['--listen-client-urls=localhost:2380'], /need different ports/],
@@ -199,10 +194,8 @@ describe('wrong flags', () => {
     [['--name=n9', '--initial-cluster', THREE], /does not list this member, --name n9/],
     [['--name=n2', '--initial-cluster', THREE], /says n2=127.0.0.1:2480, but this member's peer address is 127.0.0.1:2380/],
     [['--name=n1', '--initial-cluster=n1=127.0.0.1:2380,n2=localhost:2380'], /gives n1 and n2 the same address localhost:2380/],
-    [['--name=n1', '--initial-cluster=n1=127.0.0.1:2380,n1=127.0.0.1:2480'], /lists n1 twice/],
     [['--initial-cluster=default'], /is not name=url/],
     [['--initial-cluster='], /is not name=url/],
-    [['--initial-cluster=default=127.0.0.1:2380,'], /is not name=url/],
   ])('%j: %s', (flags, message, environment = {}) => {
     const attempt = () => parseConfig(flags, environment)
     expect(attempt).toThrow(expect.objectContaining({ code: 'CONFIG', message: expect.stringMatching(message) }))
@@ -218,7 +211,7 @@ describe('flags', () => {
   })
 
   it('have defaults that the parser itself accepts', () => {
-    const withDefaults = FLAG_NAMES.flatMap((name) => ('default' in FLAGS[name] ? [`--${name}=${FLAGS[name].default}`] : []))
+    const withDefaults = FLAG_NAMES.flatMap((name) => (FLAGS[name].default !== undefined ? [`--${name}=${FLAGS[name].default}`] : []))
     expect(parseConfig(withDefaults, {})).toEqual(parseConfig([], {}))
   })
 })

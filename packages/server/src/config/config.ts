@@ -131,7 +131,7 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
     logFormat: settings.choice('log-format', LOG_FORMATS, { console: 'pretty' }),
     logOutputs: settings.list('log-outputs'),
     insecure: settings.boolean('insecure'),
-    warnings: [...new Set(settings.warnings)].map((warning) => settings.locate(warning)),
+    warnings: [...settings.readWarnings, ...[...new Set(settings.warnings)].map((warning) => settings.locate(warning))],
   }
 }
 

@@ -41,14 +41,16 @@ function parseNumber(text: string, unit: string): number | null {
 
 /** The getters throw CONFIG with the flag, the value and what is expected. */
 export class Settings {
-  /** To be logged at start. */
-  readonly warnings: string[]
+  /** About input that did not become a setting. */
+  readonly readWarnings: readonly string[]
+  /** About the values of settings. */
+  readonly warnings: string[] = []
   readonly #given: ReadonlyMap<string, Setting>
 
   /** A later setting overrides an earlier one of the same name. */
-  constructor(settings: readonly Setting[], warnings: string[] = []) {
+  constructor(settings: readonly Setting[], readWarnings: readonly string[]) {
     this.#given = new Map(settings.map((setting) => [setting.name, setting]))
-    this.warnings = warnings
+    this.readWarnings = readWarnings
   }
 
   get all(): readonly Setting[] {

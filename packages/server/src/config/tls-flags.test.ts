@@ -25,7 +25,7 @@ describe('TLS in the flags', () => {
 
   it('warns of what means something else in etcd: an authority alone, and an advertised wildcard', () => {
     const warnings = (...flags: string[]) => parseConfig([...CLIENT, ...flags], {}).warnings
-    expect(warnings('--trusted-ca-file=ca.pem')).toEqual([expect.stringMatching(/alone demands no certificates/)])
+    expect(warnings('--trusted-ca-file=ca.pem')).toEqual([expect.stringMatching(/alone does not require client certificates/)])
     expect(warnings('--advertise-client-urls=https://0.0.0.0:2379')).toEqual([expect.stringMatching(/names no host/)])
     expect([warnings(), warnings(...DEMAND), warnings('--trusted-ca-file=ca.pem', '--client-cert-auth=false')].flat()).toEqual([])
   })
@@ -34,28 +34,26 @@ describe('TLS in the flags', () => {
     const everywhere = ['--listen-client-urls=https://0.0.0.0:2379', '--advertise-client-urls=https://db.example.org:2379']
     const config = parseConfig([...everywhere, ...CLIENT.slice(1), ...DEMAND], {})
     expect(config).toMatchObject({ insecure: false, advertiseClient: 'db.example.org:2379' })
-    expect(() => parseConfig([...everywhere, ...CLIENT.slice(1)], {})).toThrow(/nobody has to prove who they are/)
+    expect(() => parseConfig([...everywhere, ...CLIENT.slice(1)], {})).toThrow(/has no authentication/)
+    expect(parseConfig([...everywhere, ...CLIENT.slice(1), '--trusted-ca-file=ca'], {}).clientTlsSetting).toMatchObject({
+      demandCertificate: true,
+      policy: { noCertificateLogin: true },
+    })
     const peers = ['--listen-peer-urls=https://10.0.0.1:2380', '--initial-cluster=default=https://10.0.0.1:2380']
     expect(parseConfig([...peers, ...PEER.slice(1)], {}).members[0]?.address).toBe('10.0.0.1:2380')
   })
 
   it.each([
-    [['--cert-file=c.pem'], /^--cert-file is for TLS, and --listen-client-urls is not https:\/\/$/],
-    [['--client-cert-auth'], /^--client-cert-auth is for TLS, and/],
-    [['--peer-trusted-ca-file=x'], /^--peer-trusted-ca-file is for TLS, and --listen-peer-urls is not https/],
-    [CLIENT.slice(0, 2), /--cert-file and --key-file must name certificate and key/],
-    [[...CLIENT, '--client-cert-auth'], /--client-cert-auth demands certificates: --trusted-ca-file must name/],
-    [PEER.slice(0, 3), /members prove to each other who they are: --peer-trusted-ca-file must name/],
-    [
-      [...CLIENT, '--advertise-client-urls=http://a:2379'],
-      /^--advertise-client-urls "http:\/\/a:2379" must begin with https:\/\/, as --listen-client-urls does$/,
-    ],
-    [
-      ['--initial-cluster=default=https://127.0.0.1:2380'],
-      /^--initial-cluster: default "https:.* must begin with http:\/\/, as --listen-peer-urls/,
-    ],
-    [[...PEER, '--initial-cluster=default=http://127.0.0.1:2380'], /must begin with https:\/\//],
-    [['--join=https://a:1'], /^--join "https:\/\/a:1" must begin with http:/],
+    [['--cert-file=c.pem'], /^--cert-file needs --key-file$/],
+    [['--client-cert-auth'], /^--client-cert-auth cannot be enforced/],
+    [CLIENT.slice(0, 1), /needs --cert-file and --key-file, or --auto-tls/],
+    [[...CLIENT, '--client-cert-auth'], /^--client-cert-auth needs --trusted-ca-file/],
+    [[...CLIENT, '--client-crl-file=x'], /^--client-crl-file needs --trusted-ca-file/],
+    [[...PEER.slice(0, 3), '--peer-client-cert-auth'], /needs --peer-trusted-ca-file/],
+    [[...PEER, '--peer-secret-file=s'], /cannot be combined/],
+    [['--tls-min-version=TLS1.3', '--tls-max-version=TLS1.2'], /is newer than/],
+    [['--initial-cluster=default=127.0.0.1:2380,b=https://b:1'], /gives b an https URL, which needs --peer-cert-file/],
+    [['--join=https://a:1'], /^--join must be http URLs/],
   ])('refuses %j', (flags, message) => {
     expect(() => parseConfig(flags, {})).toThrow(expect.objectContaining({ code: 'CONFIG', message: expect.stringMatching(message) }))
   })

@@ -1,4 +1,4 @@
-import { formatAddress, type HostPort, type TlsSource } from '@balsa/host'
+import { formatAddress, type Listener, type TlsSource } from '@balsa/host'
 import type { KvStateMachine } from '@balsa/kv'
 import {
   DEFAULT_ELECTION_TIMEOUT_MS,
@@ -9,6 +9,9 @@ import {
 } from '@balsa/raft'
 import { type AutoCompactionSetting, type ClientLimits, DEFAULT_REQUEST_LIMITS, type RequestLimits } from '@balsa/service'
 import { DEFAULT_SNAPSHOT_BYTES_PER_SECOND } from '../config/flags.js'
+import type { JwtTokens } from '../auth/jwt-tokens.js'
+import type { ClientListener } from '../config/listeners.js'
+import type { GrpcLimits } from '../transport/grpc/limits.js'
 import type { ClientTls } from '../listener/client-port.js'
 import { type Logger, SILENT_LOGGER } from '../base/logger.js'
 
@@ -35,8 +38,24 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly advertisePeer?: string
   /** Which ports to open: 'peer' ignores `listenClient`, and 'none', for a cluster of one, `listenPeer` too. Default 'all'. */
   readonly ports?: 'all' | 'peer' | 'none'
-  readonly listenPeer: HostPort
-  readonly listenClient: HostPort
+  readonly listenPeer: Listener
+  readonly listenClient: ClientListener
+  readonly morePeerListeners?: readonly Listener[]
+  readonly moreClientListeners?: readonly ClientListener[]
+  /** Other addresses to try for the initial members. */
+  readonly peerAddresses?: ReadonlyMap<MemberId, readonly string[]>
+  /** For etcd's MemberList. Default: one URL each, from `advertisePeer` and `advertiseClient`. */
+  readonly advertisePeerUrls?: readonly string[]
+  readonly advertiseClientUrls?: readonly string[]
+  /** Host names that HTTP requests without TLS may use. Default: all. */
+  readonly allowedHttpHosts?: readonly string[]
+  /** Serve the JSON gateway. Default true. */
+  readonly gateway?: boolean
+  readonly grpcLimits?: Partial<GrpcLimits>
+  /** Lifetime of a login token. Default: a day. */
+  readonly tokenTtlMs?: number
+  /** Issue and accept JWTs. */
+  readonly jwtTokens?: JwtTokens
   /** `host:port` under which clients reach this member. Default: where it listens. */
   readonly advertiseClient?: string
   /**

@@ -23,11 +23,13 @@ it('reads certificates for both ports, or for none', async () => {
 it('refuses certificates that others would not take: members are clients of each other', async () => {
   const open = (change: Partial<typeof config>, name: string, today = '2026-12-19') => {
     const setting = { files: files(name), demandCertificate: true }
-    return openMemberTls({ ...config, ...change, clientTlsSetting: setting }, { ...parts(), today: () => Date.parse(today) })
+    return openMemberTls({ ...config, ...change, peerTlsSetting: setting }, { ...parts(), today: () => Date.parse(today) })
   }
-  await expect(open({ advertiseClient: '10.0.0.1:1' }, 'server')).rejects.toMatchObject({
+  await expect(open({ advertisePeer: '10.0.0.1:1' }, 'server')).rejects.toMatchObject({
     code: 'CONFIG',
-    message: expect.stringMatching(/^--cert-file .*server\.pem: it is for DNS:localhost, IP Address:127\.0\.0\.1, not for 10\.0\.0\.1$/),
+    message: expect.stringMatching(
+      /^--peer-cert-file .*server\.pem: it is for DNS:localhost, IP Address:127\.0\.0\.1, not for 10\.0\.0\.1$/,
+    ),
   })
   await expect(open({}, 'server-only')).rejects.toThrow(/not for TLS clients/)
   await expect(open({}, 'server', '2121-01-01')).rejects.toThrow(/has expired/)
@@ -51,8 +53,8 @@ it('tells what becomes of certificates that are replaced', async () => {
     const tls = await openMemberTls({ ...config, clientTlsSetting: { files: names, demandCertificate: false } }, given)
     expect(lines).toEqual(['every user of this machine can read this key: chmod 600'])
     for (const [name, line] of [
-      ['client', /^new certificates are in use/],
-      ['elsewhere', /the old ones stay: --cert-file .*: it is for DNS:elsewhere\.example, not for localhost/],
+      ['client', /^reloaded the TLS files/],
+      ['elsewhere', /keeping the previous ones: --cert-file .*: it is for DNS:elsewhere\.example, not for localhost/],
     ] as const) {
       await use(name)
       given.clock.advance(10_000)
@@ -76,8 +78,8 @@ it('tells once when a certificate is going to end that is in use, and once when 
     { ...given, today },
   )
   lines.length = 0
-  const soon = expect.stringMatching(/^it ends on .*: replace the file before$/)
-  const ended = expect.stringMatching(/^it has expired on .* new ones fail until the file is replaced$/)
+  const soon = expect.stringMatching(/^renew the certificate.*: it expires on/)
+  const ended = expect.stringMatching(/^renew the certificate.*: it has expired on/)
   for (const [then, told] of [
     ['2115-01-01', [soon]],
     ['2121-01-01', [soon, ended]],

@@ -1,4 +1,4 @@
-import { formatAddress, parseAddress } from '@balsa/host'
+import { type HostPort, parseAddress, preferredAddresses } from '@balsa/host'
 import type { MemberSummary } from '@balsa/kv'
 import { asMemberId, BalsaError, type MembershipChange } from '@balsa/raft'
 import {
@@ -19,6 +19,12 @@ import {
 import { type Endpoint, unary } from './endpoint.js'
 import { etcdError, statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'
+
+/** What a member advertises. */
+export interface MemberUrls {
+  readonly peer: readonly string[]
+  readonly client: readonly string[]
+}
 
 /** etcdserverpb.Cluster. Only the leader changes members; the others hand requests to it. */
 export class ClusterService {
@@ -46,19 +52,20 @@ export class ClusterService {
 
   /** The new member catches up as a learner first, whatever is asked for; one that was not to stay a learner becomes a voter by itself. */
   async add({ peerURLs, isLearner }: MemberAddRequest): Promise<MemberAddResponseInit> {
-    const address = addressOf(peerURLs, this.#member.schemes.peer)
-    if (this.#members().some((member) => sameAddress(member.address, address))) throw etcdError('peerUrlExists')
+    const address = this.#addressFor(null, peerURLs)
     const member = { id: asMemberId(0), name: '', address, clientAddress: '' }
     const [id = 0] = await this.#change({ type: 'add', member, promote: !isLearner, witness: false })
     const added: MemberInit = {
       ID: BigInt(id),
       name: '',
-      peerURLs: [`${this.#member.schemes.peer}://${address}`],
+      peerURLs,
       clientURLs: [],
       isLearner,
     }
     const { header, members } = this.#answer()
-    const listed = members.some(({ ID }) => ID === added.ID) ? members : [...members, added]
+    const listed = members.some(({ ID }) => ID === added.ID)
+      ? members.map((each) => (each.ID === added.ID ? { ...each, peerURLs } : each))
+      : [...members, added]
     return { header, member: added, members: listed }
   }
 
@@ -71,8 +78,7 @@ export class ClusterService {
 
   async update({ ID, peerURLs }: MemberUpdateRequest): Promise<MemberUpdateResponseInit> {
     const { id, name, clientAddress } = this.#find(ID)
-    const address = addressOf(peerURLs, this.#member.schemes.peer)
-    if (this.#members().some((member) => member.id !== id && sameAddress(member.address, address))) throw etcdError('peerUrlExists')
+    const address = this.#addressFor(id, peerURLs)
     await this.#change({ type: 'update', member: { id: asMemberId(id), name, address, clientAddress } })
     return this.#answer()
   }
@@ -91,6 +97,15 @@ export class ClusterService {
 
   #members(): readonly MemberSummary[] {
     return this.#member.store.status().members
+  }
+
+  /** The one address that goes into the Raft configuration: the same that the member will choose from its flags. */
+  #addressFor(id: number | null, urls: readonly string[]): string {
+    const addresses = preferredAddresses(urls.map(hostPortOf))
+    if (addresses[0] === undefined) throw etcdError('badMemberUrls')
+    const others = this.#members().filter((member) => member.id !== id)
+    if (others.some((member) => addresses.some((address) => sameAddress(member.address, address)))) throw etcdError('peerUrlExists')
+    return addresses[0]
   }
 
   #find(ID: bigint): MemberSummary {
@@ -114,26 +129,25 @@ export class ClusterService {
 
   /** Headers of these calls have no revision. */
   #answer(): { readonly header: ResponseHeaderInit; readonly members: readonly MemberInit[] } {
-    const members = [...this.#members()].sort((a, b) => a.id - b.id).map((member) => memberOf(member, this.#member.schemes))
+    const members = [...this.#members()].sort((a, b) => a.id - b.id).map((member) => memberOf(member, this.#member))
     return { header: this.#member.header(0), members }
   }
 }
 
-const memberOf = ({ id, name, address, clientAddress, role }: MemberSummary, { peer, client }: EtcdMember['schemes']): MemberInit => ({
-  ID: BigInt(id),
-  name,
-  peerURLs: [`${peer}://${address}`],
-  clientURLs: clientAddress === '' ? [] : [`${client}://${clientAddress}`],
-  isLearner: role === 'learner',
-})
+function memberOf({ id, name, address, clientAddress, role }: MemberSummary, { schemes, urlsOf }: EtcdMember): MemberInit {
+  const advertised = urlsOf?.(id)
+  /** The advertised list, unless the address has changed since. */
+  const urls = (side: keyof MemberUrls, current: string): readonly string[] => {
+    const list = advertised?.[side] ?? []
+    return current === '' || list.some((url) => url.endsWith(`://${current}`)) ? list : [`${schemes[side]}://${current}`]
+  }
+  return { ID: BigInt(id), name, peerURLs: urls('peer', address), clientURLs: urls('client', clientAddress), isLearner: role === 'learner' }
+}
 
-/** Of the only URL: a member has one address here, and speaks as all of them do. */
-function addressOf(urls: readonly string[], scheme: string): string {
-  const [url] = urls
-  if (url === undefined || urls.length > 1 || !/^https?:\/\/[^/]+$/.test(url) || !url.startsWith(`${scheme}:`))
-    throw etcdError('badMemberUrls')
+/** Any scheme is accepted: a member's own flags decide whether it uses TLS. */
+function hostPortOf(url: string): HostPort {
   try {
-    return formatAddress(parseAddress(url))
+    return parseAddress(/^(?:https?|unixs?):\/\/([^/]+)$/.exec(url)?.[1] ?? '')
   } catch {
     throw etcdError('badMemberUrls')
   }

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { LocalStore } from './local-store.test-support.js'
+import { createMemberMetrics } from '../../base/metrics/member-metrics.js'
 import { etcdMetrics } from './metrics.js'
 
 it('says under the names of etcd what its alerts ask for', async () => {
@@ -9,6 +10,9 @@ it('says under the names of etcd what its alerts ask for', async () => {
   const text = (leaderId: number | null) =>
     etcdMetrics({
       ...figures,
+      quotaBytes: 5000,
+      diskFreeBytes: null,
+      metrics: createMemberMetrics(),
       status: { ...store.status(), leaderId },
       stats: store.machine.query({ type: 'stats' }),
       disk: store.machine.disk,
@@ -19,6 +23,8 @@ it('says under the names of etcd what its alerts ask for', async () => {
   expect(lines).toContain('etcd_server_leader_changes_seen_total 3')
   expect(lines).toContain('etcd_debugging_mvcc_current_revision 2')
   expect(lines).toContain('etcd_server_id{server_id="2000"} 1')
+  expect(lines).toContain('etcd_server_quota_backend_bytes 5000')
+  expect(lines).toContain('etcd_disk_wal_fsync_duration_seconds_count 0')
   expect(text(null)).toContain('etcd_server_has_leader 0\n')
-  for (const line of lines) expect(line).toMatch(/^(?:# (?:HELP|TYPE) \w+ .+|\w+(?:\{\w+="[\w.]+"\})? \d+|)$/)
+  for (const line of lines) expect(line).toMatch(/^(?:# (?:HELP|TYPE) \w+ .+|\w+(?:\{(?:,?\w+="[\w.+]+")+\})? \d+|)$/)
 })

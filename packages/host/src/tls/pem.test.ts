@@ -1,0 +1,21 @@
+import { createPrivateKey } from 'node:crypto'
+import { expect, it } from 'vitest'
+import { normalizePem, pemFault } from './pem.js'
+import { pem } from './tls.test-support.js'
+
+const ca = pem('ca.pem')
+
+it('gives the clean text however the file was saved', () => {
+  const saved = [ca.replace(/^/gm, '  '), `\ufeff${ca.replaceAll('\n', '\r\n')}`, Buffer.from(`\ufeff${ca}`, 'utf16le')]
+  expect(saved.map(normalizePem)).toEqual([ca, ca, ca])
+  expect(normalizePem(ca.trim() + ca)).toBe(ca + ca)
+})
+
+it('names what OpenSSL would skip or prompt for', () => {
+  expect(pemFault(`ca: ${ca}`, 'CERTIFICATE')).toMatch('text in front')
+  expect(pemFault(ca + ca.slice(0, 200), 'CERTIFICATE')).toMatch('cut short')
+  for (const type of ['pkcs8', 'sec1'] as const) {
+    const key = createPrivateKey(pem('server.key')).export({ type, format: 'pem', cipher: 'aes-256-cbc', passphrase: 'example' })
+    expect(pemFault(normalizePem(key), 'PRIVATE KEY')).toMatch('encrypted')
+  }
+})

@@ -1,0 +1,37 @@
+/**
+ * The full URL lists for etcd's MemberList. The Raft configuration holds one address per member and no scheme, so each member asks the
+ * others for theirs whenever they connect.
+ */
+import type { MemberId, Replica } from '@balsa/raft'
+import type { MemberUrls } from '../api/etcd/cluster-service.js'
+
+const METHOD = 'balsad.urls'
+const isTexts = (value: unknown): value is string[] => Array.isArray(value) && value.every((item) => typeof item === 'string')
+
+/** Returns a look-up by member id. It has nothing for 0.1.0 members and for those that this process has not met. */
+export function exchangeUrls(
+  replica: Pick<Replica, 'id' | 'on' | 'callPeer' | 'handlePeerCalls'>,
+  connected: Iterable<MemberId>,
+  own: MemberUrls,
+): (id: number) => MemberUrls | undefined {
+  const known = new Map<number, MemberUrls>([[replica.id, own]])
+  const encoded = Buffer.from(JSON.stringify(own))
+  const learn = (id: MemberId, bytes: Uint8Array): void => {
+    const { peer, client } = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>
+    if (isTexts(peer) && isTexts(client)) known.set(id, { peer, client })
+  }
+  // Both sides call, and each call carries the lists both ways: the member that gets here later completes the exchange.
+  const exchange = (id: MemberId): void => {
+    replica
+      .callPeer(id, METHOD, encoded)
+      .then((bytes) => learn(id, bytes))
+      .catch(() => undefined)
+  }
+  replica.handlePeerCalls(METHOD, (bytes, from) => {
+    learn(from, bytes)
+    return encoded
+  })
+  replica.on('peer', ({ id, up }) => up && exchange(id))
+  for (const id of connected) exchange(id)
+  return (id) => known.get(id)
+}
