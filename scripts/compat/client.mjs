@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * Our own client over etcd's interface against etcd itself (Debian's etcd-server 3.4): the conformance suite of the store, locks, appends,
+ * Our own client over etcd's interface against etcd itself: the conformance suite of the store, locks, appends,
  * failover.
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -10,10 +10,11 @@ import { connect } from '../../packages/balsa/dist/index.js'
 import { sleep } from '../local-cluster.mjs'
 import { HOST, pickPorts } from '../ports.mjs'
 import { equal, execute, installed } from './checks.mjs'
+import { currentEtcd } from './programs.mjs'
 import { startEtcd } from './etcd-server.mjs'
 
 export async function prepare(/** @type {string} */ _directory) {
-  await installed('etcd', ['etcd-server'])
+  await currentEtcd()
   await installed('openssl', ['openssl'])
 }
 

@@ -1,12 +1,13 @@
 // @ts-check
-/** Members of Debian's etcd, to compare with. */
+/** Members of etcd, to compare with. */
 import { join } from 'node:path'
 import { HOST } from '../ports.mjs'
-import { installed, Running } from './checks.mjs'
+import { Running } from './checks.mjs'
+import { currentEtcd } from './programs.mjs'
 
 /** @typedef {{ name: string, client: number, peer: number }} EtcdMember */
 
-export const prepare = (/** @type {string} */ _directory) => installed('etcd', ['etcd-server'])
+export const prepare = (/** @type {string} */ _directory) => currentEtcd()
 
 /**
  * What a member is started with. Its data are in a folder of its name.

@@ -1,12 +1,13 @@
 // @ts-check
-/** etcdctl 3.4 (Debian's etcd-client): every command group. */
+/** etcdctl: every command group. */
 import { join } from 'node:path'
 import { readFile, stat } from 'node:fs/promises'
 import { createHash } from 'node:crypto'
-import { equal, execute, includes, installed, Running } from './checks.mjs'
+import { equal, execute, includes, Running } from './checks.mjs'
+import { currentEtcd } from './programs.mjs'
 import { LocalCluster, until } from '../local-cluster.mjs'
 
-export const prepare = (/** @type {string} */ _directory) => installed('etcdctl', ['etcd-client'])
+export const prepare = (/** @type {string} */ _directory) => currentEtcd()
 
 /** @param {{ cluster: LocalCluster, checks: import('./checks.mjs').Checks, directory: string }} context */
 export async function run(context) {

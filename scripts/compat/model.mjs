@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * The data model against etcd itself (Debian's etcd-server 3.4): both are asked the same at random, one question after the other, over the
+ * The data model against etcd itself: both are asked the same at random, one question after the other, over the
  * JSON gateway, and have to answer the same, errors and revisions included. BALSA_MODEL_SEED repeats a run, BALSA_MODEL_STEPS makes it
  * longer.
  */

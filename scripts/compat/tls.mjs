@@ -3,6 +3,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { equal, execute, includes, installed } from './checks.mjs'
+import { currentEtcd } from './programs.mjs'
 import { prepare as prepareEtcd3 } from './etcd3.mjs'
 import { PYTHON, installedForPython } from './python-checks.mjs'
 
@@ -23,7 +24,7 @@ openssl x509 -req -in n1.csr -CA ca.pem -CAkey ca.key -days 90 -extfile n1.ext -
 /** @param {string} directory */
 export async function prepare(directory) {
   await installed('openssl', ['openssl'])
-  await installed('etcdctl', ['etcd-client'])
+  await currentEtcd()
   await installed('curl', ['curl'])
   await installedForPython('etcd3', ['python3-etcd3'])
   await prepareEtcd3(directory)

@@ -103,7 +103,12 @@ const STORAGE = {
     '0',
   ),
   'max-history-bytes': own(
-    integer('bytes', [MIB, 1024 * TIB], undefined, 'Disk space for old revisions; the oldest are compacted beyond it. Default: 2GiB'),
+    integer(
+      'bytes',
+      [MIB, 1024 * TIB],
+      undefined,
+      'Disk space for old revisions; the oldest are compacted beyond it. Default: 2GiB, or no limit with an explicit retention.',
+    ),
   ),
   'max-log-bytes': own(integer('bytes', [-1, TIB], '64MiB', 'Raft log size that triggers a snapshot and log compaction. -1: never.')),
   'snapshot-bytes-per-second': own(

@@ -1,0 +1,16 @@
+# Build from the repository root: docker build -f deploy/Dockerfile -t balsa:0.2.0 .
+FROM node:22-bookworm-slim AS build
+WORKDIR /src
+COPY . .
+RUN npm ci --ignore-scripts && npm pack --workspace balsa
+
+FROM node:22-bookworm-slim
+RUN --mount=from=build,source=/src,target=/src \
+    npm install --global --ignore-scripts /src/balsa-*.tgz \
+ && npm cache clean --force \
+ && install -d -o 1000 -g 0 -m 0770 /var/lib/balsa
+USER 1000
+WORKDIR /var/lib/balsa
+VOLUME /var/lib/balsa
+EXPOSE 2379 2380
+CMD ["balsad", "--data-dir=/var/lib/balsa/data"]
