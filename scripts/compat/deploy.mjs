@@ -20,13 +20,16 @@ export async function prepare() {
   await installed('systemd-analyze', ['systemd'])
   await installed('promtool', ['prometheus'])
   await fromCondaForge('docker-compose', 'docker-compose')
-  await fromCondaForge('hadolint', 'hadolint')
   await currentEtcd()
 }
 
 /** @param {{ cluster: import('../local-cluster.mjs').LocalCluster, checks: import('./checks.mjs').Checks }} context */
 export async function run({ cluster, checks }) {
-  for (const line of ['hadolint Dockerfile', 'docker-compose config --quiet', 'systemd-analyze verify ./balsa.service']) {
+  for (const line of [
+    'npx --yes --silent dockerfile-utils@0.16.3 lint Dockerfile',
+    'docker-compose config --quiet',
+    'systemd-analyze verify ./balsa.service',
+  ]) {
     const [program = '', ...args] = line.split(' ')
     const options = { cwd: join(root, 'deploy'), env: { PEER_SECRET: 'example' } }
     await checks.check(line, async () => equal(await execute(program, args, options), { code: 0, out: '', err: '' }))

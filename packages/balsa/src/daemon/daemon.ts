@@ -17,6 +17,7 @@ import {
 } from '@balsa/server'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { NodeClock } from '@balsa/host'
+import { addressKeeperOf } from './address-keeper.js'
 import { daemonHelp, daemonVersion } from './help.js'
 import { openLogTargets } from './log-output.js'
 import { startingPoint } from './starting-point.js'

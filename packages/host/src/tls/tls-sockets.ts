@@ -38,7 +38,7 @@ function protocolOptions({ ciphers, minVersion = 'TLSv1.2', maxVersion }: TlsPol
 }
 
 /** The options of node:tls for an outgoing connection. */
-export const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => ({
+const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => ({
   ...secureContextOptions({ ...current, ...current.outgoing }),
   ...protocolOptions(policy),
   ...(policy?.trustAnyServer === true ? { rejectUnauthorized: false } : {}),

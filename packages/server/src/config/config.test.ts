@@ -138,7 +138,7 @@ describe('wrong flags', () => {
     // leases
     [['--max-clock-drift=20'], /^--max-clock-drift needs --lease-reads$/],
     [['--lease-reads', '--max-clock-drift=0'], /--max-clock-drift must be an integer from 1 to 1000/],
-    [['--lease-reads', '--max-clock-drift=200'], /leases of 83 ms .*less than two heartbeats/],
+    [['--lease-reads', '--max-clock-drift=200'], /leases of 83 ms, less than two heartbeats/],
     [['--lease-reads=perhaps'], /--lease-reads must be true or false/],
     // unknown, malformed
     [['--nmae', 'x'], /^unknown flag --nmae: did you mean --name\?$/],

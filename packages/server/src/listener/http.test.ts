@@ -213,7 +213,7 @@ describe('the console', () => {
   it('/console/cluster says what the members say, or why not', async () => {
     expect(await get('/console/cluster')).toMatchObject({ code: 200, text: '{"members":[]}\n' })
     fatal = 'SYNC_FAILED'
-    expect(await get('/console/cluster')).toMatchObject({ code: 500, text: 'the members could not be asked: SYNC_FAILED\n' })
+    expect(await get('/console/cluster')).toMatchObject({ code: 500, text: 'cannot query the members: SYNC_FAILED\n' })
     expect((await get('/console/cluster', { method: 'POST', body: '' })).code).toBe(405)
   })
 })

@@ -2,18 +2,29 @@
  * The full URL lists for etcd's MemberList. The Raft configuration holds one address per member and no scheme, so each member asks the
  * others for theirs whenever they connect.
  */
+import type { Listener } from '@balsa/host'
 import type { MemberId, Replica } from '@balsa/raft'
 import type { MemberUrls } from '../api/etcd/cluster-service.js'
+import type { MemberOptions } from './member-options.js'
 
 const METHOD = 'balsad.urls'
 const isTexts = (value: unknown): value is string[] => Array.isArray(value) && value.every((item) => typeof item === 'string')
+
+/** A program may add certificates to options that it parsed from flags without TLS. */
+const withScheme = (hasTls: boolean, listeners: readonly Listener[], urls: readonly string[] = []): readonly string[] =>
+  hasTls && listeners.every(({ plain }) => plain !== true) ? urls.map((url) => url.replace(/^http:/, 'https:')) : urls
 
 /** Returns a look-up by member id. It has nothing for 0.1.0 members and for those that this process has not met. */
 export function exchangeUrls(
   replica: Pick<Replica, 'id' | 'on' | 'callPeer' | 'handlePeerCalls'>,
   connected: Iterable<MemberId>,
-  own: MemberUrls,
+  options: MemberOptions,
 ): (id: number) => MemberUrls | undefined {
+  const { peerTls, clientTls, listenPeer, listenClient, morePeerListeners = [], moreClientListeners = [] } = options
+  const own = {
+    peer: withScheme(Boolean(peerTls), [listenPeer, ...morePeerListeners], options.advertisePeerUrls),
+    client: withScheme(Boolean(clientTls), [listenClient, ...moreClientListeners], options.advertiseClientUrls),
+  }
   const known = new Map<number, MemberUrls>([[replica.id, own]])
   const encoded = Buffer.from(JSON.stringify(own))
   const learn = (id: MemberId, bytes: Uint8Array): void => {

@@ -5,7 +5,7 @@ import {
   certificateFault,
   ensureSelfSigned,
   parseAddress,
-  pskPeerSockets,
+  requireSecret,
   readTextFile,
   TlsFiles,
   type TlsSource,
@@ -115,7 +115,7 @@ async function open(setting: TlsSetting | null, usage: Usage, { clock, logger, t
 async function readSecret(file: string, logger: Logger): Promise<string> {
   try {
     const secret = (await readTextFile(file)).trim()
-    pskPeerSockets(secret)
+    requireSecret(secret)
     await warnIfPublic(file, logger)
     return secret
   } catch (cause) {

@@ -320,7 +320,7 @@ describe('bad input', () => {
     expect((await request({ 'content-type': 'application/json' }, body)).headers[':status']).toBe(415)
     expect((await request({ ':method': 'PUT' }, body)).headers[':status']).toBe(405)
     expect((await request({ ':path': '/etcdserverpb.KV/Steal' }, body)).headers['grpc-status']).toBe('12')
-    expect((await request({ 'grpc-encoding': 'gzip' }, body)).headers['grpc-status']).toBe('12')
+    expect((await request({ 'grpc-encoding': 'snappy' }, body)).headers['grpc-status']).toBe('12')
   })
 
   it('a call that comes too late changes nothing', async () => {

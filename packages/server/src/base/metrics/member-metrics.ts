@@ -25,7 +25,8 @@ export const MESSAGE_TYPES = [
   'readIndexRequest',
   'readIndexResponse',
 ] as const
-export type MessageTypeName = (typeof MESSAGE_TYPES)[number]
+const MESSAGE_LABELS = [...MESSAGE_TYPES, 'forward', 'forwardResponse', 'call', 'callResponse'] as const
+export type MessageTypeName = (typeof MESSAGE_LABELS)[number]
 const LANE_NAMES = ['control', 'append', 'snapshot'] as const
 /** `etcd`: its JSON gateway, `/health` and `/version`. `/console`: the page, and what it asks of the cluster. */
 const HTTP_PATHS = ['/healthz', '/readyz', '/metrics', '/status', '/console', 'etcd', 'other'] as const
@@ -53,51 +54,37 @@ function consensusMetrics(r: Registry) {
     role: r.gauge('balsa_role', '1 for the role that the member has now, 0 for the others.', {
       role: ['follower', 'preCandidate', 'candidate', 'leader'],
     }),
-    membership: r.gauge(
-      'balsa_membership',
-      '1 for what the member is in the newest configuration, 0 for the others; none: not in it (yet).',
-      {
-        kind: MEMBERSHIP_KINDS,
-      },
-    ),
-    members: r.gauge('balsa_members', 'Members in the newest configuration, by what they are.', { kind: ['voter', 'learner', 'witness'] }),
+    membership: r.gauge('balsa_membership', '1 for the kind of this member in the newest configuration, 0 for the others.', {
+      kind: MEMBERSHIP_KINDS,
+    }),
+    members: r.gauge('balsa_members', 'Members in the newest configuration, by kind.', { kind: ['voter', 'learner', 'witness'] }),
     hasLeader: r.gauge('balsa_has_leader', '1 when the member knows a leader.'),
     ready: r.gauge('balsa_ready', '1 when the member would answer /readyz with 200.'),
-    diverged: r.gauge(
-      'balsa_diverged_members',
-      'Members whose state differs from this one at an equal place of the log. Anything but 0 is an alarm.',
-    ),
+    diverged: r.gauge('balsa_diverged_members', 'Members whose state differs from this one at the same log index.'),
     term: r.gauge('balsa_term', 'Current term.'),
     commitIndex: r.gauge('balsa_commit_index', 'Highest log index known to be committed.'),
     appliedIndex: r.gauge('balsa_applied_index', 'Highest log index that the store has applied.'),
     firstIndex: r.gauge('balsa_log_first_index', 'First log index that is still in the log.'),
     lastIndex: r.gauge('balsa_log_last_index', 'Last log index in the log.'),
-    followerLag: r.gauge(
-      'balsa_follower_lag_entries',
-      'As leader: entries that the member farthest behind lacks, learners included. 0 on other members.',
-    ),
-    elections: r.counter('balsa_elections_started_total', 'Times that the member became a candidate.'),
-    preVotes: r.counter('balsa_pre_votes_started_total', 'Times that the member asked whether it could win an election.'),
-    leaderChanges: r.counter('balsa_leader_changes_total', 'Times that the member saw another leader than before.'),
-    automaticTransfers: r.counter(
-      'balsa_automatic_transfers_total',
-      'Times that the member, as a slow leader, handed its leadership over, by outcome.',
-      {
-        outcome: ['done', 'failed'],
-      },
-    ),
-    truncations: r.counter('balsa_log_truncations_total', 'Times that uncommitted entries were cut off the log.'),
+    followerLag: r.gauge('balsa_follower_lag_entries', 'On the leader: lag of the slowest follower or learner. 0 on other members.'),
+    elections: r.counter('balsa_elections_started_total', 'Elections that this member started.'),
+    preVotes: r.counter('balsa_pre_votes_started_total', 'Pre-vote rounds that this member started.'),
+    leaderChanges: r.counter('balsa_leader_changes_total', 'Leader changes that this member saw.'),
+    automaticTransfers: r.counter('balsa_automatic_transfers_total', 'Leadership transfers because this member was slow.', {
+      outcome: ['done', 'failed'],
+    }),
+    truncations: r.counter('balsa_log_truncations_total', 'Truncations of uncommitted log entries.'),
     peersUp: r.gauge('balsa_peers_connected', 'Other members with a connection to this one.'),
-    messagesSent: r.counter('balsa_peer_messages_sent_total', 'Messages handed to the transport.', {
-      type: MESSAGE_TYPES,
+    messagesSent: r.counter('balsa_peer_messages_sent_total', 'Messages sent to peers.', {
+      type: MESSAGE_LABELS,
       lane: LANE_NAMES,
     }),
-    bytesSent: r.counter('balsa_peer_bytes_sent_total', 'Bytes of those messages, without framing.', {
-      type: MESSAGE_TYPES,
+    bytesSent: r.counter('balsa_peer_bytes_sent_total', 'Bytes sent to peers, without framing.', {
+      type: MESSAGE_LABELS,
       lane: LANE_NAMES,
     }),
-    messagesReceived: r.counter('balsa_peer_messages_received_total', 'Messages from other members.', { type: MESSAGE_TYPES }),
-    bytesReceived: r.counter('balsa_peer_bytes_received_total', 'Bytes of those messages, without framing.', { type: MESSAGE_TYPES }),
+    messagesReceived: r.counter('balsa_peer_messages_received_total', 'Messages from other members.', { type: MESSAGE_LABELS }),
+    bytesReceived: r.counter('balsa_peer_bytes_received_total', 'Bytes received from peers, without framing.', { type: MESSAGE_LABELS }),
   }
 }
 
@@ -107,12 +94,8 @@ function storageMetrics(r: Registry) {
     commitLatency: r.histogram('balsa_commit_duration_seconds', 'From proposal to applied result, successful ones only.', LATENCY_BOUNDS),
     applyLatency: r.histogram('balsa_apply_batch_duration_seconds', 'Time that the store took for one batch of commands.', LATENCY_BOUNDS),
     appliedCommands: r.counter('balsa_applied_commands_total', 'Commands applied by the store.'),
-    reads: r.counter('balsa_reads_total', 'Reads of keys and ranges that the store has answered, whatever protocol asked.'),
-    syncDuration: r.histogram(
-      'balsa_disk_sync_duration_seconds',
-      'Time of one sync of a file to disk (log and snapshots).',
-      LATENCY_BOUNDS,
-    ),
+    reads: r.counter('balsa_reads_total', 'Reads of keys and ranges over all protocols.'),
+    syncDuration: r.histogram('balsa_disk_sync_duration_seconds', 'Duration of one fsync of the log or a snapshot.', LATENCY_BOUNDS),
     backendCommit: r.histogram(
       'etcd_disk_backend_commit_duration_seconds',
       'Duration of one durable commit of the data file.',
@@ -126,7 +109,7 @@ function storageMetrics(r: Registry) {
     logBytes: r.gauge('balsa_log_bytes', 'Size of the log that a compaction now would free.'),
     snapshotIndex: r.gauge('balsa_snapshot_index', 'Log index of the newest snapshot; 0 when there is none.'),
     snapshotBytes: r.gauge('balsa_snapshot_bytes', 'Size of the newest snapshot.'),
-    snapshotsTaken: r.counter('balsa_snapshots_taken_total', 'Snapshots of the own store.'),
+    snapshotsTaken: r.counter('balsa_snapshots_taken_total', 'Snapshots that this member took.'),
     snapshotsInstalled: r.counter('balsa_snapshots_installed_total', 'Snapshots received from a leader and installed.'),
     keys: r.gauge('balsa_keys', 'Keys in the store.'),
     dataBytes: r.gauge('balsa_data_bytes', 'Bytes of all keys and values.'),
@@ -137,7 +120,7 @@ function storageMetrics(r: Registry) {
     noSpace: r.gauge('balsa_no_space', '1 while writes that add are refused because the quota is used up.'),
     revision: r.gauge('balsa_revision', 'Revision of the store.'),
     sessions: r.gauge('balsa_sessions', 'Open client sessions.'),
-    sessionResults: r.gauge('balsa_session_results', 'Answers kept for repeated requests.'),
+    sessionResults: r.gauge('balsa_session_results', 'Results kept for retried requests.'),
   }
 }
 
@@ -147,23 +130,15 @@ function clientMetrics(r: Registry) {
       protocol: CONNECTION_PROTOCOLS,
     }),
     connections: r.counter('balsa_client_connections_accepted_total', 'Accepted connections on the client port.'),
-    connectionsRefused: r.counter('balsa_client_connections_refused_total', 'Connections closed at once, by the limit that they met.', {
+    connectionsRefused: r.counter('balsa_client_connections_refused_total', 'Connections refused, by limit.', {
       limit: REFUSED_CONNECTIONS,
     }),
     connectionsCut: r.counter('balsa_client_connections_cut_total', 'Connections that the member ended, by reason.', {
       reason: CUT_REASONS,
     }),
-    requests: r.counter(
-      'balsa_client_requests_total',
-      'Requests in the Balsa client protocol by type and outcome; what etcd clients ask is not among them.',
-      { type: REQUEST_TYPES, outcome: OUTCOMES },
-    ),
-    requestDuration: r.histogram(
-      'balsa_client_request_duration_seconds',
-      'From the arrival of such a request to its answer.',
-      LATENCY_BOUNDS,
-    ),
-    inFlight: r.gauge('balsa_client_requests_in_flight', 'Such requests without an answer yet.'),
+    requests: r.counter('balsa_client_requests_total', 'Native protocol requests.', { type: REQUEST_TYPES, outcome: OUTCOMES }),
+    requestDuration: r.histogram('balsa_client_request_duration_seconds', 'Duration of native protocol requests.', LATENCY_BOUNDS),
+    inFlight: r.gauge('balsa_client_requests_in_flight', 'Native protocol requests in flight.'),
     clientBytesReceived: r.counter('balsa_client_bytes_received_total', 'Bytes received in the Balsa client protocol.'),
     clientBytesSent: r.counter('balsa_client_bytes_sent_total', 'Bytes sent in the Balsa client protocol.'),
     httpRequests: r.counter('balsa_http_requests_total', 'HTTP requests by path.', { path: HTTP_PATHS }),
@@ -172,7 +147,7 @@ function clientMetrics(r: Registry) {
 
 function processMetrics(r: Registry) {
   return {
-    loopDelay: r.gauge('balsa_event_loop_delay_seconds', 'Delay of the event loop in the last minute at most.', {
+    loopDelay: r.gauge('balsa_event_loop_delay_seconds', 'Event loop delay over the last 30 to 60 seconds.', {
       quantile: ['p50', 'p99', 'max'],
     }),
     residentMemory: r.gauge('process_resident_memory_bytes', 'Resident memory.'),
@@ -180,6 +155,6 @@ function processMetrics(r: Registry) {
     externalMemory: r.gauge('balsa_process_external_bytes', 'Memory of buffers outside of the heap.'),
     cpu: r.gauge('balsa_process_cpu_seconds', 'Processor time used since the start.'),
     startTime: r.gauge('process_start_time_seconds', 'Unix time of the start.'),
-    info: r.gauge('balsa_info', 'Always 1; the version stands in /status.'),
+    info: r.gauge('balsa_info', 'Always 1; the version is in /status.'),
   }
 }

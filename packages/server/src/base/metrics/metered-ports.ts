@@ -12,6 +12,7 @@ import type {
   TransportHandlers,
   VersionRange,
 } from '@balsa/raft'
+import { replicaMessageType } from '@balsa/raft'
 import { type MemberMetrics, MESSAGE_TYPES, type MessageTypeName } from './member-metrics.js'
 
 export type PortMetrics = Pick<
@@ -29,7 +30,7 @@ export type PortMetrics = Pick<
 >
 
 /** The first byte of a message is its type. */
-const typeOf = (message: Uint8Array): MessageTypeName => MESSAGE_TYPES[message[0] ?? 0] ?? 'unknown'
+const typeOf = (message: Uint8Array): MessageTypeName => MESSAGE_TYPES[message[0] ?? 0] ?? replicaMessageType(message) ?? 'unknown'
 
 export class MeteredTransport implements Transport {
   readonly #inner: Transport

@@ -68,7 +68,7 @@ it('those that hold it for long give way to a new one', () => {
   const calls = Array.from({ length: 20 }, () => flooded(message))
   clock.advance(5000)
   expect(flooded(message).refused).toBe(false)
-  expect(calls[0]?.call.cancelled?.message).toMatch(/other requests need the memory/)
+  expect(calls[0]?.call.cancelled?.message).toMatch(/the server needs the memory/)
   expect(host.requests.bytes).toBeLessThanOrEqual(16 * MIB)
 })
 

@@ -280,7 +280,12 @@ describe.each([
     ['two messages for one', {}, [one, one], { 'grpc-status': '13' }],
     ['half of a message', {}, [one.subarray(0, 6)], { 'grpc-status': '13' }],
     ['a compressed message', {}, [prefixed(Buffer.from('one'), 1)], { 'grpc-status': '13' }],
-    ['a compression that nobody knows', { 'grpc-encoding': 'gzip' }, [one], { 'grpc-status': '12', 'grpc-accept-encoding': 'identity' }],
+    [
+      'a compression that nobody knows',
+      { 'grpc-encoding': 'snappy' },
+      [one],
+      { 'grpc-status': '12', 'grpc-accept-encoding': 'identity,gzip' },
+    ],
     ['identity', { 'grpc-encoding': 'identity' }, [one], { 'grpc-status': '0' }],
     ['application/grpc+proto', { 'content-type': 'application/grpc+proto' }, [one], { 'grpc-status': '0' }],
     ['another content type', { 'content-type': 'application/json' }, [one], { ':status': 415 }],
