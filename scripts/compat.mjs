@@ -22,6 +22,8 @@ const SUITES = {
   migrate: () => import('./compat/migrate.mjs'),
   model: () => import('./compat/model.mjs'),
   tls: () => import('./compat/tls.mjs'),
+  kubernetes: () => import('./compat/kubernetes.mjs'),
+  deploy: () => import('./compat/deploy.mjs'),
   console: () => import('./compat/console.mjs'),
 }
 
@@ -48,7 +50,12 @@ async function runSuite(name) {
   try {
     await suite.prepare(directory)
     const tls = 'certificates' in suite && typeof suite.certificates === 'function' ? { tls: suite.certificates(directory) } : {}
-    cluster = await LocalCluster.start({ directory: join(directory, 'cluster'), flags: TIMES, ...tls })
+    cluster = await LocalCluster.start({
+      directory: join(directory, 'cluster'),
+      flags: TIMES,
+      size: 'size' in suite ? suite.size : 3,
+      ...tls,
+    })
     await suite.run({ cluster, checks, directory })
   } catch (error) {
     checks.failed('the suite itself', error)

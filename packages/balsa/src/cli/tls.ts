@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
-import type { TlsOptions } from '@balsa/host'
+import { normalizePem, pemFault, type PemKind, type TlsOptions } from '@balsa/host'
 import { messageOf } from '@balsa/raft'
 import type { CommonOptions } from './options.js'
 import { UsageError } from './text.js'
@@ -41,13 +41,14 @@ export function memberTls({ endpoints, secure, tls }: Pick<CommonOptions, 'endpo
   return secure ? read : null
 }
 
-function readPem(file: string, flag: string, what: string): string {
+function readPem(file: string, flag: string, what: PemKind): string {
   let text: string
   try {
-    text = readFileSync(file, 'utf8')
+    text = normalizePem(readFileSync(file))
   } catch (error) {
     throw new UsageError(`${flag}: ${file} cannot be read: ${messageOf(error)}`)
   }
-  if (!text.includes(`${what}-----`)) throw new UsageError(`${flag}: ${file} holds no ${what.toLowerCase()} in PEM`)
+  const fault = pemFault(text, what)
+  if (fault !== null) throw new UsageError(`${flag}: ${file} ${fault}`)
   return text
 }

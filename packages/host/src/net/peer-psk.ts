@@ -35,10 +35,10 @@ export function pskPeerSockets(secret: string | Uint8Array): PeerSockets {
   requireSecret(secret)
   const psk = Buffer.from(hkdfSync('sha256', secret, '', IDENTITY, 32))
   return {
-    connect({ host, port }, onReady) {
+    connect({ host, port, path }, onReady) {
       // A server may ignore the key and present a certificate. No authority is trusted, and `usedKey` does not depend on that.
       const trustNobody = { ca: [], rejectUnauthorized: true }
-      const socket = connect({ host, port, ...TLS_OPTIONS, ...trustNobody, pskCallback: () => ({ psk, identity: IDENTITY }) }, () => {
+      const socket = connect({ host, port, path, ...TLS_OPTIONS, ...trustNobody, pskCallback: () => ({ psk, identity: IDENTITY }) }, () => {
         if (usedKey(socket)) onReady()
         else socket.destroy(new Error('the peer did not authenticate with the shared secret'))
       })

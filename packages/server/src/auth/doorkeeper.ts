@@ -1,12 +1,17 @@
 import { bytesEqual, type Credentials, type Guard, type Principal } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { randomBytes } from 'node:crypto'
+import type { JwtTokens } from './jwt-tokens.js'
 import { Passwords } from './passwords.js'
 import { type Claim, isMemberProof, makeToken, memberProof, readToken, type TokenKey } from './tokens.js'
 
 export interface DoorkeeperOptions {
   readonly guard: Guard
   readonly clusterId: number
+  /** Default: a day. */
+  readonly tokenTtlMs?: number | undefined
+  /** A password login gets a JWT, and JWTs are accepted. */
+  readonly jwtTokens?: JwtTokens | undefined
   /** Under which other members call this one. Default: none do. */
   readonly ownAddresses?: () => readonly string[]
   /** Resolves when this member knows every user that the cluster had when it was called, or cannot find out. Default: it always does. */
@@ -17,8 +22,8 @@ export interface DoorkeeperOptions {
 
 /** A day: a new password or the end of the user voids it at once, so nobody has to log in again and again. */
 const TOKEN_MS = 24 * 3_600_000
-/** How much of its day a token may have lost before the next use gives it back. */
-const RENEWAL_MS = TOKEN_MS / 24
+/** A use renews a token once this share of its lifetime has passed. */
+const RENEWAL_SHARE = 1 / 24
 /** Tokens that were used lately. */
 const MAX_KNOWN = 10_000
 
@@ -76,7 +81,10 @@ export class Doorkeeper {
     const known = this.#options.guard.state.users.get(user)
     // Deleted or changed meanwhile.
     if (known === undefined || known.passwordHash !== hash) throw unproved('the password has just changed')
-    return this.#tokenFor(user, known.passwordRevision)
+    const { passwordRevision } = known
+    return (
+      this.#options.jwtTokens?.sign({ user, passwordRevision, endsMs: this.#now() + this.#ttlMs }) ?? this.#tokenFor(user, passwordRevision)
+    )
   }
 
   /** Before somebody is refused: what he may do, and who he is, may have been said at another member a moment ago. */
@@ -96,22 +104,25 @@ export class Doorkeeper {
   }
 
   /**
-   * Throws UNAUTHENTICATED (refused). Each use makes the token good for another day at this member, much as in etcd: some clients log in
+   * Throws UNAUTHENTICATED (refused). Each use renews a simple token at this member, much as in etcd: some clients log in
    * when they start, and never again. `mayHaveEnded`: says who it is even if it was not used for longer.
    */
   principalOf(token: string, mayHaveEnded = false): Principal {
     const { guard } = this.#options
     const now = this.#now()
     const known = this.#known.get(token)
-    const claim = known ?? readToken(token, this.#key)
+    const claim = known ?? readToken(token, this.#key) ?? this.#options.jwtTokens?.read(token) ?? null
     if (claim === null) throw unproved('no member has made this token')
-    const { user, passwordRevision, endsMs } = claim
+    const { user, passwordRevision, endsMs, isJwt = false } = claim
     const hasEnded = endsMs < now
-    if (hasEnded && !mayHaveEnded) throw unproved('the token has ended')
-    if (guard.state.users.get(user)?.passwordRevision !== passwordRevision) throw unproved('the user is gone, or has a new password')
-    const renewedMs = now + TOKEN_MS
-    if (!hasEnded && (known === undefined || renewedMs - endsMs >= RENEWAL_MS))
-      this.#remember(token, { user, passwordRevision, endsMs: Math.max(endsMs, renewedMs) })
+    // A lifetime that the operator has chosen has no exceptions.
+    if (hasEnded && !(mayHaveEnded && this.#options.tokenTtlMs === undefined)) throw unproved('the token has ended')
+    const current = guard.state.users.get(user)?.passwordRevision
+    if (current === undefined || (isJwt ? passwordRevision < current : passwordRevision !== current))
+      throw unproved('the user is gone, or has a new password')
+    const renewedMs = isJwt ? endsMs : now + this.#ttlMs
+    if (!hasEnded && (known === undefined || renewedMs - endsMs >= this.#ttlMs * RENEWAL_SHARE))
+      this.#remember(token, { ...claim, endsMs: Math.max(endsMs, renewedMs) })
     return user
   }
 
@@ -141,6 +152,10 @@ export class Doorkeeper {
     return this.passwords.close()
   }
 
+  get #ttlMs(): number {
+    return this.#options.tokenTtlMs ?? TOKEN_MS
+  }
+
   #now(): number {
     return (this.#options.today ?? Date.now)()
   }
@@ -156,6 +171,6 @@ export class Doorkeeper {
   }
 
   #tokenFor(user: string, passwordRevision: number): string {
-    return makeToken({ user, passwordRevision, endsMs: this.#now() + TOKEN_MS }, this.#key)
+    return makeToken({ user, passwordRevision, endsMs: this.#now() + this.#ttlMs }, this.#key)
   }
 }

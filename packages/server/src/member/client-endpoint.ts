@@ -8,6 +8,7 @@ import { ClusterView } from '../api/console/cluster-view.js'
 import { EtcdFront } from '../api/etcd/front.js'
 import { etcdMetrics } from '../api/etcd/metrics.js'
 import { collectMetrics } from '../base/metrics/collect.js'
+import { exchangeUrls } from './advertised-urls.js'
 import type { Parts } from './member-parts.js'
 
 /** What the health pages report beyond the service's own state. */
@@ -25,6 +26,7 @@ export class ClientEndpoint {
   readonly #service: MemberService
   readonly #health: MemberHealth
   readonly #etcd: EtcdFront
+  readonly #http: HttpServer
   readonly #port: ClientPort
   readonly #stopCollecting: () => void
 
@@ -33,6 +35,7 @@ export class ClientEndpoint {
     this.#service = service
     this.#health = health
     this.#etcd = this.#createEtcd(doorkeeper)
+    this.#http = this.#createHttp()
     this.#port = this.#createPort()
     this.#stopCollecting = this.#collect()
   }
@@ -54,7 +57,7 @@ export class ClientEndpoint {
   }
 
   #createEtcd(doorkeeper: Doorkeeper): EtcdFront {
-    const { options, clock, random, machine, logger } = this.#parts
+    const { options, clock, random, machine, logger, replica, peersUp } = this.#parts
     return new EtcdFront({
       store: this.#service.store,
       storeFor: (principal) => this.#service.storeFor(principal),
@@ -70,7 +73,14 @@ export class ClientEndpoint {
       watchProgressIntervalMs: options.watchProgressIntervalMs,
       // Its own console, under the name that it is known by.
       corsOrigins: [...options.corsOrigins, ...(options.advertiseClient === undefined ? [] : [`http://${options.advertiseClient}`])],
-      schemes: { peer: options.peerTls ? 'https' : 'http', client: options.clientTls ? 'https' : 'http' },
+      schemes: {
+        peer: options.peerTls && options.listenPeer.plain !== true ? 'https' : 'http',
+        client: options.clientTls ? 'https' : 'http',
+      },
+      urlsOf: exchangeUrls(replica, peersUp, options),
+      gateway: options.gateway,
+      grpcLimits: options.grpcLimits,
+      serveHttp: (connection) => this.#http.emit('connection', connection),
       admin: (request, call, principal) => this.#service.admin(request, call, principal),
       snapshot: () => machine.snapshotAtRest(),
       disk: machine.disk,
@@ -98,6 +108,7 @@ export class ClientEndpoint {
     const { options, clock, metrics, logger } = this.#parts
     return new ClientPort({
       listen: options.listenClient,
+      alsoListen: options.moreClientListeners,
       insecure: options.insecure,
       tls: options.clientTls,
       clock,
@@ -105,13 +116,13 @@ export class ClientEndpoint {
       logger,
       native: this.#service.native,
       grpc: this.#etcd,
-      http: this.#createHttp(),
+      http: this.#http,
       httpInFlight: () => this.#etcd.httpInFlight,
     })
   }
 
   #etcdMetrics(): string {
-    const { replica, machine, metrics } = this.#parts
+    const { replica, machine, metrics, options, directory } = this.#parts
     const failed = (['refused', 'unknown', 'fatal'] as const).reduce((sum, outcome) => sum + metrics.proposals.get({ outcome }), 0)
     return etcdMetrics({
       status: this.#service.status(),
@@ -120,6 +131,9 @@ export class ClientEndpoint {
       failedProposals: failed,
       leaderChanges: metrics.leaderChanges.get({}),
       watchers: machine.watches.size,
+      quotaBytes: options.quotaBackendBytes,
+      diskFreeBytes: freeDiskBytes(directory.path),
+      metrics,
       disk: machine.disk,
     })
   }
@@ -162,7 +176,8 @@ export class ClientEndpoint {
         storage: this.#parts.health.status,
         diskFreeBytes: freeDiskBytes(this.#parts.directory.path),
       }),
-      metricsText: () => metrics.registry.render() + this.#etcdMetrics(),
+      metricsText: () => metrics.registry.render() + this.#etcdMetrics() + this.#etcd.grpcMetrics.render(),
+      allowedHosts: this.#parts.options.allowedHttpHosts,
       cluster: () => cluster.report(),
     }
     return createHttpServer(source, metrics, this.#etcd)

@@ -10,7 +10,6 @@ import {
   openTables,
   type Overgrown,
   TcpTransport,
-  tlsPeerSockets,
   withFreePorts,
 } from '@balsa/host'
 import { KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
@@ -31,11 +30,12 @@ import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { MeteredFileSystem } from '../base/metrics/metered-ports.js'
 import { openReplica, type ReplicaHooks } from './member-replica.js'
-import { Fate, logOvergrown, transportLog, watchRemoval, watchReplica } from './member-watch.js'
+import { Fate, logOvergrown, watchRemoval, watchReplica } from './member-watch.js'
 import { advertisedClientAddress, advertisedPeerAddress, type MemberOptions, type MemberSettings, withDefaults } from './member-options.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 import { aloneAfterMs, checkName } from './own-directory.js'
 import { StorageHealth } from './storage-health.js'
+import { peerNetwork, type PeerObserver } from './peer-network.js'
 
 /** The components below the service: data directory, log, state machine, peer transport and replica. */
 export interface Parts {
@@ -82,7 +82,8 @@ export async function openHost(options: MemberOptions): Promise<MemberHost> {
     options.dataDir,
     options.logger === undefined ? {} : { onWarning: (text) => settings.logger.warn({}, text) },
   )
-  if (ports !== 'none') await withFreePorts(lock, options.listenPeer, ports === 'all' ? options.listenClient : undefined)
+  const clients = ports === 'all' ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
+  if (ports !== 'none') await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
   const base = { settings, lock, clock: new NodeClock(), random: new NodeRandom() }
   const host: MemberHost = {
     ...base,
@@ -157,7 +158,10 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
       { file: tornAt.path, offset: tornAt.offset },
       'the last write before the crash was incomplete and was cut off; nothing acknowledged is lost',
     )
-  const transport = createTransport(host, incarnation, memory)
+  const transport = createTransport(host, incarnation, memory, {
+    metrics: metrics.peers,
+    configuration: () => opened?.status().configuration ?? null,
+  })
   const stillMs = options.ports === 'none' ? 0 : aloneAfterMs(storage, memory, advertisedPeerAddress(options))
   if (stillMs > 0)
     logger.info({ forMs: stillMs }, 'it is alone by its log, and keeps still at first: members that have met it on another disk would call')
@@ -183,22 +187,24 @@ const NO_NETWORK: PeerTransport = {
   hasMoved: () => false,
 }
 
-function createTransport({ settings: options, clock, random }: MemberHost, incarnation: number, memory: IncarnationTable): PeerTransport {
+function createTransport(
+  { settings: options, clock, random }: MemberHost,
+  incarnation: number,
+  memory: IncarnationTable,
+  observer?: PeerObserver,
+): PeerTransport {
   if (options.ports === 'none') return NO_NETWORK
-  const { clusterId, memberId, logger } = options
+  const { clusterId, memberId } = options
   return new TcpTransport({
     identity: { clusterId, memberId },
     incarnation,
     memory,
-    listen: options.listenPeer,
+    ...peerNetwork(options, clock, observer),
     clientAddress: () => (options.ports === 'all' ? advertisedClientAddress(options) : ''),
     peerAddress: () => advertisedPeerAddress(options),
-    ...(options.peerTls ? { sockets: tlsPeerSockets(options.peerTls) } : {}),
-    addressHints: new Map(options.members.map(({ id, address }) => [id, address])),
     limits: { maxConnections: withinOpenFiles(DEFAULT_CLIENT_LIMITS, openFileLimit()).peerConnections },
     clock,
     random,
     crc32,
-    onEvent: transportLog(logger),
   })
 }

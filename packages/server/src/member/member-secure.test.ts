@@ -80,7 +80,8 @@ describe('with a certificate', () => {
         socket.once('error', reject)
       })
     expect(await chosen(['h2'])).toBe('h2')
-    expect(await chosen(['h2', 'http/1.1'])).toBe('http/1.1')
+    expect(await chosen(['h2', 'http/1.1'])).toBe('h2')
+    expect(await chosen(['http/1.1'])).toBe('http/1.1')
   })
 })
 
@@ -98,7 +99,7 @@ describe('strangers get nothing, and are counted', () => {
   it('the log tells of them, but not of each', async () => {
     for (let at = 0; at < 2; at++) await expect(ask(cluster.leader(), '/health', null, { ca: pem('ca.pem') })).rejects.toThrow()
     await eventually(() => cuts(cluster.leader()) > 1)
-    const told = said.filter((line) => 'message' in line && String(line.message).startsWith('a client was refused by TLS'))
+    const told = said.filter((line) => 'message' in line && String(line.message).startsWith('TLS handshake'))
     expect(told).toContainEqual(expect.objectContaining({ reason: 'tls', detail: expect.stringMatching(/certificate/) }))
     expect(told.length).toBeLessThanOrEqual(cluster.members.length)
   })

@@ -30,6 +30,8 @@ export class RunningMember {
     this.doorkeeper = new Doorkeeper({
       guard: parts.machine.guard,
       clusterId: options.clusterId,
+      tokenTtlMs: options.tokenTtlMs,
+      jwtTokens: options.jwtTokens,
       ownAddresses: () => [options.advertiseClient ?? this.clientAddress, this.clientAddress],
       catchUp: () => this.service.catchUp(),
     })

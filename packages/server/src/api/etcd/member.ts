@@ -49,6 +49,8 @@ export interface EtcdMemberOptions {
   readonly watchProgressIntervalMs: number
   /** How URLs of members begin. */
   readonly schemes: { readonly peer: 'http' | 'https'; readonly client: 'http' | 'https' }
+  /** All URLs that a member advertises, if they are known. */
+  readonly urlsOf?: (id: number) => Readonly<Record<'peer' | 'client', readonly string[]>> | undefined
   /** Of operators; any member takes them. */
   readonly admin: (request: AdminRequest, options: StoreCallOptions, principal: Principal) => Promise<AdminAnswer>
   readonly snapshot: () => AsyncIterable<Uint8Array>
@@ -79,6 +81,7 @@ export class EtcdMember {
   readonly clusterId: bigint
   readonly memberId: bigint
   readonly schemes: EtcdMemberOptions['schemes']
+  readonly urlsOf: EtcdMemberOptions['urlsOf']
   readonly requestLimits: RequestLimits
   readonly guard: Guard
   readonly doorkeeper: Doorkeeper
@@ -97,6 +100,7 @@ export class EtcdMember {
     this.#end = options.sameAs === undefined ? { stopped: false, listeners: new Set() } : options.sameAs.#end
     this.requestLimits = options.requestLimits
     this.schemes = options.schemes
+    this.urlsOf = options.urlsOf
     this.clock = options.clock
     this.turns = Scheduler.of(options.clock)
     this.answers = options.sameAs?.answers ?? { bytes: 0 }
