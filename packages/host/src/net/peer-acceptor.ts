@@ -176,7 +176,9 @@ export class PeerAcceptor {
       (incarnation) => resume(() => this.#judge(hello, incarnation)),
       (error: unknown) => {
         const reason = messageOf(error)
-        resume(() => this.#refuse({ code: 'UNAVAILABLE', ours: `no memory for a new member (${reason})`, theirs: 'hello' }, hello.memberId))
+        resume(() =>
+          this.#refuse({ code: 'UNAVAILABLE', ours: `failed to record a new member (${reason})`, theirs: 'hello' }, hello.memberId),
+        )
       },
     )
   }
@@ -242,7 +244,7 @@ export class PeerAcceptor {
   }
 
   #sendPong(): void {
-    if (this.#socket.writableLength > MAX_UNREAD_BYTES) throw new BalsaError('MALFORMED', 'the answers to its pings are not read')
+    if (this.#socket.writableLength > MAX_UNREAD_BYTES) throw new BalsaError('MALFORMED', 'the peer does not read its ping responses')
     this.#socket.write(encodeFrame(Uint8Array.of(PeerFrame.pong), this.#context.crc32))
   }
 }

@@ -257,7 +257,7 @@ export class PeerLink {
 
   #judge(incarnation: number, known: number): void {
     if (incarnation === known) return this.#open()
-    const text = `member ${formatId(this.#peer)} at ${this.#address} has data directory ${formatId(incarnation)}, it was met with ${formatId(known)}`
+    const text = `member ${formatId(this.#peer)} at ${this.#address} has data directory ${formatId(incarnation)}, but was first seen with ${formatId(known)}`
     const hint = 'Its disk was replaced: replace the member too, with balsactl member replace.'
     this.#refused('us', new BalsaError('DISK_REPLACED', text, { hint }))
   }
@@ -273,7 +273,7 @@ export class PeerLink {
     if (welcome.memberId !== this.#peer) {
       return new BalsaError(
         'IDENTITY_MISMATCH',
-        `member ${formatId(welcome.memberId)} answers at ${this.#address}, expected was member ${formatId(this.#peer)}`,
+        `member ${formatId(welcome.memberId)} answers at ${this.#address}, instead of member ${formatId(this.#peer)}`,
       )
     }
     const { versions } = this.#context
@@ -427,7 +427,7 @@ export class PeerLink {
     if (!this.#pingUnderWay && this.#socket?.writableNeedDrain !== true) return
     const watch = clock.setTimer(limits.livenessTimeoutMs, () => {
       // When it was this process that stood still, the answer has arrived long ago and only waits to be read.
-      clock.defer(() => this.#watch === watch && this.#fail(`no sign of life for ${limits.livenessTimeoutMs} ms`, 'soon'))
+      clock.defer(() => this.#watch === watch && this.#fail(`no response for ${limits.livenessTimeoutMs} ms`, 'soon'))
     })
     this.#watch = watch
   }

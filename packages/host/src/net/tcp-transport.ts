@@ -335,7 +335,7 @@ export class TcpTransport implements Transport {
       }
     if (known !== undefined) return null
     const guests = [...this.#peers.values()].filter(({ address }) => address === null).length
-    return guests < MAX_GUESTS ? null : { code: 'UNAVAILABLE', ours: `no such member, and ${guests} others that are none`, theirs }
+    return guests < MAX_GUESTS ? null : { code: 'UNAVAILABLE', ours: `no such member, and already ${guests} unknown peers`, theirs }
   }
 
   #onGone(id: MemberId, connection: PeerAcceptor): void {
@@ -404,7 +404,7 @@ export function expelledBy(event: TransportEvent): BalsaError | null {
   const { error } = event
   if (error.code === 'DISK_REPLACED') return error
   if (error.code !== 'MEMBER_REMOVED') return null
-  const hint = 'Its id and its data directory are of no further use: a new member needs another name and an empty directory.'
+  const hint = 'To rejoin, add it under a new name with an empty data directory.'
   return new BalsaError('REMOVED', 'this member was removed from the cluster', { cause: error, hint })
 }
 

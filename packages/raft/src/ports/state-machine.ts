@@ -17,30 +17,23 @@ export interface AppliedCommand {
  */
 export interface StateMachine<Result = unknown, Query = unknown, Answer = unknown> {
   /**
-   * Applies commands in log order, each exactly once per start. Returns one result per command. A returned promise is awaited before the
-   * next batch (back-pressure): a machine may take several turns of the event loop for one long command. Meanwhile elections, heart-beats
-   * and the log go on, linearizable reads and snapshots wait, and only stale reads may call `query`: then it answers from the state before.
-   * A throw stops the node: it can not know what the other members did.
-   *
-   * A machine whose commands can be costly asks `isTimeUp` after each. Once that has said true it may stop, and return the results so far:
-   * the other commands come again in the next batch, after the event loop has had a turn. Members stop at different places, so nothing but
-   * the end of the batch may depend on it.
+   * Applies commands in log order, each once per process, and returns one result per command. A throw stops the member, also after a
+   * restart: report an invalid command as a result instead.
+   * A returned promise is awaited before the next batch. Meanwhile replication continues, and linearizable reads and snapshots wait.
+   * Stale reads may still call `query`, which must then answer from the state before the batch.
+   * With expensive commands, call `isTimeUp` after each. Once it is true, `apply` may return the results so far; the other commands
+   * come again in the next batch. Batch boundaries differ between members, so the state must not depend on them.
    */
   apply(batch: readonly AppliedCommand[], isTimeUp?: () => boolean): readonly Result[] | Promise<readonly Result[]>
   /** Reads applied state. Synchronous, so that nothing can be applied in between. */
   query(query: Query): Answer
-  /**
-   * A consistent cut of the state as it is now, taken synchronously; the chunks may be read later while new commands are applied.
-   */
+  /** Captures the state synchronously. The chunks may be read later, while further commands are applied. */
   snapshot(): AsyncIterable<Uint8Array>
   /** Replaces the whole state. An empty stream means the empty state. */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
-  /** The third way to decide when to compact: asked after every applied batch. */
+  /** Called after each batch. Return true to have a snapshot taken and the log compacted. */
   wantsSnapshot?(): boolean
-  /**
-   * Somebody waits for what is applied here. Asked after every applied batch: then a follower's leader sends entries at once, instead of
-   * several together.
-   */
+  /** Called after each batch. Return true while clients watch this member: the leader then sends it entries without delay. */
   isWatched?(): boolean
   /** Absent or null: the state ends with the process, and is restored from snapshot and log at every start. */
   readonly durable?: DurableState | null

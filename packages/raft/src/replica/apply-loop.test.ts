@@ -180,7 +180,7 @@ describe('apply loop', () => {
   it('gives each waiter the result of its own command', async () => {
     const calls = ['a', 'b'].map((word) => proposals.add(bytesOf(word), {}))
     const outcomes = proposals.take().map(({ ref }, position) => ({ ref, index: asIndex(position + 2), term: asTerm(1) }))
-    proposals.outcomes(outcomes, asTerm(1), () => '')
+    proposals.outcomes(outcomes, asTerm(1), () => ({}))
     core.memory = [{ ...entryOf(1, ''), type: EntryType.noop }, entryOf(2, 'a'), entryOf(3, 'b')]
     commit(3)
     await settle()

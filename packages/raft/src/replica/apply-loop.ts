@@ -2,6 +2,7 @@ import type { Storage } from '../log/storage.js'
 import { BalsaError, invariant, messageOf } from '../errors.js'
 import type { Clock } from '../ports/clock.js'
 import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
+import { requireSessionSupport } from '../sessions/session-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../types.js'
 import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../types.js'
 import type { ConsensusCore } from './consensus-core.js'
@@ -258,7 +259,7 @@ export class ApplyLoop<Result> {
   #requireAll(entries: readonly Entry[]): void {
     const gone = entries.find((entry) => entry.type === EntryType.stripped)
     if (!this.#skipped && gone === undefined) return
-    throw new BalsaError('CORRUPT', 'this member was a witness: commands are missing below what it is to apply now', {
+    throw new BalsaError('CORRUPT', 'cannot apply the log: this member was a witness and lacks earlier commands', {
       hint: 'Start it again. If that does not help, remove it, and add it under a new id with an empty data directory.',
     })
   }
@@ -271,6 +272,7 @@ export class ApplyLoop<Result> {
       index++
       invariant(entry.index === index, 'entries are applied in order, without a gap', { index: entry.index, expected: index })
       if (entry.type === EntryType.command) {
+        requireSessionSupport(this.#machine, entry.payload)
         // The leader has the object that was proposed, the others what they have read: no machine may be able to tell.
         commands.push({ index: entry.index, term: entry.term, timeMs: entry.timeMs, command: plainBytes(entry.payload) })
       }
@@ -408,7 +410,7 @@ export function machineFailure(step: 'apply' | 'restore' | 'snapshot', error: un
   if (error instanceof BalsaError && DISK_CODES.has(error.code)) return error
   const text = messageOf(error)
   return new BalsaError('STATE_MACHINE_FAILED', `the state machine failed in ${step}: ${text}`, {
-    hint: 'The state of this member is no longer known to equal the others. Mend the state machine and start again.',
+    hint: 'The member stopped to avoid diverging from the others. Fix the state machine and restart it.',
     cause: error,
   })
 }
@@ -426,7 +428,10 @@ export async function restoreMachine(
   let broken: unknown = null
   async function* checked(): AsyncGenerator<Uint8Array> {
     try {
+      let isFirst = true
       for await (const chunk of chunks) {
+        if (isFirst) requireSessionSupport(machine, chunk)
+        isFirst = false
         if (isStopped()) throw new BalsaError('STOPPED', 'the replica stops')
         yield chunk
       }

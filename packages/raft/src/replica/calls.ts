@@ -208,18 +208,21 @@ export const isBytes = (value: unknown): value is Uint8Array =>
 export function cancelled(reason: CancelReason, cause: unknown): BalsaError {
   const details = cause === undefined ? {} : { cause }
   return reason === 'ABORTED'
-    ? new BalsaError('ABORTED', 'the caller aborted before anything happened', details)
-    : new BalsaError('DEADLINE', 'the deadline passed before anything happened', details)
+    ? new BalsaError('ABORTED', 'the call was aborted and had no effect', details)
+    : new BalsaError('DEADLINE', 'the deadline passed and the call had no effect', details)
 }
 
 /** The caller gave up when the command was already on its way. */
 export function cancelledUnknown(reason: CancelReason, cause: unknown): BalsaError {
   const why = reason === 'ABORTED' ? 'the caller aborted' : 'the deadline passed'
   return new BalsaError('OUTCOME_UNKNOWN', `${why} while the command was being replicated: it may still be applied`, {
-    hint: 'Read the state before repeating it, or use a session, which makes repeating safe.',
+    hint: 'Read the state before retrying, or use a session, which makes retries safe.',
     ...(cause === undefined ? {} : { cause }),
   })
 }
 
 export const stopped = (cause?: unknown): BalsaError =>
-  new BalsaError('STOPPED', 'this replica has stopped', { hint: 'Ask another member.', ...(cause === undefined ? {} : { cause }) })
+  new BalsaError('STOPPED', `this replica has stopped${cause instanceof Error ? `: ${cause.message}` : ''}`, {
+    hint: 'Ask another member.',
+    ...(cause === undefined ? {} : { cause }),
+  })

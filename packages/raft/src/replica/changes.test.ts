@@ -23,7 +23,7 @@ it('resolves to the committed configuration, or says why not and what to do', as
       { ref: refs[2] ?? 0, refused: 'NOT_LEADER', reason: 'member 2 is the leader', leaderId: asMemberId(2) },
       { ref: refs[0] ?? 0, ...changed },
     ],
-    () => 'host:1',
+    () => ({ address: 'host:1' }),
   )
   expect(await good).toEqual(changed)
   await expect(bad).rejects.toMatchObject({ code: 'QUORUM_AT_RISK', message: 'only 1 of 2', hint: expect.stringContaining('force') })
@@ -35,7 +35,7 @@ it('is unknown once the caller gives up or the replica stops: it may still be ma
   const outcome = expect(add({ timeoutMs: 10 })).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', family: 'unknown' })
   clock.advance(20)
   await outcome
-  table.outcomes([{ ref: refs[0] ?? 0, index: asIndex(1), configuration: configurationOf(1) }], () => '')
+  table.outcomes([{ ref: refs[0] ?? 0, index: asIndex(1), configuration: configurationOf(1) }], () => ({}))
   const call = add({ timeoutMs: 1000 })
   table.stop()
   await expect(call).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })

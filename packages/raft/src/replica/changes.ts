@@ -2,10 +2,10 @@ import type { ChangeOutcome } from '../core/effects.js'
 import type { MembershipChange } from '../core/membership-change.js'
 import type { ErrorCode } from '../errors.js'
 import { BalsaError } from '../errors.js'
-import type { Configuration, LogIndex, Member, MemberId } from '../types.js'
+import type { Configuration, LogIndex, Member } from '../types.js'
 import { CallTable } from './call-table.js'
 import type { CallGuards, CallOptions } from './calls.js'
-import { refusalError } from './proposals.js'
+import { type DescribeMember, refusalError } from './proposals.js'
 
 /** A committed change of membership. */
 export interface MembershipChanged {
@@ -19,7 +19,7 @@ const MAY_STILL = 'the change may still be made'
 /** What to do about a refusal, where that is not plain from its text. */
 const HINTS: { readonly [Code in ErrorCode]?: string } = {
   UNAVAILABLE: 'Wait a moment, then try again.',
-  MEMBERSHIP_PENDING: 'One change at a time: wait for it, then look at the configuration before another one.',
+  MEMBERSHIP_PENDING: 'Wait for the pending change, then check the configuration before retrying.',
   QUORUM_AT_RISK: 'Repair or replace those members first, or force the change.',
   MEMBER_REMOVED: 'Give the member a new id, and an empty data directory.',
   LEADERSHIP_LOST: 'Look at the configuration on the new leader before trying again.',
@@ -48,7 +48,7 @@ function isChange(change: MembershipChange | undefined): boolean {
 /** Null for what the core can look at. Whatever throws inside of the core stops the member, so a caller's slip must not get there. */
 export function malformedChanges(changes: readonly MembershipChange[]): BalsaError | null {
   if (Array.isArray(changes) && [...changes].every(isChange)) return null
-  return new BalsaError('INVALID', 'not a list of changes of membership', {
+  return new BalsaError('INVALID', 'changeMembership expects an array of membership changes', {
     hint: 'Each has a type and an id or a member; a member has an id, and address, clientAddress and name as well-formed text.',
   })
 }
@@ -66,9 +66,9 @@ export class ChangeTable {
     return this.#calls.add(options, begin)
   }
 
-  outcomes(outcomes: readonly ChangeOutcome[], leaderAddress: (id: MemberId) => string): void {
+  outcomes(outcomes: readonly ChangeOutcome[], describe: DescribeMember): void {
     for (const outcome of outcomes) {
-      if ('refused' in outcome) this.#calls.fail(outcome.ref, errorOf(outcome, leaderAddress))
+      if ('refused' in outcome) this.#calls.fail(outcome.ref, errorOf(outcome, describe))
       else this.#calls.resolve(outcome.ref, { index: outcome.index, configuration: outcome.configuration })
     }
   }
@@ -80,11 +80,8 @@ export class ChangeTable {
   }
 }
 
-function errorOf(
-  { refused, reason, leaderId }: Extract<ChangeOutcome, { refused: ErrorCode }>,
-  leaderAddress: (id: MemberId) => string,
-): BalsaError {
-  if (refused === 'NOT_LEADER' || refused === 'NO_LEADER') return refusalError(refused, leaderId, leaderAddress)
+function errorOf({ refused, reason, leaderId }: Extract<ChangeOutcome, { refused: ErrorCode }>, describe: DescribeMember): BalsaError {
+  if (refused === 'NOT_LEADER' || refused === 'NO_LEADER') return refusalError(refused, leaderId, describe)
   const hint = HINTS[refused]
   return new BalsaError(refused, reason, hint === undefined ? {} : { hint })
 }

@@ -19,7 +19,7 @@ import { ForwardSender } from './forward-sender.js'
 import { Gather } from './gather.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
-import { ProposalTable } from './proposals.js'
+import { type DescribeMember, ProposalTable } from './proposals.js'
 import { ReadTable } from './reads.js'
 import { SnapshotTaker } from './snapshot-taking.js'
 import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.js'
@@ -228,7 +228,10 @@ export class Driver<Result> {
     for (const resolve of waiting) resolve()
   }
 
-  leaderAddress = (id: MemberId): string => this.core.configuration.members.find((member) => member.id === id)?.clientAddress ?? ''
+  readonly describe: DescribeMember = (id) => {
+    const member = this.core.configuration.members.find((each) => each.id === id)
+    return member === undefined ? {} : { name: member.name, address: this.#options.addressOf(member) }
+  }
 
   /** Something that cannot be survived: stops at once, so that nothing is sent or answered on a broken base. */
   fail(error: unknown): void {
@@ -312,7 +315,8 @@ export class Driver<Result> {
       this.forwardReceiver.flush()
       this.#automatic?.turned(nowMs)
       // Not beside commands: the threads that write them need the processors.
-      if (this.#vigil.isKept(this.reads.pending, nowMs) && this.proposals.pending === 0) this.#clock.stayAwake?.(AWAKE_MS)
+      const mayPoll = this.#options.busyPolling && this.#vigil.isKept(this.reads.pending, nowMs)
+      if (mayPoll && this.proposals.pending === 0) this.#clock.stayAwake?.(AWAKE_MS)
       if (rounds === MAX_ROUNDS || this.#mustApply) this.schedule()
       this.#armTimer()
       this.#armGatherTimer()
@@ -374,7 +378,7 @@ export class Driver<Result> {
 
   #dispatch(effects: Effects): void {
     for (const event of effects.events) this.#coreEvent(event)
-    if (effects.proposals.length > 0) this.proposals.outcomes(effects.proposals, this.core.term, this.leaderAddress)
+    if (effects.proposals.length > 0) this.proposals.outcomes(effects.proposals, this.core.term, this.describe)
     this.forwardReceiver.flush()
     // Messages that may leave at once leave before the disk is asked: the leader replicates while its own disk works.
     for (const message of effects.messages) {
@@ -431,9 +435,9 @@ export class Driver<Result> {
 
   #answerCallers(effects: Effects): void {
     const { core, proposals } = this
-    if (effects.transfers.length > 0) this.transfers.outcomes(effects.transfers, core.leaderId, this.leaderAddress)
-    if (effects.changes.length > 0) this.changes.outcomes(effects.changes, this.leaderAddress)
-    if (effects.reads.length > 0) this.reads.outcomes(effects.reads, this.leaderAddress)
+    if (effects.transfers.length > 0) this.transfers.outcomes(effects.transfers, core.leaderId, this.describe)
+    if (effects.changes.length > 0) this.changes.outcomes(effects.changes, this.describe)
+    if (effects.reads.length > 0) this.reads.outcomes(effects.reads, this.describe)
     const leads = core.role === 'leader'
     if (proposals.hasAccepted && (!leads || core.term !== this.#lastTerm)) {
       proposals.leadershipEnded(leads ? core.term : null, core.commitIndex)

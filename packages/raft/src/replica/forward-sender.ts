@@ -74,7 +74,7 @@ export class ForwardSender<Result> {
           transport.send(leader, 'append', encodeReplicaMessage(message), REPLICA_MESSAGE_VERSION)
         }
       } else {
-        outbox.leaderGone(nowMs, core.commitIndex, () => refusalError('NO_LEADER', null, () => ''))
+        outbox.leaderGone(nowMs, core.commitIndex, () => refusalError('NO_LEADER', null, () => ({})))
       }
       this.#wakeAt(outbox.deadlineMs, nowMs)
     }

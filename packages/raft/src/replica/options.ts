@@ -6,7 +6,8 @@ import type { Storage } from '../log/storage.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
 import type { Transport, VersionRange } from '../ports/transport.js'
-import type { Identity, LogIndex, MemberId } from '../types.js'
+import type { ResultCodec } from '../sessions/session-table.js'
+import type { Identity, LogIndex, Member, MemberId } from '../types.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
 import type { ApplyLimits } from './apply-loop.js'
 import type { CoreFactory } from './consensus-core.js'
@@ -50,8 +51,17 @@ export interface ReplicaOptions<Result, Query, Answer> {
    * under load. Reads wait a third of it, as their rounds need no disk. A lone caller never waits. Default 0: not at all.
    */
   readonly gatherMs?: number
+  /** Poll instead of sleeping for up to 0.3 ms while a single read waits on a fast network: lower latency for more CPU. Default true. */
+  readonly busyPolling?: boolean
   /** Lets `propose` work on followers and learners, which forward commands to the leader over the transport. Default false. */
   readonly forwarding?: boolean
+  /**
+   * Makes `propose` retry across leader changes, and applies each command at most once. Turns `forwarding` on by default. Every member needs
+   * it, and it cannot be turned off again. A codec lets a member that catches up from a snapshot still return its commands' results.
+   */
+  readonly exactlyOnce?: boolean | ResultCodec<Result>
+  /** The `leaderAddress` that NOT_LEADER gives for a member. Default: its client address. */
+  readonly addressOf?: (member: Member) => string
   /**
    * Called when this member becomes leader, with the index of its no-op entry. A returned command is appended ahead of every other
    * proposal of that term; its result is discarded.
@@ -71,7 +81,10 @@ export interface ResolvedReplicaOptions {
   readonly limits: ReplicaLimits
   readonly slowness: SlownessPolicy | null
   readonly gatherMs: number
+  readonly busyPolling: boolean
   readonly forwarding: boolean
+  readonly exactlyOnce: boolean
+  readonly addressOf: (member: Member) => string
   readonly firstCommand: FirstCommand | null
   readonly versions: VersionRange
 }
@@ -100,15 +113,42 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOpt
   require(snapshots.maxLogBytes === -1 ||
     snapshots.maxLogBytes >= 0, `maxLogBytes must be -1 (never) or at least 0, not ${snapshots.maxLogBytes}`)
   require(snapshots.trailingEntries >= 0, `trailingEntries must not be negative, not ${snapshots.trailingEntries}`)
-  const { identity, gatherMs = 0, forwarding = false, firstCommand = null } = options
+  const exactlyOnce = resolveExactlyOnce(options.exactlyOnce)
+  const {
+    identity,
+    gatherMs = 0,
+    busyPolling = true,
+    forwarding = exactlyOnce,
+    firstCommand = null,
+    addressOf = (member: Member) => member.clientAddress,
+  } = options
   require(gatherMs >= 0, `gatherMs must not be negative, not ${gatherMs}`)
   if (identity !== undefined && identity.memberId !== options.id) {
     throw new BalsaError('IDENTITY_MISMATCH', `the storage belongs to member ${identity.memberId}, this replica is member ${options.id}`, {
       hint: 'Point the member at its own data directory.',
     })
   }
-  const versions = resolveVersions(options.minClusterVersion, options.maxClusterVersion)
-  return { core, snapshots, limits, slowness: resolveSlowness(options.slowness), gatherMs, forwarding, firstCommand, versions }
+  // Release 0.1.0 would pass session headers to its state machine as commands.
+  const versions = resolveVersions(options.minClusterVersion ?? (exactlyOnce ? 2 : undefined), options.maxClusterVersion)
+  return {
+    core,
+    snapshots,
+    limits,
+    slowness: resolveSlowness(options.slowness),
+    gatherMs,
+    busyPolling,
+    forwarding,
+    exactlyOnce,
+    addressOf,
+    firstCommand,
+    versions,
+  }
+}
+
+function resolveExactlyOnce(given: boolean | ResultCodec<unknown> = false): boolean {
+  const isValid = typeof given === 'boolean' || (typeof given?.encode === 'function' && typeof given.decode === 'function')
+  require(isValid, 'exactlyOnce must be a boolean, or an object with encode and decode functions')
+  return given !== false
 }
 
 function resolveVersions(min = PEER_PROTOCOL.min, max = PEER_PROTOCOL.max): VersionRange {

@@ -4,7 +4,7 @@ import { BalsaError, invariant } from '../errors.js'
 import { NumberMap } from '../number-map.js'
 import { diskFullRefusal } from '../repair/disk-space.js'
 import type { LogIndex, MemberId, Term } from '../types.js'
-import { EntryType, ZERO_INDEX, ZERO_TERM } from '../types.js'
+import { EntryType, formatId, ZERO_INDEX, ZERO_TERM } from '../types.js'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from './calls.js'
 import { cancelled, cancelledUnknown, isBytes, stopped } from './calls.js'
 
@@ -169,12 +169,12 @@ export class ProposalTable<Result> {
   refusal(payload: Uint8Array, options: CallOptions | null, elsewhere = 0): BalsaError | null {
     const { maxCommandBytes, maxPendingProposals } = this.#limits
     if (!isBytes(payload)) {
-      return new BalsaError('INVALID', 'a command must be a Uint8Array', { hint: 'Encode a text first: new TextEncoder().encode(text).' })
+      return new BalsaError('INVALID', 'a command must be a Uint8Array', { hint: 'Encode strings first: new TextEncoder().encode(text).' })
     }
     if (payload.length > maxCommandBytes) {
       return new BalsaError('TOO_LARGE', `a command of ${payload.length} bytes exceeds the limit of ${maxCommandBytes}`)
     }
-    if (this.pending + elsewhere >= maxPendingProposals) return overloaded(`${maxPendingProposals} commands wait already`)
+    if (this.pending + elsewhere >= maxPendingProposals) return overloaded(`${maxPendingProposals} commands are pending`)
     return options === null ? null : this.#guards.refusal(options)
   }
 
@@ -203,15 +203,15 @@ export class ProposalTable<Result> {
     return batch
   }
 
-  /** The core has taken or refused these. `leaderAddress` is asked only for a refusal. */
-  outcomes(outcomes: readonly ProposalOutcome[], term: Term, leaderAddress: (id: MemberId) => string): void {
+  /** The core has taken or refused these. `describe` is asked only for a refusal. */
+  outcomes(outcomes: readonly ProposalOutcome[], term: Term, describe: DescribeMember): void {
     for (const outcome of outcomes) {
       const proposal = this.#handed[outcome.ref - this.#handedBase]
       invariant(proposal !== undefined, 'the core answers proposals that it was given', { ref: outcome.ref })
       this.#unanswered--
       if (proposal.stage === 'done') continue
       invariant(proposal.stage === 'handed', 'a proposal is answered once', { ref: outcome.ref, stage: proposal.stage })
-      if ('refused' in outcome) this.#refuse(proposal, outcome.refused, outcome.leaderId, term, leaderAddress)
+      if ('refused' in outcome) this.#refuse(proposal, outcome.refused, outcome.leaderId, term, describe)
       else this.#accept(proposal, outcome.index, outcome.term)
     }
     if (this.#unanswered === 0) this.#handed = []
@@ -233,19 +233,13 @@ export class ProposalTable<Result> {
     proposal.forwarded?.decided(index)
   }
 
-  #refuse(
-    proposal: PendingProposal<Result>,
-    code: ErrorCode,
-    leaderId: MemberId | null,
-    term: Term,
-    leaderAddress: (id: MemberId) => string,
-  ): void {
+  #refuse(proposal: PendingProposal<Result>, code: ErrorCode, leaderId: MemberId | null, term: Term, describe: DescribeMember): void {
     if (proposal.started !== null && (code === 'NOT_LEADER' || code === 'NO_LEADER')) {
       this.#finish(proposal)
       proposal.started({ index: ZERO_INDEX, term, isLeader: false })
       return
     }
-    this.#reject(proposal, refusalError(code, leaderId, leaderAddress))
+    this.#reject(proposal, refusalError(code, leaderId, describe))
   }
 
   /** The entry at `index` was applied with this result (undefined for an entry that is not a command). */
@@ -273,7 +267,7 @@ export class ProposalTable<Result> {
         'LEADERSHIP_LOST',
         'this member lost its leadership before the command was committed: it may still be applied',
         {
-          hint: 'Read the state before repeating it, or use a session, which makes repeating safe.',
+          hint: 'Read the state before retrying, or use a session, which makes retries safe.',
         },
       )
       this.#reject(proposal, error)
@@ -327,32 +321,37 @@ export class ProposalTable<Result> {
 }
 
 const superseded = (index: LogIndex): BalsaError =>
-  new BalsaError('SUPERSEDED', `another leader's entry stands at index ${index}: the command will never be applied`)
+  new BalsaError('SUPERSEDED', `another leader's entry was committed at index ${index}: the command will never be applied`)
 
 export const overloaded = (why: string): BalsaError =>
-  new BalsaError('OVERLOADED', `too much is waiting: ${why}`, { hint: 'Wait a little, then try again.' })
+  new BalsaError('OVERLOADED', `the member is overloaded: ${why}`, { hint: 'Retry with backoff.' })
+
+/** What NOT_LEADER says about the leader. */
+export type DescribeMember = (id: MemberId) => { readonly name?: string; readonly address?: string }
 
 /** What the core refused, as an error for the caller, with the leader to ask instead. */
-export function refusalError(code: ErrorCode, leaderId: MemberId | null, leaderAddress: (id: MemberId) => string): BalsaError {
+export function refusalError(code: ErrorCode, leaderId: MemberId | null, describe: DescribeMember): BalsaError {
   switch (code) {
     case 'NOT_LEADER':
     case 'NO_LEADER': {
       if (leaderId === null)
-        return new BalsaError('NO_LEADER', 'no leader is known', { hint: 'An election may be under way: try again soon.' })
-      const address = leaderAddress(leaderId)
-      return new BalsaError('NOT_LEADER', `member ${leaderId} is the leader`, {
+        return new BalsaError('NO_LEADER', 'no leader is known', { hint: 'An election may be in progress. Retry shortly.' })
+      const { name = '', address = '' } = describe(leaderId)
+      return new BalsaError('NOT_LEADER', `this member is not the leader: ${name || formatId(leaderId)}${address && ` at ${address}`} is`, {
         leaderId,
-        ...(address === '' ? { hint: 'Ask that member: `status().configuration.members` has its name.' } : { leaderAddress: address }),
+        leaderName: name || undefined,
+        leaderAddress: address || undefined,
+        hint: 'Send the request to the leader.',
       })
     }
     case 'OVERLOADED':
-      return overloaded('the limit of the log or of pending reads is reached')
+      return overloaded('too many uncommitted bytes or pending reads')
     case 'TRANSFER_IN_PROGRESS':
       return new BalsaError(code, 'leadership is being transferred', { hint: 'Try again soon.' })
     case 'NO_SPACE':
       return diskFullRefusal()
     case 'TRANSFER_FAILED':
-      return new BalsaError(code, 'the target did not take over in time')
+      return new BalsaError(code, 'leadership transfer failed: the target did not take over in time')
     default:
       return new BalsaError(code, `refused by consensus: ${code}`)
   }

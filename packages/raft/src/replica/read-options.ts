@@ -24,8 +24,8 @@ export function requireReadOptions({ consistency = 'linearizable', maxStaleMs }:
     return new BalsaError('INVALID', `maxStaleMs must be at least 0 and goes with stale reads, not ${maxStaleMs} with ${consistency} ones`)
   }
   if (consistency === 'lease' && !leaseReads) {
-    return new BalsaError('LEASES_OFF', 'lease reads are not switched on', {
-      hint: 'Read linearizably, or switch lease reads on at every member.',
+    return new BalsaError('LEASES_OFF', 'lease reads are not enabled', {
+      hint: 'Read linearizably, or enable lease reads on every member.',
     })
   }
   return null

@@ -21,7 +21,7 @@ describe('read table', () => {
   })
 
   const add = (options = {}) => reads.add(options, (index) => index)
-  const confirm = (ref: number | null, index: number): void => reads.outcomes([{ ref: ref ?? -1, index: asIndex(index) }], () => '')
+  const confirm = (ref: number | null, index: number): void => reads.outcomes([{ ref: ref ?? -1, index: asIndex(index) }], () => ({}))
 
   it('waits for the state machine, not only for the confirmation', async () => {
     let answer = 0
@@ -75,7 +75,7 @@ describe('read table', () => {
 
   it('passes on why the core refused', async () => {
     const call = add()
-    reads.outcomes([{ ref: reads.take() ?? -1, refused: 'NOT_LEADER', leaderId: asMemberId(2) }], () => 'client-2')
+    reads.outcomes([{ ref: reads.take() ?? -1, refused: 'NOT_LEADER', leaderId: asMemberId(2) }], () => ({ address: 'client-2' }))
     await expect(call).rejects.toMatchObject({ code: 'NOT_LEADER', leaderAddress: 'client-2' })
   })
 

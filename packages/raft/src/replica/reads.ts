@@ -6,7 +6,7 @@ import type { Clock } from '../ports/clock.js'
 import { type LogIndex, type MemberId, ZERO_INDEX } from '../types.js'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from './calls.js'
 import { cancelled, stopped } from './calls.js'
-import { refusalError } from './proposals.js'
+import { type DescribeMember, refusalError } from './proposals.js'
 import { QueryTime } from './query-time.js'
 
 /** Thousands of them may wait at the same time, so it has no more closures than its caller has made. */
@@ -139,13 +139,13 @@ export class ReadTable {
     return ref
   }
 
-  outcomes(outcomes: readonly ReadOutcome[], leaderAddress: (id: MemberId) => string): void {
+  outcomes(outcomes: readonly ReadOutcome[], describe: DescribeMember): void {
     for (const outcome of outcomes) {
       const reads = this.#asked.get(outcome.ref)
       if (reads === undefined) continue
       this.#asked.delete(outcome.ref)
       if ('refused' in outcome) {
-        const error = refusalError(outcome.refused, outcome.leaderId, leaderAddress)
+        const error = refusalError(outcome.refused, outcome.leaderId, describe)
         for (const read of reads) this.fail(read, error)
       } else {
         this.#confirmed.push({ index: outcome.index, reads, passed: 0 })

@@ -6,11 +6,14 @@ import type { Storage } from '../log/storage.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
 import type { Transport } from '../ports/transport.js'
+import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
+import { SessionMachine } from '../sessions/session-machine.js'
+import type { SessionOutcome } from '../sessions/session-table.js'
 import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { ZERO_INDEX } from '../types.js'
 import type { Place } from './apply-loop.js'
 import type { CallOptions, CancelReason, ProposeOptions } from './calls.js'
-import { stopped } from './calls.js'
+import { isBytes, stopped } from './calls.js'
 import { malformedChanges, type MembershipChanged } from './changes.js'
 import type { ConsensusCore, PeerProgress } from './consensus-core.js'
 import { Driver } from './driver.js'
@@ -21,6 +24,7 @@ import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
+import { SessionProposer } from './session-proposer.js'
 import { startMachine } from './start-place.js'
 import { type AgedAnswer, type ReadOptions, requireReadOptions, tooStale } from './read-options.js'
 
@@ -55,41 +59,44 @@ export interface ReplicaStatus {
 }
 
 export interface CloseOptions {
-  /** Most ms that commands and reads under way have to end; 0 = stop at once. Default: one election time-out. */
+  /** How long to wait for pending commands and reads, in ms; 0 stops at once. Default: one election timeout. */
   readonly timeoutMs?: number
-  /**
-   * Hand leadership to another voter first, if this member leads; takes at most one election time-out, and is not an error when it fails.
-   */
+  /** If this member leads, first try to transfer leadership, for at most one election timeout. Failure is ignored. */
   readonly transferLeadership?: boolean
 }
 
 export interface ChangeOptions extends CallOptions {
-  /** Change also when a majority of the new voters does not seem to be alive. */
+  /** Skip the check that a majority of the new voters is reachable. */
   readonly force?: boolean
 }
 
 export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up'
 
-interface Ports<Result, Query, Answer> {
+/** Such a command would be mistaken for one with a session header. */
+function reservedPrefix(command: Uint8Array): Promise<never> | null {
+  if (!isBytes(command) || !hasTag(command, EXACTLY_ONCE_TAG)) return null
+  return Promise.reject(new BalsaError('INVALID', 'the command starts with the nine bytes that are reserved for exactlyOnce'))
+}
+
+interface Ports<Query, Answer> {
   readonly clock: Clock
   readonly random: Random
   readonly storage: Storage
   readonly transport: Transport
-  readonly machine: StateMachine<Result, Query, Answer>
+  readonly machine: StateMachine<unknown, Query, Answer>
 }
 
 /**
- * One member of a replicated state machine: consensus, log, network and state machine joined. Every call ends: with its answer, at its
- * deadline, by its signal, or with STOPPED when the replica stops.
+ * One member of a replicated state machine. Every call ends with its result, at its deadline, on its signal, or when the replica
+ * stops.
  */
 export class Replica<Result = unknown, Query = unknown, Answer = unknown> implements AsyncDisposable {
-  /**
-   * Resolves when this replica has stopped for whatever reason and holds nothing any more: with null after `close()`, with the error that
-   * stopped it otherwise. Never rejects.
-   */
+  /** Resolves when the replica has released its resources: with null after `close()`, or with the error that stopped it. */
   readonly closed: Promise<BalsaError | null>
-  readonly #ports: Ports<Result, Query, Answer>
-  readonly #driver: Driver<Result>
+  readonly #ports: Ports<Query, Answer>
+  readonly #driver: Driver<unknown>
+  /** Null without `exactlyOnce`. */
+  readonly #session: SessionProposer<Result> | null
   readonly #versions: PeerVersions
   readonly #electionTimeoutMs: number
   readonly #leaseReads: boolean
@@ -99,7 +106,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   #failure: BalsaError | null = null
   #resolveClosed: (error: BalsaError | null) => void = () => undefined
 
-  private constructor(ports: Ports<Result, Query, Answer>, start: Place, core: ConsensusCore, options: ResolvedReplicaOptions) {
+  private constructor(ports: Ports<Query, Answer>, start: Place, core: ConsensusCore, options: ResolvedReplicaOptions) {
     this.#ports = ports
     this.#electionTimeoutMs = options.core.electionTimeoutMs
     this.#leaseReads = options.core.leaseReads !== null
@@ -108,18 +115,23 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       this.#resolveClosed = resolve
     })
     this.#versions = new PeerVersions(core, ports.transport, options.versions)
-    this.#driver = new Driver<Result>({ ...ports, start }, core, options, (error) => this.#failed(error))
+    this.#driver = new Driver({ ...ports, start }, core, options, (error) => this.#failed(error))
+    const propose = (command: Uint8Array, call: ProposeOptions) => this.#submit<SessionOutcome<Result>>(command, call)
+    const session = { ...ports, tag: EXACTLY_ONCE_TAG, maxPending: options.limits.maxPendingProposals, propose }
+    this.#session = options.exactlyOnce ? new SessionProposer(session) : null
   }
 
   /**
-   * Starts a member: its newest snapshot goes into the state machine first (unless that has all of it), then the log behind it as it is
-   * known to be committed. Takes over `storage` and `transport`, and closes them when it fails. Errors (fatal): CONFIG, IDENTITY_MISMATCH,
-   * CORRUPT, STATE_MACHINE_FAILED, and whatever the transport's start says.
+   * Starts a member: restores the newest snapshot unless the state machine already has it, then applies the committed log. Takes
+   * ownership of `storage` and `transport`, and closes them on failure.
+   * @throws CONFIG, IDENTITY_MISMATCH, VERSION_MISMATCH, CORRUPT, STATE_MACHINE_FAILED, or the error of `transport.start`.
    */
   static async open<Result, Query, Answer>(options: ReplicaOptions<Result, Query, Answer>): Promise<Replica<Result, Query, Answer>> {
-    const { clock, random, storage, transport, stateMachine: machine } = options
+    const { clock, random, storage, transport, stateMachine, exactlyOnce } = options
     try {
       const resolved = resolveReplicaOptions(options)
+      const codec = typeof exactlyOnce === 'object' ? exactlyOnce : null
+      const machine = resolved.exactlyOnce ? new SessionMachine(stateMachine, EXACTLY_ONCE_TAG, codec) : stateMachine
       const start = await startMachine(machine, storage)
       const create = options.createCore ?? ((core, recovered, nowMs) => new RaftCore(core, recovered, nowMs))
       const recovered = { ...storage.recovered, tail: storage.takeTail(), appliedIndex: start.index }
@@ -139,18 +151,27 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * Replicates a command and applies it. The answer is the state machine's. The bytes must not be changed any more.
-   *
-   * Refused (never applied): NOT_LEADER (with the leader's id and client address), NO_LEADER, OVERLOADED, INVALID (no bytes), TOO_LARGE,
-   * TRANSFER_IN_PROGRESS, STOPPED, ABORTED, DEADLINE, SUPERSEDED. Unknown (may be applied): LEADERSHIP_LOST, OUTCOME_UNKNOWN.
+   * Replicates a command and returns the result of applying it on this member. Works on the leader, and with `forwarding` on
+   * followers and learners. Do not modify the bytes afterwards.
+   * @example
+   * const { index, result } = await replica.propose(command, { timeoutMs: 5000 })
+   * @throws Refused (never applied): NOT_LEADER (with `leaderId`, `leaderName` and `leaderAddress`), NO_LEADER, OVERLOADED, INVALID,
+   * TOO_LARGE, TRANSFER_IN_PROGRESS, STOPPED, ABORTED, DEADLINE, SUPERSEDED. Unknown (may be applied): LEADERSHIP_LOST,
+   * OUTCOME_UNKNOWN.
    */
   propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Proposed<Result>> {
+    if (this.#session === null || !isBytes(command)) return reservedPrefix(command) ?? this.#submit(command, options)
+    const forward = !this.#driver.core.isWitness && (options?.forward ?? this.#forwarding)
+    return this.#session.propose(command, { ...options, forward })
+  }
+
+  #submit<Value>(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Value>> {
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
     const { forwardSender, proposals } = this.#driver
     const leader = (options?.forward ?? this.#forwarding) ? forwardSender.target : null
     const proposed = leader === null ? proposals.add(command, options) : forwardSender.add(leader, command, options)
     this.#driver.schedule()
-    return proposed
+    return proposed as Promise<Proposed<Value>>
   }
 
   /** True when another member leads, is connected and supports forwarding, and this member is not a witness. */
@@ -178,12 +199,12 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * Hands a command to consensus and tells where it will stand if it is committed, without waiting for that and without any promise.
-   * Not being the leader is an answer here, not an error.
+   * Appends a command and returns its index without waiting for the commit, which may never happen. It is neither forwarded nor
+   * retried: a member that does not lead returns `isLeader: false`.
    */
   start(command: Uint8Array): Promise<Started> {
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
-    const started = this.#driver.proposals.addStart(command)
+    const started = reservedPrefix(command) ?? this.#driver.proposals.addStart(command)
     this.#driver.schedule()
     return started
   }
@@ -198,17 +219,18 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * A query, linearizable unless told otherwise: {@link readIndex}, then the query in the same synchronous step, so that nothing can come
-   * in between. Where lease reads are on, the leader answers without asking anybody while its lease holds; `lease` demands that they are
-   * on. A `stale` one is answered at once from what this member has applied; with `maxStaleMs` only when that is known to be young enough.
-   * After 4 ms of queries the next ones, of any kind, wait for another turn of the event loop.
-   * Refused: as `readIndex`, and LEASES_OFF (lease), TOO_STALE, UNAVAILABLE (stale: a snapshot replaces the state), INVALID.
+   * Queries the state machine on this member. Linearizable by default: {@link readIndex} and the query run as one step. A `stale`
+   * read uses the applied state at once, provided it is no older than `maxStaleMs`. A `lease` read requires lease reads to be
+   * enabled. After 4 ms of queries, further ones wait for the next event-loop iteration.
+   * @example
+   * await replica.read(query, { consistency: 'stale', maxStaleMs: 200 })
+   * @throws As `readIndex`, and LEASES_OFF, TOO_STALE, UNAVAILABLE (a stale read while a snapshot is restored), INVALID.
    */
   async read(query: Query, options: ReadOptions = {}): Promise<Answer> {
     return (await this.readWithAge(query, options)).answer
   }
 
-  /** As {@link read}, and says how old the answer can be at most. */
+  /** Like {@link read}, and also returns an upper bound on the age of the result. */
   readWithAge(query: Query, options: ReadOptions = {}): Promise<AgedAnswer<Answer>> {
     const { consistency, maxStaleMs } = options
     const refusal = requireReadOptions(options, this.#leaseReads)
@@ -227,10 +249,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return { answer: this.query(query), ageMs }
   }
 
-  /**
-   * How old the state of this member can be at most, in ms: it holds everything that was committed anywhere so long ago. Infinity when
-   * that is not known, for example on a member that no leader has been heard on since its start.
-   */
+  /** An upper bound on the age of this member's state in ms. Infinity when unknown, for example before it has heard a leader. */
   get ageMs(): number {
     const { core, applyLoop } = this.#driver
     const nowMs = this.#ports.clock.now()
@@ -245,8 +264,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * What this member has applied, which may be behind others (stale). Throws UNAVAILABLE (refused) while a snapshot replaces the state,
-   * STOPPED (refused) once the replica stopped.
+   * Queries the applied state synchronously; it may be stale.
+   * @throws UNAVAILABLE while a snapshot is restored or on a witness, STOPPED.
    */
   query(query: Query): Answer {
     if (this.#state === 'closed' || this.#state === 'failed') throw this.#stopped()
@@ -263,8 +282,9 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * Makes `target` (or the voter that is furthest, without one) the leader; resolves to its id when it is known to lead.
-   * Refused: NOT_LEADER, INVALID (not a voter), TRANSFER_IN_PROGRESS, TRANSFER_FAILED, STOPPED. Unknown: OUTCOME_UNKNOWN (gave up waiting).
+   * Transfers leadership to `target`, or to the most up-to-date voter, and returns the new leader.
+   * @throws NOT_LEADER, INVALID (not a voter), TRANSFER_IN_PROGRESS, TRANSFER_FAILED, STOPPED, OUTCOME_UNKNOWN (timed out or
+   * aborted).
    */
   transferLeadership(target: MemberId | null = null, options: CallOptions = {}): Promise<MemberId> {
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
@@ -276,11 +296,11 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * Changes who belongs to the cluster; resolves when the whole change is committed, a joint configuration left included. Learners that
-   * were added with `promote`, or that replace somebody, become voters later by themselves: `status().configuration` and the event
-   * `membership` show it. `force` leaves out the check that a majority of the new voters is alive. Refused: NOT_LEADER, NO_LEADER,
-   * UNAVAILABLE (the leader is too new, or a learner to promote does not keep up), MEMBERSHIP_PENDING, MEMBER_EXISTS, MEMBER_UNKNOWN,
-   * MEMBER_REMOVED, QUORUM_AT_RISK, TRANSFER_IN_PROGRESS, INVALID, STOPPED, ABORTED, DEADLINE. Unknown: LEADERSHIP_LOST, OUTCOME_UNKNOWN.
+   * Changes the membership, on the leader. Resolves when the final configuration is committed. Learners added with `promote`, and
+   * replacements, become voters later; the `membership` event reports it.
+   * @throws Refused: NOT_LEADER, NO_LEADER, UNAVAILABLE (the leader is too new, or the learner lags), MEMBERSHIP_PENDING,
+   * MEMBER_EXISTS, MEMBER_UNKNOWN, MEMBER_REMOVED, QUORUM_AT_RISK, TRANSFER_IN_PROGRESS, INVALID, STOPPED, ABORTED, DEADLINE.
+   * Unknown: LEADERSHIP_LOST, OUTCOME_UNKNOWN.
    */
   changeMembership(changes: readonly MembershipChange[], options: ChangeOptions = {}): Promise<MembershipChanged> {
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
@@ -303,34 +323,34 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return this.#state === 'running' ? this.#driver.taker.take() : Promise.reject(this.#stopped())
   }
 
-  /** As `status()` says it, at no cost. */
+  /** The same as in `status()`, but cheaper. */
   get role(): Role {
     return this.#driver.core.role
   }
 
-  /** As `status()` says it, at no cost. */
+  /** The same as in `status()`, but cheaper. */
   get term(): Term {
     return this.#driver.core.term
   }
 
-  /** As `status()` says it, at no cost. */
+  /** The same as in `status()`, but cheaper. */
   get pendingProposals(): number {
     return this.#driver.proposals.pending + this.#driver.forwardSender.pending
   }
 
-  /** As `status()` says it, at no cost. */
+  /** The same as in `status()`, but cheaper. */
   get pendingReads(): number {
     return this.#driver.reads.pending
   }
 
-  /** As `status()` says it, at no cost. */
+  /** The same as in `status()`, but cheaper. */
   get leaderId(): MemberId | null {
     return this.#driver.core.leaderId
   }
 
   /**
-   * Why this member should not lead, for a reason that consensus cannot see, such as a state that proves to be wrong; null takes it back.
-   * It then counts as slow: leadership is not handed to it, and leaves it as `slowness` has it. It can still win an election.
+   * Marks this member as unfit to lead; null clears it. The `slowness` policy then moves leadership away from it and never to it. It
+   * can still win an election.
    */
   reportUnfit(reason: string | null): void {
     this.#driver.unfit = reason
@@ -377,7 +397,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     }
   }
 
-  /** Calls `listener` for every event of this type, until disposed. It runs inside of the replica's turn: keep it short. */
+  /** Calls `listener` for each event of this type, until disposed. It runs synchronously inside the replica: keep it short. */
   on<T extends ReplicaEventType>(type: T, listener: (event: EventOf<T>) => void): Disposable {
     return this.#driver.events.on(type, listener)
   }
@@ -406,8 +426,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       case 'caught-up':
         return this.#untilCaughtUp(this.#absolute(options))
       default:
-        throw new BalsaError('INVALID', `there is no condition "${String(condition)}"`, {
-          hint: 'Take leader-known, is-leader or caught-up.',
+        throw new BalsaError('INVALID', `waitFor: unknown condition "${String(condition)}"`, {
+          hint: 'Use leader-known, is-leader or caught-up.',
         })
     }
   }
@@ -474,8 +494,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * Stops: accepts nothing more, lets commands and reads under way end, ends all other calls, and resolves when nothing of it runs any more
-   * (a state machine that is in the middle of `apply` or `restore` is waited for). Safe at any moment and any number of times.
+   * Refuses new calls, waits briefly for pending ones, and stops. Waits for a running `apply` or `restore`. Safe to call at any
+   * time, and more than once.
    */
   close(options: CloseOptions = {}): Promise<void> {
     // As a callback it is given null, and must not remember a TypeError for ever.

@@ -145,7 +145,9 @@ export class SnapshotTaker<Result> {
     }
     if (index === ZERO_INDEX) return Promise.reject(new BalsaError('INVALID', 'nothing is applied yet: there is nothing to snapshot'))
     if (!this.#describable(index)) {
-      return Promise.reject(new BalsaError('UNAVAILABLE', 'this member has not come to a configuration of its cluster yet'))
+      return Promise.reject(
+        new BalsaError('UNAVAILABLE', 'cannot take a snapshot: this member has not applied a cluster configuration yet'),
+      )
     }
     return new Promise((resolve, reject) => {
       this.#waiters.push({ index, resolve, reject })

@@ -22,7 +22,7 @@ it('resolves to the new leader, or says why not', async () => {
       { ref: refs[2] ?? 0, refused: 'INVALID' },
     ],
     null,
-    () => '',
+    () => ({}),
   )
   expect(await good).toBe(3)
   await expect(bad).rejects.toMatchObject({ code: 'TRANSFER_FAILED', family: 'refused' })
@@ -35,7 +35,7 @@ it('is unknown once the caller gives up: it may still happen', async () => {
   const outcome = expect(call).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   clock.advance(20)
   await outcome
-  table.outcomes([{ ref: refs[0] ?? 0, target: asMemberId(2) }], null, () => '')
+  table.outcomes([{ ref: refs[0] ?? 0, target: asMemberId(2) }], null, () => ({}))
 })
 
 it('ends with the replica', async () => {

@@ -4,24 +4,20 @@ import type { MemberId } from '../types.js'
 import { CallTable } from './call-table.js'
 import type { CallGuards, CallOptions } from './calls.js'
 import { stopped } from './calls.js'
-import { refusalError } from './proposals.js'
+import { type DescribeMember, refusalError } from './proposals.js'
 
 /** The one that was named may not lead, or none was and there is no other. */
 const nobody = (): BalsaError =>
-  new BalsaError(
-    'INVALID',
-    'only another member that votes and holds data can take over: that one does not, or there is none that answers',
-    {
-      hint: 'balsactl member list, or `status().configuration`, shows who votes.',
-    },
-  )
+  new BalsaError('INVALID', 'cannot transfer leadership: the target must be a reachable voter that is not a witness', {
+    hint: 'balsactl member list, or `status().configuration`, shows who votes.',
+  })
 
 /** Who waits for a transfer of leadership to end. */
 export class TransferTable {
   readonly #calls: CallTable<MemberId>
 
   constructor(guards: CallGuards) {
-    this.#calls = new CallTable(guards, 'leadership may still be handed over')
+    this.#calls = new CallTable(guards, 'leadership may still be transferred')
   }
 
   /** `begin` hands the transfer to the core under the number that it is given. */
@@ -29,10 +25,10 @@ export class TransferTable {
     return this.#calls.add(options, begin)
   }
 
-  outcomes(outcomes: readonly TransferOutcome[], leaderId: MemberId | null, leaderAddress: (id: MemberId) => string): void {
+  outcomes(outcomes: readonly TransferOutcome[], leaderId: MemberId | null, describe: DescribeMember): void {
     for (const outcome of outcomes) {
       if ('refused' in outcome)
-        this.#calls.fail(outcome.ref, outcome.refused === 'INVALID' ? nobody() : refusalError(outcome.refused, leaderId, leaderAddress))
+        this.#calls.fail(outcome.ref, outcome.refused === 'INVALID' ? nobody() : refusalError(outcome.refused, leaderId, describe))
       else this.#calls.resolve(outcome.ref, outcome.target)
     }
   }

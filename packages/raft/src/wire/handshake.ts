@@ -157,7 +157,7 @@ export function decodePeerHandshake(body: Uint8Array): PeerHandshakeFrame {
 /** The error that a refusal means to the side that got it. */
 export function refusalError(refusal: PeerRefusal, peer: MemberId): BalsaError {
   const text = `member ${formatId(peer)} refused the connection: it has ${refusal.ours}, this node said ${refusal.theirs}`
-  const hint = 'Members that found a cluster together need the same names and addresses in --initial-cluster, and the same token.'
+  const hint = 'All initial members need the same names and addresses in --initial-cluster (or members), and the same cluster token.'
   return new BalsaError(refusal.code, text, refusal.code === 'CLUSTER_MISMATCH' ? { hint } : {})
 }
 

@@ -6,7 +6,7 @@
  *   forwardResponse  65 | term | stream | count | (sequence | index | error, if index is 0)*
  *   call             66 | stream | sequence | string method | bytes request
  *   callResponse     67 | stream | sequence | boolean ok | bytes response, or error
- *   error            string code | string message | string hint | leaderId, or 0 | string leaderAddress
+ *   error            string code | string message | string hint | leaderId, or 0 | string leaderAddress | string leaderName
  *
  * Numbers are varints. `stream` is a random number that distinguishes the sender's sequence numbers from those before its restart.
  */
@@ -61,7 +61,8 @@ const TYPES = ['forward', 'forwardResponse', 'call', 'callResponse'] as const
 const MAX_ERROR_TEXT = 1000
 const writer = new ByteWriter()
 
-export const newStreamId = (random: Random): number => Math.floor(random.next() * 2 ** 48)
+/** Two draws, because one may have only 32 random bits. */
+export const newStreamId = (random: Random): number => Math.floor(random.next() * 2 ** 26) * 2 ** 26 + Math.floor(random.next() * 2 ** 26)
 
 /** Whether these bytes from a transport are for the replica rather than for `decodeMessage`. */
 export const isReplicaMessage = (bytes: Uint8Array): boolean => (bytes[0] ?? 0) >= FIRST_TYPE_CODE
@@ -106,12 +107,13 @@ export function encodeReplicaMessage(message: ReplicaMessage): Uint8Array {
   return writer.detach()
 }
 
-function writeError({ code, message, hint = '', leaderId = 0, leaderAddress = '' }: BalsaError): void {
+function writeError({ code, message, hint = '', leaderId = 0, leaderAddress = '', leaderName = '' }: BalsaError): void {
   writer.string(code)
   writer.string(message.slice(0, MAX_ERROR_TEXT))
   writer.string(hint.slice(0, MAX_ERROR_TEXT))
   writer.varint(leaderId)
   writer.string(leaderAddress)
+  writer.string(leaderName)
 }
 
 /** The result may hold views of `bytes`. Throws MALFORMED (refused). */
@@ -158,5 +160,6 @@ function readError(reader: ByteReader): BalsaError {
     hint: reader.string('hint') || undefined,
     leaderId: reader.varint('leaderId') || undefined,
     leaderAddress: reader.string('leaderAddress') || undefined,
+    leaderName: reader.string('leaderName') || undefined,
   })
 }

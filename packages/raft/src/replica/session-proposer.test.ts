@@ -1,0 +1,74 @@
+import { describe, expect, it } from 'vitest'
+import { BalsaError, type ErrorCode } from '../errors.js'
+import { ManualClock } from '../memory/manual-clock.js'
+import { SeededRandom } from '../memory/seeded-random.js'
+import { decodeSessionCommand, EXACTLY_ONCE_TAG as tag } from '../sessions/session-format.js'
+import { asIndex, asTerm } from '../types.js'
+import { forwardingCluster } from './forwarding.test-support.js'
+import { retryCall } from './retry.js'
+import { SessionProposer } from './session-proposer.js'
+import { bytesOf } from './word-list.test-support.js'
+
+describe('exactlyOnce', () => {
+  it('retries an unknown outcome on the next leader, and returns the first result', async () => {
+    const { cluster, leader, origin, propose, drop } = await forwardingCluster({ exactlyOnce: true })
+    const mend = drop('forwardResponse')
+    const result = propose('a')
+    await cluster.until(() => origin.machine.words.length === 1)
+    await cluster.crash(leader)
+    mend()
+    expect([await cluster.run(result), origin.machine.words]).toEqual([1, ['a']])
+  })
+
+  it('ends at the deadline: unknown once sent, refused otherwise', async () => {
+    const { cluster, origin, propose } = await forwardingCluster({ exactlyOnce: true })
+    const sent = propose('a', { timeoutMs: 2000 })
+    cluster.network.isolate(origin.id)
+    expect([await cluster.run(sent), await cluster.run(propose('b', { timeoutMs: 200 }))]).toEqual(['OUTCOME_UNKNOWN', 'DEADLINE'])
+    const read = retryCall(cluster.clock, { timeoutMs: 200 }, (options) => origin.replica.readIndex(options))
+    await expect(cluster.run(read)).rejects.toThrow(/deadline passed while retrying: no leader/)
+  })
+
+  it('opens data written without it, and stops a member that still lacks it', async () => {
+    const { cluster, leader, origin, propose } = await forwardingCluster()
+    await expect(leader.replica.propose(tag)).rejects.toMatchObject({ code: 'INVALID' })
+    await cluster.run(propose('snapshotted').then(() => origin.replica.takeSnapshot()))
+    await cluster.run(propose('logged'))
+    for (const member of cluster.members) {
+      await cluster.crash(member)
+      await cluster.restart(member, { exactlyOnce: member !== leader })
+    }
+    expect(await cluster.run(propose('new'))).toBe(3)
+    expect(await cluster.run(leader.replica.closed)).toMatchObject({ code: 'CONFIG' })
+    await cluster.run(origin.replica.takeSnapshot())
+    await cluster.crash(origin)
+    await expect(cluster.restart(origin)).rejects.toThrow(/uses exactlyOnce/)
+  })
+
+  it.each<[ErrorCode, string]>([
+    ['NO_LEADER', 'applied'],
+    ['LEADERSHIP_LOST', 'OUTCOME_UNKNOWN'],
+  ])('renews an evicted session only when that is safe: after %s', async (code, expected) => {
+    const clock = new ManualClock()
+    const place = { index: asIndex(9), term: asTerm(1) }
+    let attempts = 0
+    const proposer = new SessionProposer<string>({
+      clock,
+      random: new SeededRandom(1),
+      tag,
+      maxPending: 1,
+      propose: async (bytes) => {
+        if (attempts++ === 0) throw new BalsaError(code, 'first attempt')
+        return { ...place, result: decodeSessionCommand(tag, bytes)?.sinceIndex === 9 ? { ...place, result: 'applied' } : 'forgotten' }
+      },
+    })
+    expect(
+      await clock.settled(
+        proposer.propose(bytesOf('a'), {}).then(
+          ({ result }) => result,
+          (error: BalsaError) => error.code,
+        ),
+      ),
+    ).toBe(expected)
+  })
+})

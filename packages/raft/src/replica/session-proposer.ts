@@ -1,0 +1,83 @@
+import { BalsaError, messageOf } from '../errors.js'
+import type { Clock, Random } from '../ports/clock.js'
+import { encodeSessionCommand } from '../sessions/session-format.js'
+import type { SessionOutcome } from '../sessions/session-table.js'
+import { newStreamId } from '../wire/replica-messages.js'
+import type { ProposeOptions } from './calls.js'
+import { overloaded, type Proposed } from './proposals.js'
+import { isLeaderChange, retryCall } from './retry.js'
+
+interface Parts<Result> {
+  readonly clock: Clock
+  readonly random: Random
+  /** The tag of the `SessionMachine` behind `propose`. */
+  readonly tag: Uint8Array
+  readonly maxPending: number
+  readonly propose: (command: Uint8Array, options: ProposeOptions) => Promise<Proposed<SessionOutcome<Result>>>
+}
+
+/** Numbers commands and retries each until its outcome is known. The `SessionMachine` discards the duplicates. */
+export class SessionProposer<Result> {
+  readonly #parts: Parts<Result>
+  readonly #session: number
+  readonly #pending = new Set<number>()
+  #nextSequence = 1
+  #floor = 1
+  /** A log index that is known to be committed. */
+  #committedIndex = 0
+
+  constructor(parts: Parts<Result>) {
+    this.#parts = parts
+    this.#session = newStreamId(parts.random)
+  }
+
+  async propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
+    if (this.#pending.size >= this.#parts.maxPending) throw overloaded(`${this.#pending.size} commands are pending`)
+    const sequence = this.#nextSequence++
+    this.#pending.add(sequence)
+    try {
+      const outcome = await this.#untilApplied(sequence, command, options)
+      if ('result' in outcome) return outcome
+      throw new BalsaError(
+        'OUTCOME_UNKNOWN',
+        `the command was applied at index ${outcome.index}, but its result was not kept in a snapshot`,
+        {
+          hint: 'Do not repeat the command. Pass exactlyOnce: { encode, decode } to keep such results.',
+        },
+      )
+    } finally {
+      this.#pending.delete(sequence)
+      while (this.#floor < this.#nextSequence && !this.#pending.has(this.#floor)) this.#floor++
+    }
+  }
+
+  async #untilApplied(sequence: number, command: Uint8Array, options: ProposeOptions) {
+    const { clock, tag, propose } = this.#parts
+    let sinceIndex = 0
+    let mayBeApplied = false
+    const attempt = async (limited: ProposeOptions) => {
+      if (!mayBeApplied) sinceIndex = this.#committedIndex
+      const envelope = { session: this.#session, sequence, floor: this.#floor, sinceIndex, command }
+      const { index, result } = await propose(encodeSessionCommand(tag, envelope), limited)
+      this.#committedIndex = Math.max(this.#committedIndex, index)
+      if (result === 'forgotten') throw new BalsaError('SESSION_EXPIRED', 'the session may have been evicted')
+      return result
+    }
+    const shouldRetry = (error: BalsaError): boolean => {
+      mayBeApplied ||= error.family === 'unknown'
+      if (error.code === 'SESSION_EXPIRED') return !mayBeApplied
+      if (error.code === 'NOT_LEADER') return options.forward === true
+      return error.family === 'unknown' || isLeaderChange(error) || (mayBeApplied && error.code === 'OVERLOADED')
+    }
+    try {
+      return await retryCall(clock, options, attempt, shouldRetry)
+    } catch (cause) {
+      // The refusal of a retry says nothing about the attempts before it.
+      if (!mayBeApplied) throw cause
+      throw new BalsaError('OUTCOME_UNKNOWN', `the command takes effect once or not at all: ${messageOf(cause)}`, {
+        hint: 'Read the state before proposing it again: a new call is a new command.',
+        cause,
+      })
+    }
+  }
+}
