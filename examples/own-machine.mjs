@@ -1,30 +1,30 @@
+import { text } from 'node:stream/consumers'
 import { Replica } from 'balsa'
 
 class Flags {
-  flags = {}
+  flags = new Map()
   apply(batch) {
-    return batch.map(({ command }) => Object.assign(this.flags, JSON.parse(Buffer.from(command))))
+    // A throw here would stop every member, so a malformed command is a result like any other.
+    return batch.map(({ command }) => {
+      const [, name, value] = /^([^=]+)=(.*)$/s.exec(Buffer.from(command).toString()) ?? []
+      if (name !== undefined) this.flags.set(name, value)
+      return name === undefined ? 'malformed' : 'ok'
+    })
   }
-  query(name) {
-    return this.flags[name]
-  }
+  query = (name) => this.flags.get(name)
   snapshot() {
-    const bytes = Buffer.from(JSON.stringify(this.flags)) // what it is now; it may be read later
+    const bytes = Buffer.from(JSON.stringify([...this.flags])) // captured now, read later
     return (async function* () { yield bytes })()
   }
   async restore(chunks) {
-    const decoder = new TextDecoder()
-    let text = ''
-    for await (const chunk of chunks) text += decoder.decode(chunk, { stream: true })
-    this.flags = JSON.parse(text || '{}')
+    this.flags = new Map(JSON.parse((await text(chunks)) || '[]'))
   }
 }
 
-// Run it three times, as `node own-machine.mjs a`, `… b` and `… c`: two of the three suffice.
+// Run `node own-machine.mjs a`, then `b` and `c`. Any two are a majority.
 const members = { a: '127.0.0.1:7001', b: '127.0.0.1:7002', c: '127.0.0.1:7003' }
-const id = process.argv[2] ?? 'a'
-const replica = await Replica.open({ id, dataDir: `./data/${id}`, members, stateMachine: new Flags() })
+const [id = 'a', command = 'dark-mode=on'] = process.argv.slice(2)
+const replica = await Replica.open({ id, dataDir: `./data/${id}`, members, stateMachine: new Flags(), exactlyOnce: true })
 process.once('SIGINT', () => replica.close())
-await replica.waitFor('caught-up')
-if (replica.status().role === 'leader') await replica.propose(Buffer.from('{"dark-mode":"on"}'))
-console.log(id, replica.status().role, await replica.read('dark-mode'))
+const { result } = await replica.propose(Buffer.from(command))
+console.log(id, result, replica.role, await replica.read('dark-mode'))

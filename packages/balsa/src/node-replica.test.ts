@@ -69,6 +69,18 @@ describe('Replica.open', () => {
     await Promise.all(replicas.map((replica) => replica.close()))
   })
 
+  it('names the leader and its address in NOT_LEADER, and forwards on request', async () => {
+    const ports = await freePorts(2)
+    const members = { a: `127.0.0.1:${ports[0]}`, b: `127.0.0.1:${ports[1]}` }
+    const open = (id: string, electionTimeoutMs: number) =>
+      Replica.open({ id, dataDir: join(directory, id), members, stateMachine: new Sum(), exactlyOnce: true, core: { electionTimeoutMs } })
+    const [a, b] = await Promise.all([open('a', 500), open('b', 60_000)])
+    expect(await b.propose(Uint8Array.of(2))).toMatchObject({ result: 2 })
+    const expected = { code: 'NOT_LEADER', leaderId: a.id, leaderName: 'a', leaderAddress: members.a }
+    await expect(b.propose(Uint8Array.of(1), { forward: false })).rejects.toMatchObject(expected)
+    await Promise.all([a.close(), b.close()])
+  })
+
   it('founds nothing when its port is taken: another one can be chosen', async () => {
     const other = createServer()
     await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve))

@@ -10,13 +10,23 @@ import {
 import { ABSENCE_MS, aloneAfterMs, DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
 import { CLUSTER_OPTIONS, clusterIdentity, type ClusterOptions, configError, peerSocketsOf, readClusterOptions } from './cluster-options.js'
 import { openStorage } from './open-storage.js'
+import { valueCodec } from './replicate/values.js'
 
 export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOptions {
   /** Created when it is missing. Belongs to one process at a time. */
   readonly dataDir: string
   /** What is replicated. */
   readonly stateMachine: StateMachine<Result, Query, Answer>
-  /** Time-outs and sizes of consensus. */
+  /** Lets `propose` work on followers and learners, which forward commands to the leader. Default false. */
+  readonly forwarding?: boolean
+  /**
+   * Makes `propose` retry across leader changes, and applies each command at most once. Turns `forwarding` on by default. Every member needs
+   * it, and it cannot be turned off again. Pass a codec if results are not plain data.
+   */
+  readonly exactlyOnce?: RaftReplicaOptions<Result, Query, Answer>['exactlyOnce']
+  /** Poll instead of sleeping for up to 0.3 ms while a single read waits on a fast network. Default true. */
+  readonly busyPolling?: boolean
+  /** Timeouts and sizes of the consensus protocol. */
   readonly core?: RaftReplicaOptions<Result, Query, Answer>['core']
   readonly snapshots?: RaftReplicaOptions<Result, Query, Answer>['snapshots']
   /** `maxCommandBytes`: 15 MiB at most. */
@@ -27,6 +37,9 @@ const OPTIONS: OptionKinds<OpenReplicaOptions<unknown, unknown, unknown>> = {
   ...CLUSTER_OPTIONS,
   dataDir: 'string',
   stateMachine: 'object',
+  forwarding: 'boolean',
+  exactlyOnce: 'any',
+  busyPolling: 'boolean',
   core: 'object',
   snapshots: 'object',
   limits: 'object',
@@ -55,19 +68,22 @@ function requireSendable({ core, limits }: Pick<OpenReplicaOptions<unknown, unkn
   }
   for (const [name, bytes = 0] of Object.entries(sizes)) {
     if (bytes > MAX_SENDABLE_BYTES)
-      throw configError(`${name} must be at most ${MAX_SENDABLE_BYTES}, not ${bytes}: members do not send more at a time`)
+      throw configError(`${name} must be at most ${MAX_SENDABLE_BYTES}, not ${bytes}: that is the limit of a peer message`)
   }
 }
 
-/** A replica with everything that Node.js offers: files, TCP, clock and randomness. */
+/** Opens replicas on Node.js, with files for storage and TCP between members. */
 export const Replica = {
-  /** The id of the member with this name: what `changeMembership` asks for. */
+  /** The id of the member with this name, for `changeMembership`. */
   idOf: (name: string, clusterToken: string = DEFAULT_IDENTITY.token): MemberId => memberIdOf(clusterToken, name),
 
   /**
-   * Starts a member with its own state machine. Resolves when it runs; `waitFor('caught-up')` tells when it is ready to serve, and `closed`
-   * when the others have it no more: REMOVED, DISK_REPLACED (fatal). Errors (fatal): CONFIG, DATA_DIRECTORY, LOCKED, IDENTITY_MISMATCH,
-   * CORRUPT, MISSING_SEGMENT, DISK_FULL, IO_ERROR, STATE_MACHINE_FAILED.
+   * Starts a member with your state machine. Resolves when it runs; `waitFor('caught-up')` resolves when it is ready to serve. If
+   * the cluster expels it, `closed` resolves with REMOVED or DISK_REPLACED.
+   * @example
+   * const replica = await Replica.open({ id: 'a', dataDir, members, stateMachine, exactlyOnce: true })
+   * const { result } = await replica.propose(command)
+   * @throws CONFIG, DATA_DIRECTORY, LOCKED, IDENTITY_MISMATCH, CORRUPT, MISSING_SEGMENT, DISK_FULL, IO_ERROR, STATE_MACHINE_FAILED.
    */
   async open<Result, Query, Answer>(options: OpenReplicaOptions<Result, Query, Answer>): Promise<Replica<Result, Query, Answer>> {
     checkOptions('Replica.open', options, OPTIONS, 'CONFIG')
@@ -103,6 +119,10 @@ export const Replica = {
       }),
       storage,
       stateMachine: options.stateMachine,
+      exactlyOnce: options.exactlyOnce === true ? valueCodec() : (options.exactlyOnce ?? false),
+      busyPolling: options.busyPolling ?? true,
+      addressOf: ({ clientAddress, address }) => clientAddress || address,
+      ...(options.forwarding === undefined ? {} : { forwarding: options.forwarding }),
       core: { absenceMs: ABSENCE_MS, aloneAfterMs: aloneAfterMs(storage, memory, own.address), ...options.core },
       ...(options.snapshots === undefined ? {} : { snapshots: options.snapshots }),
       ...(options.limits === undefined ? {} : { limits: options.limits }),

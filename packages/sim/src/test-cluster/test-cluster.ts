@@ -2,9 +2,12 @@ import {
   BalsaError,
   type CallOptions,
   checkOptions,
+  type Clock,
   type CoreOptions,
   messageOf,
   type OptionKinds,
+  type ProposeOptions,
+  type Random,
   type ReplicaLimits,
   type ReplicaStatus,
   type SnapshotPolicy,
@@ -21,12 +24,14 @@ import { SameAnswers } from './same-answers.js'
 export interface TestClusterOptions<Result, Query, Answer> {
   /** Members, 1 to 7. Default 3. */
   readonly size?: number
-  /** Everything by chance comes from it: the same seed gives the same run. Default 1. */
+  /** The source of all randomness: the same seed gives the same run. Default 1. */
   readonly seed?: number
-  /** Makes the state machine of one life of a member: a restarted member gets a new one, which is restored from its disk. */
+  /** Creates a state machine each time a member starts; it is then restored from the simulated disk. */
   readonly machine: (member: number) => StateMachine<Result, Query, Answer>
-  /** Equal states must give equal texts: then the states of members are compared after every command, and not only their answers. */
+  /** Returns equal strings for equal states. With it, members are compared by state as well as by results after each command. */
   readonly fingerprint?: (machine: StateMachine<Result, Query, Answer>) => string
+  /** Called each time a member has started, with its virtual clock and seeded randomness: start code that runs beside the replica here. */
+  readonly opened?: (replica: SimReplica, ports: { readonly clock: Clock; readonly random: Random }) => void
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
   readonly snapshots?: Partial<SnapshotPolicy>
   readonly limits?: Partial<ReplicaLimits>
@@ -41,6 +46,7 @@ const OPTIONS: OptionKinds<TestClusterOptions<unknown, unknown, unknown>> = {
   seed: 'number',
   machine: 'any',
   fingerprint: 'any',
+  opened: 'any',
   core: 'object',
   snapshots: 'object',
   limits: 'object',
@@ -53,6 +59,7 @@ const DEFAULT_LIMIT_MS = 60_000
 const LATE_ANSWER_MS = 100
 const CLUSTER_ID = 1
 const SURVEY_EVERY_MS = 1000
+const RUN_PROMISES_EVERY_MS = 10
 
 /** A function that forgets its `return` would make all states equal. */
 function demandText(fingerprint: unknown): string {
@@ -61,9 +68,8 @@ function demandText(fingerprint: unknown): string {
 }
 
 /**
- * A cluster of replicas with your own state machine, in a simulated world: virtual time, simulated network and disks, all chance from one
- * seed. The replicas, logs and messages are the production code. Invariants of consensus, and that all members answer alike, are checked at
- * every step; what breaks them, and every error of this class, names the seed.
+ * Production replicas with your state machine, on virtual time and a simulated network and disks. Checks the Raft invariants, and
+ * that members return equal results, at every step. Every failure names the seed.
  */
 export class TestCluster<Result, Query, Answer> {
   readonly seed: number
@@ -104,6 +110,7 @@ export class TestCluster<Result, Query, Answer> {
           machine: own,
           fingerprint: fingerprint === undefined ? null : () => demandText(fingerprint(own)),
           opened: (replica) => {
+            options.opened?.(replica, { clock: life.clock, random: life.member.random.fork() })
             // As every member of a store: leases end also while nobody writes.
             if (own instanceof KvStateMachine) Upkeep.begin(life.clock, own, replica)
           },
@@ -114,8 +121,18 @@ export class TestCluster<Result, Query, Answer> {
     const cluster = new TestCluster<Result, Query, Answer>(world, seed)
     for (const member of world.members) member.start()
     cluster.#survey()
+    cluster.#runPromises()
     await cluster.leader()
     return cluster
+  }
+
+  /** The world runs promise chains only to a fixed depth after each event. An idle cluster must not starve the user's longer ones. */
+  #runPromises(): void {
+    const { scheduler } = this.#world
+    scheduler.after(RUN_PROMISES_EVERY_MS, null, () => {
+      scheduler.unsettled = true
+      this.#runPromises()
+    })
   }
 
   #survey(): void {
@@ -135,12 +152,12 @@ export class TestCluster<Result, Query, Answer> {
     return this.#world.nowMs
   }
 
-  /** What may happen to messages from now on. */
+  /** The network conditions, which may be changed at any time. */
   get network(): NetworkConditions {
     return this.#world.network.conditions
   }
 
-  /** The newest events, for people. */
+  /** The most recent events, as text. */
   trace(lines = 40): readonly string[] {
     return this.#world.trace.tail(lines)
   }
@@ -172,8 +189,8 @@ export class TestCluster<Result, Query, Answer> {
    * error's family says whether the command may still take effect. OUTCOME_UNKNOWN (unknown) when that member crashes, or is paused for
    * longer than the call waits.
    */
-  async propose(command: Uint8Array, options: CallOptions & { readonly member?: number } = {}): Promise<Result> {
-    const { result } = await this.#call(options, 'OUTCOME_UNKNOWN', (replica, call) => replica.propose(command, call))
+  async propose(command: Uint8Array, options: ProposeOptions & { readonly member?: number } = {}): Promise<Result> {
+    const { result } = await this.call(options, 'OUTCOME_UNKNOWN', (replica, call) => replica.propose(command, call))
     return result as Result
   }
 
@@ -182,7 +199,7 @@ export class TestCluster<Result, Query, Answer> {
    * with UNAVAILABLE (refused) when that member crashes, or is paused for longer than the call waits.
    */
   async read(query: Query, options: CallOptions & { readonly member?: number } = {}): Promise<Answer> {
-    return (await this.#call(options, 'UNAVAILABLE', (replica, call) => replica.read(query, call))) as Answer
+    return (await this.call(options, 'UNAVAILABLE', (replica, call) => replica.read(query, call))) as Answer
   }
 
   /** What one member has applied, at once; may be behind. */
@@ -190,7 +207,7 @@ export class TestCluster<Result, Query, Answer> {
     return this.#replica(member).query(query) as Answer
   }
 
-  /** The machine of this member loses its power: its memory is gone, and what was not synced may be. */
+  /** Kills the member or cuts its power: unsynced writes may be lost. */
   crash(member: number): void {
     this.#world.crash(this.#world.member(member), 'test')
   }
@@ -238,7 +255,7 @@ export class TestCluster<Result, Query, Answer> {
   /** Lets time pass until `condition` holds, asked after every event. DEADLINE (refused) when it never does. */
   async until(condition: () => boolean, limitMs: number = DEFAULT_LIMIT_MS, what = 'the condition'): Promise<void> {
     await this.#guarded(() => this.#world.run(this.#world.nowMs + limitMs, condition))
-    if (!condition()) throw this.#error(`${what} did not come about within ${limitMs} ms of virtual time`)
+    if (!condition()) throw this.#error(`timed out after ${limitMs} ms of virtual time waiting for ${what}`)
   }
 
   /** Lets time pass until all running members have one leader and equal logs, everything committed and applied. */
@@ -252,8 +269,11 @@ export class TestCluster<Result, Query, Answer> {
     return replica
   }
 
-  /** Lets time pass until the call is answered, or cannot be: the timers of a member die and stand still with it. */
-  async #call<T>(
+  /**
+   * Begins any call on the replica of the leader (or of `member`), and lets time pass until it ends. Throws the code `unanswered` when that
+   * member crashes, or is paused beyond the timeout.
+   */
+  async call<T>(
     { member: chosen, ...rest }: CallOptions & { readonly member?: number },
     unanswered: 'OUTCOME_UNKNOWN' | 'UNAVAILABLE',
     begin: (replica: SimReplica, call: CallOptions) => Promise<T>,

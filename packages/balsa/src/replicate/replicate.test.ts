@@ -1,0 +1,80 @@
+import { readFileSync } from 'node:fs'
+import { cp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
+import { freePorts, temporaryDirectory } from '../local-cluster.test-support.js'
+import type { Commands } from './command-machine.js'
+import { replicate } from './replicate.js'
+
+async function placesFor(...ids: string[]) {
+  const directory = await temporaryDirectory()
+  onTestFinished(() => rm(directory, { recursive: true, force: true }))
+  const ports = await freePorts(ids.length)
+  const members = Object.fromEntries(ids.map((id, at) => [id, `127.0.0.1:${ports[at]}`]))
+  return (id: string) => ({ id, members, dataDir: join(directory, id) })
+}
+type Place = ReturnType<Awaited<ReturnType<typeof placesFor>>>
+
+async function example({ dataDir, id, members }: Place) {
+  const counter = await replicate({ dataDir, id, members, initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
+  await counter.commands.add(2) // typed; on any member; exactly once across retries and leader changes
+  await counter.read((state) => state.n) // linearizable
+  onTestFinished(() => counter.close())
+  expectTypeOf(counter.commands.add).toEqualTypeOf<(by: number) => Promise<number>>()
+  return counter
+}
+
+type State = { n: number }
+const add = (state: State, by: number) => (state.n += by)
+const double = (state: State) => (state.n *= 2)
+
+async function open<Defined extends Commands<State>>(place: Place, commands: Defined) {
+  const counter = await replicate({ ...place, secret: 's'.repeat(32), initial: { n: 0 }, commands })
+  onTestFinished(() => counter.close())
+  return counter
+}
+
+describe('replicate', { timeout: 60_000 }, () => {
+  it('runs the example of docs/replicate.md on three members, and again after a restart', async () => {
+    const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8').replaceAll(/^ +/gm, '')
+    expect(read('replicate.test.ts')).toContain(/^const counter[^`]*/m.exec(read('../../../../docs/replicate.md'))?.[0])
+    const place = await placesFor('a', 'b', 'c')
+    for (const total of [6, 12]) {
+      const counters = await Promise.all(['a', 'b', 'c'].map((id) => example(place(id))))
+      expect(await Promise.all(counters.map((counter) => counter.read(({ n }) => n)))).toEqual([total, total, total])
+      await Promise.all(counters.map((counter) => counter.close()))
+    }
+  })
+
+  it('refuses a new command until every member has it', async () => {
+    const place = await placesFor('a', 'b')
+    const [a, b] = [await open(place('a'), { add, double }), await open(place('b'), { add })]
+    await b.commands.add(3)
+    await expect(a.commands.double()).rejects.toMatchObject({ code: 'FEATURE_UNAVAILABLE', message: expect.stringContaining('member b') })
+    await b.close()
+    const upgraded = await open(place('b'), { add, double })
+    expect([await upgraded.commands.double(), await a.commands.double()]).toEqual([6, 12])
+  })
+
+  it('stops an instance that lacks a command in its log, and loses nothing', async () => {
+    const place = (await placesFor('a'))('a')
+    const first = await open(place, { add, double })
+    await first.commands.add(3)
+    await first.commands.double()
+    const crashed = { ...place, dataDir: `${place.dataDir}-copy` }
+    await cp(place.dataDir, crashed.dataDir, { recursive: true, filter: (path) => !/lock|spare/i.test(path.slice(place.dataDir.length)) })
+    await first.close()
+    const old = await open(crashed, { add })
+    await expect(old.read(({ n }) => n)).rejects.toMatchObject({ code: 'STOPPED', message: expect.stringContaining('command "double"') })
+    expect(await old.closed).toMatchObject({ code: 'STATE_MACHINE_FAILED' })
+    expect(await (await open(crashed, { add, double })).read(({ n }) => n)).toBe(6)
+  })
+
+  it('ends calls without a majority, and names the missing members', async () => {
+    const counter = await open((await placesFor('a', 'b'))('a'), { add })
+    await expect(counter.commandsWith({ timeoutMs: 20 }).add(1)).rejects.toThrow(/not connected: b \(127/)
+    await expect(counter.read(({ n }) => n, { signal: AbortSignal.timeout(5) })).rejects.toMatchObject({ code: 'ABORTED' })
+    expect(await counter.read(({ n }) => n, { consistency: 'stale' })).toBe(0)
+    await Promise.all([expect(counter.commands.add(1)).rejects.toMatchObject({ code: 'STOPPED' }), counter.close()])
+  })
+})

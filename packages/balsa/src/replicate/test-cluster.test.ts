@@ -1,0 +1,64 @@
+import { describe, expect, it } from 'vitest'
+import { testCluster } from './test-cluster.js'
+
+describe('testCluster with commands', () => {
+  it('survives the loss of its leader', async () => {
+    const cluster = await testCluster({ seed: 7, initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
+    await cluster.commands.add(2)
+    cluster.crash(await cluster.leader())
+    expect(await cluster.commands.add(3)).toBe(5)
+    expect(await cluster.read((state) => state.n)).toBe(5)
+  })
+
+  it.each([1, 2, 3])('applies each command once through loss, partitions, crashes and snapshots (seed %i)', async (seed) => {
+    const faults = { seed, network: { lossRate: 0.15, tailMs: 30 }, snapshots: { maxLogBytes: 400, trailingEntries: 0 } }
+    const cluster = await testCluster({
+      ...faults,
+      initial: [] as number[],
+      commands: { push: (list, item: number) => list.push(item) - 1 },
+    })
+    const positions: number[] = []
+    for (let round = 0; round < 6; round++) {
+      const leader = await cluster.leader()
+      const member = (leader % 3) + 1
+      // The member's commands reach the leader, but it hears nothing until the leader has compacted them away.
+      cluster.cut(leader, member)
+      const calls = Array.from({ length: 8 }, (_, at) => cluster.commandsWith({ member }).push(round * 8 + at))
+      await cluster.advance(200)
+      cluster.crash(leader)
+      cluster.heal()
+      cluster.restart(leader)
+      positions.push(...(await Promise.all(calls)))
+      await cluster.converge()
+    }
+    const list = await cluster.read((all) => all)
+    expect(positions.map((at) => list[at])).toEqual([...list.keys()])
+  })
+
+  it('rejects a throwing command for its caller only, and an unserializable argument before the log', async () => {
+    const cluster = await testCluster({
+      initial: { n: 0 },
+      commands: { parse: (state, text: string): unknown => [state.n++, JSON.parse(text)] },
+    })
+    await expect(cluster.commands.parse('{')).rejects.toBeInstanceOf(SyntaxError)
+    cluster.crash(1)
+    cluster.restart(1)
+    await cluster.advance(3000)
+    const { lastIndex } = cluster.status(1)
+    await expect(cluster.commands.parse(/x/ as never)).rejects.toMatchObject({ code: 'INVALID' })
+    await cluster.converge()
+    expect(cluster.status(1).lastIndex).toBe(lastIndex)
+    expect(cluster.members.map((member) => cluster.query(member, ({ n }) => n))).toEqual([0, 0, 0])
+  })
+
+  let outside = 0
+  it.each([
+    [() => Date.now(), /"set" is not deterministic: it uses Date.now[^]*seed 42/],
+    [() => new Date().getFullYear(), /uses new Date[^]*seed 42/],
+    [() => Math.floor(Math.random()), /uses Math.random[^]*seed 42/],
+    [() => outside++, /state-machine-safety[^]*seed 42/],
+  ])('reports a non-deterministic command with the seed (%#)', async (source, message) => {
+    const cluster = await testCluster({ seed: 42, initial: { n: 0 }, commands: { set: (state) => void (state.n = source()) } })
+    await expect(cluster.commands.set().then(() => cluster.converge())).rejects.toThrow(message)
+  })
+})
