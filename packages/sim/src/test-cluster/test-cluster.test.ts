@@ -56,6 +56,16 @@ describe('testCluster', () => {
     expect(cluster.members.map((id) => cluster.query(id, 'value'))).toEqual([1, 1, 1, 1, 1])
   })
 
+  it('advances by exactly the time asked for while another call waits', async () => {
+    const cluster = await testCluster({ machine: () => new Counter() })
+    const startMs = cluster.nowMs
+    const longer = cluster.advance(5000)
+    await cluster.advance(103)
+    expect(cluster.nowMs).toBe(startMs + 103)
+    await longer
+    expect(cluster.nowMs).toBe(startMs + 5000)
+  })
+
   it('restores a restarted member from a snapshot', async () => {
     const cluster = await testCluster({
       size: 3,
@@ -121,6 +131,9 @@ describe('testCluster', () => {
   it('does not call a command refused whose member crashed: it may have taken effect', async () => {
     const cluster = await testCluster({ machine: () => new Counter() })
     const leader = await cluster.leader()
+    await cluster.converge()
+    // Otherwise the faster follower may commit the entry before the slower one has it.
+    for (const id of cluster.members) if (id !== leader) cluster.cut(id, leader)
     const { lastIndex } = cluster.status(leader)
     const outcome = cluster.propose(add(1), { member: leader }).catch((error: unknown) => error)
     await cluster.until(() => cluster.members.every((id) => cluster.status(id).lastIndex > lastIndex))

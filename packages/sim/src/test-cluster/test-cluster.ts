@@ -20,6 +20,7 @@ import { converged, describeMembers } from '../swarm/convergence.js'
 import type { SimMember } from '../world/sim-member.js'
 import { World } from '../world/world.js'
 import { SameAnswers } from './same-answers.js'
+import { SharedTime } from './shared-time.js'
 
 export interface TestClusterOptions<Result, Query, Answer> {
   /** Members, 1 to 7. Default 3. */
@@ -74,9 +75,11 @@ function demandText(fingerprint: unknown): string {
 export class TestCluster<Result, Query, Answer> {
   readonly seed: number
   readonly #world: World
+  readonly #time: SharedTime
 
   private constructor(world: World, seed: number) {
     this.#world = world
+    this.#time = new SharedTime(world)
     this.seed = seed
   }
 
@@ -249,12 +252,12 @@ export class TestCluster<Result, Query, Answer> {
 
   /** Lets time pass. */
   async advance(ms: number): Promise<void> {
-    await this.#guarded(() => this.#world.run(this.#world.nowMs + ms))
+    await this.#guarded(() => this.#time.run(this.#world.nowMs + ms))
   }
 
   /** Lets time pass until `condition` holds, asked after every event. DEADLINE (refused) when it never does. */
   async until(condition: () => boolean, limitMs: number = DEFAULT_LIMIT_MS, what = 'the condition'): Promise<void> {
-    await this.#guarded(() => this.#world.run(this.#world.nowMs + limitMs, condition))
+    await this.#guarded(() => this.#time.run(this.#world.nowMs + limitMs, condition))
     if (!condition()) throw this.#error(`timed out after ${limitMs} ms of virtual time waiting for ${what}`)
   }
 
@@ -287,7 +290,7 @@ export class TestCluster<Result, Query, Answer> {
     })
     watched.catch(() => undefined)
     const waitMs = (Number.isFinite(timeoutMs) ? timeoutMs : DEFAULT_LIMIT_MS) + LATE_ANSWER_MS
-    await this.#guarded(() => this.#world.run(this.#world.nowMs + waitMs, () => settled || life?.alive !== true))
+    await this.#guarded(() => this.#time.run(this.#world.nowMs + waitMs, () => settled || life?.alive !== true))
     if (settled) return watched
     const what = life?.alive === true ? 'has not answered in time' : 'has crashed before it answered'
     throw new BalsaError(unanswered, `member ${member} ${what}: ${describeMembers(this.#world)}\n${this.#advice()}`)
