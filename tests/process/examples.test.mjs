@@ -54,16 +54,17 @@ test('the store example works, also over data that is there already', async () =
   }
 })
 
-test('the state machine example works as three processes, and survives a restart of all', async () => {
-  for (let life = 0; life < 2; life++) {
-    const members = ['a', 'b', 'c'].map((id) => start(['own-machine.mjs', id]))
-    // Each prints one line when it has caught up; the leader among them has set the flag.
+test('the state machine example works as three processes, and survives a malformed command and restarts of all', async () => {
+  for (let life = 0; life < 3; life++) {
+    const members = ['a', 'b', 'c'].map((id) => start(['own-machine.mjs', id, ...(id === 'c' && life === 1 ? ['{'] : [])]))
+    // Each prints one line when its command is applied.
     await waitFor(
       () => members.every(({ read }) => read().includes('\n')),
       () => members.map(({ read }) => read()).join(''),
     )
     const output = members.map(({ read }) => read()).join('')
     assert.match(output, /leader on/)
+    if (life === 1) assert.match(output, /^c malformed /m)
     // Whoever is asked in the second life reads what the first one wrote.
     if (life === 1) assert.equal(output.match(/ on$/gm)?.length, 3, output)
     for (const { child } of members) child.kill('SIGINT')

@@ -20,7 +20,7 @@ export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOption
   /** Lets `propose` work on followers and learners, which forward commands to the leader. Default false. */
   readonly forwarding?: boolean
   /**
-   * Makes `propose` retry across leader changes, and applies each command at most once. Turns `forwarding` on by default. Every member needs
+   * Makes `propose` retry across leader changes, and applies each command at most once. Implies `forwarding`. Every member needs
    * it, and it cannot be turned off again. Pass a codec if results are not plain data.
    */
   readonly exactlyOnce?: RaftReplicaOptions<Result, Query, Answer>['exactlyOnce']

@@ -197,7 +197,7 @@ describe('a member that the log does not know', () => {
       expect(await answered(knock(node, { memberId: id as never, peerAddress: '127.0.0.1:1' }))).toMatchObject({ type: 'welcome' })
     }
     expect(await answered(knock(node, { memberId: 26 as never, peerAddress: '127.0.0.1:1' }))).toMatchObject({
-      refusal: { code: 'UNAVAILABLE', ours: expect.stringContaining('16 others') },
+      refusal: { code: 'UNAVAILABLE', ours: expect.stringContaining('16 unknown peers') },
     })
   })
 })

@@ -62,7 +62,7 @@ describe('a slow or dead peer', () => {
     await until(() => peer.accepted.size === 2, 'connections')
     a.transport.send(two, 'append', Uint8Array.of(1))
     await until(
-      () => a.events.some((event) => event.type === 'disconnected' && event.lane === 'append' && /no sign of life/.test(event.reason)),
+      () => a.events.some((event) => event.type === 'disconnected' && event.lane === 'append' && /no response for/.test(event.reason)),
       'the silence to be noticed',
     )
     await until(() => peer.dials() === 3, 'another attempt')

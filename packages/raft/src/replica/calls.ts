@@ -222,7 +222,11 @@ export function cancelledUnknown(reason: CancelReason, cause: unknown): BalsaErr
 }
 
 export const stopped = (cause?: unknown): BalsaError =>
-  new BalsaError('STOPPED', `this replica has stopped${cause instanceof Error ? `: ${cause.message}` : ''}`, {
-    hint: 'Ask another member.',
-    ...(cause === undefined ? {} : { cause }),
-  })
+  new BalsaError(
+    'STOPPED',
+    `this replica has stopped${cause instanceof BalsaError && cause.code === 'STATE_MACHINE_FAILED' ? `: ${cause.message}` : ''}`,
+    {
+      hint: 'Ask another member.',
+      ...(cause === undefined ? {} : { cause }),
+    },
+  )

@@ -56,7 +56,7 @@ export interface ReplicaOptions<Result, Query, Answer> {
   /** Lets `propose` work on followers and learners, which forward commands to the leader over the transport. Default false. */
   readonly forwarding?: boolean
   /**
-   * Makes `propose` retry across leader changes, and applies each command at most once. Turns `forwarding` on by default. Every member needs
+   * Makes `propose` retry across leader changes, and applies each command at most once. Implies `forwarding`. Every member needs
    * it, and it cannot be turned off again. A codec lets a member that catches up from a snapshot still return its commands' results.
    */
   readonly exactlyOnce?: boolean | ResultCodec<Result>

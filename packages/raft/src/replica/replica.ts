@@ -187,7 +187,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   /**
    * Calls a handler on a member (possibly this one) over the transport. Needs no leader and is never retried. Request and response may
    * have 8 MiB each; the default timeout is 5 s.
-   * @throws The handler's `BalsaError`. Refused: UNAVAILABLE, UNSUPPORTED, TOO_LARGE, OVERLOADED, INVALID, STOPPED. Unknown: OUTCOME_UNKNOWN.
+   * @throws The handler's `BalsaError`. Refused: UNAVAILABLE, UNSUPPORTED, TOO_LARGE, OVERLOADED, INVALID, STOPPED.
+   * Unknown: OUTCOME_UNKNOWN.
    */
   callPeer(to: MemberId, method: string, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     return this.#driver.calls.call(to, method, request, options)

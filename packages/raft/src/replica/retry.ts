@@ -11,7 +11,7 @@ const LEADER_CHANGES: readonly ErrorCode[] = ['NO_LEADER', 'NOT_LEADER', 'TRANSF
 /** A refusal that passes once the cluster has a stable leader. */
 export const isLeaderChange = ({ code }: BalsaError): boolean => LEADER_CHANGES.includes(code)
 
-/** Repeats a replica call, with backoff and within one deadline. `attempt` must enforce the options that it is given, as replica calls do. */
+/** Repeats a replica call, with backoff and within one deadline. `attempt` must enforce its options, as replica calls do. */
 export async function retryCall<Value, Options extends CallOptions>(
   clock: Clock,
   options: Options,

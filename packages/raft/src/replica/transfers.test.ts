@@ -26,7 +26,10 @@ it('resolves to the new leader, or says why not', async () => {
   )
   expect(await good).toBe(3)
   await expect(bad).rejects.toMatchObject({ code: 'TRANSFER_FAILED', family: 'refused' })
-  await expect(wrong).rejects.toMatchObject({ code: 'INVALID', message: expect.stringContaining('votes and holds data') })
+  await expect(wrong).rejects.toMatchObject({
+    code: 'INVALID',
+    message: expect.stringContaining('a reachable voter that is not a witness'),
+  })
 })
 
 it('is unknown once the caller gives up: it may still happen', async () => {

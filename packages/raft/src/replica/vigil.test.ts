@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { TestReplicas } from './replicas.test-support.js'
 import { Vigil } from './vigil.js'
 
 /** One read from its question to its answer: whether the process stayed awake for it. */
@@ -37,4 +38,14 @@ describe('Vigil', () => {
     read(vigil, 0, 0.2)
     expect(vigil.isKept(2, 1)).toBe(false)
   })
+})
+
+it.each([true, false])('a replica polls for a single read only with busyPolling (%s)', async (busyPolling) => {
+  const cluster = await TestReplicas.open(3, { busyPolling })
+  cluster.network.conditions = { ...cluster.network.conditions, minDelayMs: 0.1, maxDelayMs: 0.1 }
+  let polled = false
+  Object.assign(cluster.clock, { stayAwake: () => (polled = true) })
+  const { replica } = await cluster.leader()
+  for (let count = 0; count < 4; count++) await cluster.run(replica.readIndex())
+  expect(polled).toBe(busyPolling)
 })
