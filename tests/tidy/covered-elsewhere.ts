@@ -13,6 +13,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/raft/src/core/tables.ts', 'a room of the core: core-fuzz.test.ts beside it, through RaftCore'],
   ['packages/raft/src/core/transfer.ts', 'a room of the core: paper-elections.test.ts beside it, through RaftCore'],
   ['packages/raft/src/log/replace-file.ts', 'incarnation-table.test.ts beside it, with a crash at any operation'],
+  ['packages/sim/src/test-cluster/shared-time.ts', 'test-cluster.test.ts beside it, through concurrent calls'],
   ['packages/raft/src/replica/call-table.ts', 'changes.test.ts and transfers.test.ts beside it'],
   ['packages/raft/src/replica/start-place.ts', 'durable.test.ts beside it, through whole replicas'],
   ['packages/raft/src/core/witness.ts', 'a room of the core: paper-witness.test.ts beside it, through RaftCore'],

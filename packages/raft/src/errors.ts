@@ -177,6 +177,8 @@ export interface ErrorDetails {
   readonly leaderAddress?: string | undefined
   /** Id of that member. */
   readonly leaderId?: number | undefined
+  /** Name of that member. */
+  readonly leaderName?: string | undefined
 }
 
 const BRAND = Symbol.for('balsa.BalsaError')
@@ -209,16 +211,18 @@ export class BalsaError extends Error {
   declare readonly hint: string | undefined
   declare readonly leaderAddress: string | undefined
   declare readonly leaderId: number | undefined
+  declare readonly leaderName?: string
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
     this.name = 'BalsaError'
     this.code = code
     this.family = ERROR_FAMILIES[code]
-    const { hint = USUAL_HINTS[code], leaderAddress, leaderId } = details
+    const { hint = USUAL_HINTS[code], leaderAddress, leaderId, leaderName } = details
     if (hint !== undefined) this.hint = hint
     if (leaderAddress !== undefined) this.leaderAddress = leaderAddress
     if (leaderId !== undefined) this.leaderId = leaderId
+    if (leaderName !== undefined) this.leaderName = leaderName
   }
 
   /** `not-applied` only when the operation can never take effect any more. */
