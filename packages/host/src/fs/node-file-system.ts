@@ -41,7 +41,7 @@ export function fileError(operation: string, path: string, cause: unknown): Bals
   if (NO_SPACE.has(code)) {
     return new BalsaError('DISK_FULL', `${operation} ${path}: no space left (${code})`, {
       cause,
-      hint: 'Free space on this disk, then start the member again if it has stopped.',
+      hint: 'Free space on this disk, then start the member again.',
     })
   }
   const hints: Readonly<Record<string, string>> = {

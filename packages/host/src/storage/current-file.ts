@@ -12,7 +12,6 @@
  * wholly the old or wholly the new content. What neither CURRENT nor STAGED names is removed at the next start.
  */
 import { BalsaError, type FileSystem } from '@balsa/raft'
-import { missesPages } from './lmdb/missing-pages.js'
 
 const CURRENT = 'CURRENT'
 const STAGED = 'STAGED'
@@ -21,16 +20,13 @@ const LOCK_SUFFIX = '-lock'
 const OWN_NAME = /^(?:(?:CURRENT|STAGED)\.new|state-\d{8}\.mdb(?:-lock)?)$/
 const STAGED_LINE = /^(state-\d{8}\.mdb) (\d+)$/
 const MAX_LINE_BYTES = 256
-/** The first page's header, and the magic number behind it. */
-const HEAD_BYTES = 64
-const MAGIC: Buffer = Buffer.from([0xde, 0xc0, 0xef, 0xbe])
-/** Two pages that say where the rest is. */
-const SMALLEST_FILE_BYTES = 2 * 4096
 
 /** A data file that waits to be adopted. */
 export interface StagedFile {
   readonly name: string
   readonly index: number
+  /** Set if this process received and verified the file. */
+  readonly isVerified?: boolean
 }
 
 export class CurrentFile {
@@ -55,11 +51,7 @@ export class CurrentFile {
   async find(): Promise<string | null> {
     await this.#fileSystem.makeDirectory(this.#directory)
     const names = await this.#fileSystem.list(this.#directory)
-    const current = names.includes(CURRENT) ? await this.#read() : null
-    if (current !== null && !names.includes(current)) {
-      throw corrupt(`${this.path(CURRENT)} names ${current}, which is missing`)
-    }
-    const staged = names.includes(STAGED) ? await this.#readStaged() : null
+    const { current, staged } = await this.inspect()
     const kept = [current, staged?.name ?? null].flatMap((name) => (name === null ? [] : [name, `${name}${LOCK_SUFFIX}`]))
     for (const name of names) {
       const number = Number(DATA_NAME.exec(name)?.[1] ?? 0)
@@ -72,6 +64,14 @@ export class CurrentFile {
     return current
   }
 
+  /** Reads CURRENT and STAGED without changing anything. Throws CORRUPT (fatal). */
+  async inspect(): Promise<{ readonly current: string | null; readonly staged: StagedFile | null }> {
+    const has = (name: string): Promise<boolean> => this.#fileSystem.exists(this.path(name))
+    const current = (await has(CURRENT)) ? await this.#read() : null
+    if (current !== null && !(await has(current))) throw corrupt(`${this.path(CURRENT)} names ${current}, which is missing`)
+    return { current, staged: (await has(STAGED)) ? await this.#readStaged() : null }
+  }
+
   get staged(): StagedFile | null {
     return this.#staged
   }
@@ -82,7 +82,7 @@ export class CurrentFile {
     // Whoever drops that one meanwhile would remove the line that names this one.
     this.#staged = null
     await this.#replace(STAGED, `${name} ${index}\n`)
-    this.#staged = { name, index }
+    this.#staged = { name, index, isVerified: true }
     if (before !== null) await this.remove(before.name)
   }
 
@@ -93,23 +93,6 @@ export class CurrentFile {
     if (staged === null) return
     await this.#fileSystem.remove(this.path(STAGED))
     if (!keepFile) await this.remove(staged.name)
-  }
-
-  /** Throws CORRUPT (fatal) unless the file begins as LMDB's do, and ends where it should: the engine itself does not survive that. */
-  async check(name: string): Promise<void> {
-    const handle = await this.#fileSystem.open(this.path(name), 'read')
-    try {
-      const head = await handle.read(0, HEAD_BYTES)
-      const size = await handle.size()
-      if (size < SMALLEST_FILE_BYTES || !Buffer.from(head).includes(MAGIC))
-        throw corrupt(`${this.path(name)} is no data file of the store (bytes 0 to ${HEAD_BYTES})`)
-      if (await missesPages(handle))
-        throw new BalsaError('CORRUPT', `${this.path(name)} holds more than the ${size} bytes that are there: its end is missing`, {
-          hint: 'If this directory is a copy, make it again, whole, while the member is stopped. Otherwise replace the member by a new one: balsactl member replace.',
-        })
-    } finally {
-      await handle.close()
-    }
   }
 
   /** A name that no data file has had since the start. */

@@ -1,6 +1,5 @@
 /**
- * The first of so many places at which `isReached` holds; it holds at all behind that. The writer thread runs this from its text: it knows
- * nothing but its arguments.
+ * The first of so many places at which `isReached` holds; it holds at all behind that.
  */
 export function firstWhere(length: number, isReached: (at: number) => boolean): number {
   let low = 0

@@ -48,11 +48,11 @@ function metered<Result>(read: () => Result): { readonly result: Result; readonl
 }
 
 const LAYERS: Readonly<Record<string, (backend: LmdbBackend, changes: (batch: WriteBatch) => void) => Promise<void>>> = {
-  'a generation lies over the file': async (backend, changes) => {
+  'a memtable lies over the file': async (backend, changes) => {
     await backend.flush()
     backend.write(2, changes)
   },
-  'a generation lies over another one': async (backend, changes) => {
+  'a memtable lies over another one': async (backend, changes) => {
     backend.limitDurability(0)
     const batch = backend.begin(2)
     changes(batch)

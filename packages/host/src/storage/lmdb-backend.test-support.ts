@@ -36,11 +36,14 @@ export async function open(directory: string, options: Partial<LmdbBackendOption
   return backend
 }
 
-/** Flips the lowest bit of the last byte of `text`, wherever a data file that nobody has open holds it. */
+export const dataFileIn = async (directory: string): Promise<string> =>
+  join(directory, (await readFile(join(directory, 'CURRENT'), 'latin1')).trim())
+
+/** Flips the lowest bit of the last byte of `text`, wherever the data file holds it. The file may be open. */
 export async function damage(directory: string, text: string): Promise<void> {
-  const path = join(directory, (await readFile(join(directory, 'CURRENT'), 'latin1')).trim())
+  const path = await dataFileIn(directory)
   const content = await readFile(path, 'latin1')
   expect(content.includes(text)).toBe(true)
   const flipped = text.slice(0, -1) + String.fromCharCode(text.charCodeAt(text.length - 1) ^ 1)
-  await writeFile(path, content.split(text).join(flipped), 'latin1')
+  await writeFile(path, content.split(text).join(flipped), { encoding: 'latin1', flag: 'r+' })
 }

@@ -6,8 +6,9 @@ import { backendConformance } from '@balsa/kv/conformance'
 import { describe, expect, it, vi } from 'vitest'
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { LmdbBackend } from './lmdb-backend.js'
-import { SMALL_BUFFER } from './lmdb-backend.test-support.js'
+import { dataFileIn, SMALL_BUFFER } from './lmdb-backend.test-support.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
+import { verifyFile } from './integrity/verify.js'
 
 const fileSystem = new NodeFileSystem()
 
@@ -27,6 +28,7 @@ async function fixture(options: Partial<LmdbBackendOptions> = {}) {
     losePower: () => again(false),
     dispose: async () => {
       await backend.close()
+      expect((await verifyFile(await dataFileIn(directory))).rebuiltDigests).toBeNull()
       await rm(directory, { recursive: true })
     },
   }

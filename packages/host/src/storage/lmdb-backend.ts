@@ -1,12 +1,12 @@
 /**
  * The tables of the store on disk, in LMDB.
  *
- * A batch changes tables in memory (a {@link Generation}) and is visible at once. When a generation has gathered enough, or has waited long
+ * A batch changes tables in memory (a {@link Memtable}) and is visible at once. When a memtable has gathered enough, or has waited long
  * enough, it goes to LMDB's thread, batch by batch, while the next one gathers; when all of it is durable it is dropped, and the file shows
  * what it showed. So there are two over the file, or a few more behind a long batch. What reads see is the same whether the file has taken
- * up nothing, a part or all of a generation that lies over it, because that says of each key wholly what it is.
+ * up nothing, a part or all of a memtable that lies over it, because that says of each key wholly what it is.
  *
- * A batch over several turns has a generation of its own, over which only it looks. When it is committed, that takes the place of the one
+ * A batch over several turns has a memtable of its own, over which only it looks. When it is committed, that takes the place of the one
  * that gathers, which follows the others to the disk.
  */
 import {
@@ -19,22 +19,24 @@ import {
   ReadThrough,
   type WriteBatch,
 } from '@balsa/kv'
-import { BalsaError, type FileSystem, type IncomingState, invariant, messageOf, type SharedState } from '@balsa/raft'
+import { BalsaError, type IncomingState, invariant, messageOf, type SharedState } from '@balsa/raft'
 import { Backlog } from './memtable/backlog.js'
 import { whileShared } from './change-buffer/limits.js'
-import { CurrentFile } from './current-file.js'
-import { copyWithoutGaps } from './maintenance/defragmentation.js'
+import { CurrentFile, type StagedFile } from './current-file.js'
+import { compactCopy } from './maintenance/defragmentation.js'
 import { DurabilityLimit } from './flush/durability-limit.js'
-import { Generation } from './memtable/memtable.js'
+import { Memtable } from './memtable/memtable.js'
 import { Growth, type GrowthOptions, isMostlyFree } from './maintenance/growth.js'
-import { HandOver } from './flush/flush.js'
+import { Flush } from './flush/flush.js'
 import { LayeredReader } from './memtable/layered-reader.js'
 import { LmdbBatch, LmdbOpenBatch } from './lmdb-batch.js'
 import { loadEngine } from './lmdb/engine.js'
-import { LmdbFile } from './lmdb/lmdb-file.js'
+import { type FileSettings, LmdbFile } from './lmdb/lmdb-file.js'
 import { type LmdbBackendOptions, MAX_DELAY_MS, THRESHOLDS, type Thresholds } from './lmdb-options.js'
 import { LmdbReplacement } from './maintenance/lmdb-replacement.js'
 import { IncomingFile, shareFile } from './maintenance/lmdb-transfer.js'
+import { type CurrentDataFile, openCurrent, openVerified } from './integrity/open-verified.js'
+import { Scrub } from './maintenance/scrub.js'
 
 /** A data file and how many look at it. */
 interface OpenFile {
@@ -57,20 +59,20 @@ export class LmdbBackend extends ReadThrough implements Backend {
   readonly failed: Promise<BalsaError>
   #tellFailure: (error: BalsaError) => void = () => undefined
   readonly transfer: BackendTransfer = {
-    share: () => this.#share(),
+    share: () => this.#copyWhenQuiet(() => this.#shareNow()),
     receive: (appliedIndex) => this.#receive(appliedIndex),
     adopt: (appliedIndex) => this.#adopt(appliedIndex),
   }
-  readonly #fileSystem: FileSystem
+  readonly #options: LmdbBackendOptions
   readonly #current: CurrentFile
-  readonly #maxDelayMs: number
-  readonly #mapBytes: number | undefined
+  readonly #scrub: Scrub
+  readonly #settings: FileSettings
   readonly #thresholds: Thresholds
   readonly #growing: GrowthOptions
   #live: LiveFile
   readonly #backlog = new Backlog()
   /** Of a batch that nobody else sees yet. */
-  #open: { readonly generation: Generation; reader: LayeredReader } | null = null
+  #open: { readonly memtable: Memtable; reader: LayeredReader } | null = null
   #adopting = false
   #reader: LayeredReader
   #appliedIndex: number
@@ -92,15 +94,20 @@ export class LmdbBackend extends ReadThrough implements Backend {
   #incoming: IncomingFile | null = null
   readonly #shared = new Set<SharedState>()
 
-  private constructor(current: CurrentFile, file: LmdbFile, name: string, options: LmdbBackendOptions) {
+  private constructor(
+    current: CurrentFile,
+    { file, name, verification }: CurrentDataFile,
+    settings: FileSettings,
+    options: LmdbBackendOptions,
+  ) {
     super()
     this.failed = new Promise((resolve) => {
       this.#tellFailure = resolve
     })
     this.#current = current
-    this.#fileSystem = options.fileSystem
-    this.#maxDelayMs = options.maxDelayMs ?? MAX_DELAY_MS
-    this.#mapBytes = options.mapBytes
+    this.#options = options
+    this.#scrub = new Scrub(() => this.#verify(this.#live, 'scrub'), verification?.ms ?? 0)
+    this.#settings = settings
     this.#thresholds = { ...THRESHOLDS, ...options }
     this.#growing = { needlessBytes: this.#thresholds.needlessBytes, defragment: () => this.defragment(), onOvergrown: options.onOvergrown }
     this.#live = this.#takeUp(file, name)
@@ -110,27 +117,26 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#goOn()
   }
 
-  /** Opens what is in the directory, or an empty store. Throws IO_ERROR, DISK_FULL, CORRUPT (fatal). */
+  /** Verifies and opens the store in the directory, or creates one. Throws IO_ERROR, DISK_FULL, CORRUPT, NEWER_VERSION (fatal). */
   static async open(options: LmdbBackendOptions): Promise<LmdbBackend> {
-    const { fileSystem, directory, mapBytes } = options
     await loadEngine()
-    const current = new CurrentFile(fileSystem, directory)
-    const found = await current.find()
-    if (found !== null) await current.check(found)
-    const name = found ?? current.next()
-    const file = LmdbFile.open({ path: current.path(name), mapBytes })
-    try {
-      await file.recover()
-      if (found === null) {
-        await current.sync(name)
-        await current.point(name)
-      }
-      file.bringIn()
-      return new LmdbBackend(current, file, name, options)
-    } catch (error) {
-      await file.close()
-      throw error
-    }
+    const settings = { mapBytes: options.mapBytes, retryWhenFull: options.retryWhenFull }
+    const current = new CurrentFile(options.fileSystem, options.directory)
+    const opened = await openCurrent(current, settings)
+    if (opened.verification !== null) options.onVerified?.({ ...opened.verification, occasion: 'start' })
+    return new LmdbBackend(current, opened, settings, options)
+  }
+
+  /** Verifies the whole data file while reads and writes continue. Corruption fails the backend and rejects with CORRUPT. */
+  verify(): Promise<void> {
+    return this.#verify(this.#live, 'request')
+  }
+
+  async #verify(open: OpenFile, occasion: 'scrub' | 'request'): Promise<void> {
+    this.#usable()
+    open.holders += 1
+    const verification = await open.file.verify({ isOptional: occasion === 'scrub' }).finally(() => this.#release(open))
+    this.#options.onVerified?.({ ...verification, occasion })
   }
 
   get appliedIndex(): number {
@@ -166,15 +172,15 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#demandNext(appliedIndex)
     this.#writing = true
     try {
-      const { gathering } = this.#backlog
-      gathering.begin(appliedIndex, this.#limit.index)
-      const result = run(new LmdbBatch(() => reader, gathering))
+      const { active } = this.#backlog
+      active.begin(appliedIndex, this.#limit.index)
+      const result = run(new LmdbBatch(() => reader, active))
       this.#appliedIndex = reached?.() ?? appliedIndex
-      gathering.end(this.#appliedIndex)
+      active.end(this.#appliedIndex)
       this.#consider()
       return result
     } catch (error) {
-      this.#failure ??= new BalsaError('STATE_MACHINE_FAILED', `a batch has failed half-way: ${messageOf(error)}`, { cause: error })
+      this.#failure ??= new BalsaError('STATE_MACHINE_FAILED', `a write batch failed: ${messageOf(error)}`, { cause: error })
       this.#settle()
       throw error
     } finally {
@@ -186,19 +192,19 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#usable()
     this.#demandNext(appliedIndex)
     // Somebody will want it in order: that must not be made of very many keys at once.
-    const generation = new Generation(null, { isOrdered: true })
-    generation.begin(appliedIndex, Number.POSITIVE_INFINITY)
-    const open = { generation, reader: this.#layers(generation) }
+    const memtable = new Memtable(null, { isOrdered: true })
+    memtable.begin(appliedIndex, Number.POSITIVE_INFINITY)
+    const open = { memtable, reader: this.#layers(memtable) }
     this.#open = open
     const readerNow = (): LayeredReader => {
       this.#usable()
       return open.reader
     }
-    return new LmdbOpenBatch(readerNow, generation, () => {
+    return new LmdbOpenBatch(readerNow, memtable, () => {
       this.#usable()
       invariant(this.#open === open, 'an open batch is committed once')
       this.#open = null
-      this.#backlog.seal(generation)
+      this.#backlog.seal(memtable)
       this.#appliedIndex = appliedIndex
       this.#reader = this.#layers()
       this.#consider()
@@ -215,10 +221,16 @@ export class LmdbBackend extends ReadThrough implements Backend {
    * fast has to wait. Resolves when it is done, and without having done anything when the whole content was replaced meanwhile. Throws
    * UNAVAILABLE (refused) when there is no room for the copy: then everything is as it was.
    */
-  async defragment(): Promise<void> {
+  defragment(): Promise<void> {
+    return this.#copyWhenQuiet(() => this.#defragmentNow())
+  }
+
+  /** Verifies first, so that corruption is never copied. */
+  async #copyWhenQuiet<Result>(copy: () => Promise<Result>): Promise<Result> {
+    await this.verify()
     this.#usable()
     return new Promise((resolve, reject) => {
-      this.#atQuiet.push({ run: () => this.#defragmentNow().then(resolve, reject), reject })
+      this.#atQuiet.push({ run: () => copy().then(resolve, reject), reject })
       this.#commitSoon(0)
       this.#considerQuiet()
     })
@@ -232,13 +244,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
       this.#live === live && this.#replacement === null && !this.#adopting && this.#closing === null && this.#failure === null
     this.#backlog.hold()
     live.holders += 1
-    const file = await copyWithoutGaps({
-      current: this.#current,
-      from: live.file,
-      name,
-      mapBytes: this.#mapBytes,
-      isWanted,
-    }).finally(() => {
+    const file = await compactCopy({ current: this.#current, from: live.file, name, settings: this.#settings, isWanted }).finally(() => {
       this.#backlog.release()
       this.#release(live)
     })
@@ -260,7 +266,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   snapshot(): BackendSnapshot {
     this.#usable()
     invariant(!this.#writing, 'no snapshot in the middle of a batch')
-    const overlays = this.#backlog.all.map((generation) => generation.cut())
+    const overlays = this.#backlog.all.map((memtable) => memtable.cut())
     const live = this.#live
     const view = live.file.hold()
     live.holders += 1
@@ -270,12 +276,12 @@ export class LmdbBackend extends ReadThrough implements Backend {
       this.#release(live)
     })
     this.#snapshots.add(snapshot)
-    return snapshot
+    return Object.assign(snapshot, { verify: () => this.#verify(live, 'request') })
   }
 
   async flush(): Promise<void> {
     this.#usable()
-    const goal = this.#backlog.all.find((generation) => !generation.isEmpty)
+    const goal = this.#backlog.all.find((memtable) => !memtable.isEmpty)
     if (goal === undefined) return
     this.#commitSoon(0)
     while (this.#backlog.all.includes(goal)) await this.#wait()
@@ -287,21 +293,12 @@ export class LmdbBackend extends ReadThrough implements Backend {
     const replacement = new LmdbReplacement({
       current: this.#current,
       name: this.#current.next(),
-      mapBytes: this.#mapBytes,
+      settings: this.#settings,
       onEnd: (file, name) => this.#replaced(file, name),
       onFail: (error) => this.#failed(error),
     })
     this.#replacement = replacement
     return replacement
-  }
-
-  async #share(): Promise<SharedState> {
-    this.#usable()
-    return new Promise<SharedState>((resolve, reject) => {
-      this.#atQuiet.push({ run: () => this.#shareNow().then(resolve, reject), reject })
-      this.#commitSoon(0)
-      this.#considerQuiet()
-    })
   }
 
   async #shareNow(): Promise<SharedState> {
@@ -312,7 +309,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#usable()
     const live = this.#live
     live.holders += 1
-    const shared = await shareFile(this.#fileSystem, live.file, () => {
+    const shared = await shareFile(this.#options.fileSystem, live.file, () => {
       this.#shared.delete(shared)
       this.#release(live)
     })
@@ -323,7 +320,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
   async #receive(appliedIndex: number): Promise<IncomingState> {
     this.#usable()
     await this.#incoming?.abort()
-    this.#incoming = await IncomingFile.create(this.#fileSystem, this.#current, appliedIndex, () => (this.#incoming = null))
+    const { fileSystem } = this.#options
+    this.#incoming = await IncomingFile.create(fileSystem, this.#current, appliedIndex, this.#settings, () => (this.#incoming = null))
     return this.#incoming
   }
 
@@ -333,21 +331,21 @@ export class LmdbBackend extends ReadThrough implements Backend {
     if (staged?.index !== appliedIndex || this.#adopting) return false
     this.#adopting = true
     try {
-      await this.#adoptFile(staged.name, appliedIndex)
+      await this.#adoptFile(staged)
     } finally {
       this.#adopting = false
     }
     return true
   }
 
-  async #adoptFile(name: string, appliedIndex: number): Promise<void> {
-    const file = LmdbFile.open({ path: this.#current.path(name), mapBytes: this.#mapBytes })
+  async #adoptFile({ name, index: appliedIndex, isVerified = false }: StagedFile): Promise<void> {
+    const path = this.#current.path(name)
+    const file = isVerified ? LmdbFile.open({ path, ...this.#settings }) : (await openVerified(path, this.#settings)).file
     await this.#makeCurrent(file, async () => {
       invariant(file.appliedIndex === appliedIndex, 'what was received is found as it was', { appliedIndex })
       await this.#current.point(name)
       await this.#current.unstage({ keepFile: true })
     })
-    file.bringIn()
     await this.#replaced(file, name)
   }
 
@@ -373,7 +371,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
 
   /** Lets those have their turn who wait for a moment when nothing is being written. */
   #considerQuiet(): void {
-    if (this.#quiet !== null || this.#backlog.committing !== null || this.#atQuiet.length === 0 || this.#failure !== null) return
+    if (this.#quiet !== null || this.#backlog.flushing !== null || this.#atQuiet.length === 0 || this.#failure !== null) return
     this.#quiet = this.#runQuiet()
   }
 
@@ -392,6 +390,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   async #close(flush: boolean): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
+    this.#scrub.stop()
     const usable = this.#failure === null
     this.#failure ??= new BalsaError('STOPPED', 'the backend is closed')
     this.#limit.wake()
@@ -403,7 +402,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     const { file } = this.#live
     try {
       // What was being written must be there as a whole before something follows.
-      if (flush && usable && this.#backlog.committing === null) await this.#handRest(file)
+      if (flush && usable && this.#backlog.flushing === null) await this.#flushRest(file)
     } finally {
       for (const snapshot of [...this.#snapshots, ...this.#shared]) snapshot.close()
       await this.#removing
@@ -413,11 +412,11 @@ export class LmdbBackend extends ReadThrough implements Backend {
   }
 
   /** One after the other, as far as the log has it. */
-  async #handRest(file: LmdbFile): Promise<void> {
-    for (const generation of this.#backlog.all.toReversed()) {
-      const last = generation.units.at(-1)
+  async #flushRest(file: LmdbFile): Promise<void> {
+    for (const memtable of this.#backlog.all.toReversed()) {
+      const last = memtable.units.at(-1)
       if (last === undefined) continue
-      this.#durableIndex = await this.#hand(generation, file, () => false)
+      this.#durableIndex = await this.#flushOne(memtable, file, () => false)
       if (this.#durableIndex < last.appliedIndex) return
     }
   }
@@ -432,11 +431,11 @@ export class LmdbBackend extends ReadThrough implements Backend {
   /** Whether it is time for the disk. */
   #consider(): void {
     if (this.#backlog.divide()) this.#relayer()
-    this.#commitSoon(this.#backlog.isDue ? 0 : this.#maxDelayMs)
+    this.#commitSoon(this.#backlog.isDue ? 0 : (this.#options.maxDelayMs ?? MAX_DELAY_MS))
   }
 
   #commitSoon(delayMs: number): void {
-    if (this.#backlog.committing !== null) return
+    if (this.#backlog.flushing !== null) return
     if (delayMs === 0) {
       if (this.#timer !== null) clearTimeout(this.#timer)
       this.#timer = null
@@ -446,35 +445,37 @@ export class LmdbBackend extends ReadThrough implements Backend {
         this.#timer = null
         // Where nobody writes, batches without changes empty the change buffer.
         const isIdle = !this.#backlog.isWaiting && this.#appliedIndex <= this.#limit.index
-        if (isIdle && this.bufferedChanges > 0) this.#backlog.gathering.begin(this.#appliedIndex, this.#limit.index)
+        if (isIdle && this.bufferedChanges > 0) this.#backlog.active.begin(this.#appliedIndex, this.#limit.index)
         this.#begin()
       }, delayMs).unref()
     }
   }
 
   #begin(): void {
-    if (this.#backlog.committing !== null || this.#quiet !== null) return
+    if (this.#backlog.flushing !== null || this.#quiet !== null) return
     if (this.#closing !== null || this.#failure !== null) return
-    const generation = this.#backlog.take()
-    if (generation === null) return
+    const memtable = this.#backlog.take()
+    if (memtable === null) return
     this.#relayer()
-    this.#committed = this.#commit(generation)
+    this.#committed = this.#commit(memtable)
   }
 
-  async #commit(generation: Generation): Promise<void> {
+  async #commit(memtable: Memtable): Promise<void> {
     const { file } = this.#live
     try {
-      await file.makeRoom()
-      const durableIndex = await this.#hand(generation, file, () => this.#closing === null && this.#backlog.committing === generation)
+      const startMs = performance.now()
+      await file.makeRoom(memtable)
+      const durableIndex = await this.#flushOne(memtable, file, () => this.#closing === null && this.#backlog.flushing === memtable)
       // A replacement has come instead: what was written before it counts for nothing.
-      if (this.#backlog.committing !== generation) return
+      if (this.#backlog.flushing !== memtable) return
       file.renew()
       this.#durableIndex = durableIndex
-      if (durableIndex < (generation.units.at(-1)?.appliedIndex ?? 0)) return
+      if (durableIndex < (memtable.units.at(-1)?.appliedIndex ?? 0)) return
+      this.#options.onCommit?.(performance.now() - startMs)
       this.#backlog.taken()
       this.#relayer()
       this.#dropStaged()
-      this.#live.growth.look(this.#shared.size > 0)
+      this.#live.growth.look(this.#isPinned)
       this.#considerQuiet()
       this.#goOn()
     } catch (error) {
@@ -490,20 +491,24 @@ export class LmdbBackend extends ReadThrough implements Backend {
     this.#settle()
   }
 
-  async #hand(generation: Generation, file: LmdbFile, isWanted: () => boolean): Promise<number> {
+  async #flushOne(memtable: Memtable, file: LmdbFile, isWanted: () => boolean): Promise<number> {
     const isLive = (): boolean => file === this.#live.file
     const onLongMerge = (): void => {
       if (!isWanted()) return
       this.#backlog.hold()
       this.#settle()
     }
-    const isPressing = (): boolean => this.#waiting.length > 0 || this.#closing !== null || this.#backlog.isBehind
-    const thresholds = this.#shared.size === 0 ? this.#thresholds : { ...this.#thresholds, buffer: whileShared(this.#thresholds.buffer) }
+    const thresholds = !this.#isPinned ? this.#thresholds : { ...this.#thresholds, buffer: whileShared(this.#thresholds.buffer) }
     try {
-      return await new HandOver(generation, { file, thresholds, limit: this.#limit, isWanted, isLive, onLongMerge, isPressing }).run()
+      return await new Flush(memtable, { file, thresholds, limit: this.#limit, isWanted, isLive, onLongMerge }).run()
     } finally {
       this.#backlog.release()
     }
+  }
+
+  /** Whether a long read transaction keeps pages from being reused. */
+  get #isPinned(): boolean {
+    return this.#shared.size > 0 || this.#live.file.isVerifying
   }
 
   #wait(): Promise<void> {
@@ -521,13 +526,13 @@ export class LmdbBackend extends ReadThrough implements Backend {
     if (this.#failure !== null) for (const { reject } of this.#atQuiet.splice(0)) reject(this.#failure)
   }
 
-  #layers(...above: readonly Generation[]): LayeredReader {
+  #layers(...above: readonly Memtable[]): LayeredReader {
     return new LayeredReader([...above, ...this.#backlog.all], this.#live.file.view)
   }
 
   #relayer(): void {
     this.#reader = this.#layers()
-    if (this.#open !== null) this.#open.reader = this.#layers(this.#open.generation)
+    if (this.#open !== null) this.#open.reader = this.#layers(this.#open.memtable)
   }
 
   async #replaced(file: LmdbFile | null, name: string): Promise<void> {
@@ -553,7 +558,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   /** Damage ends the backend, whoever finds it: what else is damaged nobody knows. */
   #takeUp(file: LmdbFile, name: string): LiveFile {
     const open = { file, name, holders: 1, replaced: false, growth: new Growth(file, this.#growing) }
-    file.lookForDamage((error) => {
+    file.onDamage((error) => {
       if (!open.replaced) this.#failed(error)
     })
     return open

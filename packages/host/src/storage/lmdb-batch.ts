@@ -1,8 +1,8 @@
 import { behindPrefix, type ByteString, demandEntry, type OpenBatch, ReadThrough, type Table, type WriteBatch } from '@balsa/kv'
-import type { Gap } from './memtable/range-tombstones.js'
-import type { Generation } from './memtable/memtable.js'
+import type { RangeTombstone } from './memtable/range-tombstones.js'
+import type { Memtable } from './memtable/memtable.js'
 import type { LayeredReader } from './memtable/layered-reader.js'
-import { lend } from './flush/buffer-pool.js'
+import { acquire } from './flush/buffer-pool.js'
 import { prefixesOf, WHOLE_KEY_BYTES } from './lmdb/long-keys.js'
 import { LARGE_VALUE_BYTES, NO_MARKER } from './memtable/slab.js'
 
@@ -10,15 +10,15 @@ import { LARGE_VALUE_BYTES, NO_MARKER } from './memtable/slab.js'
 const scratches = new Array<Uint8Array | undefined>(LARGE_VALUE_BYTES + 1).fill(undefined)
 const scratchMemory = new ArrayBuffer(LARGE_VALUE_BYTES)
 
-/** Changes that go to a generation, seen through everything that is there so far. */
+/** Changes that go to a memtable, seen through everything that is there so far. */
 export class LmdbBatch extends ReadThrough implements WriteBatch {
   protected readonly reader: () => LayeredReader
-  readonly #generation: Generation
+  readonly #memtable: Memtable
 
-  constructor(reader: () => LayeredReader, generation: Generation) {
+  constructor(reader: () => LayeredReader, memtable: Memtable) {
     super()
     this.reader = reader
-    this.#generation = generation
+    this.#memtable = memtable
   }
 
   peek(table: Table, key: ByteString): Uint8Array | undefined {
@@ -27,11 +27,11 @@ export class LmdbBatch extends ReadThrough implements WriteBatch {
 
   put(table: Table, key: ByteString, value: Uint8Array): void {
     demandEntry(key, value)
-    this.#generation.set(table, key, value)
+    this.#memtable.set(table, key, value)
   }
 
   delete(table: Table, key: ByteString): void {
-    this.#generation.set(table, key, null)
+    this.#memtable.set(table, key, null)
     if (key.length > WHOLE_KEY_BYTES) this.#dropMarkers(table, key)
   }
 
@@ -40,18 +40,18 @@ export class LmdbBatch extends ReadThrough implements WriteBatch {
   }
 
   memory(bytes: number, old: Uint8Array): Uint8Array {
-    return lend(bytes, old)
+    return acquire(bytes, old)
   }
 
-  emptied(table: Table, range: Gap): void {
-    this.#generation.emptied(table, range)
+  emptied(table: Table, range: RangeTombstone): void {
+    this.#memtable.emptied(table, range)
   }
 
   /** Markers behind which nothing is left. */
   #dropMarkers(table: Table, key: ByteString): void {
     for (const prefix of prefixesOf(key)) {
       const range = { from: `${prefix}\0`, to: behindPrefix(prefix) }
-      if (this.reader().keys(table, range, 1).length === 0) this.#generation.note(table, prefix, NO_MARKER)
+      if (this.reader().keys(table, range, 1).length === 0) this.#memtable.note(table, prefix, NO_MARKER)
     }
   }
 }
@@ -59,8 +59,8 @@ export class LmdbBatch extends ReadThrough implements WriteBatch {
 export class LmdbOpenBatch extends LmdbBatch implements OpenBatch {
   readonly commit: () => void
 
-  constructor(reader: () => LayeredReader, generation: Generation, commit: () => void) {
-    super(reader, generation)
+  constructor(reader: () => LayeredReader, memtable: Memtable, commit: () => void) {
+    super(reader, memtable)
     this.commit = commit
   }
 }

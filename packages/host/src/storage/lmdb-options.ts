@@ -1,6 +1,8 @@
 import type { FileSystem } from '@balsa/raft'
 import { BUFFER_LIMITS, type BufferLimits } from './change-buffer/limits.js'
 import type { Overgrown } from './maintenance/growth.js'
+import type { Verification } from './integrity/verify.js'
+import type { RetryWhenFull } from './lmdb/lmdb-errors.js'
 
 /** From how much on something is done in another way. Tests lower them. */
 export interface Thresholds {
@@ -8,7 +10,7 @@ export interface Thresholds {
   readonly largeUnitChanges: number
   /** So is one of more bytes; they are packed for the thread piece by piece. */
   readonly largeUnitBytes: number
-  /** A generation of so many changes is written by a thread of its own. */
+  /** A memtable of so many changes is written by a thread of its own. */
   readonly threadChanges: number
   /** A larger data file goes to another member without its free pages if they are more than the others. */
   readonly smallFileBytes: number
@@ -36,6 +38,15 @@ export interface LmdbBackendOptions extends Partial<Thresholds> {
   readonly mapBytes?: number
   /** Told when the backend begins to defragment by itself. */
   readonly onOvergrown?: ((overgrown: Overgrown) => void) | undefined
+  /** Called with the duration of each flush of a memtable to the data file. */
+  readonly onCommit?: ((ms: number) => void) | undefined
+  /** Called after each successful verification of the data file. */
+  readonly onVerified?: ((verification: Verification & { readonly occasion: 'start' | 'scrub' | 'request' }) => void) | undefined
+  /**
+   * Makes a full disk survivable: commits are repeated through this function while reads continue. It must reject before `close` is
+   * called. Without it, DISK_FULL fails the backend.
+   */
+  readonly retryWhenFull?: RetryWhenFull | undefined
 }
 
 /** Changes that go together change fewer pages. What is gathered at full speed is as much, and applied again as quickly after a crash. */

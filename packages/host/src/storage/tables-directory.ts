@@ -3,10 +3,12 @@ import type { DataDirectory } from '../fs/data-directory.js'
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { LmdbBackend } from './lmdb-backend.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
+import { CurrentFile } from './current-file.js'
+import { type Verification, type VerifyOptions, verifyFile } from './integrity/verify.js'
 
 const TABLES = 'tables'
 
-export interface TablesOptions extends Pick<LmdbBackendOptions, 'onOvergrown'> {
+export interface TablesOptions extends Pick<LmdbBackendOptions, 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull'> {
   readonly fileSystem?: FileSystem | undefined
 }
 
@@ -22,11 +24,11 @@ export interface DirectoryWithTables {
  */
 export async function openTables(
   directory: DataDirectory,
-  { fileSystem = new NodeFileSystem(), onOvergrown }: TablesOptions = {},
+  { fileSystem = new NodeFileSystem(), ...options }: TablesOptions = {},
 ): Promise<DirectoryWithTables> {
   const { path } = directory
   try {
-    const backend = await LmdbBackend.open({ fileSystem, directory: `${path}/${TABLES}`, onOvergrown })
+    const backend = await LmdbBackend.open({ fileSystem, directory: `${path}/${TABLES}`, ...options })
     const close = async (): Promise<void> => {
       try {
         await backend.close()
@@ -39,4 +41,14 @@ export async function openTables(
     await directory.close()
     throw error
   }
+}
+
+/**
+ * Verifies the data file of a stopped member without changing anything. Returns null if the directory has no data file.
+ * @throws CORRUPT, NEWER_VERSION or IO_ERROR.
+ */
+export async function verifyTables(dataDir: string, options: VerifyOptions = {}): Promise<Verification | null> {
+  const files = new CurrentFile(new NodeFileSystem(), `${dataDir}/${TABLES}`)
+  const { current } = await files.inspect()
+  return current === null ? null : verifyFile(files.path(current), options)
 }

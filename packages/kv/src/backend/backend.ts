@@ -130,6 +130,8 @@ export interface OpenBatch extends WriteBatch {
 /** One moment of the whole backend. */
 export interface BackendSnapshot extends TableReader {
   readonly appliedIndex: number
+  /** Checks the storage under an open snapshot; rejects with CORRUPT (fatal). Absent if there is nothing to check. */
+  verify?(): Promise<void>
   /** May be called again. Afterwards every read throws INVARIANT (fatal). */
   close(): void
 }

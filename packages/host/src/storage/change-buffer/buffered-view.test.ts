@@ -167,7 +167,7 @@ describe('tables with a change buffer', () => {
     compare(backend, content)
   })
 
-  it('keep it over a few small generations amid heavy load, and begin to empty it with the next', async () => {
+  it('keep it over a few small memtables amid heavy load, and begin to empty it with the next', async () => {
     const { directory, backend: first, content } = await filled()
     await first.close()
     // Nothing is merged for being full.
@@ -205,11 +205,12 @@ describe('tables with a change buffer', () => {
 
 describe('damage in the change buffer', () => {
   const CORRUPT = expect.objectContaining({ code: 'CORRUPT', message: expect.stringMatching(/state-\d+\.mdb.*change buffer/) })
-  const damaged = async (text: string, maxDelayMs = OPTIONS.maxDelayMs): Promise<LmdbBackend> => {
+  const damaged = async (text: string): Promise<LmdbBackend> => {
     const { directory, backend } = await filled()
     await backend.close()
+    const running = await open(directory, OPTIONS)
     await damage(directory, text)
-    return open(directory, { ...OPTIONS, maxDelayMs })
+    return running
   }
   const reads: Record<'get' | 'page' | 'count', (backend: LmdbBackend) => unknown> = {
     get: (backend) => backend.get('current', keyOf(0)),
@@ -231,10 +232,15 @@ describe('damage in the change buffer', () => {
   })
 
   it('is not merged into the table', async () => {
-    expect(await (await damaged('balance 0: 100', 1)).failed).toEqual(CORRUPT)
+    const backend = await damaged('balance 0: 100')
+    backend.write(backend.appliedIndex, () => undefined)
+    await expect(backend.flush()).rejects.toEqual(CORRUPT)
   })
 
   it.each(['"runs":1', 'directory'])('of its directory (%s) is not taken for an empty buffer', async (text) => {
-    await expect(damaged(text)).rejects.toEqual(CORRUPT)
+    const { directory, backend } = await filled()
+    await backend.close()
+    await damage(directory, text)
+    await expect(open(directory)).rejects.toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('changeBuffer') })
   })
 })

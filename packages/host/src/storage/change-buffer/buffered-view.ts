@@ -98,11 +98,6 @@ export class BufferedView {
     return { keys: counted.keys + more, rest: counted.rest }
   }
 
-  /** Of the table alone: every block of the buffer is checked when it is merged, within minutes. */
-  check(table: Table, from: ByteString, isEnough: () => boolean): ByteString | null {
-    return this.#tables.check(table, from, isEnough)
-  }
-
   close(): void {
     this.#tables.close()
   }

@@ -20,6 +20,7 @@
  * Behind each record stands the u32le CRC-32 of its name and bytes.
  */
 import type { ByteString, Table } from '@balsa/kv'
+import { hashKey } from '../memtable/hash-index.js'
 
 export const BUFFERED_TABLE: Table = 'current'
 
@@ -65,11 +66,7 @@ export interface BufferFormat {
   directory(source: ReadRecord): Directory
 }
 
-/** The writer thread runs this from its text: it knows nothing but its arguments. */
-export function bufferFormat(
-  crc32: (data: string | Uint8Array, previous?: number) => number,
-  hashKey: (seed: number, key: ByteString) => number,
-): BufferFormat {
+export function bufferFormat(crc32: (data: string | Uint8Array, previous?: number) => number): BufferFormat {
   const checksumBytes = 4
   /** MDB_CORRUPTED. */
   const corrupted = -30796

@@ -1,8 +1,8 @@
 /** When changes are buffered, and for how long. No answer depends on these, and they are no part of the format. */
 export interface BufferLimits {
   /**
-   * So many changes in a generation, or in one of the last before it, are heavy load. Under less the buffer is emptied, a transaction's
-   * worth with each generation.
+   * So many changes in a memtable, or in one of the last before it, are heavy load. Under less the buffer is emptied, a transaction's
+   * worth with each memtable.
    */
   readonly heavyChanges: number
   /** Changes get a partition where the table has so many keys for each: those that lie closer share pages as they are. */

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest'
-import { firstWhere } from '../first-where.js'
 import type { Partition } from './format.js'
 import { BUFFER_LIMITS, type BufferCourse, type BufferLimits, whileShared } from './limits.js'
 import { bufferPlan, pressing } from './plan.js'
@@ -11,7 +10,7 @@ const keyOf = (at: number): string => String(at).padStart(6, '0')
 
 /** The table has every number as a key. */
 const planFor = (keys = 1_000_000, limits: BufferLimits = LIMITS) =>
-  bufferPlan(limits, { keys: () => keys, hasMoreKeys: (from, to, than) => Number(to) - Number(from) > than }, { firstWhere, pressing })
+  bufferPlan(limits, { keys: () => keys, hasMoreKeys: (from, to, than) => Number(to) - Number(from) > than })
 
 const changesOf = (keys: readonly number[], value: Uint8Array | null = new Uint8Array(20)): SortedChanges =>
   changesTo(keys.map(keyOf), value)

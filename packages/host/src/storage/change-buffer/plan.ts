@@ -1,6 +1,6 @@
 /** Which changes go to the change buffer, and which partitions are merged before that. Nothing here writes. */
 import type { ByteString } from '@balsa/kv'
-import type { firstWhere as search } from '../first-where.js'
+import { firstWhere } from '../first-where.js'
 import type { Partition } from './format.js'
 import type { BufferCourse, BufferLimits } from './limits.js'
 import type { SortedChanges, Stretch } from './sorted-changes.js'
@@ -30,7 +30,6 @@ interface Load extends Stretch {
 /**
  * Partitions that begin together become full together, and one job would have to merge them all. These are the ones that cannot wait any
  * longer if a job merges `pace` changes, the most urgent first. Sooner would cost more: each merge writes all pages of its keys anew.
- * The writer thread runs this from its text: it knows nothing but its arguments.
  */
 export function pressing(loads: readonly Load[], pace: number, limits: BufferLimits): Partition[] {
   const byUrgency = loads
@@ -45,17 +44,11 @@ export function pressing(loads: readonly Load[], pace: number, limits: BufferLim
   return byUrgency.slice(0, isLate.lastIndexOf(true) + 1).map(({ partition }) => partition)
 }
 
-interface PlanTools {
-  readonly firstWhere: typeof search
-  readonly pressing: typeof pressing
-}
-
-/** The writer thread runs this from its text, too. */
-export function bufferPlan(limits: BufferLimits, table: PlannedTable, tools: PlanTools): BufferPlan {
+export function bufferPlan(limits: BufferLimits, table: PlannedTable): BufferPlan {
   const plan = {
     within(changes: SortedChanges, { first, last }: Partition): Stretch {
-      const from = tools.firstWhere(changes.count, (at) => changes.keyAt(at) >= first)
-      return { from, to: tools.firstWhere(changes.count, (at) => changes.keyAt(at) > last) }
+      const from = firstWhere(changes.count, (at) => changes.keyAt(at) >= first)
+      return { from, to: firstWhere(changes.count, (at) => changes.keyAt(at) > last) }
     },
     fits(changes: SortedChanges, stretch: Stretch, held = { runs: 0, changes: 0, deletions: 0 }): boolean {
       const count = stretch.to - stretch.from
@@ -72,7 +65,7 @@ export function bufferPlan(limits: BufferLimits, table: PlannedTable, tools: Pla
       )
       const others = oldestFirst.map(({ partition }) => partition).filter((partition) => !due.has(partition))
       const pace = changes.count + limits.mergedChanges / 2
-      const ripe = new Set([...tools.pressing(oldestFirst, pace, limits), ...others.filter(({ runs }) => runs >= limits.manyRuns)])
+      const ripe = new Set([...pressing(oldestFirst, pace, limits), ...others.filter(({ runs }) => runs >= limits.manyRuns)])
       let held = partitions.reduce((sum, partition) => sum + partition.changes, 0)
       const room = Math.min(limits.mostChanges, table.keys() / limits.keysPerChange) - changes.count
       // What is too much, as after the limits were higher, goes little by little: nothing else is written during a merge.

@@ -1,8 +1,6 @@
 import { crc32 } from 'node:zlib'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { firstWhere } from '../first-where.js'
-import { hashKey } from '../memtable/hash-index.js'
 import { collidingKeys } from '../memtable/hash-index.test-support.js'
 import { bufferFormat } from './format.js'
 import { BUFFER_LIMITS } from './limits.js'
@@ -14,13 +12,13 @@ import { bufferWriter } from './writer.js'
 /** One partition for all keys, in a map; by default each change is a block. */
 function newBuffer(blockBytes = 1) {
   const records = new Map<string, Uint8Array>()
-  const plan = bufferPlan({ ...BUFFER_LIMITS, runChanges: 2 }, { keys: () => 0, hasMoreKeys: () => true }, { firstWhere, pressing })
+  const plan = bufferPlan({ ...BUFFER_LIMITS, runChanges: 2 }, { keys: () => 0, hasMoreKeys: () => true })
   const database = {
     getBinaryFast: records.get.bind(records),
     put: (name: string, stored: Uint8Array) => records.set(name, Uint8Array.from(stored)),
     remove: records.delete.bind(records),
   }
-  const writer = bufferWriter(database, bufferFormat(crc32, hashKey))
+  const writer = bufferWriter(database, bufferFormat(crc32))
   const add = (keys: readonly string[], value: number): void => {
     const changes = changesTo(keys, Uint8Array.of(value))
     expect(writer.add(changes, (partitions) => plan.routes(partitions, changes, 'grow'), blockBytes)).toEqual([])

@@ -7,7 +7,7 @@ import { bufferFormat, type Partition, type ReadRecord } from './format.js'
 import { PartitionIndex } from './partition-index.js'
 import type { Stretch } from './sorted-changes.js'
 
-const format = bufferFormat(crc32, hashKey)
+const format = bufferFormat(crc32)
 
 export type ChangeStream = Iterator<PackedChange, undefined>
 

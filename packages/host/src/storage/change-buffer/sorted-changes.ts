@@ -1,5 +1,5 @@
 import type { ByteString } from '@balsa/kv'
-import type { PackedTable } from '../flush/packed-changes.js'
+import { HEAD_BYTES, type PackedTable } from '../flush/packed-changes.js'
 
 /** Some changes, or blocks, that follow each other; `to` is the first that is not among them. */
 export interface Stretch {
@@ -19,22 +19,21 @@ export interface SortedChanges {
 
 /**
  * In this order they lie all over tens of megabytes, so each look at one waits for the memory: none is looked at before somebody asks for
- * it. Pieces must be Buffers. The writer thread runs this from its text: it knows nothing but its arguments.
+ * it. Pieces must be Buffers.
  */
 export function sortedChanges({ pieces, starts, keyBytes, valueBytes }: PackedTable, order: Uint32Array): SortedChanges {
-  const headBytes = 8
   const bytesBefore = new Float64Array(order.length + 1)
   const deletionsBefore = new Uint32Array(order.length + 1)
   for (let at = 0; at < order.length; at++) {
     const change = order[at] as number
-    bytesBefore[at + 1] = (bytesBefore[at] as number) + headBytes + (keyBytes[change] as number) + (valueBytes[change] as number)
+    bytesBefore[at + 1] = (bytesBefore[at] as number) + HEAD_BYTES + (keyBytes[change] as number) + (valueBytes[change] as number)
     deletionsBefore[at + 1] = (deletionsBefore[at] as number) + Number(valueBytes[change] === 0)
   }
   return {
     count: order.length,
     keyAt(at) {
       const change = order[at] as number
-      const key = (starts[change] as number) + headBytes
+      const key = (starts[change] as number) + HEAD_BYTES
       return (pieces[change] as Buffer).toString('latin1', key, key + (keyBytes[change] as number))
     },
     packedAt(at) {

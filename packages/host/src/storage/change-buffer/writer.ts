@@ -13,7 +13,7 @@ export interface BufferRecords {
 
 /**
  * It remembers nothing, so a transaction that was given up can be made again. One transaction has one `take` or one `add`: large values
- * must not come and go in it (hand-over.ts).
+ * must not come and go in it (flush.ts).
  */
 export interface BufferWriter {
   directory(): Directory
@@ -26,7 +26,6 @@ export interface BufferWriter {
   add(changes: SortedChanges, routesFor: (partitions: readonly Partition[]) => Route[], blockBytes: number): Stretch[]
 }
 
-/** The writer thread runs this from its text: it knows nothing but its arguments. */
 export function bufferWriter(records: BufferRecords, format: BufferFormat): BufferWriter {
   const source = records.getBinaryFast.bind(records)
   const writer = {

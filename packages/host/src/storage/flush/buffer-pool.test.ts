@@ -1,59 +1,59 @@
 import { encodeCommand, KvStateMachine, MemoryBackend, type TableReader } from '@balsa/kv'
 import { asIndex, asTerm, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import { hold, isLent, lend, release } from './buffer-pool.js'
+import { hold, isPooled, acquire, release } from './buffer-pool.js'
 import { open, newDirectory } from '../lmdb-backend.test-support.js'
 import { Slab } from '../memtable/slab.js'
 
 const NOTHING = new Uint8Array(0)
 const BYTES = 5000
 
-describe('lent memory', () => {
+describe('pooled memory', () => {
   it('is used again when neither the writer nor a slab needs it', () => {
-    const first = lend(BYTES, NOTHING)
+    const first = acquire(BYTES, NOTHING)
     const slabs = [new Slab(), new Slab()]
     for (const slab of slabs) slab.add(first.subarray(0, 2000))
     slabs[0]?.giveBack()
-    const second = lend(BYTES, first)
+    const second = acquire(BYTES, first)
     expect(second.buffer).not.toBe(first.buffer)
     slabs[1]?.giveBack()
-    const third = lend(BYTES, second)
+    const third = acquire(BYTES, second)
     expect(third.buffer).toBe(first.buffer)
-    expect([isLent(third), isLent(NOTHING), isLent(second)]).toEqual([true, false, false])
+    expect([isPooled(third), isPooled(NOTHING), isPooled(second)]).toEqual([true, false, false])
   })
 
   it('is not used again while a slab has it in the place of another, and what was read of it stays as it was', () => {
-    const first = lend(BYTES, NOTHING)
-    const second = lend(BYTES, NOTHING).fill(2)
+    const first = acquire(BYTES, NOTHING)
+    const second = acquire(BYTES, NOTHING).fill(2)
     const slab = new Slab()
     const place = slab.replace(slab.add(first), second)
-    const other = lend(BYTES, second)
+    const other = acquire(BYTES, second)
     expect(other.buffer).not.toBe(second.buffer)
     const read = slab.read(place)
     slab.giveBack()
-    const again = [lend(BYTES, NOTHING), lend(BYTES, NOTHING)]
+    const again = [acquire(BYTES, NOTHING), acquire(BYTES, NOTHING)]
     expect(again.some(({ buffer }) => buffer === second.buffer)).toBe(true)
     for (const memory of again) memory.fill(3)
     expect(read).toEqual(new Uint8Array(BYTES).fill(2))
   })
 
   it('is not used again as long as a slab is kept for readers', () => {
-    const first = lend(BYTES, NOTHING)
+    const first = acquire(BYTES, NOTHING)
     const slab = new Slab()
     const place = slab.add(first.fill(1))
     slab.keep()
     slab.giveBack()
-    lend(BYTES, first).fill(2)
-    lend(BYTES, NOTHING).fill(3)
+    acquire(BYTES, first).fill(2)
+    acquire(BYTES, NOTHING).fill(3)
     expect(slab.read(place)).toEqual(new Uint8Array(BYTES).fill(1))
   })
 
-  it('leaves alone what was never lent', () => {
+  it('leaves alone what was never pooled', () => {
     const own = new Uint8Array(BYTES)
     release([own.buffer])
-    expect([isLent(own), lend(BYTES, own).buffer === own.buffer]).toEqual([false, false])
+    expect([isPooled(own), acquire(BYTES, own).buffer === own.buffer]).toEqual([false, false])
     hold(own.buffer)
-    expect(isLent(own)).toBe(true)
+    expect(isPooled(own)).toBe(true)
   })
 })
 

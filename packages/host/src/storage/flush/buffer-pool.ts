@@ -8,21 +8,21 @@ const users = new WeakMap<ArrayBufferLike, number>()
 /** By length. */
 const spare = new Map<number, Uint8Array[]>()
 
-/** Memory whose content does not matter yet. What was lent as `old` is not written any more, though it may be read. */
-export function lend(bytes: number, old?: Uint8Array): Uint8Array {
-  const lent = spare.get(bytes)?.pop() ?? new Uint8Array(bytes)
-  users.set(lent.buffer, 1)
+/** Memory whose content does not matter yet. What was pooled as `old` is not written any more, though it may be read. */
+export function acquire(bytes: number, old?: Uint8Array): Uint8Array {
+  const pooled = spare.get(bytes)?.pop() ?? new Uint8Array(bytes)
+  users.set(pooled.buffer, 1)
   if (old !== undefined) release([old.buffer])
-  return lent
+  return pooled
 }
 
-export const isLent = ({ buffer }: Uint8Array): boolean => users.has(buffer)
+export const isPooled = ({ buffer }: Uint8Array): boolean => users.has(buffer)
 
 export function hold(buffer: ArrayBufferLike): void {
   users.set(buffer, (users.get(buffer) ?? 0) + 1)
 }
 
-/** Ends a use of each. What was not lent is passed over. */
+/** Ends a use of each. What was not pooled is passed over. */
 export function release(buffers: Iterable<ArrayBufferLike>): void {
   for (const buffer of buffers) {
     const count = users.get(buffer)
@@ -39,6 +39,6 @@ export function release(buffers: Iterable<ArrayBufferLike>): void {
 }
 
 /** What nobody has taken since is left to the garbage collector. */
-export function forgetSpare(): void {
+export function trimPool(): void {
   spare.clear()
 }

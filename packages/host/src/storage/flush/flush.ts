@@ -1,7 +1,7 @@
 import { type ByteString, perTable, type Table } from '@balsa/kv'
 import type { BufferCourse } from '../change-buffer/limits.js'
 import type { DurabilityLimit } from './durability-limit.js'
-import type { Generation, Unit } from '../memtable/memtable.js'
+import type { Memtable, Unit } from '../memtable/memtable.js'
 import type { Buffering, LmdbFile } from '../lmdb/lmdb-file.js'
 import type { Thresholds } from '../lmdb-options.js'
 import { canPack, packChanges } from './packed-changes.js'
@@ -17,7 +17,7 @@ const MOST_TRANSACTION_CHANGES = 65_536
 /** A key and its value. LMDB may give a larger value pages of its own, if its pages are the smallest that there are (4 KiB). */
 const LARGE_BYTES = 1024
 
-export interface HandOverOptions {
+export interface FlushOptions {
   readonly file: LmdbFile
   readonly thresholds: Thresholds
   readonly limit: DurabilityLimit
@@ -27,8 +27,6 @@ export interface HandOverOptions {
   readonly isLive: () => boolean
   /** Told again and again while more of the change buffer is merged than usual, which may take many seconds. */
   readonly onLongMerge: () => void
-  /** Whether somebody waits for its end, or soon will. */
-  readonly isPressing: () => boolean
 }
 
 /**
@@ -39,9 +37,9 @@ export interface HandOverOptions {
  * the pages of the old one to its list of free pages without noting that the list has changed. Later it takes that for damage and gives up
  * a transaction, or ends the process. What the thread writes has the last value of a key alone.
  */
-export class HandOver {
+export class Flush {
   readonly #units: readonly Unit[]
-  readonly #options: HandOverOptions
+  readonly #options: FlushOptions
   readonly #file: LmdbFile
   readonly #usesThread: boolean
   readonly #bufferedBefore: number
@@ -56,7 +54,7 @@ export class HandOver {
   /** Keys with large values that are on their way to LMDB's writer. */
   #large: Readonly<Record<Table, Set<ByteString>>> | null = null
 
-  constructor({ units, changes, changesBefore }: Generation, options: HandOverOptions) {
+  constructor({ units, changes, changesBefore }: Memtable, options: FlushOptions) {
     const { file, thresholds } = options
     this.#units = units
     this.#options = options
@@ -146,7 +144,7 @@ export class HandOver {
     const onCommit = (): void => {
       if (this.#bufferedBefore - this.#file.view.bufferedChanges > 2 * limits.mergedChanges) this.#options.onLongMerge()
     }
-    return { course: this.#course, limits, onCommit, isPressing: this.#options.isPressing }
+    return { course: this.#course, limits, onCommit }
   }
 
   #changesLarge({ tables, keys }: Unit): boolean {

@@ -1,8 +1,7 @@
 import { BalsaError } from '@balsa/raft'
-import { lmdbFailure, numberOf } from '../lmdb/lmdb-errors.js'
+import { commitFailure, lmdbFailure, numberOf, type RetryWhenFull } from '../lmdb/lmdb-errors.js'
+import { GIVEN_UP } from '../lmdb/schema.js'
 
-/** MDB_BAD_TXN: the transaction is given up, and the file is as it was. */
-const GIVEN_UP = -30782
 /** Once for those before it, once for itself; it may be the same again when it comes alone. */
 const MOST_TIMES = 4
 
@@ -11,14 +10,16 @@ const MOST_TIMES = 4
  * failed.
  *
  * LMDB (3.5.9) may give up a transaction in which nothing is wrong, when pages come free in the transaction that has taken them: its list
- * of free pages is not what it takes it for then. Large values do not lead there (see hand-over.ts), but records of that list itself can.
+ * of free pages is not what it takes it for then. Large values do not lead there (see flush.ts), but records of that list itself can.
  * The next transaction reads the list anew and succeeds: such writes are handed over again, in their order.
  */
 export class Outcomes {
   readonly #path: string
+  readonly #retryWhenFull: RetryWhenFull | undefined
   #last: Promise<void> = Promise.resolve()
 
-  constructor(path: string) {
+  constructor(path: string, retryWhenFull?: RetryWhenFull) {
+    this.#retryWhenFull = retryWhenFull
     this.#path = path
   }
 
@@ -27,7 +28,13 @@ export class Outcomes {
    * in all. Throws what lmdbFailure makes of the reason (fatal).
    */
   add(write: () => Promise<boolean>, times: number = MOST_TIMES): Promise<void> {
-    this.#last = this.#outcome(write, times, this.#last)
+    const before = this.#last
+    const attempt = (): Promise<void> => this.#outcome(write, times, before)
+    this.#last = attempt().catch(async (error: unknown) => {
+      if (this.#retryWhenFull === undefined || !(error instanceof BalsaError) || error.code !== 'DISK_FULL') throw error
+      await before
+      await this.#retryWhenFull(attempt)
+    })
     return this.#last
   }
 
@@ -36,10 +43,11 @@ export class Outcomes {
       let failure: unknown
       try {
         if (await write()) return
-        failure = new BalsaError('IO_ERROR', `write ${this.#path}: what was to be written before has failed`)
+        failure = new BalsaError('IO_ERROR', `write ${this.#path}: an earlier write failed`)
       } catch (error) {
         failure = await causeOf(error)
-        if (numberOf(failure) !== GIVEN_UP) throw lmdbFailure('write', this.#path, failure)
+        if (numberOf(failure) !== GIVEN_UP)
+          throw this.#retryWhenFull === undefined ? lmdbFailure('write', this.#path, failure) : commitFailure(this.#path, failure)
       }
       // The reason of a failure comes later than the mere no of the writes behind it.
       await before
@@ -56,19 +64,5 @@ async function causeOf(error: unknown): Promise<unknown> {
     return error
   } catch (cause) {
     return cause
-  }
-}
-
-/**
- * The same for a transaction that is made in one turn. LMDB also gives up one that has changed more pages than it holds in memory, if that
- * was in nested ones (thread-job.ts). The writer thread runs this from its text: it knows nothing but its arguments.
- */
-export function untilKept(write: (mayNest: boolean) => void): void {
-  const givenUp = -30782
-  try {
-    write(true)
-  } catch (error) {
-    if ((error as { readonly code?: unknown } | null)?.code !== givenUp) throw error
-    write(false)
   }
 }

@@ -4,7 +4,6 @@ import { describe, expect, it } from 'vitest'
 import { murmur3, withChecksum } from '../lmdb/checksum.js'
 import { Unit } from '../memtable/memtable.js'
 import { canPack, completeChecksums, inOrder, type PackedTable, packChanges, unpackChanges } from './packed-changes.js'
-import { radixOrder } from '../memtable/radix-order.js'
 import { NO_MARKER } from '../memtable/slab.js'
 
 describe('packChanges', () => {
@@ -24,7 +23,7 @@ describe('packChanges', () => {
       0,
     ]
     const piece = packChanges(unit)
-    completeChecksums(piece, murmur3)
+    completeChecksums(piece)
     expect([...piece]).toEqual([
       ...head('current', 0, 4, 6),
       ...[107, 101, 121, 255],
@@ -45,7 +44,7 @@ describe('packChanges', () => {
     const pieces = [packChanges(unit), packChanges(unit)]
     const unpacked = unpackChanges(pieces, TABLES.length)
     expect(unpacked.map(({ starts }) => starts.length)).toEqual(TABLES.map((table) => ({ history: 20, current: 2 })[table as string] ?? 0))
-    const ordered = unpacked.filter(({ starts }) => starts.length === 20).flatMap((history) => [...inOrder(history, radixOrder)])
+    const ordered = unpacked.filter(({ starts }) => starts.length === 20).flatMap((history) => [...inOrder(history)])
     expect(ordered.map((change) => keys[change % 10])).toEqual([...new Set(keys)].sort((a, b) => (a < b ? -1 : 1)))
     // All of the second piece; of one key the last of three.
     expect(Math.min(...ordered)).toBe(11)
@@ -60,7 +59,7 @@ describe('packChanges', () => {
       for (const each of keys) unit.add('current', prefix + each, null)
       const [table] = unpackChanges([packChanges(unit)], 1) as [PackedTable]
       const expected = [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1)).map((each) => keys.lastIndexOf(each))
-      expect([...inOrder(table, radixOrder)]).toEqual(expected)
+      expect([...inOrder(table)]).toEqual(expected)
     })
     fc.assert(property)
   })

@@ -6,15 +6,15 @@
  * Values are as they are stored, with their checksums. To read every byte for those is left to the thread: {@link completeChecksums}.
  */
 import { type ByteString, type Table, type TableRange, TABLES } from '@balsa/kv'
-import { CHECKSUM_BYTES, fnv1a, type murmur3 } from '../lmdb/checksum.js'
+import { CHECKSUM_BYTES, fnv1a, murmur3 } from '../lmdb/checksum.js'
 import { copyOf } from '../copy-of.js'
 import { readKey, writeKey } from '../lmdb/key-encoder.js'
 import { WHOLE_KEY_BYTES } from '../lmdb/long-keys.js'
-import type { radixOrder } from '../memtable/radix-order.js'
+import { radixOrder } from '../memtable/radix-order.js'
 import { NO_MARKER, REMOVED } from '../memtable/slab.js'
 import type { Changes } from './staged-changes.js'
 
-const HEAD_BYTES = 8
+export const HEAD_BYTES = 8
 
 const TABLE_NUMBERS: ReadonlyMap<Table, number> = new Map(TABLES.map((table, number) => [table, number]))
 
@@ -48,15 +48,14 @@ export function packChanges({ slab, tables, keys, places }: Changes, from = 0, b
   return bytes
 }
 
-/** Once for what `packChanges` has made. The writer thread runs this from its text: it knows nothing but its arguments. */
-export function completeChecksums(piece: Uint8Array, hashValue: typeof murmur3): void {
-  const [headBytes, checksumBytes] = [8, 4]
+/** Once for what `packChanges` has made. */
+export function completeChecksums(piece: Uint8Array): void {
   const view = new DataView(piece.buffer, piece.byteOffset, piece.length)
   for (let at = 0; at < piece.length; ) {
-    const value = at + headBytes + view.getUint16(at + 2, true)
+    const value = at + HEAD_BYTES + view.getUint16(at + 2, true)
     at = value + view.getUint32(at + 4, true)
-    const checksum = at - checksumBytes
-    if (at > value) view.setInt32(checksum, view.getInt32(checksum, true) ^ hashValue(view, value, checksum), true)
+    const checksum = at - CHECKSUM_BYTES
+    if (at > value) view.setInt32(checksum, view.getInt32(checksum, true) ^ murmur3(view, value, checksum), true)
   }
 }
 
@@ -118,9 +117,8 @@ export interface PackedTable {
   readonly valueBytes: number[]
 }
 
-/** By table, as they were made. The writer thread runs this from its text: it knows nothing but its arguments. */
+/** By table, as they were made. */
 export function unpackChanges(pieces: readonly Uint8Array[], tables: number): PackedTable[] {
-  const headBytes = 8
   const unpacked: PackedTable[] = Array.from({ length: tables }, () => ({ pieces: [], starts: [], keyBytes: [], valueBytes: [] }))
   for (const piece of pieces) {
     const view = new DataView(piece.buffer, piece.byteOffset, piece.length)
@@ -132,7 +130,7 @@ export function unpackChanges(pieces: readonly Uint8Array[], tables: number): Pa
       const valueBytes = view.getUint32(at + 4, true)
       table?.keyBytes.push(keyBytes)
       table?.valueBytes.push(valueBytes)
-      at += headBytes + keyBytes + valueBytes
+      at += HEAD_BYTES + keyBytes + valueBytes
     }
   }
   return unpacked
@@ -147,13 +145,12 @@ export interface Place {
 
 /**
  * Finds the key of a change, and its value: the library reads from `start` to `end` of a buffer that has these, without making a view of
- * it. Answers that buffer; null = the key is gone. The writer thread runs this from its text, too.
+ * it. Answers that buffer; null = the key is gone.
  */
 export function pointTo(key: Place, { pieces, starts, keyBytes, valueBytes }: PackedTable, change: number): Uint8Array | null {
-  const headBytes = 8
   const piece = pieces[change] as Uint8Array & Partial<Place>
   key.piece = piece
-  key.start = (starts[change] as number) + headBytes
+  key.start = (starts[change] as number) + HEAD_BYTES
   key.end = key.start + (keyBytes[change] as number)
   piece.start = key.end
   piece.end = key.end + (valueBytes[change] as number)
@@ -161,14 +158,13 @@ export function pointTo(key: Place, { pieces, starts, keyBytes, valueBytes }: Pa
 }
 
 /**
- * Which ones to write, in the order of the keys: of several changes of one key the last. The writer thread runs this from its text, too.
+ * Which ones to write, in the order of the keys: of several changes of one key the last.
  */
-export function inOrder({ pieces, starts, keyBytes }: PackedTable, byRank: typeof radixOrder): Uint32Array {
-  const headBytes = 8
+export function inOrder({ pieces, starts, keyBytes }: PackedTable): Uint32Array {
   const rankedBytes = 6
   const count = starts.length
   const firstPiece = pieces[0] ?? new Uint8Array(0)
-  const firstKey = (starts[0] ?? 0) + headBytes
+  const firstKey = (starts[0] ?? 0) + HEAD_BYTES
   /** Where keys begin to differ. */
   let common = Number.POSITIVE_INFINITY
   for (let next = 0; next < count; next++) {
@@ -176,39 +172,37 @@ export function inOrder({ pieces, starts, keyBytes }: PackedTable, byRank: typeo
     const start = starts[next] as number
     common = Math.min(common, keyBytes[next] as number)
     let at = 0
-    while (at < common && piece[start + headBytes + at] === firstPiece[firstKey + at]) at++
+    while (at < common && piece[start + HEAD_BYTES + at] === firstPiece[firstKey + at]) at++
     common = at
   }
   // Comparing numbers is quicker than comparing bytes.
   const ranks = new Float64Array(count)
   for (let next = 0; next < count; next++) {
     const piece = pieces[next] as Uint8Array
-    const key = (starts[next] as number) + headBytes
+    const key = (starts[next] as number) + HEAD_BYTES
     const length = keyBytes[next] as number
     let rank = 0
     for (let at = common; at < common + rankedBytes; at++) rank = rank * 257 + (at < length ? (piece[key + at] as number) + 1 : 0)
     ranks[next] = rank
   }
-  const order = byRank(ranks)
-  const compare = {
-    rests(this: void, a: number, b: number): number {
-      const [piece, other] = [pieces[a] as Uint8Array, pieces[b] as Uint8Array]
-      const [key, otherKey] = [(starts[a] as number) + headBytes, (starts[b] as number) + headBytes]
-      const [length, otherLength] = [keyBytes[a] as number, keyBytes[b] as number]
-      for (let at = common + rankedBytes; at < length && at < otherLength; at++) {
-        const difference = (piece[key + at] as number) - (other[otherKey + at] as number)
-        if (difference !== 0) return difference
-      }
-      return length - otherLength
-    },
+  const order = radixOrder(ranks)
+  const compare = (a: number, b: number): number => {
+    const [piece, other] = [pieces[a] as Uint8Array, pieces[b] as Uint8Array]
+    const [key, otherKey] = [(starts[a] as number) + HEAD_BYTES, (starts[b] as number) + HEAD_BYTES]
+    const [length, otherLength] = [keyBytes[a] as number, keyBytes[b] as number]
+    for (let at = common + rankedBytes; at < length && at < otherLength; at++) {
+      const difference = (piece[key + at] as number) - (other[otherKey + at] as number)
+      if (difference !== 0) return difference
+    }
+    return length - otherLength
   }
   let kept = 0
   for (let from = 0, to = 1; from < count; from = to++) {
     while (to < count && ranks[order[to] as number] === ranks[order[from] as number]) to++
     // Both sorts are stable: changes of one key stay as they were made.
-    if (to - from > 1) order.subarray(from, to).sort(compare.rests)
+    if (to - from > 1) order.subarray(from, to).sort(compare)
     for (let at = from; at < to; at++)
-      if (at + 1 === to || compare.rests(order[at] as number, order[at + 1] as number) !== 0) order[kept++] = order[at] as number
+      if (at + 1 === to || compare(order[at] as number, order[at + 1] as number) !== 0) order[kept++] = order[at] as number
   }
   return order.subarray(0, kept)
 }

@@ -9,6 +9,7 @@ import { LmdbFile } from '../lmdb/lmdb-file.js'
 import { prefixesOf } from '../lmdb/long-keys.js'
 import { NO_MARKER, REMOVED } from '../memtable/slab.js'
 import { decodeChanges, encodeChanges, endOfPiece, joined, partsOf, pieceOf } from './staged-changes.js'
+import { verifyFile } from '../integrity/verify.js'
 
 const CHANGES = 3500
 const LONG_KEY = 'l'.repeat(5000)
@@ -95,6 +96,7 @@ describe('a unit of very many changes', () => {
       let left = steps
       isDone = await file.appendLarge(large(7), 7, () => left-- > 0)
       await file.close()
+      expect((await verifyFile(path)).rebuiltDigests).toBeNull()
       const again = LmdbFile.open({ path })
       await again.recover()
       outcomes.push(again.appliedIndex)
@@ -108,6 +110,7 @@ describe('a unit of very many changes', () => {
       next.add('meta', 'next', bytes('n'))
       await again.append(next, 8)
       await again.close()
+      expect((await verifyFile(path)).rebuiltDigests).toBeNull()
       const third = LmdbFile.open({ path })
       await third.recover()
       expect([third.appliedIndex, third.view.get('meta', 'next')]).toEqual([8, bytes('n')])

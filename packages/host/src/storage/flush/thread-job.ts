@@ -1,13 +1,18 @@
-/** What the writer thread does to a file for one job. It runs these functions from their text: they know nothing but their arguments. */
-import type { BufferFormat, Partition } from '../change-buffer/format.js'
+/** The transactions that the writer thread runs for one job. */
+import { crc32 } from 'node:zlib'
+import { TABLES } from '@balsa/kv'
+import { BUFFERED_TABLE, bufferFormat, type Partition } from '../change-buffer/format.js'
 import type { BufferCourse, BufferLimits } from '../change-buffer/limits.js'
-import type { bufferPlan, PlannedTable, pressing } from '../change-buffer/plan.js'
-import type { sortedChanges } from '../change-buffer/sorted-changes.js'
-import type { BufferRecords, bufferWriter } from '../change-buffer/writer.js'
-import type { murmur3 } from '../lmdb/checksum.js'
-import type { firstWhere } from '../first-where.js'
-import type { completeChecksums, inOrder, PackedTable, Place, pointTo, unpackChanges } from './packed-changes.js'
-import type { radixOrder } from '../memtable/radix-order.js'
+import { bufferPlan, type PlannedTable } from '../change-buffer/plan.js'
+import { sortedChanges } from '../change-buffer/sorted-changes.js'
+import { type BufferRecords, type BufferWriter, bufferWriter } from '../change-buffer/writer.js'
+import { addTo, checksumOf, DIGESTS_KEY, encodeDigests, readDigests } from '../integrity/digests.js'
+import { CHANGE_BUFFER, DATABASE_OPTIONS, DATABASES, STATE, STATE_KEY } from '../lmdb/schema.js'
+import { completeChecksums, inOrder, type PackedTable, type Place, pointTo, unpackChanges } from './packed-changes.js'
+
+/** Changes in one nested transaction: see writer-thread.ts. */
+const NESTED_CHANGES = 1024
+const BUFFERED = TABLES.indexOf(BUFFERED_TABLE)
 
 /** Changes that become durable together. */
 export interface Job {
@@ -19,7 +24,8 @@ export interface Job {
   readonly limits: BufferLimits
 }
 
-interface ThreadTable extends BufferRecords {
+interface ThreadTable {
+  getBinaryFast(key: string | Place): Uint8Array | undefined
   getEntry(key: string): { readonly version: number } | undefined
   getKeys(range: { readonly start: string; readonly end: string; readonly offset: number; readonly limit: number }): Iterable<string>
   getStats(): { readonly entryCount: number }
@@ -33,32 +39,6 @@ export interface ThreadRoot {
   close(): Promise<void>
 }
 
-interface ThreadFile {
-  readonly root: ThreadRoot
-  readonly tables: readonly ThreadTable[]
-  /** Which of them has the change buffer. */
-  readonly buffered: number
-  readonly records: BufferRecords
-  readonly format: BufferFormat
-  readonly states: ThreadTable
-  readonly stateKey: string
-}
-
-interface JobTools {
-  readonly completeChecksums: typeof completeChecksums
-  readonly murmur3: typeof murmur3
-  readonly sortedChanges: typeof sortedChanges
-  readonly inOrder: typeof inOrder
-  readonly radixOrder: typeof radixOrder
-  readonly pointTo: typeof pointTo
-  readonly unpackChanges: typeof unpackChanges
-  readonly tableWriter: typeof tableWriter
-  readonly bufferPlan: typeof bufferPlan
-  readonly bufferWriter: typeof bufferWriter
-  readonly firstWhere: typeof firstWhere
-  readonly pressing: typeof pressing
-}
-
 /**
  * Of one transaction. LMDB holds 131,070 changed pages in memory, and a change may take three or more when full pages are divided. Beyond
  * that it writes some to the file early, but only those of the innermost transaction: so what has failed is done again without nested
@@ -66,84 +46,117 @@ interface JobTools {
  */
 export type Work = (mayNest: boolean) => void
 
-interface TableWriter extends PlannedTable {
-  /** `order`: which of them. */
-  write(changes: PackedTable, order: Uint32Array, mayNest: boolean): void
+/** Writes one database and keeps its digest up to date. */
+class DatabaseWriter implements PlannedTable, BufferRecords {
+  readonly #table: ThreadTable
+  readonly #number: number
+  readonly #sums: Int32Array
+  /** Reused for every change: the library has read it when a call returns. */
+  readonly #key: Place = { piece: new Uint8Array(0), start: 0, end: 0 }
+
+  constructor(table: ThreadTable, number: number, sums: Int32Array) {
+    this.#table = table
+    this.#number = number
+    this.#sums = sums
+  }
+
+  keys(): number {
+    return this.#table.getStats().entryCount
+  }
+
+  hasMoreKeys(start: string, end: string, than: number): boolean {
+    return [...this.#table.getKeys({ start, end, offset: than, limit: 1 })].length > 0
+  }
+
+  getBinaryFast(key: string | Place): Uint8Array | undefined {
+    return this.#table.getBinaryFast(key)
+  }
+
+  put(key: string | Place, stored: Uint8Array & Partial<Place>): void {
+    addTo(this.#sums, this.#number, checksumOf(stored, stored.end) - checksumOf(this.getBinaryFast(key)))
+    this.#table.put(key, stored)
+  }
+
+  remove(key: string | Place): void {
+    addTo(this.#sums, this.#number, -checksumOf(this.getBinaryFast(key)))
+    this.#table.remove(key)
+  }
+
+  write(changes: PackedTable, order: Uint32Array): void {
+    for (const change of order) {
+      const value = pointTo(this.#key, changes, change)
+      if (value === null) this.remove(this.#key)
+      else this.put(this.#key, value)
+    }
+  }
 }
 
-export function tableWriter(root: ThreadRoot, table: ThreadTable, point: typeof pointTo): TableWriter {
-  /** Changes in one nested transaction: see writer-thread.ts. */
-  const nestedChanges = 1024
-  /** One for all: the library has read it when it returns. */
-  const key: Place = { piece: new Uint8Array(0), start: 0, end: 0 }
-  const writer = {
-    plainly(changes: PackedTable, order: Uint32Array): void {
-      for (const change of order) {
-        const value = point(key, changes, change)
-        if (value === null) table.remove(key)
-        else table.put(key, value)
-      }
-    },
-  }
-  return {
-    keys() {
-      return table.getStats().entryCount
-    },
-    hasMoreKeys(start, end, than) {
-      return [...table.getKeys({ start, end, offset: than, limit: 1 })].length > 0
-    },
-    write(changes, order, mayNest) {
-      if (!mayNest) return writer.plainly(changes, order)
-      for (let from = 0; from < order.length; from += nestedChanges)
-        root.transactionSync(() => writer.plainly(changes, order.subarray(from, from + nestedChanges)))
-    },
-  }
-}
+export class JobWriter {
+  readonly #root: ThreadRoot
+  /** Digests as of the running transaction. */
+  readonly #sums = new Int32Array(DATABASES.length)
+  readonly #tables: readonly DatabaseWriter[]
+  readonly #records: DatabaseWriter
+  readonly #state: ThreadTable
+  readonly #buffer: BufferWriter
 
-export interface JobWriter {
+  constructor(root: ThreadRoot, keyEncoder: object) {
+    const options = { ...DATABASE_OPTIONS, keyEncoder }
+    const open = (name: string): DatabaseWriter =>
+      new DatabaseWriter(root.openDB({ ...options, name }), DATABASES.indexOf(name), this.#sums)
+    this.#root = root
+    this.#tables = TABLES.map(open)
+    this.#records = open(CHANGE_BUFFER)
+    this.#state = root.openDB({ ...options, name: STATE, useVersions: true })
+    this.#buffer = bufferWriter(this.#records, bufferFormat(crc32))
+  }
+
   /**
-   * The work of each transaction, in their order. The last one has all changes of the job. Those before it merge partitions of the change
-   * buffer, which changes nothing that anybody reads: the process may end behind any of them.
+   * Returns the job's transactions in order. The last one holds all its changes. The earlier ones merge partitions of the change buffer,
+   * which readers cannot observe, so the process may stop after any of them.
    */
-  transactionsOf(job: Job): Work[]
-}
-
-export function jobWriter({ root, buffered, records, format, states, stateKey, ...file }: ThreadFile, tools: JobTools): JobWriter {
-  const tables = file.tables.map((table) => tools.tableWriter(root, table, tools.pointTo))
-  const table = tables[buffered] as TableWriter
-  // One for all jobs: the engine throws compiled code away with the last function that has it.
-  const buffer = tools.bufferWriter(records, format)
-  const writer = {
-    merge(partitions: readonly Partition[], mayNest: boolean): void {
-      for (const piece of buffer.take(partitions)) {
-        const changes = tools.unpackChanges([piece], tables.length)[buffered] as PackedTable
-        table.write(changes, tools.inOrder(changes, tools.radixOrder), mayNest)
-      }
-    },
-    transactionsOf({ pieces, state, number, course, limits }: Job): Work[] {
-      const before = states.getEntry(stateKey)?.version ?? 0
-      if (before !== number - 1) throw new Error(`what was to be written before has failed (${before} is followed by ${number})`)
-      const plan = tools.bufferPlan(limits, table, tools)
-      for (const piece of pieces) tools.completeChecksums(piece, tools.murmur3)
-      const buffers = pieces.map((piece) => Buffer.from(piece.buffer, piece.byteOffset, piece.length))
-      const all = tools.unpackChanges(buffers, tables.length)
-      const own = all[buffered] as PackedTable
-      const order = tools.inOrder(own, tools.radixOrder)
-      const sorted = tools.sortedChanges(own, order)
-      return [
-        ...plan
-          .merges(buffer.directory().partitions, sorted, course)
-          .map((partitions) => (mayNest: boolean) => writer.merge(partitions, mayNest)),
-        (mayNest) => {
-          const others = buffer.add(sorted, (partitions) => plan.routes(partitions, sorted, course), limits.blockBytes)
-          const direct = others.flatMap(({ from, to }) => Array.from(order.subarray(from, to)))
-          for (const [at, changes] of all.entries()) {
-            tables[at]?.write(changes, at === buffered ? Uint32Array.from(direct) : tools.inOrder(changes, tools.radixOrder), mayNest)
-          }
-          states.put(stateKey, state, number)
-        },
-      ]
-    },
+  transactionsOf({ pieces, state, number, course, limits }: Job): Work[] {
+    const before = this.#state.getEntry(STATE_KEY)?.version ?? 0
+    if (before !== number - 1) throw new Error(`an earlier write failed (unit ${number} cannot follow unit ${before})`)
+    const plan = bufferPlan(limits, this.#tables[BUFFERED] as DatabaseWriter)
+    for (const piece of pieces) completeChecksums(piece)
+    const buffers = pieces.map((piece) => Buffer.from(piece.buffer, piece.byteOffset, piece.length))
+    const all = unpackChanges(buffers, TABLES.length)
+    const buffered = all[BUFFERED] as PackedTable
+    const order = inOrder(buffered)
+    const sorted = sortedChanges(buffered, order)
+    const merges = plan.merges(this.#buffer.directory().partitions, sorted, course)
+    return [
+      ...merges.map((partitions) => this.#withDigests(before, (mayNest) => this.#merge(partitions, mayNest))),
+      this.#withDigests(number, (mayNest) => {
+        const others = this.#buffer.add(sorted, (partitions) => plan.routes(partitions, sorted, course), limits.blockBytes)
+        const direct = Uint32Array.from(others.flatMap(({ from, to }) => Array.from(order.subarray(from, to))))
+        for (const [at, changes] of all.entries()) this.#write(at, changes, at === BUFFERED ? direct : inOrder(changes), mayNest)
+        this.#state.put(STATE_KEY, state, number)
+      }),
+    ]
   }
-  return writer
+
+  /** Starts from the stored digests every time, so a failed transaction can be repeated. */
+  #withDigests(unit: number, work: Work): Work {
+    return (mayNest) => {
+      this.#sums.set(readDigests(this.#state).sums)
+      work(mayNest)
+      this.#state.put(DIGESTS_KEY, encodeDigests({ unit, bufferEntries: this.#records.keys(), sums: this.#sums }), unit)
+    }
+  }
+
+  #merge(partitions: readonly Partition[], mayNest: boolean): void {
+    for (const piece of this.#buffer.take(partitions)) {
+      const changes = unpackChanges([piece], TABLES.length)[BUFFERED] as PackedTable
+      this.#write(BUFFERED, changes, inOrder(changes), mayNest)
+    }
+  }
+
+  #write(tableNumber: number, changes: PackedTable, order: Uint32Array, mayNest: boolean): void {
+    const table = this.#tables[tableNumber] as DatabaseWriter
+    if (!mayNest) return table.write(changes, order)
+    for (let from = 0; from < order.length; from += NESTED_CHANGES)
+      this.#root.transactionSync(() => table.write(changes, order.subarray(from, from + NESTED_CHANGES)))
+  }
 }

@@ -10,7 +10,7 @@ export const newTurn = (): Int32Array => new Int32Array(new SharedArrayBuffer(2 
 /** More than a transaction takes. */
 const LONGEST_MS = 30_000
 
-/** Works unless the process ends: nobody waits for it then. The thread runs this from its text: it knows nothing but its arguments. */
+/** Works unless the process ends: nobody waits for it then. */
 export function inTurn(turn: Int32Array, work: () => void): void {
   const [works, ends] = [0, 1]
   Atomics.store(turn, works, 1)

@@ -5,7 +5,7 @@ import { Page, TABLES, type Table } from '@balsa/kv'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { BUFFER_LIMITS } from '../change-buffer/limits.js'
-import { withChecksum } from '../lmdb/checksum.js'
+import { encodeState } from '../lmdb/schema.js'
 import { Unit } from '../memtable/memtable.js'
 import { newDirectory, SMALL_BUFFER } from '../lmdb-backend.test-support.js'
 import { loadEngine } from '../lmdb/engine.js'
@@ -136,8 +136,7 @@ describe('the thread that writes', () => {
     const path = await newPath()
     // Each value has a page of its own, and these are small.
     const options = { path, noSubdir: true, maxDbs: 16, pageSize: 512 }
-    const inTables = { encoding: 'binary', cache: false }
-    const thread = new WriterThread({ options, inTables, stateName: 'state', stateKey: 'applied', bufferName: 'changeBuffer' })
+    const thread = new WriterThread(options)
     const changes = Array.from(
       { length: 170_000 },
       (_, at): Change => ({ table: 'current', key: `${1e6 + at}`, value: new Uint8Array(300).fill(at) }),
@@ -145,15 +144,16 @@ describe('the thread that writes', () => {
     await thread.write(
       {
         pieces: piecesOf(changes, 5000),
-        state: withChecksum('applied', new Uint8Array(16)),
+        state: encodeState(0, 1),
         number: 1,
         course: 'empty',
         limits: BUFFER_LIMITS,
       },
-      { onCommit: () => undefined, isPressing: () => false },
+      () => undefined,
     )
     await thread.close()
     const file = LmdbFile.open({ path })
+    expect((await file.verify()).entries).toBe(changes.length)
     expect(changes.filter(({ key, value }) => file.view.peek('current', key)?.[299] !== value?.[0])).toEqual([])
     await file.close()
   })
@@ -179,15 +179,12 @@ describe('the thread that writes', () => {
       }`,
     )
     const options = { path, noSubdir: true, maxDbs: 16 }
-    const inTables = { encoding: 'binary', cache: false }
-    const thread = new WriterThread({ options, inTables, stateName: 'state', stateKey: 'applied', bufferName: 'changeBuffer' }, engine)
+    const thread = new WriterThread(options, engine)
     const pieces = piecesOf([{ table: 'current', key: 'k', value: Uint8Array.of(7) }], 1)
-    await thread.write(
-      { pieces, state: withChecksum('applied', new Uint8Array(16)), number: 1, course: 'empty', limits: BUFFER_LIMITS },
-      { onCommit: () => undefined, isPressing: () => true },
-    )
+    await thread.write({ pieces, state: encodeState(0, 1), number: 1, course: 'empty', limits: BUFFER_LIMITS }, () => undefined)
     await thread.close()
     const file = LmdbFile.open({ path })
+    expect((await file.verify()).rebuiltDigests).toBeNull()
     expect(contentOf(file)).toEqual(['current k 1 7'])
     await file.close()
   })

@@ -18,7 +18,14 @@ export function fnv1a(key: ByteString): number {
   return hash
 }
 
-/** The value's part. The writer thread runs this from its text: it knows nothing but its arguments. */
+/** The same for a key that lies in a page. */
+export function fnv1aOfBytes(bytes: Uint8Array, from: number, to: number): number {
+  let hash = 0x811c_9dc5 | 0
+  for (let at = from; at < to; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x0100_0193)
+  return hash
+}
+
+/** The value's part. */
 export function murmur3(bytes: DataView, from: number, to: number): number {
   let hash = 0
   let at = from

@@ -53,7 +53,7 @@ export interface EngineRoot extends EngineTable {
   useReadTransaction(): Transaction
   resetReadTxn(): void
   backup(path: string, withoutGaps: boolean): Promise<void>
-  getStats(): ReturnType<EngineTable['getStats']> & { readonly lastPageNumber: number }
+  getStats(): ReturnType<EngineTable['getStats']> & { readonly lastPageNumber: number; readonly mapSize: number }
   close(): Promise<void>
 }
 

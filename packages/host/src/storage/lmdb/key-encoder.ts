@@ -1,7 +1,5 @@
 /**
  * Keys are byte strings: one byte per character, in the order of memcmp.
- *
- * The writer thread runs these functions from their text: they know nothing but their arguments.
  */
 
 /** Answers where the next byte goes. A few bytes are written faster one by one. */

@@ -20,6 +20,9 @@ const NO_ADDRESS_SPACE = 12
 /** Less than this is left of a disk that took only a part. */
 const FULL_BYTES = 1024 * 1024
 
+export const ADDRESS_SPACE_HINT =
+  'The data file is memory-mapped. Raise the address space limit (ulimit -v, or LimitAS= in systemd), then restart the member.'
+
 /** LMDB's own or the system's; 0 = none. */
 export function numberOf(error: unknown): number {
   const code = codeOf(error)
@@ -38,10 +41,30 @@ export function lmdbFailure(operation: string, path: string, cause: unknown): Ba
     return new BalsaError('DISK_FULL', text, { cause, hint: 'Free space on this disk, then start the member again.' })
   const hint =
     number === NO_ADDRESS_SPACE
-      ? 'The store is mapped into memory, which takes address space and hardly any memory: lift the limit of it (ulimit -v, LimitAS= of systemd), then start the member again.'
-      : 'Check the disk, what is left of it, and the limit of the length of files (ulimit -f); then start the member again.'
+      ? ADDRESS_SPACE_HINT
+      : 'Check the disk, its free space and the file size limit (ulimit -f), then restart the member.'
   return new BalsaError('IO_ERROR', text, { cause, hint })
 }
 
 /** For what LMDB has not noticed itself. */
 export const damageIn = (path: string, what: string): BalsaError => new BalsaError('CORRUPT', `${path} is damaged: ${what}`)
+
+export const newerFormat = (path: string, found: string): BalsaError =>
+  new BalsaError('NEWER_VERSION', `cannot read ${path}: it was written by a newer version of Balsa (${found})`, {
+    hint: 'Upgrade this member. The data is intact: do not delete it.',
+  })
+
+/** Repeats `attempt` while it rejects with DISK_FULL. */
+export type RetryWhenFull = <Result>(attempt: () => Promise<Result>) => Promise<Result>
+
+/**
+ * As `lmdbFailure`, for a commit that will be repeated after DISK_FULL. A failed fsync must stay fatal even if it reports ENOSPC, and only
+ * LMDB's message tells it from a failed write.
+ */
+export function commitFailure(path: string, cause: unknown): BalsaError {
+  if (!NO_SPACE.has(numberOf(cause)) || messageOf(cause).includes('Attempting to write page')) return lmdbFailure('write', path, cause)
+  return new BalsaError('IO_ERROR', `fsync ${path}: ${messageOf(cause)}`, {
+    cause,
+    hint: 'Free space on this disk, then restart the member.',
+  })
+}

@@ -8,6 +8,7 @@
  * transaction, and does nothing when it is not: what is in the file is always the beginning of what was written, whole units only. One of
  * very many changes comes in several steps, each as a unit; see staged-changes.ts.
  */
+import { dirname } from 'node:path'
 import { type ByteString, Page, perTable, type Table, TABLES } from '@balsa/kv'
 import { BalsaError, invariant } from '@balsa/raft'
 import { BufferedView } from '../change-buffer/buffered-view.js'
@@ -17,64 +18,51 @@ import { checkedValue, withChecksum } from './checksum.js'
 import { cutShort } from './cut-short.js'
 import { type EngineRoot, type EngineTable, openEngine } from './engine.js'
 import { readKey, writeKey } from './key-encoder.js'
-import { damageIn, lmdbFailure } from './lmdb-errors.js'
+import { commitFailure, damageIn, lmdbFailure, type RetryWhenFull } from './lmdb-errors.js'
 import { LmdbView, valueEncoder } from './lmdb-view.js'
-import { type KeySpace, markerOf, placesOf, WHOLE_KEY_BYTES } from './long-keys.js'
+import { type KeyPlace, type KeySpace, markerOf, placesOf, WHOLE_KEY_BYTES } from './long-keys.js'
 import { Outcomes } from '../flush/outcomes.js'
-import { Scrub } from '../maintenance/scrub.js'
 import { NO_MARKER } from '../memtable/slab.js'
 import { SinglePages } from './single-pages.js'
 import { Slice } from '../slice.js'
 import { type Changes, decodeChanges, encodeChanges, endOfPiece, joined, partsOf, pieceOf } from '../flush/staged-changes.js'
-import { type JobOwner, type WriterFile, WriterThread } from '../flush/writer-thread.js'
+import { type EngineOptions, WriterThread } from '../flush/writer-thread.js'
+import type { Job } from '../flush/thread-job.js'
+import { freeDiskBytes } from '../../fs/disk-space.js'
+import { DIGESTS_KEY, type Digests } from '../integrity/digests.js'
+import { type Operation, PendingDigests } from '../integrity/pending-digests.js'
+import { type Verification, verifyFile } from '../integrity/verify.js'
+import { allocateLockFile, engineOptions, requireAddressSpace } from './environment.js'
+import { CHANGE_BUFFER, DATABASE_OPTIONS, decodeState, encodeState, LONG_KEYS, STAGED, STATE, STATE_KEY } from './schema.js'
 
 const keyEncoder = { writeKey, readKey }
-const IN_TABLES = { encoding: 'binary', cache: false } as const
-const LONG_KEYS = 'longKeys'
-const CHANGE_BUFFER = 'changeBuffer'
-const STATE = 'state'
-const STATE_KEY = 'applied'
-const STAGED = 'staged'
-const NUMBER_BYTES = 8
 const NOTHING = new Uint8Array(0)
-const MAX_DATABASES = 16
 /** Steps of a large unit that may wait for the disk: LMDB's JavaScript side sleeps when it has too many changes in hand. */
 const MOST_STEPS_UNDER_WAY = 32
-/**
- * How much of the list of free pages LMDB has at hand, in entries. As long as it finds no pages in a row in what it has, it takes in more
- * of the list, and moves much of what it has for each entry; and what it has taken in is written again with every transaction. A block of
- * the history wants pages in a row, and after puts to random keys free pages are single ones. With LMDB's own bounds (50,000 and 75,000)
- * this was 40 % of the CPU of transactions of 8192 puts. What is not found in so much comes from the end of the file, and is in a row when
- * it is free again.
- */
-const MOST_FREE_TO_LOAD = 8192
-/**
- * None of it is kept for the next transaction. LMDB (3.5.9) writes only those pieces of a list that it has kept which it believes to have
- * changed, and can be wrong: it has ended the process for a piece that was not there. A list that was just loaded is written as a whole.
- */
-const MOST_FREE_TO_RETAIN = 0
-/** Moments that are looked at at the same time: every long range has one. */
-const MAX_READERS = 8192
 
 /** They stay as long as the process: see `close`. */
 const unanswering = new Set<EngineRoot>()
 
-export interface LmdbFileOptions {
-  readonly path: string
-  /** Nothing is durable before somebody syncs the file: for one that is only being built. */
-  readonly noSync?: boolean
+/** What all data files of one backend share. */
+export interface FileSettings {
   /** Bytes of address space to begin with; it grows by itself. For tests. */
   readonly mapBytes?: number | undefined
+  readonly retryWhenFull?: RetryWhenFull | undefined
+}
+
+export interface LmdbFileOptions extends FileSettings {
+  readonly path: string
+  /** Nothing is durable until the caller syncs the file: for one that is being built. */
+  readonly noSync?: boolean
 }
 
 /** What becomes of the change buffer with some changes. */
-export interface Buffering extends Partial<JobOwner> {
+export interface Buffering {
+  /** Called after each transaction. */
+  readonly onCommit?: () => void
   readonly course: BufferCourse
   readonly limits: BufferLimits
 }
-
-/** Address space, not memory. Large enough that it hardly ever has to grow; on Windows the file would be that large. */
-const MAP_BYTES: number = process.platform === 'win32' ? 256 * 1024 * 1024 : 64 * 1024 ** 3
 
 export class LmdbFile {
   readonly path: string
@@ -88,13 +76,16 @@ export class LmdbFile {
   readonly changeBuffer: EngineTable
   readonly #state: EngineTable
   readonly staged: EngineTable
-  readonly #options: WriterFile['options']
+  readonly #options: EngineOptions
   readonly #outcomes: Outcomes
   readonly #pages: SinglePages
   #writer: WriterThread | null = null
   /** That the thread has not ended. */
   #jobs = 0
-  #scrub: Scrub | null = null
+  #lastJob: Promise<void> = Promise.resolve()
+  readonly #retryWhenFull: RetryWhenFull | undefined
+  readonly #digests: PendingDigests
+  readonly #verifications = new Set<Promise<unknown>>()
   #onDamage: ((error: unknown) => void) | null = null
   /** Number of the newest unit that was handed over. */
   #unit = 0
@@ -107,11 +98,12 @@ export class LmdbFile {
   #untouched: Set<Table> = new Set()
   #closed: Promise<void> | null = null
 
-  private constructor(root: EngineRoot, options: WriterFile['options']) {
-    const inTables = { ...IN_TABLES, keyEncoder, encoder: valueEncoder }
+  private constructor(root: EngineRoot, options: EngineOptions, retryWhenFull: RetryWhenFull | undefined) {
+    const inTables = { ...DATABASE_OPTIONS, keyEncoder, encoder: valueEncoder }
     this.path = options.path
     this.#options = options
-    this.#outcomes = new Outcomes(options.path)
+    this.#outcomes = new Outcomes(options.path, retryWhenFull)
+    this.#retryWhenFull = retryWhenFull
     this.#pages = new SinglePages(options.path)
     this.#root = root
     this.#tables = perTable((name) => root.openDB({ ...inTables, name }))
@@ -119,6 +111,7 @@ export class LmdbFile {
     this.#state = root.openDB({ ...inTables, name: STATE, useVersions: true })
     this.staged = root.openDB({ ...inTables, name: STAGED })
     this.changeBuffer = root.openDB({ ...inTables, name: CHANGE_BUFFER })
+    this.#digests = new PendingDigests([...Object.values(this.#tables), this.longKeys, this.staged, this.changeBuffer], this.#state)
     const tables = new LmdbView(this, null)
     this.view = new BufferedView(tables)
     this.#untouched = new Set(TABLES.filter((table) => !tables.fill(new Page(1), table, { from: '', to: null }, false).isFull))
@@ -126,7 +119,7 @@ export class LmdbFile {
     this.#isNew = state === undefined
     if (this.view.bufferedChanges === 0 && this.changeBuffer.getStats().entryCount > 1)
       throw damageIn(this.path, 'the change buffer has records that its directory does not know')
-    const numbers = state === undefined ? { appliedIndex: 0, unit: 0, isStaged: false } : decodeState(state)
+    const numbers = decodeState(state)
     this.appliedIndex = numbers.appliedIndex
     this.#newestIndex = numbers.appliedIndex
     this.#unit = numbers.unit
@@ -134,28 +127,13 @@ export class LmdbFile {
   }
 
   /** Makes the file when it is missing. Throws IO_ERROR, DISK_FULL, CORRUPT (fatal). */
-  static open({ path, noSync = false, mapBytes = MAP_BYTES }: LmdbFileOptions): LmdbFile {
+  static open({ path, noSync = false, mapBytes, retryWhenFull }: LmdbFileOptions): LmdbFile {
     let root: EngineRoot | undefined
     try {
-      const options = {
-        path,
-        noSubdir: true,
-        permissionsMode: 0o600,
-        maxDbs: MAX_DATABASES,
-        maxReaders: MAX_READERS,
-        mapSize: mapBytes,
-        // A promise of the library then means durable, and the order of transactions on the disk is theirs.
-        overlappingSync: false,
-        noSync,
-        // A random read needs one page; reading ahead only pushes others out.
-        noReadAhead: true,
-        maxFreeSpaceToLoad: MOST_FREE_TO_LOAD,
-        maxFreeSpaceToRetain: MOST_FREE_TO_RETAIN,
-        eventTurnBatching: false,
-        ...IN_TABLES,
-      }
+      allocateLockFile(path)
+      const options = engineOptions(path, noSync, mapBytes)
       root = openEngine({ ...options, keyEncoder })
-      return new LmdbFile(root, options)
+      return new LmdbFile(root, options, retryWhenFull)
     } catch (error) {
       // Why it cannot be opened says more than why it cannot be closed.
       root?.close().catch(() => undefined)
@@ -188,10 +166,35 @@ export class LmdbFile {
     }
   }
 
-  /** Tells of damage that any read meets, and looks for it where nobody reads, until the file is closed. */
-  lookForDamage(onDamage: (error: unknown) => void): void {
-    this.#onDamage = onDamage
-    this.#scrub = new Scrub(this.view, onDamage)
+  /** Reports corruption found by any read or verification. */
+  onDamage(listener: (error: unknown) => void): void {
+    this.#onDamage = listener
+  }
+
+  /** While true, no page is reused. */
+  get isVerifying(): boolean {
+    return this.#verifications.size > 0
+  }
+
+  /** Verifies what is committed while writes continue. With `isOptional`, gives up (UNAVAILABLE) rather than let them fill the disk. */
+  async verify({ isOptional = false } = {}): Promise<Verification> {
+    const startBytes = this.sizeBytes
+    const onProgress = (): void => {
+      if (this.#closed !== null) throw new BalsaError('STOPPED', 'the data file is closed')
+      const grownBytes = isOptional ? this.sizeBytes - startBytes : 0
+      if (grownBytes > 0 && grownBytes > (freeDiskBytes(dirname(this.path)) ?? grownBytes))
+        throw new BalsaError('UNAVAILABLE', `verification of ${this.path} stopped: the disk is nearly full`)
+    }
+    const moment = this.#moment()
+    const verified = verifyFile(this.path, { isLive: true, onProgress }).finally(() => moment.close())
+    this.#verifications.add(verified)
+    try {
+      return await verified
+    } catch (error) {
+      throw this.readFailure(error)
+    } finally {
+      this.#verifications.delete(verified)
+    }
   }
 
   /** What a read throws. */
@@ -202,13 +205,10 @@ export class LmdbFile {
   }
 
   /** For what is written next. Nothing may be written before it resolves. */
-  makeRoom(): Promise<void> {
+  makeRoom({ changes, bytes }: { readonly changes: number; readonly bytes: number }): Promise<void> {
+    const { mapSize, pageSize } = this.#root.getStats()
+    requireAddressSpace(this.path, this.sizeBytes + 2 * bytes + Math.min(this.sizeBytes, 2 * changes * pageSize), mapSize)
     return this.#pages.extend(this.sizeBytes)
-  }
-
-  /** Into the page cache, meanwhile: it may have been written past that, or the system may have been started since. */
-  bringIn(): void {
-    this.#pages.bringIn()
   }
 
   /** Reads that begin from here on see everything that is committed. */
@@ -221,7 +221,7 @@ export class LmdbFile {
    * nothing that comes later takes effect. The change buffer must be empty.
    */
   append(changes: Changes, appliedIndex: number): Promise<void> {
-    return this.#step(appliedIndex, false, () => this.#put(changes))
+    return this.#step(appliedIndex, false, this.#operations(changes))
   }
 
   /**
@@ -232,10 +232,8 @@ export class LmdbFile {
     pieces: readonly Uint8Array[],
     tables: ReadonlySet<Table>,
     appliedIndex: number,
-    { course, limits, onCommit, isPressing = () => true }: Buffering = { course: 'empty', limits: BUFFER_LIMITS },
+    { course, limits, onCommit }: Buffering = { course: 'empty', limits: BUFFER_LIMITS },
   ): Promise<void> {
-    const names = { stateName: STATE, stateKey: STATE_KEY, bufferName: CHANGE_BUFFER }
-    this.#writer ??= new WriterThread({ options: this.#options, inTables: IN_TABLES, ...names })
     for (const table of tables) this.#untouched.delete(table)
     this.#unit += 1
     this.#newestIndex = appliedIndex
@@ -247,11 +245,25 @@ export class LmdbFile {
     }
     try {
       this.#follow(1)
-      await this.#writer.write(job, { onCommit: committed, isPressing })
+      this.#lastJob = this.#lastJob.then(() => this.#runJob(job, committed))
+      await this.#lastJob
+      this.#digests.reset(null)
       this.#follow(-1)
     } catch (error) {
       throw lmdbFailure('write', this.path, error)
     }
+  }
+
+  /** One job at a time, so that one interrupted by a full disk can resume. */
+  #runJob(job: Job, onCommit: () => void): Promise<void> {
+    const writer = (this.#writer ??= new WriterThread(this.#options))
+    if (this.#retryWhenFull === undefined) return writer.write(job, onCommit)
+    let attempts = 0
+    return this.#retryWhenFull(() =>
+      writer.write(attempts++ === 0 ? job : 'resume', onCommit).catch((error: unknown) => {
+        throw commitFailure(this.path, error)
+      }),
+    )
   }
 
   /** Resolves when all of the change buffer is in its table. To be called while nothing is being written. */
@@ -281,29 +293,28 @@ export class LmdbFile {
     for (let from = 0; from < changes.keys.length; ) {
       const to = endOfPiece(changes, from)
       const parts = partsOf(pieces.length, encodeChanges(changes, from, to))
-      const putAside = (): void => {
-        for (const { key, value } of parts) this.staged.put(key, withChecksum(key, value))
-      }
+      const putAside = parts.map(({ key, value }) => ({ database: this.staged, key, stored: withChecksum(key, value) }))
       if (!(await work.next(() => this.#step(before, false, putAside)))) return false
       pieces.push({ from, to, keys: parts.map(({ key }) => key) })
       from = to
     }
-    if (!(await work.next(() => this.#step(appliedIndex, true, () => undefined)))) return false
-    // What is large must not come and go in one transaction: see hand-over.ts.
+    if (!(await work.next(() => this.#step(appliedIndex, true, [])))) return false
+    // What is large must not come and go in one transaction: see flush.ts.
     await work.end()
     for (const [at, { from, to, keys }] of pieces.entries()) {
-      const carryOut = (): void => {
-        this.#put(changes, false, from, to)
-        for (const key of keys) this.staged.remove(key)
-      }
+      const carryOut = [...this.#operations(changes, from, to), ...this.#unstage(keys)]
       if (!(await work.next(() => this.#step(appliedIndex, at < pieces.length - 1, carryOut)))) return false
     }
     await work.end()
     return true
   }
 
-  /** Comes before anything else is read or written: ends what a large unit had begun. */
-  async recover(): Promise<void> {
+  /** Must precede any other read or write. Stores digests that verification has rebuilt, and completes an interrupted large unit. */
+  async recover(rebuiltDigests: Digests | null = null): Promise<void> {
+    if (rebuiltDigests !== null) {
+      this.#digests.reset(rebuiltDigests)
+      await this.#step(this.appliedIndex, this.#isStaged, [])
+    }
     const pieces = new Map<string, string[]>()
     for (const key of this.staged.getKeys({ start: undefined, end: undefined }))
       pieces.set(pieceOf(key), [...(pieces.get(pieceOf(key)) ?? []), key])
@@ -311,11 +322,7 @@ export class LmdbFile {
     const work = new Steps(() => true)
     let left = pieces.size
     for (const keys of pieces.values()) {
-      const changes = this.#isStaged ? this.#readStaged(keys) : null
-      const carryOut = (): void => {
-        if (changes !== null) this.#put(changes)
-        for (const key of keys) this.staged.remove(key)
-      }
+      const carryOut = [...(this.#isStaged ? this.#operations(this.#readStaged(keys)) : []), ...this.#unstage(keys)]
       left -= 1
       const isStaged = this.#isStaged && left > 0
       await work.next(() => this.#step(this.appliedIndex, isStaged, carryOut))
@@ -329,7 +336,7 @@ export class LmdbFile {
   #readOwn(database: EngineTable, key: string): Uint8Array | undefined {
     const stored = database.getBinary(key)
     const value = stored === undefined ? undefined : checkedValue(key, stored)
-    if (value === null) throw damageIn(this.path, 'a record of its own does not match its checksum, or is of a build that wrote none')
+    if (value === null) throw damageIn(this.path, 'an internal record does not match its checksum')
     return value
   }
 
@@ -337,35 +344,50 @@ export class LmdbFile {
     try {
       return decodeChanges(joined(keys.map((key) => this.#readOwn(this.staged, key) ?? NOTHING)))
     } catch (cause) {
-      throw new BalsaError('CORRUPT', `what was put aside in ${this.path} cannot be read`, { cause })
+      throw new BalsaError('CORRUPT', `${this.path} is damaged: its staged changes cannot be decoded`, { cause })
     }
   }
 
-  #step(appliedIndex: number, isStaged: boolean, change: () => void): Promise<void> {
+  #unstage(keys: readonly string[]): Operation[] {
+    return keys.map((key) => ({ database: this.staged, key, stored: null }))
+  }
+
+  async #step(appliedIndex: number, isStaged: boolean, operations: readonly Operation[]): Promise<void> {
     const before = this.#unit
     const number = before + 1
     this.#unit = number
     this.#newestIndex = appliedIndex
+    try {
+      this.#digests.add(operations)
+    } catch (error) {
+      throw this.readFailure(error)
+    }
+    const digests = this.#digests.encode(number)
     const run = (): void => {
-      change()
+      this.#queue(operations, false)
+      this.#state.put(DIGESTS_KEY, digests, number)
       this.#state.put(STATE_KEY, encodeState(appliedIndex, number, isStaged), number)
     }
     // The very first unit has none before it. (Nothing can come between: it is alone until it is durable.)
     const isFirst = this.#isNew
     this.#isNew = false
-    return this.#outcomes.add(() => (isFirst ? this.#state.batch(run) : this.#state.ifVersion(STATE_KEY, before, run)))
+    await this.#outcomes.add(() => (isFirst ? this.#state.batch(run) : this.#state.ifVersion(STATE_KEY, before, run)))
+    if (this.#closed === null) this.renew()
+    this.#digests.committed(operations)
   }
 
-  /**
-   * Changes for a file that is being built: in any transaction, and if it fails the file is given up. `ascending`: behind everything that
-   * is in their tables.
-   */
-  load(changes: Changes, ascending: boolean): Promise<void> {
-    return this.#outcomes.add(() => this.#state.batch(() => this.#put(changes, ascending)), 1)
+  /** Adds keys in ascending order to a file that is being built. They may go into any transaction; after a failure the file is discarded. */
+  load(changes: Changes): Promise<void> {
+    const operations = this.#operations(changes)
+    this.#digests.add(operations, true)
+    return this.#outcomes.add(() => this.#state.batch(() => this.#queue(operations, true)), 1)
   }
 
-  #put({ slab, tables, keys, places }: Changes, ascending = false, from = 0, to = keys.length): void {
+  #operations({ slab, tables, keys, places }: Changes, from = 0, to = keys.length): Operation[] {
     const isBuffering = this.view.bufferedChanges > 0
+    const operations: Operation[] = []
+    const add = ({ space, key }: KeyPlace, stored: Uint8Array | null): number =>
+      operations.push({ database: this.databaseOf(space), key, stored })
     for (let at = from; at < to; at++) {
       const table = tables[at] as Table
       const key = keys[at] as ByteString
@@ -374,33 +396,27 @@ export class LmdbFile {
       this.#untouched.delete(table)
       const value = slab.view(place)
       const stored = value === undefined ? null : withChecksum(key, value)
-      if (place === NO_MARKER) this.#removeMarker(table, key)
-      else if (key.length > WHOLE_KEY_BYTES) this.#putLong(table, key, stored)
-      else if (stored === null) this.#tables[table].remove(key)
-      else if (ascending) this.#append(this.#tables[table], key, stored)
-      else this.#tables[table].put(key, stored)
+      if (place === NO_MARKER) add(markerOf(table, key), null)
+      else if (key.length <= WHOLE_KEY_BYTES) operations.push({ database: this.#tables[table], key, stored })
+      else {
+        const { markers, end } = placesOf(table, key)
+        if (stored !== null) for (const marker of markers) add(marker, NOTHING)
+        add(end, stored)
+      }
     }
+    return operations
   }
 
-  #append(table: EngineTable, key: ByteString, value: Uint8Array): void {
-    // A promise of its own, unlike other puts. What it says is in the one of the whole, too.
-    const done = table.put(key, value, { append: true })
-    if (done instanceof Promise) done.catch(() => undefined)
-  }
-
-  #putLong(table: Table, key: ByteString, value: Uint8Array | null): void {
-    const { markers, end } = placesOf(table, key)
-    if (value === null) {
-      this.databaseOf(end.space).remove(end.key)
-      return
+  #queue(operations: readonly Operation[], ascending: boolean): void {
+    for (const { database, key, stored } of operations) {
+      if (stored === null) database.remove(key)
+      else if (!ascending || database === this.longKeys || stored === NOTHING) database.put(key, stored)
+      else {
+        // Unlike other puts, an append has its own promise. The batch's promise reports the same failure.
+        const done = database.put(key, stored, { append: true })
+        if (done instanceof Promise) done.catch(() => undefined)
+      }
     }
-    for (const marker of markers) this.databaseOf(marker.space).put(marker.key, NOTHING)
-    this.databaseOf(end.space).put(end.key, value)
-  }
-
-  #removeMarker(table: Table, prefix: ByteString): void {
-    const { space, key } = markerOf(table, prefix)
-    this.databaseOf(space).remove(key)
   }
 
   get pageBytes(): number {
@@ -409,8 +425,7 @@ export class LmdbFile {
 
   /** Log index of the newest unit that is committed. To be asked while nothing is being written. */
   get committedIndex(): number {
-    const state = this.#readOwn(this.#state, STATE_KEY)
-    return state === undefined ? 0 : decodeState(state).appliedIndex
+    return decodeState(this.#readOwn(this.#state, STATE_KEY)).appliedIndex
   }
 
   /** Writes what is committed to a new file, page behind page, past the page cache. To be called while nothing is being written. */
@@ -451,7 +466,7 @@ export class LmdbFile {
   }
 
   async #close(empty?: () => Promise<void>): Promise<void> {
-    this.#scrub?.stop()
+    await Promise.allSettled([...this.#verifications, this.#lastJob])
     await this.#pages.close()
     await this.#writer?.close()
     this.view.close()
@@ -502,23 +517,5 @@ class Steps {
 
   async end(): Promise<void> {
     await Promise.all(this.#underWay.splice(0))
-  }
-}
-
-/** The third number is there only when it is not 0: what was put aside is valid. */
-function encodeState(appliedIndex: number, unit: number, isStaged = false): Uint8Array {
-  const bytes = Buffer.alloc((isStaged ? 3 : 2) * NUMBER_BYTES)
-  bytes.writeBigUInt64LE(BigInt(appliedIndex), 0)
-  bytes.writeBigUInt64LE(BigInt(unit), NUMBER_BYTES)
-  if (isStaged) bytes.writeBigUInt64LE(1n, 2 * NUMBER_BYTES)
-  return withChecksum(STATE_KEY, bytes)
-}
-
-function decodeState(bytes: Uint8Array): { readonly appliedIndex: number; readonly unit: number; readonly isStaged: boolean } {
-  const view = Buffer.from(bytes)
-  return {
-    appliedIndex: Number(view.readBigUInt64LE(0)),
-    unit: Number(view.readBigUInt64LE(NUMBER_BYTES)),
-    isStaged: view.length > 2 * NUMBER_BYTES,
   }
 }

@@ -80,32 +80,21 @@ export class LmdbView {
   /** Fills an empty page as TableReader.page does; without `withValues` all values are empty. */
   fill(page: Page, table: Table, { from, to, reverse = false }: TableRange, withValues: boolean): Page {
     if ((to !== null && from >= to) || this.#file.isUntouched(table)) return page
+    const visit: Visit = (key, value) => {
+      // A corrupt page can put the cursor before the start of the range, and a caller that reads page by page would never finish.
+      if (reverse ? to !== null && key >= to : key < from) throw this.#outOfOrder(table)
+      return page.add({ key, value })
+    }
     try {
-      this.#walk(rootSpace(table), '', from, to, reverse, withValues, (key, value) => page.add({ key, value }))
+      this.#walk(rootSpace(table), '', from, to, reverse, withValues, visit)
     } catch (error) {
       throw this.#file.readFailure(error)
     }
     return page
   }
 
-  /**
-   * Reads entries from a key on, one at least, until `isEnough`. Answers where to go on; null = the table has ended. Throws CORRUPT
-   * (fatal), also for an entry that is whole, but out of order or not found by its key: then a page is damaged that leads to it.
-   */
-  check(table: Table, from: ByteString, isEnough: () => boolean): ByteString | null {
-    if (this.#file.isUntouched(table)) return null
-    let next = from
-    const visit: Visit = (key) => {
-      if (key < next || this.lengthOf(table, key) === undefined)
-        throw damageIn(this.#file.path, `an entry of the table "${table}" is out of its place`)
-      next = `${key}\0`
-      return !isEnough()
-    }
-    try {
-      return this.#walk(rootSpace(table), '', from, null, false, true, visit) ? null : next
-    } catch (error) {
-      throw this.#file.readFailure(error)
-    }
+  #outOfOrder(table: Table): BalsaError {
+    return damageIn(this.#file.path, `table "${table}" has a key out of order`)
   }
 
   /** As TableReader.countSome. */
@@ -131,7 +120,10 @@ export class LmdbView {
   #skipSome(table: Table, from: ByteString, to: ByteString | null, most: number): CountedKeys {
     const database = this.#file.tableOf(table)
     const options = { ...boundsIn(rootSpace(table), from, to, false), ...this.#options }
-    for (const rest of database.getKeys({ ...options, offset: most, limit: 1 })) return { keys: most, rest }
+    for (const rest of database.getKeys({ ...options, offset: most, limit: 1 })) {
+      if (most > 0 && rest <= from) throw this.#outOfOrder(table)
+      return { keys: most, rest }
+    }
     return { keys: database.getKeysCount(options), rest: null }
   }
 

@@ -2,7 +2,7 @@ import { open, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { SinglePages } from './single-pages.js'
+import { bringIn, SinglePages } from './single-pages.js'
 
 const MIB = 1024 * 1024
 
@@ -54,13 +54,9 @@ describe.runIf(process.platform === 'linux')('Room behind a data file', () => {
     const content = Buffer.alloc(5 * MIB + 4096, 7)
     await writeFile(path, content)
     const pages = new SinglePages(path)
-    pages.bringIn()
-    await pages.extend(5 * MIB + 4096)
+    await Promise.all([bringIn(path, () => true), pages.extend(5 * MIB + 4096)])
     await pages.close()
     expect((await readFile(path)).subarray(0, content.length).equals(content)).toBe(true)
-    const missing = new SinglePages(join(directory, 'missing'))
-    missing.bringIn()
-    await expect(missing.close()).resolves.toBeUndefined()
   })
 
   it('is not worth it for a small file, and fails for no one', async () => {

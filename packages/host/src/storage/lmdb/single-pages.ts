@@ -50,7 +50,6 @@ export class SinglePages {
   #usedBytes = Number.POSITIVE_INFINITY
   #end = 0
   #filling: Promise<void> | null = null
-  #coming: Promise<void> = Promise.resolve()
   #isWanted = true
 
   constructor(path: string) {
@@ -80,15 +79,9 @@ export class SinglePages {
     }
   }
 
-  /** All that is in the file comes into the page cache, while it is in use. */
-  bringIn(): void {
-    // Whoever reads the file meets the same failure.
-    this.#coming = bringIn(this.#path, () => this.#isWanted).catch(() => undefined)
-  }
-
   /** Resolves when the file is left alone, for good. */
   async close(): Promise<void> {
     this.#isWanted = false
-    await Promise.all([this.#filling, this.#coming])
+    await this.#filling
   }
 }

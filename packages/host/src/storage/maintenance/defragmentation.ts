@@ -3,7 +3,7 @@ import { BalsaError, invariant, messageOf } from '@balsa/raft'
 import { freeDiskBytes } from '../../fs/disk-space.js'
 import type { CurrentFile } from '../current-file.js'
 import { Unit } from '../memtable/memtable.js'
-import { LmdbFile } from '../lmdb/lmdb-file.js'
+import { type FileSettings, LmdbFile } from '../lmdb/lmdb-file.js'
 import { bringIn } from '../lmdb/single-pages.js'
 
 export interface CopyOptions {
@@ -12,7 +12,7 @@ export interface CopyOptions {
   readonly from: LmdbFile
   /** Of the copy. */
   readonly name: string
-  readonly mapBytes: number | undefined
+  readonly settings: FileSettings
   /** Asked before what takes long. */
   readonly isWanted: () => boolean
 }
@@ -29,7 +29,9 @@ export const roomForCopy = (usedBytes: number): number => usedBytes + Math.min(u
 function demandRoom({ path, usedBytes }: LmdbFile): void {
   const [neededBytes, freeBytes] = [roomForCopy(usedBytes), freeDiskBytes(dirname(path))]
   if (freeBytes !== null && freeBytes < neededBytes)
-    throw new Error(`that needs ${Math.ceil(neededBytes / MEGABYTE)} MB on the disk, which has ${Math.floor(freeBytes / MEGABYTE)} MB free`)
+    throw new Error(
+      `the copy needs ${Math.ceil(neededBytes / MEGABYTE)} MB on the disk, which has ${Math.floor(freeBytes / MEGABYTE)} MB free`,
+    )
 }
 
 /**
@@ -37,7 +39,7 @@ function demandRoom({ path, usedBytes }: LmdbFile): void {
  * every page that was needed once, for example for all that was written while somebody looked at one moment. Null = not wanted any more.
  * Throws UNAVAILABLE (refused); nothing is left of the copy then.
  */
-export async function copyWithoutGaps({ current, from, name, mapBytes, isWanted }: CopyOptions): Promise<LmdbFile | null> {
+export async function compactCopy({ current, from, name, settings, isWanted }: CopyOptions): Promise<LmdbFile | null> {
   const path = current.path(name)
   let copy: LmdbFile | null = null
   try {
@@ -50,7 +52,7 @@ export async function copyWithoutGaps({ current, from, name, mapBytes, isWanted 
       await current.remove(name)
       return null
     }
-    copy = LmdbFile.open({ path, mapBytes })
+    copy = LmdbFile.open({ path, ...settings })
     invariant(copy.appliedIndex === from.committedIndex, 'a copy is found as the original is', { appliedIndex: copy.appliedIndex })
     // LMDB ends the process when a large transaction looks for free pages in a file that has had transactions, and has none. A small one
     // leaves some.
@@ -60,9 +62,9 @@ export async function copyWithoutGaps({ current, from, name, mapBytes, isWanted 
     await copy?.close()
     // What cannot be removed now is removed at the next start.
     await current.remove(name).catch(() => undefined)
-    throw new BalsaError('UNAVAILABLE', `the data file was not copied: ${messageOf(cause)}`, {
+    throw new BalsaError('UNAVAILABLE', `defragmentation failed: ${messageOf(cause)}`, {
       cause,
-      hint: 'The member goes on with the old one. See that its disk has room, then run `balsactl endpoint defrag`.',
+      hint: 'The member keeps its current data file. Free disk space, then run `balsactl endpoint defrag`.',
     })
   }
 }

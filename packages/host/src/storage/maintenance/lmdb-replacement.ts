@@ -2,7 +2,7 @@ import { type BackendReplacement, type ByteString, demandEntry, type Table } fro
 import { BalsaError, invariant } from '@balsa/raft'
 import type { CurrentFile } from '../current-file.js'
 import { Unit } from '../memtable/memtable.js'
-import { LmdbFile } from '../lmdb/lmdb-file.js'
+import { type FileSettings, LmdbFile } from '../lmdb/lmdb-file.js'
 import { Slice } from '../slice.js'
 
 /** Changes are handed over in such pieces; the writer puts as many into one transaction as there are. */
@@ -14,7 +14,7 @@ const MOST_WAITING_BYTES = 16 * 1024 * 1024
 export interface LmdbReplacementOptions {
   readonly current: CurrentFile
   readonly name: string
-  readonly mapBytes: number | undefined
+  readonly settings: FileSettings
   /** Takes over the new file; null = it was given up. */
   readonly onEnd: (file: LmdbFile | null, name: string) => Promise<void>
   /** It has failed in the middle of the swap. */
@@ -41,7 +41,7 @@ export class LmdbReplacement implements BackendReplacement {
   constructor(options: LmdbReplacementOptions) {
     this.#options = options
     this.#path = options.current.path(options.name)
-    this.#file = LmdbFile.open({ path: this.#path, noSync: true, mapBytes: options.mapBytes })
+    this.#file = LmdbFile.open({ path: this.#path, noSync: true, mapBytes: options.settings.mapBytes })
   }
 
   put(table: Table, key: ByteString, value: Uint8Array): void {
@@ -64,7 +64,7 @@ export class LmdbReplacement implements BackendReplacement {
   async commit(appliedIndex: number): Promise<void> {
     this.#requireOpen()
     this.#ended = 'committing'
-    const { current, name, mapBytes, onEnd } = this.#options
+    const { current, name, settings, onEnd } = this.#options
     let opened: LmdbFile | null = null
     try {
       this.#handOver()
@@ -73,7 +73,7 @@ export class LmdbReplacement implements BackendReplacement {
       await this.#file.append(new Unit(appliedIndex), appliedIndex)
       await this.#file.close()
       await current.sync(name)
-      opened = LmdbFile.open({ path: this.#path, mapBytes })
+      opened = LmdbFile.open({ path: this.#path, ...settings })
       invariant(opened.appliedIndex === appliedIndex, 'a replacement is found as it was written', { appliedIndex })
       await current.point(name)
     } catch (error) {
@@ -107,7 +107,7 @@ export class LmdbReplacement implements BackendReplacement {
     this.#piece = new Unit(0)
     this.#pieceBytes = 0
     this.#waitingBytes += bytes
-    const done = this.#file.load(piece, true).then(
+    const done = this.#file.load(piece).then(
       () => {
         this.#waitingBytes -= bytes
         this.#handedOver.delete(done)

@@ -9,8 +9,9 @@ import { BalsaError, type FileHandle, type FileSystem, type IncomingState, invar
 import type { BufferedView } from '../change-buffer/buffered-view.js'
 import type { CurrentFile } from '../current-file.js'
 import { DirectWriter } from '../flush/direct-writer.js'
-import { lend, release } from '../flush/buffer-pool.js'
-import { LmdbFile } from '../lmdb/lmdb-file.js'
+import { acquire, release } from '../flush/buffer-pool.js'
+import type { FileSettings, LmdbFile } from '../lmdb/lmdb-file.js'
+import { openVerified } from '../integrity/open-verified.js'
 
 const HEAD_PAGES = 2
 /**
@@ -32,7 +33,7 @@ export async function shareFile(fileSystem: FileSystem, file: LmdbFile, onClose:
     // Behind the last page there may be room that nobody has written to.
     const sizeBytes = Math.min(file.sizeBytes, await handle.size())
     invariant(head.length === HEAD_PAGES * file.pageBytes && sizeBytes >= head.length, 'a data file has its first pages', { sizeBytes })
-    return new SharedFile({ index: file.committedIndex, sizeBytes, head, handle, view, onClose })
+    return new SharedFile({ index: file.committedIndex, sizeBytes, head, handle, view, onClose, verify: () => file.verify() })
   } catch (error) {
     view.close()
     onClose()
@@ -48,6 +49,8 @@ class SharedFile implements SharedState {
   readonly #handle: FileHandle
   readonly #view: BufferedView
   readonly #onClose: () => void
+  readonly #verify: () => Promise<unknown>
+  #wasReadToEnd = false
   #reading = 0
   #closed = false
 
@@ -58,7 +61,9 @@ class SharedFile implements SharedState {
     readonly handle: FileHandle
     readonly view: BufferedView
     readonly onClose: () => void
+    readonly verify: () => Promise<unknown>
   }) {
+    this.#verify = parts.verify
     this.index = parts.index
     this.sizeBytes = parts.sizeBytes
     this.#head = parts.head
@@ -71,7 +76,13 @@ class SharedFile implements SharedState {
     invariant(!this.#closed, 'a closed state is not read')
     this.#reading += 1
     try {
-      const data = await this.#handle.read(offset, length, lend(length))
+      // The receiver starts over when it rejects the file. If the corruption is here, sending it again would never end.
+      if (offset === 0 && this.#wasReadToEnd) {
+        this.#wasReadToEnd = false
+        await this.#verify()
+      }
+      this.#wasReadToEnd ||= offset + length === this.sizeBytes
+      const data = await this.#handle.read(offset, length, acquire(length))
       if (data.length !== length) throw new BalsaError('IO_ERROR', `${this.#handle.path} ends before byte ${offset + length}`)
       if (offset < this.#head.length) data.set(this.#head.subarray(offset, offset + length))
       return data
@@ -108,6 +119,7 @@ export class IncomingFile implements IncomingState {
   readonly #handle: FileHandle
   /** Null = all of it goes through the page cache. */
   readonly #direct: DirectWriter | null
+  readonly #settings: FileSettings
   readonly #onFinished: () => void
   #size = 0
   /** A sync that has ended, or the one under way, takes care of everything below. */
@@ -122,8 +134,10 @@ export class IncomingFile implements IncomingState {
     readonly index: number
     readonly handle: FileHandle
     readonly direct: DirectWriter | null
+    readonly settings: FileSettings
     readonly onFinished: () => void
   }) {
+    this.#settings = parts.settings
     this.#current = parts.current
     this.#name = parts.name
     this.#index = parts.index
@@ -132,10 +146,16 @@ export class IncomingFile implements IncomingState {
     this.#onFinished = parts.onFinished
   }
 
-  static async create(fileSystem: FileSystem, current: CurrentFile, index: number, onFinished: () => void): Promise<IncomingFile> {
+  static async create(
+    fileSystem: FileSystem,
+    current: CurrentFile,
+    index: number,
+    settings: FileSettings,
+    onFinished: () => void,
+  ): Promise<IncomingFile> {
     const name = current.next()
     const handle = await fileSystem.open(current.path(name), 'create')
-    return new IncomingFile({ current, name, index, handle, direct: await DirectWriter.open(handle.path), onFinished })
+    return new IncomingFile({ current, name, index, handle, direct: await DirectWriter.open(handle.path), settings, onFinished })
   }
 
   async write(data: Uint8Array): Promise<void> {
@@ -175,10 +195,13 @@ export class IncomingFile implements IncomingState {
     if (this.#failure !== null) throw this.#failure
     await this.#close()
     this.#ended = Promise.resolve()
-    if (!(await this.#isGood())) {
-      await this.#current.remove(this.#name)
-      return false
+    let isGood = false
+    try {
+      isGood = await this.#isGood()
+    } finally {
+      if (!isGood) await this.#current.remove(this.#name)
     }
+    if (!isGood) return false
     await this.#current.stage(this.#name, this.#index)
     this.#onFinished()
     return true
@@ -200,11 +223,10 @@ export class IncomingFile implements IncomingState {
     await this.#handle.close()
   }
 
-  /** Whether the engine finds in it what it is said to be. */
+  /** Whether the file is intact and has the announced index. Throws NEWER_VERSION. */
   async #isGood(): Promise<boolean> {
     try {
-      await this.#current.check(this.#name)
-      const file = LmdbFile.open({ path: this.#current.path(this.#name) })
+      const { file } = await openVerified(this.#current.path(this.#name), this.#settings)
       const found = file.appliedIndex
       await file.close()
       return found === this.#index

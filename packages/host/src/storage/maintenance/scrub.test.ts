@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { BalsaError } from '@balsa/raft'
 import { afterEach, expect, it, vi } from 'vitest'
-import type { LmdbBackend } from '../lmdb-backend.js'
 import { damage, newDirectory, open } from '../lmdb-backend.test-support.js'
 import { Scrub } from './scrub.js'
 
@@ -25,48 +25,52 @@ async function written(): Promise<string> {
   return directory
 }
 
-/** Nobody reads anything. The time of a step is over after every entry. */
-async function afterAnHour(directory: string): Promise<LmdbBackend> {
+/** Damages an open store that no client reads, and returns its failure. */
+async function scrubbed(directory: string, text: string): Promise<string> {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   const backend = await open(directory)
-  let nowMs = 0
-  vi.spyOn(performance, 'now').mockImplementation(() => nowMs++)
-  vi.advanceTimersByTime(HOUR_MS)
-  return backend
+  await damage(directory, text)
+  vi.advanceTimersByTime(24 * HOUR_MS)
+  const { message } = await backend.failed
+  expect(() => backend.get('leases', 'any')).toThrow(message)
+  return message
 }
 
-it('finds nothing in a good file, and ends with it', async () => {
-  const backend = await afterAnHour(await written())
-  expect(backend.get('meta', 'last')).toBeDefined()
+it('passes a healthy file, and stops when the backend closes', async () => {
+  const directory = await written()
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const occasions: string[] = []
+  const backend = await open(directory, { onVerified: ({ occasion }) => occasions.push(occasion) })
+  vi.advanceTimersByTime(24 * HOUR_MS)
+  await vi.waitFor(() => expect(occasions).toEqual(['start', 'scrub']), 30_000)
   await backend.close()
-  vi.advanceTimersByTime(HOUR_MS)
+  vi.advanceTimersByTime(1000)
   expect(vi.getTimerCount()).toBe(0)
 })
 
 it.each(['value 0;', 'value 999;', 'key01500', 'of all tables'])('finds a flipped bit in "%s"', async (text) => {
-  const directory = await written()
-  await damage(directory, text)
-  const backend = await afterAnHour(directory)
-  expect(() => backend.get('leases', 'any')).toThrow('does not match its checksum')
+  expect(await scrubbed(await written(), text)).toContain('does not match its checksum')
 })
 
-it('finds a flipped bit in a page that leads to entries, which makes a key seem absent', async () => {
+it('finds a flipped bit in a branch page, which makes a key seem absent', async () => {
   const directory = await written()
   const content = await readFile(join(directory, 'state-00000001.mdb'), 'latin1')
   // There a key has no value behind it, and the number of a page before it.
   const [withPage = ''] = /[^]{8}key01\d{3}(?!value)/.exec(content) ?? []
-  await damage(directory, withPage)
-  const backend = await afterAnHour(directory)
-  expect(() => backend.get('leases', 'any')).toThrow('is out of its place')
+  expect(await scrubbed(directory, withPage)).toContain('out of order')
 })
 
-it('begins again after a day', () => {
+it.each([
+  [1, 60_000],
+  [1000, 500_000],
+  [HOUR_MS, 24 * HOUR_MS],
+])('after a pass of %d ms pauses for %d ms, and repeats a pass that could not finish', async (passMs, pauseMs) => {
   vi.useFakeTimers()
-  const check = vi.fn(() => null)
-  const scrub = new Scrub({ check }, () => undefined)
-  vi.advanceTimersByTime(23 * HOUR_MS)
-  const once = check.mock.calls.length
-  vi.advanceTimersByTime(2 * HOUR_MS)
-  expect([once, check.mock.calls.length]).toEqual([10, 20])
+  const verify = vi.fn(() => Promise.reject(new BalsaError('IO_ERROR', 'EMFILE')))
+  const scrub = new Scrub(verify, passMs)
+  await vi.advanceTimersByTimeAsync(pauseMs - 1)
+  expect(verify).toHaveBeenCalledTimes(0)
+  await vi.advanceTimersByTimeAsync(60_001)
+  expect(verify).toHaveBeenCalledTimes(2)
   scrub.stop()
 })

@@ -1,47 +1,40 @@
-import { type ByteString, TABLES } from '@balsa/kv'
-import type { LmdbView } from '../lmdb/lmdb-view.js'
+import { BalsaError } from '@balsa/raft'
 
-/** A process that has just begun has more pressing things to do, and one that soon ends need not read everything. */
-const FIRST_AFTER_MS = 60_000
-const AGAIN_AFTER_MS: number = 24 * 3_600_000
-/** A hundredth of the event loop, also where each page has to come from the disk. */
-const STEP_MS = 1
-const PAUSE_MS = 100
+const MIN_INTERVAL_MS = 60_000
+const MAX_INTERVAL_MS: number = 24 * 3_600_000
+/** The pause between two passes, in lengths of a pass. It keeps scrubbing at 0.2 % of the time for any store size. */
+const PAUSE_FACTOR = 500
 
-/**
- * Reads a whole data file once a day, a little at a time. Damage that nobody reads would else wait until the other copies are gone, or go
- * to new members with the file; and a damaged key shows to no read of it, which finds nothing. Every step looks at what is there by then:
- * a moment that is held for so long would make the file grow.
- */
+/** Verifies the data file periodically, so corruption that no read meets is found while the other members still have good copies. */
 export class Scrub {
-  readonly #view: Pick<LmdbView, 'check'>
-  readonly #onFailure: (error: unknown) => void
+  readonly #verify: () => Promise<unknown>
   #timer: NodeJS.Timeout | undefined
+  #isStopped = false
 
-  /** Keeps no process alive. Ends with the first failure. */
-  constructor(view: Pick<LmdbView, 'check'>, onFailure: (error: unknown) => void) {
-    this.#view = view
-    this.#onFailure = onFailure
-    this.#goOn(FIRST_AFTER_MS, 0, '')
+  /** `verify` reports corruption itself. `lastPassMs` is how long the verification at start took. Keeps no process alive while it waits. */
+  constructor(verify: () => Promise<unknown>, lastPassMs: number) {
+    this.#verify = verify
+    this.#schedule(lastPassMs)
   }
 
   stop(): void {
+    this.#isStopped = true
     clearTimeout(this.#timer)
   }
 
-  #goOn(afterMs: number, tableAt: number, from: ByteString): void {
-    this.#timer = setTimeout(() => this.#step(tableAt, from), afterMs).unref()
+  #schedule(lastPassMs: number): void {
+    const pauseMs = Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, PAUSE_FACTOR * lastPassMs))
+    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#run(), pauseMs).unref()
   }
 
-  #step(tableAt: number, from: ByteString): void {
-    const table = TABLES[tableAt]
-    if (table === undefined) return this.#goOn(AGAIN_AFTER_MS, 0, '')
-    const untilMs = performance.now() + STEP_MS
+  async #run(): Promise<void> {
+    const startMs = performance.now()
     try {
-      const next = this.#view.check(table, from, () => performance.now() >= untilMs)
-      this.#goOn(PAUSE_MS, next === null ? tableAt + 1 : tableAt, next ?? '')
+      await this.#verify()
     } catch (error) {
-      this.#onFailure(error)
+      // A pass that could not finish, for lack of descriptors or disk space, is repeated.
+      if (error instanceof BalsaError && error.code === 'CORRUPT') return
     }
+    this.#schedule(performance.now() - startMs)
   }
 }

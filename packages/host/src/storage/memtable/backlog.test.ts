@@ -5,8 +5,8 @@ const FULL = 65_536
 
 /** As if a batch with so many changes had come. */
 function add(backlog: Backlog, changes: number): void {
-  backlog.gathering.begin(1, Number.POSITIVE_INFINITY)
-  backlog.gathering.changes += changes
+  backlog.active.begin(1, Number.POSITIVE_INFINITY)
+  backlog.active.changes += changes
   backlog.divide()
 }
 
@@ -20,31 +20,17 @@ describe('what is not in the data file', () => {
     expect([backlog.isDue, backlog.isTooMuch]).toEqual([true, false])
     add(backlog, FULL)
     expect(backlog.isTooMuch).toBe(true)
-    const { gathering } = backlog
-    expect(backlog.take()).toBe(gathering)
+    const { active } = backlog
+    expect(backlog.take()).toBe(active)
     expect([backlog.all.length, backlog.isWaiting, backlog.isTooMuch]).toEqual([2, false, false])
     backlog.taken()
-    expect(backlog.all).toEqual([backlog.gathering])
-  })
-
-  it('is behind when half as much again has gathered, and until that is durable', () => {
-    const backlog = new Backlog()
-    add(backlog, 1.5 * FULL - 1)
-    expect(backlog.isBehind).toBe(false)
-    add(backlog, 1)
-    expect(backlog.isBehind).toBe(true)
-    backlog.take()
-    expect(backlog.isBehind).toBe(true)
-    backlog.taken()
-    expect(backlog.isBehind).toBe(false)
-    backlog.gathering.bytes = 48 * 1024 * 1024
-    expect(backlog.isBehind).toBe(true)
+    expect(backlog.all).toEqual([backlog.active])
   })
 
   it('goes there in its order', () => {
     const backlog = new Backlog()
     add(backlog, 1)
-    const first = backlog.gathering
+    const first = backlog.active
     backlog.hold()
     add(backlog, FULL)
     add(backlog, FULL)
@@ -52,21 +38,21 @@ describe('what is not in the data file', () => {
     backlog.release()
     const order = backlog.all.toReversed()
     expect([order.length, order[0]]).toEqual([3, first])
-    for (const generation of order) {
-      expect(backlog.take()).toBe(generation)
+    for (const memtable of order) {
+      expect(backlog.take()).toBe(memtable)
       backlog.taken()
     }
     expect(backlog.take()).toBeNull()
   })
 
-  it('may be four times as much while nothing can go there, and comes back to its measure by half a generation with each that is durable', () => {
+  it('may be four times as much while nothing can go there, and comes back to its measure by half a memtable with each that is durable', () => {
     const backlog = new Backlog()
     backlog.hold()
     let held = 0
     for (; !backlog.isTooMuch; held++) add(backlog, FULL)
     expect(held).toBe(8)
     backlog.release()
-    // Whoever writes as fast as he may, while one generation after the other becomes durable.
+    // Whoever writes as fast as he may, while one memtable after the other becomes durable.
     const waiting: number[] = []
     for (let taken = 0; taken < 16; taken++) {
       backlog.take()

@@ -1,8 +1,7 @@
 import type { ByteString } from '@balsa/kv'
 
 /**
- * 32 bits. With a seed that they do not know, clients cannot choose keys that have the same one. Part of the change buffer's format. The
- * writer thread runs this from its text: it knows nothing but its arguments.
+ * 32 bits. With a seed that they do not know, clients cannot choose keys that have the same one. Part of the change buffer's format.
  */
 export function hashKey(seed: number, key: ByteString): number {
   let hash = seed

@@ -1,6 +1,6 @@
 import type { ByteString, Page, Table, TableRange, TableReader, WriteBatch } from '@balsa/kv'
 import { describe, expect, it } from 'vitest'
-import { Generation } from './memtable.js'
+import { Memtable } from './memtable.js'
 import { LayeredReader } from './layered-reader.js'
 import { newDirectory, open } from '../lmdb-backend.test-support.js'
 
@@ -94,11 +94,11 @@ describe('a reader through overlays', () => {
         return page
       },
     }
-    const generation = new Generation()
-    generation.begin(1, Number.POSITIVE_INFINITY)
-    for (const key of ['b', 'k1', 'k2', 'k3', 'x']) generation.set('current', key, key.length === 1 ? bytes(key) : null)
-    generation.emptied('current', { from: 'k', to: 'l' })
-    const reader = new LayeredReader([generation], file)
+    const memtable = new Memtable()
+    memtable.begin(1, Number.POSITIVE_INFINITY)
+    for (const key of ['b', 'k1', 'k2', 'k3', 'x']) memtable.set('current', key, key.length === 1 ? bytes(key) : null)
+    memtable.emptied('current', { from: 'k', to: 'l' })
+    const reader = new LayeredReader([memtable], file)
     expect(reader.keys('current', { from: 'a', to: null }, 10)).toEqual(['b', 'x'])
     expect(reader.keys('current', { from: 'k1', to: 'k9' }, 10)).toEqual([])
     expect(reader.keys('current', { from: 'a', to: null, reverse: true }, 10)).toEqual(['x', 'b'])
@@ -123,17 +123,17 @@ describe('a reader through overlays', () => {
         return page
       },
     }
-    const generation = new Generation()
-    generation.begin(1, Number.POSITIVE_INFINITY)
-    const reader = new LayeredReader([generation], file)
+    const memtable = new Memtable()
+    memtable.begin(1, Number.POSITIVE_INFINITY)
+    const reader = new LayeredReader([memtable], file)
     for (const [at, key] of jobs.entries()) {
       expect(reader.keys('current', { from: 'a', to: null }, 1)).toEqual([key])
-      generation.set('current', key, null)
+      memtable.set('current', key, null)
       expect(reader.keys('current', { from: 'a', to: 'kz', reverse: true }, 1)).toEqual(jobs.slice(at + 1).slice(-1))
     }
     // Without the notes it would be half a million for each direction.
     expect(passed).toBeLessThan(30 * KEYS)
-    generation.set('current', keyOf(500), bytes('again'))
+    memtable.set('current', keyOf(500), bytes('again'))
     expect(reader.keys('current', { from: 'a', to: 'kz', reverse: true }, 1)).toEqual([keyOf(500)])
     expect(reader.keys('current', { from: 'a', to: null }, 2)).toEqual([keyOf(500), 'last'])
   })

@@ -10,7 +10,7 @@ import {
 } from '@balsa/kv'
 import { invariant } from '@balsa/raft'
 import { type BufferedView, MOST_COUNTING_BYTES } from '../change-buffer/buffered-view.js'
-import { around, type Gap, type Gaps } from './range-tombstones.js'
+import { around, type RangeTombstone, type RangeTombstones } from './range-tombstones.js'
 import type { Overlay } from './memtable.js'
 import { REMOVED } from './slab.js'
 
@@ -39,10 +39,10 @@ class Source {
   #pieces: readonly Piece[] = []
   #at = 0
 
-  /** `gaps`: of the source itself and of all that speak before it. */
-  constructor(fetch: Fetch, gaps: readonly Gaps[], range: TableRange, limit: number) {
+  /** `tombstones`: of the source itself and of all that speak before it. */
+  constructor(fetch: Fetch, tombstones: readonly RangeTombstones[], range: TableRange, limit: number) {
     this.#fetch = fetch
-    this.#rest = around(gaps, range)
+    this.#rest = around(tombstones, range)
     this.#reverse = range.reverse === true
     this.#limit = limit
     this.#stretch = this.#next()
@@ -150,16 +150,16 @@ export class LayeredReader implements TableReader {
   #fill(page: Page, table: Table, range: TableRange, withValues: boolean): Page {
     const { from, to, reverse = false } = range
     const { entriesLeft: limit, bytesLeft: mostBytes } = page
-    const gaps: Gaps[] = []
+    const tombstones: RangeTombstones[] = []
     const sources: Source[] = []
-    for (const { places, gaps: own } of this.#overlays) {
-      if (own[table].size > 0) gaps.push(own[table])
+    for (const { places, tombstones: own } of this.#overlays) {
+      if (own[table].size > 0) tombstones.push(own[table])
       if (places[table].size === 0 || places[table].count(from, to, 1) === 0) continue
       const fetch: Fetch = (part, most) => {
         const entries = places[table].page(part.from, part.to, reverse, most).map(pieceOf)
         return { entries, isFull: entries.length === most }
       }
-      sources.push(new Source(fetch, [...gaps], range, limit))
+      sources.push(new Source(fetch, [...tombstones], range, limit))
     }
     if (sources.length === 0) return this.#view.fill(page, table, range, withValues)
     let fetches = 0
@@ -169,9 +169,12 @@ export class LayeredReader implements TableReader {
       const { entries, isFull } = this.#view.fill(new Page(most, mostBytes), table, part, false)
       return { entries: entries.map(({ key }) => ({ key })), isFull }
     }
-    const known = this.#overlays[0]?.gaps[table]
+    const known = this.#overlays[0]?.tombstones[table]
     const read = (key: ByteString): Uint8Array | undefined => (withValues ? this.get(table, key) : NOTHING)
-    return merge(page, [...sources, new Source(inFile, gaps, range, limit)], range, { read, onGap: (gap) => known?.add(gap) })
+    return merge(page, [...sources, new Source(inFile, tombstones, range, limit)], range, {
+      read,
+      onTombstone: (tombstone) => known?.add(tombstone),
+    })
   }
 }
 
@@ -180,21 +183,21 @@ const pieceOf = ({ key, value: place }: OrderedMapEntry<number>): Piece => (plac
 interface Merging {
   /** For a piece without its value. */
   readonly read: (key: ByteString) => Uint8Array | undefined
-  readonly onGap: (gap: Gap) => void
+  readonly onTombstone: (tombstone: RangeTombstone) => void
 }
 
 /**
  * Fills the page with the first living keys. Of sources that have the same key, the first one speaks. Long stretches in which nothing lives
- * are told to `onGap`, so that the next reader gets over them: at the beginning of a queue whose first entries are taken again and again
+ * are told to `onTombstone`, so that the next reader gets over them: at the beginning of a queue whose first entries are taken again and again
  * everybody would pass all that were taken lately.
  */
-function merge(page: Page, sources: readonly Source[], range: TableRange, { read, onGap }: Merging): Page {
+function merge(page: Page, sources: readonly Source[], range: TableRange, { read, onTombstone }: Merging): Page {
   const { reverse = false } = range
   let deletions = 0
   let highest: ByteString = ''
   /** `next`: the living key at which the stretch ends; undefined = the range does. */
   const endStretch = (next?: ByteString): void => {
-    if (deletions >= NOTED_DELETIONS) onGap(stretchBetween(range, page.entries.at(-1)?.key, next, highest))
+    if (deletions >= NOTED_DELETIONS) onTombstone(stretchBetween(range, page.entries.at(-1)?.key, next, highest))
     deletions = 0
   }
   while (!page.isFull) {
@@ -225,7 +228,12 @@ function merge(page: Page, sources: readonly Source[], range: TableRange, { read
  * What lies between two living keys that were read one after the other; where there is none, to the end of the range, or behind the highest
  * key that was deleted.
  */
-function stretchBetween(range: TableRange, before: ByteString | undefined, next: ByteString | undefined, highest: ByteString): Gap {
+function stretchBetween(
+  range: TableRange,
+  before: ByteString | undefined,
+  next: ByteString | undefined,
+  highest: ByteString,
+): RangeTombstone {
   const [low, high] = range.reverse === true ? [next, before] : [before, next]
   return { from: low === undefined ? range.from : `${low}\0`, to: high ?? range.to ?? `${highest}\0` }
 }

@@ -1,5 +1,5 @@
 import { type ByteString, OrderedMap, type OrderedMapEntry, type OrderedMapReader, perTable, type Table } from '@balsa/kv'
-import { type Gap, Gaps } from './range-tombstones.js'
+import { type RangeTombstone, RangeTombstones } from './range-tombstones.js'
 import { PlaceMap } from './place-map.js'
 import { REMOVED, Slab, type SlabMark } from './slab.js'
 
@@ -11,7 +11,7 @@ export interface Overlay {
   readonly slab: Slab
   readonly places: Places
   /** Where nothing lives in this overlay nor below it. */
-  readonly gaps: Readonly<Record<Table, Gaps>>
+  readonly tombstones: Readonly<Record<Table, RangeTombstones>>
 }
 
 /** What a change costs beside its bytes, roughly. */
@@ -144,16 +144,16 @@ class OverlayMap implements OrderedMapReader<number> {
 const FULL_UNIT_CHANGES = 1024
 const FULL_UNIT_BYTES = 512 * 1024
 /** Under any load a few in a row may be small: they end early when the log is to be compacted. */
-const REMEMBERED_GENERATIONS = 3
+const REMEMBERED_MEMTABLES = 3
 
 /**
  * Batches that go to the disk together: one after the other as they were made, and beside that what the tables look like through them.
  * Lives until all of it is durable.
  */
-export class Generation implements Overlay {
+export class Memtable implements Overlay {
   readonly slab: Slab = new Slab()
   readonly places: Readonly<Record<Table, OverlayMap>>
-  readonly gaps: Readonly<Record<Table, Gaps>> = perTable(() => new Gaps())
+  readonly tombstones: Readonly<Record<Table, RangeTombstones>> = perTable(() => new RangeTombstones())
   readonly units: Unit[] = []
   changes = 0
   bytes = 0
@@ -162,8 +162,8 @@ export class Generation implements Overlay {
   #unit: Unit | null = null
 
   /** `before`: what was asked of the last one is likely to be asked of this one. */
-  constructor(before: Generation | null = null, { isOrdered = false }: { readonly isOrdered?: boolean } = {}) {
-    this.changesBefore = before === null ? [] : [before.changes, ...before.changesBefore].slice(0, REMEMBERED_GENERATIONS)
+  constructor(before: Memtable | null = null, { isOrdered = false }: { readonly isOrdered?: boolean } = {}) {
+    this.changesBefore = before === null ? [] : [before.changes, ...before.changesBefore].slice(0, REMEMBERED_MEMTABLES)
     this.places = perTable((table) => new OverlayMap(isOrdered || before?.places[table].wasAsked === true, before?.places[table].size ?? 0))
   }
 
@@ -190,7 +190,7 @@ export class Generation implements Overlay {
   }
 
   set(table: Table, key: ByteString, value: Uint8Array | null): void {
-    if (value !== null && this.gaps[table].size > 0) this.gaps[table].open(key)
+    if (value !== null && this.tombstones[table].size > 0) this.tombstones[table].open(key)
     const unit = this.#unit as Unit
     const places = this.places[table]
     const { bytes } = unit
@@ -203,8 +203,8 @@ export class Generation implements Overlay {
   }
 
   /** Nothing lives there any more, here nor below. */
-  emptied(table: Table, gap: Gap): void {
-    this.gaps[table].add(gap)
+  emptied(table: Table, tombstone: RangeTombstone): void {
+    this.tombstones[table].add(tombstone)
   }
 
   /** Changes that no reader sees. */
@@ -215,6 +215,10 @@ export class Generation implements Overlay {
   /** As it is now; later changes do not show. */
   cut(): Overlay {
     this.slab.keep()
-    return { slab: this.slab, places: perTable((table) => this.places[table].cut()), gaps: perTable((table) => this.gaps[table].cut()) }
+    return {
+      slab: this.slab,
+      places: perTable((table) => this.places[table].cut()),
+      tombstones: perTable((table) => this.tombstones[table].cut()),
+    }
   }
 }

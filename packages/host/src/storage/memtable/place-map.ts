@@ -4,7 +4,7 @@ import { HashIndex, hashKey } from './hash-index.js'
 
 export const SEED = randomInt(2 ** 30)
 
-/** A put asks each generation for its key, and then sets it. */
+/** A put asks each memtable for its key, and then sets it. */
 let lastKey: ByteString = ''
 let lastHash = hashKey(SEED, lastKey)
 

@@ -1,6 +1,6 @@
 /**
  * The places of these integers from 0 to 2^52 - 1, by their size; equal ones stay in their order. A radix sort, the lowest digit first:
- * `sort` calls a function for each comparison. The writer thread runs this from its text: it knows nothing but its arguments.
+ * `sort` calls a function for each comparison.
  */
 export function radixOrder(numbers: Float64Array): Uint32Array {
   const radix = 2 ** 13

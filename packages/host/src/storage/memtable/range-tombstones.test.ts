@@ -1,19 +1,20 @@
 import { describe, expect, it } from 'vitest'
-import { Gaps } from './range-tombstones.js'
+import { RangeTombstones } from './range-tombstones.js'
 
-const of = (...gaps: readonly (readonly [string, string])[]): Gaps => {
-  const all = new Gaps()
-  for (const [from, to] of gaps) all.add({ from, to })
+const of = (...tombstones: readonly (readonly [string, string])[]): RangeTombstones => {
+  const all = new RangeTombstones()
+  for (const [from, to] of tombstones) all.add({ from, to })
   return all
 }
 
-const listed = (gaps: Gaps): string[] => {
+const listed = (tombstones: RangeTombstones): string[] => {
   const found: string[] = []
-  for (let gap = gaps.after(''); gap !== undefined; gap = gaps.after(gap.to)) found.push(`${gap.from}-${gap.to}`)
+  for (let tombstone = tombstones.after(''); tombstone !== undefined; tombstone = tombstones.after(tombstone.to))
+    found.push(`${tombstone.from}-${tombstone.to}`)
   return found
 }
 
-describe('Gaps', () => {
+describe('RangeTombstones', () => {
   it('joins what touches or overlaps', () => {
     expect(listed(of(['c', 'e'], ['a', 'b'], ['g', 'k']))).toEqual(['a-b', 'c-e', 'g-k'])
     expect(listed(of(['a', 'b'], ['b', 'c']))).toEqual(['a-c'])
@@ -22,36 +23,36 @@ describe('Gaps', () => {
   })
 
   it('opens where a key lives again, and nowhere else', () => {
-    const gaps = of(['b', 'd'], ['f', 'h'])
-    for (const key of ['a', 'd', 'e', 'h']) gaps.open(key)
-    expect(listed(gaps)).toEqual(['b-d', 'f-h'])
-    gaps.open('b')
-    gaps.open('g')
-    expect(listed(gaps)).toEqual(['b\0-d', 'f-g', 'g\0-h'])
+    const tombstones = of(['b', 'd'], ['f', 'h'])
+    for (const key of ['a', 'd', 'e', 'h']) tombstones.open(key)
+    expect(listed(tombstones)).toEqual(['b-d', 'f-h'])
+    tombstones.open('b')
+    tombstones.open('g')
+    expect(listed(tombstones)).toEqual(['b\0-d', 'f-g', 'g\0-h'])
   })
 
   it('tells the next one in both directions', () => {
-    const gaps = of(['b', 'd'], ['f', 'h'])
-    expect(['a', 'b', 'c', 'd', 'g', 'h'].map((key) => gaps.after(key)?.from)).toEqual(['b', 'b', 'b', 'f', 'f', undefined])
-    expect(['b', 'c', 'f', 'g', null].map((key) => gaps.before(key)?.from)).toEqual([undefined, 'b', 'b', 'f', 'f'])
+    const tombstones = of(['b', 'd'], ['f', 'h'])
+    expect(['a', 'b', 'c', 'd', 'g', 'h'].map((key) => tombstones.after(key)?.from)).toEqual(['b', 'b', 'b', 'f', 'f', undefined])
+    expect(['b', 'c', 'f', 'g', null].map((key) => tombstones.before(key)?.from)).toEqual([undefined, 'b', 'b', 'f', 'f'])
   })
 
   it('a copy stays as it is', () => {
-    const gaps = of(['b', 'd'])
-    const copy = gaps.cut()
-    gaps.open('c')
-    gaps.add({ from: 'x', to: 'z' })
+    const tombstones = of(['b', 'd'])
+    const copy = tombstones.cut()
+    tombstones.open('c')
+    tombstones.add({ from: 'x', to: 'z' })
     expect(listed(copy)).toEqual(['b-d'])
   })
 
   it('is not cut into more pieces than it can remember', () => {
-    const gaps = of(['a', 'b'])
-    for (let at = 0; at < 5000; at++) gaps.open(`a${String((at * 7919) % 5000).padStart(4, '0')}`)
-    expect(gaps.size).toBeLessThan(1026)
+    const tombstones = of(['a', 'b'])
+    for (let at = 0; at < 5000; at++) tombstones.open(`a${String((at * 7919) % 5000).padStart(4, '0')}`)
+    expect(tombstones.size).toBeLessThan(1026)
     for (let at = 0; at < 5000; at++) {
       const key = `a${String(at).padStart(4, '0')}`
-      const gap = gaps.after(key)
-      expect(gap === undefined || gap.from > key).toBe(true)
+      const tombstone = tombstones.after(key)
+      expect(tombstone === undefined || tombstone.from > key).toBe(true)
     }
   })
 })

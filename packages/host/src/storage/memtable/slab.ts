@@ -1,5 +1,5 @@
 import { copyOf } from '../copy-of.js'
-import { forgetSpare, hold, isLent, lend, release } from '../flush/buffer-pool.js'
+import { trimPool, hold, isPooled, acquire, release } from '../flush/buffer-pool.js'
 
 const FIRST_CHUNK_BYTES = 64 * 1024
 const CHUNK_BYTES = 1024 * 1024
@@ -39,7 +39,7 @@ export class Slab {
   readonly #large: Uint8Array[] = []
   readonly #largeNotes: number[] = []
   /** What is used again: the chunks, and the memory of some large values. */
-  readonly #lent = new Set<ArrayBufferLike>()
+  readonly #pooled = new Set<ArrayBufferLike>()
   /** Large values before it are looked at by somebody else. */
   #kept = 0
   #isKept = false
@@ -98,9 +98,9 @@ export class Slab {
     this.#newest = NO_CHUNK
     this.#used = 0
     // In the place of what is left: more than was needed this time is not kept.
-    forgetSpare()
-    release(this.#lent)
-    this.#lent.clear()
+    trimPool()
+    release(this.#pooled)
+    this.#pooled.clear()
   }
 
   /** As `add`, when the owner asks no more for what is at the place `old`. */
@@ -115,7 +115,7 @@ export class Slab {
   /** Undefined = the key is gone. Whoever has it may keep it. */
   read(place: number): Uint8Array | undefined {
     const value = this.view(place)
-    return value !== undefined && isLent(value) ? copyOf(value) : value
+    return value !== undefined && isPooled(value) ? copyOf(value) : value
   }
 
   /** As `read`, only good until the slab is given back. */
@@ -138,15 +138,15 @@ export class Slab {
   }
 
   #hold(value: Uint8Array): void {
-    if (!isLent(value) || this.#lent.has(value.buffer)) return
+    if (!isPooled(value) || this.#pooled.has(value.buffer)) return
     hold(value.buffer)
-    this.#lent.add(value.buffer)
+    this.#pooled.add(value.buffer)
   }
 
   #grow(): void {
     // Small at first, so that a few changes do not take a lot of memory.
-    this.#newest = lend(Math.min(CHUNK_BYTES, Math.max(FIRST_CHUNK_BYTES, 2 * this.#newest.length)))
-    this.#lent.add(this.#newest.buffer)
+    this.#newest = acquire(Math.min(CHUNK_BYTES, Math.max(FIRST_CHUNK_BYTES, 2 * this.#newest.length)))
+    this.#pooled.add(this.#newest.buffer)
     this.#chunks.push(this.#newest)
     this.#used = 0
   }

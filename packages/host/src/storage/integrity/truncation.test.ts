@@ -4,16 +4,17 @@ import { expect, it } from 'vitest'
 import { NodeFileSystem } from '../../fs/node-file-system.js'
 import { LmdbBackend } from '../lmdb-backend.js'
 import { newDirectory, open } from '../lmdb-backend.test-support.js'
-import { missesPages } from './missing-pages.js'
+import { verifyFile } from './verify.js'
 
 const PAGE_BYTES = 4096
 
 async function misses(path: string): Promise<boolean> {
-  const handle = await new NodeFileSystem().open(path, 'read')
   try {
-    return await missesPages(handle)
-  } finally {
-    await handle.close()
+    await verifyFile(path)
+    return false
+  } catch (error) {
+    expect(error).toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('its end is missing') })
+    return true
   }
 }
 

@@ -1,0 +1,46 @@
+/**
+ * The databases of a data file, and the record `applied` of the database `state`:
+ *
+ *     u64le applied index | u64le unit number | [u64le 1 = the staged changes are valid] | checksum
+ */
+import { TABLES } from '@balsa/kv'
+import { withChecksum } from './checksum.js'
+
+export const LONG_KEYS = 'longKeys'
+export const CHANGE_BUFFER = 'changeBuffer'
+export const STAGED = 'staged'
+export const STATE = 'state'
+export const STATE_KEY = 'applied'
+/** Every database but `state`. The order is part of the digest record's format. */
+export const DATABASES: readonly string[] = [...TABLES, LONG_KEYS, STAGED, CHANGE_BUFFER]
+export const DATABASE_OPTIONS = { encoding: 'binary', cache: false } as const
+/** MDB_BAD_TXN: LMDB abandoned the transaction and left the file unchanged. */
+export const GIVEN_UP = -30782
+
+const NUMBER_BYTES = 8
+
+export interface FileState {
+  readonly appliedIndex: number
+  readonly unit: number
+  readonly isStaged: boolean
+}
+
+/** Includes the checksum. */
+export function encodeState(appliedIndex: number, unit: number, isStaged = false): Uint8Array {
+  const bytes = Buffer.alloc((isStaged ? 3 : 2) * NUMBER_BYTES)
+  bytes.writeBigUInt64LE(BigInt(appliedIndex), 0)
+  bytes.writeBigUInt64LE(BigInt(unit), NUMBER_BYTES)
+  if (isStaged) bytes.writeBigUInt64LE(1n, 2 * NUMBER_BYTES)
+  return withChecksum(STATE_KEY, bytes)
+}
+
+/** Takes the value without its checksum. A new file has no record. */
+export function decodeState(bytes: Uint8Array | undefined): FileState {
+  if (bytes === undefined) return { appliedIndex: 0, unit: 0, isStaged: false }
+  const view = Buffer.from(bytes)
+  return {
+    appliedIndex: Number(view.readBigUInt64LE(0)),
+    unit: Number(view.readBigUInt64LE(NUMBER_BYTES)),
+    isStaged: view.length > 2 * NUMBER_BYTES,
+  }
+}
