@@ -18,7 +18,7 @@ import { LmdbBackend, NodeFileSystem } from '${root}/packages/host/dist/index.js
 import { Passwords } from '${root}/packages/server/dist/auth/passwords.js'
 
 async function main() {
-  const backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory: process.argv[2], maxDelayMs: 5, threadChanges: 1 })
+  const backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory: process.argv.at(-1), maxDelayMs: 5, threadChanges: 1 })
   backend.write(1, (batch) => {
     for (let at = 0; at < 2000; at++) batch.put('current', 'key' + at, new Uint8Array(100))
   })
@@ -54,7 +54,7 @@ const asBundlersDo = {
   name: 'keep-names',
   /** Where functions are that threads start from. @param {string} code @param {string} id */
   transform(code, id) {
-    if (!/packages.(host.dist.lmdb|server.dist.auth)/.test(id)) return null
+    if (!/packages.(host.dist.storage|server.dist.auth)/.test(id)) return null
     const compilerOptions = { target: ts.ScriptTarget.ESNext, module: ts.ModuleKind.ESNext }
     const { outputText } = ts.transpileModule(code, { compilerOptions, transformers: { before: [keepNames] } })
     return `const keepName = (named) => named\n${outputText}`
@@ -73,6 +73,11 @@ test('a bundle that is CommonJS and keeps names writes many changes, and knows p
     await bundle.close()
     const { exitCode, output } = await run([process.execPath, file, join(folder, 'tables')])
     assert.equal(`${exitCode}: ${output.trim()}`, '0: 1 true')
+    // The same inside a worker thread, and where the text of a thread is evaluated as a module.
+    const inWorker = `import { Worker } from 'node:worker_threads'
+      new Worker('import(process.argv.at(-2))', { eval: true, argv: ${JSON.stringify([file, join(folder, 'nested')])} })`
+    const nested = await run([process.execPath, '--input-type=module', '-e', inWorker])
+    assert.equal(`${nested.exitCode}: ${nested.output.trim()}`, '0: 1 true')
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

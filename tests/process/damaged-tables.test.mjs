@@ -1,58 +1,142 @@
 // @ts-check
-/** A bit flips in the data file of a member: nobody is given the wrong value, and the member ends with the reason. */
+/** Bits flip in the data file of a real member. Clients never get a wrong result, the damage does not spread, and the member recovers. */
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, existsSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connect, openStore } from '../../packages/balsa/dist/index.js'
+import { PageKind, RawPage, readMeta, viewOf } from '../../packages/host/dist/storage/integrity/page-format.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 
-const [RIGHT, WRONG] = ['balance: 100', 'balance: 900']
+const KEYS = Array.from({ length: 600 }, (_, at) => `key/${1000 + at}`)
+const VICTIM = 'key/1300'
+const VALUE = 'balance: 100'
+const TIMEOUT_MS = 120_000
 const root = mkdtempSync(join(tmpdir(), 'balsa-damaged-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 
-/** @param {string} dataDir */
-function flip(dataDir) {
-  const path = join(dataDir, 'tables', readFileSync(join(dataDir, 'tables', 'CURRENT'), 'latin1').trim())
-  const content = readFileSync(path, 'latin1')
-  assert.ok(content.includes(RIGHT))
-  writeFileSync(path, content.replaceAll(RIGHT, WRONG), 'latin1')
+/** Each returns the offset to damage, given a page with one node selected; false skips the node. @satisfies {Record<string, (page: RawPage) => number | false>} */
+const FAULTS = {
+  'leaf entry count': (page) => page.kind === PageKind.leaf && page.key === VICTIM && 20,
+  'leaf key': (page) => page.kind === PageKind.leaf && page.key === VICTIM && page.keyEnd - 1,
+  'branch key': (page) => page.kind === PageKind.branch && page.key.startsWith('key/') && page.keyEnd - 3,
+  value: (page) => page.kind === PageKind.leaf && page.key === VICTIM && page.bytes.indexOf(VALUE, page.keyEnd),
 }
 
-test('a member ends, and its client has the right value from another one', async (context) => {
-  const cluster = await LocalCluster.start({ directory: join(root, 'cluster') })
+/** Flips one bit in the page and in its stale copies. @param {string} dataDir @param {(page: RawPage) => number | false} fault */
+function damage(dataDir, fault) {
+  const path = join(dataDir, 'tables', readFileSync(join(dataDir, 'tables', 'CURRENT'), 'latin1').trim())
+  const content = readFileSync(path)
+  const { pageBytes } = readMeta(viewOf(content))
+  const page = new RawPage(pageBytes)
+  const descriptor = openSync(path, 'r+')
+  let flipped = 0
+  for (let start = 0; start < content.length; start += pageBytes) {
+    content.copy(page.bytes, 0, start)
+    if (page.number * pageBytes !== start || page.kind > PageKind.leaf) continue
+    const offset = Array.from({ length: page.count }, (_, at) => fault(page.select(at))).find(Boolean)
+    if (offset) flipped += writeSync(descriptor, Uint8Array.of(page.bytes.readUInt8(offset) ^ 0x10), 0, 1, start + offset)
+  }
+  closeSync(descriptor)
+  assert.ok(flipped > 0)
+}
+
+/** @param {string} dataDir */
+const quarantined = (dataDir) => readdirSync(join(dataDir, 'tables')).filter((name) => name.endsWith('.damaged'))
+
+/** @param {{ endpoint: string }} member @param {string} method @param {object} request @returns {Promise<any>} null if it fails */
+async function call({ endpoint }, method, request) {
+  const init = { method: 'POST', body: JSON.stringify(request), signal: AbortSignal.timeout(20_000) }
+  return fetch(`http://${endpoint}/v3/${method}`, init)
+    .then((response) => (response.ok ? response.json() : null))
+    .catch(() => null)
+}
+
+/** The first successful response must already be right. @param {{ endpoint: string }} member */
+async function assertAllKeys(member) {
+  const range = { key: btoa('key/'), range_end: btoa('key0') }
+  const { kvs } = await until(() => call(member, 'kv/range', range), { what: 'a range', timeoutMs: TIMEOUT_MS })
+  assert.deepEqual(
+    kvs.map((/** @type {{ key: string, value: string }} */ { key, value }) => [atob(key), atob(value)]),
+    KEYS.map((key) => [key, VALUE]),
+  )
+}
+
+test('a cluster of three', async (context) => {
+  const cluster = await LocalCluster.start({ directory: join(root, 'cluster'), flags: ['--max-log-bytes=100000'] })
   context.after(() => cluster.close())
-  const member = cluster.member('n1')
-  const ask = async () => (await fetch(`http://${member.endpoint}/v3/kv/range`, { method: 'POST', body: '{"key":"aw=="}' })).text()
-  assert.equal((await cluster.balsactl(['put', 'k', RIGHT])).code, 0)
-  await until(async () => (await ask()).includes(btoa(RIGHT)), { what: 'n1 to have the value' })
-  await cluster.stop(member, 60_000)
-  flip(member.dataDir)
-  await cluster.start(member)
-  await cluster.ready(member)
-  // Clients read at the leader.
-  await until(async () => (await cluster.balsactl(['transfer-leader', 'n1'])).code === 0, { what: 'n1 to lead' })
-  const { child } = member
+  const [n1, n2, n3] = [cluster.member('n1'), cluster.member('n2'), cluster.member('n3')]
   const store = await connect({ endpoints: cluster.endpoints })
   context.after(() => store.close())
-  assert.equal((await store.get('k'))?.text(), RIGHT)
-  // Should another one have come to lead meanwhile.
-  assert.ok(!(await ask().catch(String)).includes(btoa(WRONG)))
-  await until(() => member.child === null, { what: 'n1 to end' })
-  assert.equal(child?.exitCode, 1)
-  await until(async () => /CORRUPT.*state-\d+\.mdb is damaged/.test(await cluster.lastWords(member, 1)), { what: 'its last words' })
+  await Promise.all(KEYS.map((key) => store.put(key, VALUE)))
+  await assertAllKeys(n1)
+  const lead = () =>
+    until(async () => (await cluster.balsactl(['transfer-leader', 'n1'])).code === 0, { what: 'n1 to lead', timeoutMs: TIMEOUT_MS })
+  /** Restarts n1, so that all it has applied is in its data file. @param {() => void} [whileStopped] */
+  const restart = async (whileStopped) => {
+    await cluster.stop(n1, TIMEOUT_MS)
+    for (const name of quarantined(n1.dataDir)) rmSync(join(n1.dataDir, 'tables', name))
+    whileStopped?.()
+    await cluster.start(n1)
+    await assertAllKeys(n1)
+  }
+  const repaired = async () => {
+    await until(() => quarantined(n1.dataDir).length > 0, { what: 'n1 to set its file aside', timeoutMs: TIMEOUT_MS })
+    await assertAllKeys(n1)
+  }
+
+  for (const [name, fault] of Object.entries(FAULTS)) {
+    await context.test(`${name} damaged while stopped: ranges are complete, and create-if-absent fails under that leader`, async () => {
+      await restart(() => damage(n1.dataDir, fault))
+      await repaired()
+      await lead()
+      const key = btoa(VICTIM)
+      const create = { compare: [{ key, target: 'CREATE', create_revision: 0 }], success: [{ request_put: { key, value: btoa('wrong') } }] }
+      assert.ok(!(await until(() => call(n2, 'kv/txn', create), { what: 'a transaction' })).succeeded)
+      await assertAllKeys(n1)
+    })
+  }
+
+  await context.test('entry count damaged while running: the backup fails, and the next one is complete', async () => {
+    await restart()
+    damage(n1.dataDir, FAULTS['leaf entry count'])
+    const file = join(root, 'backup')
+    const save = () => cluster.balsactl(['snapshot', 'save', file, '--endpoints', n1.endpoint, '-o', 'json'])
+    const first = await save()
+    // The client may have retried until the repair was done.
+    assert.equal(existsSync(file), first.code === 0)
+    await repaired()
+    if (first.code !== 0) assert.equal((await save()).code, 0)
+    assert.equal(new Set(readFileSync(file, 'latin1').match(/key\/1\d{3}/g)).size, KEYS.length)
+  })
+
+  await context.test('value damaged on the leader while a follower lags: the follower gets a good copy', async () => {
+    await restart()
+    await lead()
+    const { lastIndex } = await cluster.status(n1)
+    await cluster.stop(n3, TIMEOUT_MS)
+    const isCompacted = async () => {
+      await Promise.all(Array.from({ length: 20 }, () => store.put('padding', 'x'.repeat(5000))))
+      return (await cluster.status(n1))?.firstIndex > lastIndex + 10
+    }
+    await until(isCompacted, { what: 'log compaction', timeoutMs: TIMEOUT_MS })
+    damage(n1.dataDir, FAULTS.value)
+    await cluster.start(n3)
+    await assertAllKeys(n3)
+    await repaired()
+    assert.deepEqual(quarantined(n3.dataDir), [])
+    await store.put('after', 'repair')
+  })
 })
 
-test('a store in this process says so to every call, and can be closed', async () => {
+test('an embedded store whose log is complete rebuilds its data file', async (context) => {
   const dataDir = join(root, 'embedded')
   const first = await openStore({ dataDir })
-  await first.put('k', RIGHT)
+  await first.put(VICTIM, VALUE)
   await first.close()
-  flip(dataDir)
+  damage(dataDir, FAULTS['leaf key'])
   const store = await openStore({ dataDir })
-  await assert.rejects(store.get('k'), { code: 'CORRUPT' })
-  await assert.rejects(store.get('other'), { code: 'CORRUPT' })
-  await assert.rejects(store.put('other', 'v'), /CORRUPT|is damaged/)
-  await store.close()
+  context.after(() => store.close())
+  assert.equal((await store.get(VICTIM))?.text(), VALUE)
 })

@@ -132,10 +132,10 @@ export class LmdbBackend extends ReadThrough implements Backend {
     return this.#verify(this.#live, 'request')
   }
 
-  async #verify(open: OpenFile, occasion: 'scrub' | 'request'): Promise<void> {
+  async #verify(open: OpenFile, occasion: 'scrub' | 'request', pin = {}): Promise<void> {
     this.#usable()
     open.holders += 1
-    const verification = await open.file.verify({ isOptional: occasion === 'scrub' }).finally(() => this.#release(open))
+    const verification = await open.file.verify({ isOptional: occasion === 'scrub', pin }).finally(() => this.#release(open))
     this.#options.onVerified?.({ ...verification, occasion })
   }
 
@@ -276,7 +276,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
       this.#release(live)
     })
     this.#snapshots.add(snapshot)
-    return Object.assign(snapshot, { verify: () => this.#verify(live, 'request') })
+    const pin = {}
+    return Object.assign(snapshot, { verify: () => this.#verify(live, 'request', pin) })
   }
 
   async flush(): Promise<void> {

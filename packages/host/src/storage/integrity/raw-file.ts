@@ -11,7 +11,12 @@ const INTEGER_KEYS = 0x08
 /** Pages allocated and freed in one transaction are never written, so a healthy file can end this far before its last page. */
 const MAX_UNWRITTEN_PAGES = 262_144
 
-/** Bounds-checked access to the pages of the transaction that was newest at construction. Every method may throw CORRUPT. */
+/** Selects a transaction by its meta pages. An empty pin is set to the newest one on first use. */
+export interface Pin {
+  head?: Uint8Array
+}
+
+/** Bounds-checked access to the pages of one transaction. Every method may throw CORRUPT. */
 export class RawFile {
   readonly path: string
   readonly meta: Meta
@@ -22,10 +27,10 @@ export class RawFile {
   readonly #claimed: Uint8Array
   #overflow = new RawPage(PAGE_HEAD)
 
-  constructor(path: string, descriptor: number) {
+  constructor(path: string, descriptor: number, pin: Pin = {}) {
     this.path = path
     this.#descriptor = descriptor
-    this.meta = this.#newestMeta()
+    this.meta = this.#newestMeta(pin)
     this.#size = fstatSync(descriptor).size
     if (this.meta.lastPage > this.#size / this.meta.pageBytes + MAX_UNWRITTEN_PAGES) this.#failTruncated()
     this.#claimed = new Uint8Array(Math.floor(this.meta.lastPage / 8) + 1)
@@ -66,14 +71,15 @@ export class RawFile {
   }
 
   /** LMDB alternates between two meta pages and opens the one with the higher transaction number. */
-  #newestMeta(): Meta {
+  #newestMeta(pin: Pin): Meta {
     const { pageBytes, hasMagic } = readMeta(viewOf(this.#readBytes(0, META_BYTES)))
     if (!hasMagic || !PAGE_SIZES.includes(pageBytes)) this.fail('page 0 is not a valid meta page')
     // A commit may rewrite a meta page during the read.
     let head = this.#readBytes(0, pageBytes + META_BYTES)
     for (let previous: Buffer | null = null; previous === null || !head.equals(previous); )
       [previous, head] = [head, this.#readBytes(0, head.length)]
-    const [even, odd] = [readMeta(viewOf(head)), readMeta(viewOf(head.subarray(pageBytes)))]
+    pin.head ??= head
+    const [even, odd] = [readMeta(viewOf(pin.head)), readMeta(viewOf(pin.head.subarray(pageBytes)))]
     if (even.version > DATA_VERSION && even.version === odd.version) throw newerFormat(this.path, `LMDB data version ${even.version}`)
     for (const [at, meta] of [even, odd].entries()) {
       const isKnown = meta.hasMagic && meta.version === DATA_VERSION && meta.pageBytes === pageBytes

@@ -229,3 +229,24 @@ it('a newer file format is refused as NEWER_VERSION, at start and when received,
   expect(readFileSync(path).equals(bytes)).toBe(true)
   expect((await readdir(receiver)).filter((name) => name.endsWith('.mdb'))).toHaveLength(1)
 })
+
+it('a received file with a newer table format is refused as NEWER_VERSION', async () => {
+  const { path, backend } = await filled()
+  backend.write(2, (batch) => batch.put('meta', 'machine', Uint8Array.of(200)))
+  await backend.close()
+  await expect(receive(readFileSync(path), await newDirectory())).rejects.toMatchObject({ code: 'NEWER_VERSION' })
+})
+
+it('a snapshot verifies its own pages, also after the store has replaced them', async () => {
+  const directory = await newDirectory()
+  const backend = await open(directory)
+  backend.write(1, (batch) => batch.put('current', 'key', Buffer.from('old value')))
+  await backend.flush()
+  const snapshot = backend.snapshot()
+  await snapshot.verify?.()
+  backend.write(2, (batch) => batch.put('current', 'key', Buffer.from('new value')))
+  await backend.flush()
+  await damage(directory, 'old value')
+  await backend.verify()
+  await expect(snapshot.verify?.()).rejects.toMatchObject(CORRUPT)
+})

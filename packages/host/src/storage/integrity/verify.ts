@@ -5,7 +5,7 @@ import { damageIn } from '../lmdb/lmdb-errors.js'
 import { bringIn } from '../lmdb/single-pages.js'
 import { Slice } from '../slice.js'
 import { FileCheck, type FileContents } from './file-check.js'
-import { RawFile } from './raw-file.js'
+import { type Pin, RawFile } from './raw-file.js'
 
 /** The result of a successful verification of a data file. */
 export interface Verification extends FileContents {
@@ -18,20 +18,17 @@ export interface VerifyOptions {
 }
 
 /**
- * Verifies the newest transaction of a data file in time slices, without LMDB. With `isLive`, the file may be written meanwhile; the
+ * Verifies a data file in time slices, without LMDB. With `live`, the file may be written meanwhile; the
  * caller then holds a read transaction, which keeps the pages of that and all later transactions from being reused.
  * @throws CORRUPT, NEWER_VERSION or IO_ERROR.
  */
-export async function verifyFile(
-  path: string,
-  { onProgress, isLive = false }: VerifyOptions & { isLive?: boolean } = {},
-): Promise<Verification> {
+export async function verifyFile(path: string, { onProgress, live }: VerifyOptions & { live?: Pin } = {}): Promise<Verification> {
   const startMs = performance.now()
   let descriptor: number | undefined
   try {
     descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW)
-    const file = new RawFile(path, descriptor)
-    if (!isLive) {
+    const file = new RawFile(path, descriptor, live)
+    if (live === undefined) {
       file.checkOlderMeta()
       // Large reads fill a cold page cache much faster than the walk would. An unreadable sector matters only if the walk needs it.
       await bringIn(path, () => true).catch(() => undefined)

@@ -34,6 +34,7 @@ import { type Operation, PendingDigests } from '../integrity/pending-digests.js'
 import { type Verification, verifyFile } from '../integrity/verify.js'
 import { allocateLockFile, engineOptions, requireAddressSpace } from './environment.js'
 import { CHANGE_BUFFER, DATABASE_OPTIONS, decodeState, encodeState, LONG_KEYS, STAGED, STATE, STATE_KEY } from './schema.js'
+import type { Pin } from '../integrity/raw-file.js'
 
 const keyEncoder = { writeKey, readKey }
 const NOTHING = new Uint8Array(0)
@@ -176,8 +177,11 @@ export class LmdbFile {
     return this.#verifications.size > 0
   }
 
-  /** Verifies what is committed while writes continue. With `isOptional`, gives up (UNAVAILABLE) rather than let them fill the disk. */
-  async verify({ isOptional = false } = {}): Promise<Verification> {
+  /**
+   * Verifies what is committed while writes continue. With `isOptional`, gives up (UNAVAILABLE) rather than let them fill the disk.
+   * A caller that passes a used `pin` holds a read transaction at least as old.
+   */
+  async verify({ isOptional = false, pin = {} }: { isOptional?: boolean; pin?: Pin } = {}): Promise<Verification> {
     const startBytes = this.sizeBytes
     const onProgress = (): void => {
       if (this.#closed !== null) throw new BalsaError('STOPPED', 'the data file is closed')
@@ -186,7 +190,7 @@ export class LmdbFile {
         throw new BalsaError('UNAVAILABLE', `verification of ${this.path} stopped: the disk is nearly full`)
     }
     const moment = this.#moment()
-    const verified = verifyFile(this.path, { isLive: true, onProgress }).finally(() => moment.close())
+    const verified = verifyFile(this.path, { live: pin, onProgress }).finally(() => moment.close())
     this.#verifications.add(verified)
     try {
       return await verified

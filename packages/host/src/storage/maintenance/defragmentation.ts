@@ -62,7 +62,7 @@ export async function compactCopy({ current, from, name, settings, isWanted }: C
     await copy?.close()
     // What cannot be removed now is removed at the next start.
     await current.remove(name).catch(() => undefined)
-    throw new BalsaError('UNAVAILABLE', `defragmentation failed: ${messageOf(cause)}`, {
+    throw new BalsaError('UNAVAILABLE', `defragmentation failed, the data file was not copied: ${messageOf(cause)}`, {
       cause,
       hint: 'The member keeps its current data file. Free disk space, then run `balsactl endpoint defrag`.',
     })

@@ -33,7 +33,15 @@ export async function shareFile(fileSystem: FileSystem, file: LmdbFile, onClose:
     // Behind the last page there may be room that nobody has written to.
     const sizeBytes = Math.min(file.sizeBytes, await handle.size())
     invariant(head.length === HEAD_PAGES * file.pageBytes && sizeBytes >= head.length, 'a data file has its first pages', { sizeBytes })
-    return new SharedFile({ index: file.committedIndex, sizeBytes, head, handle, view, onClose, verify: () => file.verify() })
+    return new SharedFile({
+      index: file.committedIndex,
+      sizeBytes,
+      head,
+      handle,
+      view,
+      onClose,
+      verify: () => file.verify({ pin: { head } }),
+    })
   } catch (error) {
     view.close()
     onClose()
