@@ -130,13 +130,11 @@ test('a cluster of three', async (context) => {
   })
 })
 
-test('an embedded store whose log is complete rebuilds its data file', async (context) => {
+test('an embedded store does not open a damaged data file', async () => {
   const dataDir = join(root, 'embedded')
   const first = await openStore({ dataDir })
   await first.put(VICTIM, VALUE)
   await first.close()
   damage(dataDir, FAULTS['leaf key'])
-  const store = await openStore({ dataDir })
-  context.after(() => store.close())
-  assert.equal((await store.get(VICTIM))?.text(), VALUE)
+  await assert.rejects(openStore({ dataDir }), { code: 'CORRUPT' })
 })
