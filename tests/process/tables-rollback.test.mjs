@@ -10,7 +10,7 @@ import * as current from '../../packages/host/dist/index.js'
 import { BUFFER_LIMITS } from '../../packages/host/dist/storage/change-buffer/limits.js'
 import { releasedBuild } from '../release/released-build.mjs'
 
-const build = await releasedBuild()
+const build = releasedBuild()
 const load = (/** @type {string} */ path) => import(pathToFileURL(join(build.root, 'packages/host/dist', path)).href)
 /** @type {typeof current} */
 const released = await load('index.js')

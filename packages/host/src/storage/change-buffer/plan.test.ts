@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Partition } from './format.js'
 import { BUFFER_LIMITS, type BufferCourse, type BufferLimits, whileShared } from './limits.js'
-import { bufferPlan, pressing } from './plan.js'
+import { bufferPlan } from './plan.js'
 import type { SortedChanges } from './sorted-changes.js'
 import { changesTo } from './sorted-changes.test-support.js'
 

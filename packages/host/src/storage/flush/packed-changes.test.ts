@@ -1,7 +1,7 @@
 import { TABLES } from '@balsa/kv'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { murmur3, withChecksum } from '../lmdb/checksum.js'
+import { withChecksum } from '../lmdb/checksum.js'
 import { Unit } from '../memtable/memtable.js'
 import { canPack, completeChecksums, inOrder, type PackedTable, packChanges, unpackChanges } from './packed-changes.js'
 import { NO_MARKER } from '../memtable/slab.js'

@@ -99,7 +99,10 @@ const FAULTS: Record<string, (page: Buffer, draw: Draw, file: Buffer) => unknown
 
 /** Returns false if the store refuses to open. Otherwise the damage must be harmless, also to later writes. */
 async function survives(directory: string, expected: string): Promise<boolean> {
-  const backend = await open(directory).catch((error: unknown) => void expect(error).toMatchObject(CORRUPT))
+  const backend = await open(directory).catch((error: unknown) => {
+    expect(error).toMatchObject(CORRUPT)
+    return undefined
+  })
   if (backend === undefined) return false
   expect(contentOf(backend) === expected).toBe(true)
   await backend.close({ flush: false })
@@ -108,7 +111,8 @@ async function survives(directory: string, expected: string): Promise<boolean> {
   for (const table of ['history', 'past', 'leases'] as const)
     for (let at = 0; at < 40; at++) unit.add(table, keyOf(at), new Uint8Array(500))
   await file.append(unit, 3)
-  await file.verify().finally(() => file.close())
+  await file.verify()
+  await file.close()
   return true
 }
 
@@ -124,7 +128,7 @@ it('damage to any kind of page is either harmless or refused as CORRUPT', { time
   const refused = new Set<string>()
   for (const [kind, pages] of kinds) {
     for (const [name, fault] of Array.from({ length: ROUNDS }, () => Object.entries(FAULTS)).flat()) {
-      const [bytes, number] = [Buffer.from(pristine), pages[draw(pages.length)] as number]
+      const [bytes, number] = [Buffer.from(pristine), pages[draw(pages.length)] ?? 0]
       fault(bytes.subarray(number * pageBytes, (number + 1) * pageBytes), draw, pristine)
       writeFileSync(path, bytes, { flag: 'r+' })
       const isHarmless = await survives(directory, expected).catch((cause: unknown) => {
