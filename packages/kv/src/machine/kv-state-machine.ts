@@ -50,6 +50,7 @@ import { type KvStateMachineOptions, type LongCommands, maxClusterVersionOf } fr
 import { StoreReads } from './store-reads.js'
 import { admissionRefusal } from './admission.js'
 import { reclaimingDisk } from './reclaiming-disk.js'
+import { verifiedStream } from '../backend/verified-stream.js'
 
 export type { KvStateMachineOptions, LongCommands }
 
@@ -352,13 +353,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   snapshot(): AsyncIterable<Uint8Array> {
     this.#demandRest()
     this.#bytesSinceSnapshot = 0
-    const chunks = encodeSnapshot({
-      appliedIndex: this.#appliedIndex,
-      stateHash: this.#stateHash.clone(),
-      tables: this.#backend.snapshot(),
-      sessions: this.#sessions.cut(),
-    })
-    return paced(chunks, this.#pacing.pacer())
+    const cut = { appliedIndex: this.#appliedIndex, stateHash: this.#stateHash.clone(), sessions: this.#sessions.cut() }
+    return verifiedStream(this.#backend.snapshot(), (tables) => paced(encodeSnapshot({ ...cut, tables }), this.#pacing.pacer()))
   }
 
   /** As `snapshot`, for those who do not know what is under way: of the state behind a long command. */
