@@ -18,6 +18,8 @@ process.exitCode = await main(process.argv.slice(2), {
   environment: process.env,
   stdin: process.stdin,
   stdoutIsTerminal: stdout.isTTY === true,
+  stderrIsTerminal: stderr.isTTY === true,
+  columns: stdout.columns || stderr.columns || 80,
   out: async (bytes) => {
     if (hasReader) hasReader = await new Promise((resolve) => stdout.write(bytes, (error) => resolve(!error)))
   },

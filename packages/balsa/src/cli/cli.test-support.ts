@@ -11,6 +11,7 @@ export interface Ran {
 export interface RunOptions {
   readonly environment?: Readonly<Record<string, string>>
   readonly stdin?: string | Uint8Array
+  readonly stdinIsTerminal?: boolean
   readonly terminal?: boolean
 }
 
@@ -20,7 +21,7 @@ export async function run(args: readonly string[], options: RunOptions = {}): Pr
   let err = ''
   const code = await main(args, {
     environment: options.environment ?? {},
-    stdin: Readable.from([Buffer.from(options.stdin ?? '')]),
+    stdin: Object.assign(Readable.from([Buffer.from(options.stdin ?? '')]), { isTTY: options.stdinIsTerminal }),
     stdoutIsTerminal: options.terminal ?? false,
     hasReader: () => true,
     out: async (bytes) => void out.push(Buffer.from(bytes)),

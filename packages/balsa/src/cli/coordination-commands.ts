@@ -7,26 +7,26 @@ export function addCoordination(program: Command, io: Io, choose: Choose, withCo
   const commands = () => import('./commands/hold.js')
   withCommon(program.command('lock'), [
     { does: 'run a backup on one machine at a time', line: 'balsactl lock nightly-backup -- ./backup.sh' },
-    { does: 'not at all when somebody else is at it', line: 'balsactl lock --wait 0 nightly-backup -- ./backup.sh' },
-    { does: 'hold it until Ctrl-C, and print the key', line: 'balsactl lock maintenance' },
+    { does: 'skip the run if the lock is held', line: 'balsactl lock --wait 0 nightly-backup -- ./backup.sh' },
+    { does: 'hold the lock until Ctrl-C, and print its key', line: 'balsactl lock maintenance' },
   ])
-    .description('Waits for a lock and holds it while the command runs. Exits as the command does.')
+    .description("Run a command under a distributed lock. Exits with the command's exit code.")
     .argument('<name>')
-    .argument('[command...]', 'behind --; gets BALSA_LOCK_KEY and BALSA_FENCING_TOKEN')
-    .option('--ttl <duration>', 'how long others wait when this process vanishes (default: 10s)')
-    .option('--wait <duration>', 'give up when somebody else has it for so long; 0: unless it is free (default: wait for ever)')
+    .argument('[command...]', 'after --; receives BALSA_LOCK_KEY and BALSA_FENCING_TOKEN')
+    .option('--ttl <duration>', 'how long the lock outlives a crash of this process (default: 10s)')
+    .option('--wait <duration>', 'how long to wait for the lock; 0 fails at once if it is held (default: no limit)')
     .action(choose('lock', async (flags, [name = '', ...command]) => (await commands()).lock(name, command, flags, io)))
   withCommon(program.command('elect'), [
     { does: 'one instance works, the others stand by', line: 'balsactl elect workers -- ./worker' },
-    { does: 'tell the others who it is', line: 'balsactl elect --value "$HOSTNAME" workers -- ./worker' },
-    { does: 'see who leads, now and whenever that changes', line: 'balsactl elect --listen workers' },
+    { does: "publish the leader's host name", line: 'balsactl elect --value "$HOSTNAME" workers -- ./worker' },
+    { does: 'follow leader changes', line: 'balsactl elect --listen workers' },
   ])
-    .description('Campaigns, and leads while the command runs. Exits as the command does.')
+    .description("Run a command after winning a leader election. Exits with the command's exit code.")
     .argument('<name>')
-    .argument('[command...]', 'behind --; gets BALSA_LOCK_KEY and BALSA_FENCING_TOKEN')
-    .option('--ttl <duration>', 'how long the others wait when this process vanishes (default: 10s)')
-    .option('--wait <duration>', 'give up when somebody else leads for so long; 0: unless nobody does (default: wait for ever)')
-    .option('--value <text>', 'what observers see (default: the name of this machine and the process id)')
+    .argument('[command...]', 'after --; receives BALSA_LOCK_KEY and BALSA_FENCING_TOKEN')
+    .option('--ttl <duration>', 'how long the leadership outlives a crash of this process (default: 10s)')
+    .option('--wait <duration>', 'how long to wait; 0 fails at once if there is a leader (default: no limit)')
+    .option('--value <text>', 'the value that observers see (default: HOST/PID)')
     .option('--listen', 'print the value of each leader; an empty line when there is none')
     .action(choose('elect', async (flags, [name = '', ...command]) => (await commands()).elect(name, command, flags, io)))
 }

@@ -25,7 +25,7 @@ export const entryLines = (entries: readonly KeyValue[], encoding: Encoding, key
     '',
   )
 
-export function entryTable(entries: readonly KeyValue[], encoding: Encoding, keysOnly = false): string {
+export function entryTable(entries: readonly KeyValue[], encoding: Encoding, width: number, keysOnly = false): string {
   const columns: Column[] = [
     { title: 'KEY' },
     { title: 'CREATED', right: true },
@@ -40,5 +40,5 @@ export function entryTable(entries: readonly KeyValue[], encoding: Encoding, key
     String(entry.version),
     ...(keysOnly ? [] : [displayBytes(entry.value, encoding)]),
   ])
-  return table(columns, rows)
+  return table(columns, rows, width)
 }

@@ -1,4 +1,3 @@
-import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 
 /** The outside world of a command, so that tests can run it in their own process. */
@@ -6,6 +5,9 @@ export interface Io {
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly stdin: Readable
   readonly stdoutIsTerminal: boolean
+  readonly stderrIsTerminal?: boolean
+  /** The width of the terminal. Default 80. */
+  readonly columns?: number
   /** Resolves when more may be written. */
   out(bytes: string | Uint8Array): Promise<void>
   /** False: what is written goes nowhere any more. A command that would print on and on ends then. */
@@ -27,13 +29,16 @@ export const EXIT_MEANINGS: readonly (readonly [ExitCode, string])[] = [
   [EXIT.unknown, 'unknown outcome: the write may or may not have been applied'],
 ]
 
-/** What is typed, or comes through a pipe; null = nothing does. */
+export const isTerminal = (stdin: Readable): boolean => 'isTTY' in stdin && stdin.isTTY === true
+
+/** The width that tables must fit. In a pipe each row stays on one line. */
+export const tableWidth = (io: Io): number => (io.stdoutIsTerminal ? (io.columns ?? 80) : Number.POSITIVE_INFINITY)
+
+const MAX_LINE_LENGTH = 64 * 1024
+
+/** The first line of standard input, or null if it is empty. Throws UsageError if it is not text. */
 export async function firstLine({ stdin }: Pick<Io, 'stdin'>): Promise<string | null> {
-  const lines = createInterface({ input: stdin })
-  try {
-    for await (const line of lines) return line
-    return null
-  } finally {
-    lines.close()
-  }
+  const { inputLines } = await import('./input.js')
+  for await (const line of inputLines('-', stdin, MAX_LINE_LENGTH)) return line
+  return null
 }

@@ -1,4 +1,5 @@
-import { Command, CommanderError, Help, Option } from 'commander'
+import { Argument, Command, CommanderError, Help, Option } from 'commander'
+import { complete, COMPLETE_COMMAND, COMPLETION_SCRIPTS } from './completion.js'
 import { addCoordination } from './coordination-commands.js'
 import { addData } from './data-commands.js'
 import { addDev } from './dev-command.js'
@@ -19,8 +20,19 @@ export interface Example {
 }
 
 const exitHelp = `\nExit codes:\n${EXIT_MEANINGS.map(([code, meaning]) => `  ${code}  ${meaning}`).join('\n')}\n`
+/** Breaks a long shell command with backslashes, outside of quotes. */
+function continued(line: string): string {
+  const lines: string[] = []
+  for (const word of line.match(/(?:--\S+ (?!-))?(?:'[^']*'|"[^"]*"|\S)+/g) ?? []) {
+    const last = lines.at(-1)
+    if (last !== undefined && last.length + word.length < 74) lines[lines.length - 1] = `${last} ${word}`
+    else lines.push(word)
+  }
+  return lines.join(' \\\n    ')
+}
+
 const exampleHelp = (examples: readonly Example[]): string =>
-  `\nExamples:\n${examples.map(({ does, line }) => `  # ${does}\n  ${line}`).join('\n')}\n`
+  `\nExamples:\n${examples.map(({ does, line }) => `  # ${does}\n  ${continued(line)}`).join('\n')}\n`
 
 /** Options that every command takes. */
 export type WithCommon = (command: Command, examples: readonly Example[]) => Command
@@ -31,25 +43,18 @@ const common = (flags: string, description: string): Option => new Option(flags,
 function withCommon(command: Command, examples: readonly Example[]): Command {
   return command
     .addOption(common('--endpoints <host:port,...>', 'client addresses of members (environment: BALSA_ENDPOINTS; default: 127.0.0.1:2379)'))
-    .addOption(common('--user <name:password>', 'who you are, where the cluster asks (environment: BALSA_USER, BALSA_PASSWORD)'))
-    .addOption(common('--cacert <file>', 'for https:// endpoints: whom to trust (default: whom Node.js trusts)'))
-    .addOption(common('--cert <file>', 'the same: the certificate of this client'))
-    .addOption(common('--key <file>', 'the same: its key'))
-    .addOption(
-      common(
-        '-o, --output <format>',
-        'plain, table or json (default: plain; on a terminal a table of members, alarms, leases, users or roles)',
-      ),
-    )
-    .addOption(common('--timeout <duration>', 'give up after this time, such as 500ms or 5s (default: 5s)'))
+    .addOption(common('--user <name:password>', 'credentials (environment: BALSA_USER, BALSA_PASSWORD)'))
+    .addOption(common('--cacert <file>', 'CA certificate for https:// endpoints (default: the CAs that Node.js trusts)'))
+    .addOption(common('--cert <file>', 'client certificate, for mTLS'))
+    .addOption(common('--key <file>', 'private key of the client certificate'))
+    .addOption(common('-o, --output <format>', 'plain, table or json (default: plain; table for lists on a terminal)'))
+    .addOption(common('--timeout <duration>', 'time limit per request, such as 500ms or 5s (default: 5s)'))
     .addHelpText('after', `${exampleHelp(examples)}${exitHelp}`)
 }
 
 /** Of commands that need no more than the store. */
 const withEtcd: WithCommon = (command, examples) =>
-  withCommon(command, examples).addOption(
-    common('--etcd', "over etcd's interface, to a cluster of etcd (or of Balsa); see docs/etcd-client.md"),
-  )
+  withCommon(command, examples).addOption(common('--etcd', 'use the etcd v3 API, which etcd and Balsa both serve'))
 
 /** A command's own options first: they are what its --help is read for. */
 const ownFirst: Help['groupItems'] = (...items) =>
@@ -57,7 +62,14 @@ const ownFirst: Help['groupItems'] = (...items) =>
 
 /** Every command as commander sees it; `chosen` gets what is to be run. Commands are loaded only when they run. */
 function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlags) => void): Command {
-  const program = new Command('balsactl').configureHelp({ groupItems: ownFirst })
+  const program = new Command('balsactl').configureHelp({
+    groupItems: ownFirst,
+    helpWidth: 80,
+    minWidthToWrap: 20,
+    subcommandTerm: (command) => command.name(),
+    // The first sentence.
+    subcommandDescription: (command) => command.description().replace(/\.(?: .*|$)/s, ''),
+  })
   const choose = <Flags extends CommonFlags>(path: string, run: (flags: Flags, args: readonly string[]) => Promise<number>) =>
     function (this: Command, ...args: unknown[]): void {
       // Flags may stand before the command too.
@@ -67,13 +79,13 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
         .slice(0, this.registeredArguments.length)
         .flat()
         .filter((argument) => typeof argument === 'string')
-      chosen(async () => run(await withPassword(flags, io), texts), path, flags)
+      chosen(async () => run(path === 'completion' ? flags : await withPassword(flags, io), texts), path, flags)
     }
   withCommon(program, [
     { does: 'store and read a value', line: 'balsactl put greeting hello && balsactl get greeting' },
     { does: 'see all members', line: 'balsactl --endpoints 127.0.0.1:2379,127.0.0.1:2479 status' },
   ])
-    .description('Talks to a Balsa cluster.')
+    .description('The command-line client for Balsa.')
     .version(`balsactl ${VERSION}`)
   addData(program, io, choose, withEtcd)
   addCoordination(program, io, choose, withEtcd)
@@ -86,9 +98,10 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
   addMigration(program, io, choose)
   addHistory(program, io, choose)
   addDev(program, io, choose)
+  addCompletion(program, io, choose)
   program
     .command('version')
-    .description('The same as --version.')
+    .description('Print the version of balsactl.')
     .action(choose('version', async () => (await io.out(`balsactl ${VERSION}\n`), EXIT.ok)))
   return program
 }
@@ -100,31 +113,31 @@ export type Choose = <Flags extends CommonFlags>(
 
 function addCluster(program: Command, io: Io, choose: Choose): void {
   withCommon(program.command('status'), [
-    { does: 'all members, the leader marked with a star', line: 'balsactl status' },
-    { does: 'for scripts', line: 'balsactl status -o json | jq \'.[] | select(.status.role=="leader") | .endpoint\'' },
+    { does: 'a star marks the leader', line: 'balsactl status' },
+    { does: "print the leader's endpoint", line: 'balsactl status -o json | jq \'.[] | select(.status.role=="leader") | .endpoint\'' },
   ])
-    .description('Shows every member: role, term, commit and applied index, lag, health.')
+    .description("Show each member's role, lag, version and health. Also shows the cluster version.")
     .action(choose('status', async (flags) => (await import('./commands/status.js')).status(flags, io)))
-  const endpoint = program.command('endpoint').description('Commands about single endpoints.')
-  withCommon(endpoint.command('health'), [{ does: 'which endpoints answer linearizable reads', line: 'balsactl endpoint health' }])
-    .description('Asks each endpoint for a linearizable read and reports how long it took.')
+  const endpoint = program.command('endpoint').description('Check or defragment individual endpoints.')
+  withCommon(endpoint.command('health'), [{ does: 'check the default endpoint', line: 'balsactl endpoint health' }])
+    .description('Time a linearizable read at each endpoint.')
     .action(choose('endpoint health', async (flags) => (await import('./commands/endpoint-health.js')).endpointHealth(flags, io)))
   withCommon(endpoint.command('defrag'), [
-    { does: 'after much was deleted, or the disk fills up', line: 'balsactl endpoint defrag' },
+    { does: 'after a large delete', line: 'balsactl endpoint defrag' },
     { does: 'all three members', line: 'balsactl --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 endpoint defrag' },
   ])
-    .description('Gives the disk back what is free in the data file of each endpoint, one after the other, while they go on serving.')
+    .description('Shrink the data file of each endpoint. Members are processed one at a time and keep serving.')
     .action(choose('endpoint defrag', async (flags) => (await import('./commands/endpoint-defrag.js')).endpointDefrag(flags, io)))
 }
 
 function addAlarms(program: Command, io: Io, choose: Choose, withCommon: WithCommon): void {
   const load = () => import('./commands/alarm.js')
-  const alarm = program.command('alarm').description('Commands about what stops writes in the whole cluster.')
-  withCommon(alarm.command('list'), [{ does: 'is anything wrong?', line: 'balsactl alarm list' }])
-    .description('Shows every alarm: NOSPACE and CORRUPT, of which member, and who raised it.')
+  const alarm = program.command('alarm').description('List or clear alarms that block writes.')
+  withCommon(alarm.command('list'), [{ does: 'check for alarms', line: 'balsactl alarm list' }])
+    .description('List active NOSPACE and CORRUPT alarms.')
     .action(choose('alarm list', async (flags) => (await load()).list(flags, io)))
-  withCommon(alarm.command('disarm'), [{ does: 'when its reason is gone', line: 'balsactl alarm disarm' }])
-    .description('Clears the alarms that an operator has raised. Those of members go by themselves, with their reason.')
+  withCommon(alarm.command('disarm'), [{ does: 'after fixing the cause', line: 'balsactl alarm disarm' }])
+    .description('Clear alarms raised by an operator. Alarms raised by members clear when their cause is fixed.')
     .action(choose('alarm disarm', async (flags) => (await load()).disarm(flags, io)))
 }
 
@@ -133,20 +146,20 @@ const collect = (directory: string, before: readonly string[] = []): readonly st
 function addRecovery(program: Command, io: Io, choose: Choose): void {
   withCommon(program.command('recover'), [
     {
-      does: 'what is left, and which of it to keep; asks before it changes anything',
+      does: 'compare the surviving members, then ask for confirmation',
       line: 'balsactl recover --data-dir n2.balsa --data-dir n3.balsa',
     },
-    { does: 'only look', line: 'balsactl recover --data-dir n3.balsa --dry-run' },
+    { does: 'only show the plan', line: 'balsactl recover --data-dir n3.balsa --dry-run' },
     {
-      does: 'for scripts: the id of the cluster that is given up confirms it',
+      does: "confirm with the old cluster's ID, for scripts",
       line: 'balsactl recover --data-dir n3.balsa -o json --yes 99140fdd84ad',
     },
   ])
-    .description('Makes a new cluster of what is left when a majority of the members is lost for good. Offline: asks no cluster.')
-    .option('--data-dir <directory>', "a stopped member's data directory; once for each that is left", collect)
-    .option('--dry-run', 'show what would happen, change nothing')
-    .option('--yes <cluster>', 'do it without asking; the id of the cluster that is given up, as this command shows it')
-    .option('--force', 'also when a majority is left, and from the directory of a learner')
+    .description('Force a new cluster after a permanent loss of quorum. Works offline, on stopped members.')
+    .option('--data-dir <directory>', 'data directory of a stopped member; repeat for each survivor', collect)
+    .option('--dry-run', 'show the plan and change nothing')
+    .option('--yes <cluster>', "skip the prompt; takes the old cluster's ID, as the plan shows it")
+    .option('--force', 'proceed even if a quorum survives, or from a learner')
     .option('--bump-revision <n>', 'add n to the revision, so that no revision is used twice')
     .option('--mark-compacted', 'compact at the new revision, so that watchers list again')
     .action(choose('recover', async (flags) => (await import('./commands/recover.js')).recover(flags, io)))
@@ -154,30 +167,30 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
 
 function addSnapshots(program: Command, io: Io, choose: Choose): void {
   const load = () => import('./commands/snapshot.js')
-  const snapshot = program.command('snapshot').description('Commands about the whole state in a file.')
-  withCommon(snapshot.command('save'), [{ does: 'what one member holds', line: 'balsactl snapshot save backup.snapshot' }])
-    .description('Saves the state of a member, checked and durable, into a file.')
+  const snapshot = program.command('snapshot').description('Back up and restore the store.')
+  withCommon(snapshot.command('save'), [{ does: 'take a backup', line: 'balsactl snapshot save backup.snapshot' }])
+    .description('Save a verified backup to a file.')
     .argument('<file>')
     .action(choose('snapshot save', async (flags, [file = '']) => (await load()).save(file, flags, io)))
-  withCommon(snapshot.command('status'), [{ does: 'is it whole, and what is in it?', line: 'balsactl snapshot status backup.snapshot' }])
-    .description('Checks a saved snapshot and shows its revision, keys and size. Asks no cluster.')
+  withCommon(snapshot.command('status'), [{ does: 'verify a backup', line: 'balsactl snapshot status backup.snapshot' }])
+    .description('Verify a backup and show its revision, keys and size. Works offline.')
     .argument('<file>')
     .option('--skip-hash-check', 'accept an etcd database file that has no checksum')
     .action(choose('snapshot status', async (flags, [file = '']) => (await load()).status(file, flags, io)))
   withCommon(snapshot.command('restore'), [
-    { does: 'a cluster of one', line: 'balsactl snapshot restore backup.snapshot --data-dir new.balsa' },
+    { does: 'a single-member cluster', line: 'balsactl snapshot restore backup.snapshot --data-dir new.balsa' },
     {
-      does: 'a member of three; the same on the others, with their names',
-      line: 'balsactl snapshot restore backup.snapshot --name n1 --data-dir n1.balsa --initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380',
+      does: 'one of three members; repeat on the others with their names',
+      line: 'balsactl snapshot restore backup.snapshot --name n1 --data-dir n1.balsa --initial-cluster n1=http://a:2380,n2=http://b:2380,n3=http://c:2380',
     },
   ])
-    .description('Makes the data directory of a member of a new cluster out of a saved snapshot. Asks no cluster.')
+    .description("Create a new member's data directory from a backup. Works offline.")
     .argument('<file>')
-    .option('--name <name>', 'of the member (default: default)')
-    .option('--data-dir <directory>', 'of the member; must not be there yet (default: NAME.balsa)')
-    .option('--initial-cluster <name=url,...>', 'all members of the new cluster, as balsad has it (default: this one alone)')
-    .option('--initial-cluster-token <token>', 'the same for all of them (default: made of the snapshot)')
-    .option('--initial-advertise-peer-urls <url>', 'where the others reach this member (default: what --initial-cluster says)')
+    .option('--name <name>', 'member name (default: default)')
+    .option('--data-dir <directory>', 'directory to create (default: NAME.balsa)')
+    .option('--initial-cluster <name=url,...>', 'all members of the new cluster, as for balsad (default: only this one)')
+    .option('--initial-cluster-token <token>', 'must match on all members (default: derived from the backup)')
+    .option('--initial-advertise-peer-urls <url>', "this member's peer URL (default: from --initial-cluster)")
     .option('--bump-revision <n>', 'add n to the revision, so that no revision is used twice')
     .option('--mark-compacted', 'compact at the new revision, so that watchers list again')
     .option('--max-cluster-version <n>', 'start at this cluster version (default: the highest)')
@@ -188,45 +201,57 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
 function addMigration(program: Command, io: Io, choose: Choose): void {
   withCommon(program.command('migrate'), [
     {
-      does: 'from a cluster of etcd; Ctrl-C when nobody writes there any more',
+      does: 'from etcd; press Ctrl-C after stopping all writers',
       line: 'balsactl migrate --from 10.0.0.1:2379,10.0.0.2:2379 --to 10.0.1.1:2379,10.0.1.2:2379',
     },
-    { does: 'one pass, which a later run goes on from', line: 'balsactl migrate --from old:2379 --to new:2379 --once' },
-    { does: 'a part of it, for good', line: 'balsactl migrate --from old:2379 --to new:2379 --prefix app/ --once --finish' },
+    { does: 'copy once; a later run resumes from there', line: 'balsactl migrate --from old:2379 --to new:2379 --once' },
+    { does: 'move one prefix', line: 'balsactl migrate --from old:2379 --to new:2379 --prefix app/ --once --finish' },
   ])
-    .description(
-      'Copies a key space from one cluster to another, of etcd or of Balsa, follows its changes until Ctrl-C, and compares both sides.',
-    )
+    .description('Copy keys between etcd or Balsa clusters. Follows changes until Ctrl-C, then compares both sides.')
     .option('--from <host:port,...>', 'the cluster to copy from')
     .option('--to <host:port,...>', 'the cluster to copy to')
-    .option('--from-user <name:password>', 'for the side of --from, instead of --user')
-    .option('--to-user <name:password>', 'for the side of --to, instead of --user')
-    .option('--from-cacert <file>', 'for the side of --from, instead of --cacert')
-    .option('--from-cert <file>', 'the same, instead of --cert; goes with the next')
-    .option('--from-key <file>', 'the same, instead of --key')
-    .option('--to-cacert <file>', 'for the side of --to, instead of --cacert')
-    .option('--to-cert <file>', 'the same, instead of --cert; goes with the next')
-    .option('--to-key <file>', 'the same, instead of --key')
-    .option('--prefix <prefix>', 'only keys that begin with this')
-    .option('--once', 'do not follow: copy what there is, compare, end; the next run goes on from there')
-    .option('--finish', 'with --once: that was the last run')
-    .option('--batch <number>', 'so many revisions of the source may share one of the target: faster, and their order is lost (default: 1)')
-    .option('--force', 'also into a target that has keys; those that the source has not are deleted')
+    .option('--from-user <name:password>', 'credentials for the source (default: --user)')
+    .option('--to-user <name:password>', 'credentials for the target (default: --user)')
+    .option('--from-cacert <file>', 'CA certificate for the source (default: --cacert)')
+    .option('--from-cert <file>', 'client certificate for that cluster (default: --cert)')
+    .option('--from-key <file>', 'its private key (default: --key)')
+    .option('--to-cacert <file>', 'CA certificate for the target (default: --cacert)')
+    .option('--to-cert <file>', 'client certificate for that cluster (default: --cert)')
+    .option('--to-key <file>', 'its private key (default: --key)')
+    .option('--prefix <prefix>', 'copy only keys with this prefix')
+    .option('--once', 'copy, compare and exit; the next run resumes')
+    .option('--finish', 'with --once: this is the final run')
+    .option('--batch <number>', 'merge up to this many source revisions into one; faster, but loses their order (default: 1)')
+    .option('--force', 'allow a non-empty target, and delete its keys that the source lacks')
     .option('--allow-lower-revisions', "do not raise the target's revision to the source's")
     .action(choose('migrate', async (flags) => (await import('./commands/migrate.js')).migrate(flags, io)))
 }
 
 function addHistory(program: Command, io: Io, choose: Choose): void {
   withCommon(program.command('check-history'), [
-    { does: 'is what the clients saw possible?', line: 'balsactl check-history history.jsonl' },
+    { does: 'check a recorded history', line: 'balsactl check-history history.jsonl' },
     { does: 'from another program', line: 'my-test | balsactl check-history -' },
   ])
-    .description('Checks a history of get, put, append, cas and delete for linearizability. Asks no cluster.')
-    .argument('<file>', 'JSON lines, or - for standard input')
-    .option('--max-steps <number>', 'give up on a key after so many steps of the search (default: 5000000)')
+    .description('Check a recorded history for linearizability. Supports get, put, append, cas and delete. Works offline.')
+    .argument('<file>', 'JSON Lines or a JSON array, or - for standard input')
+    .option('--max-steps <number>', 'search limit per key (default: 5000000)')
     .action(
       choose('check-history', async (flags, [file = '']) => (await import('./commands/check-history.js')).checkHistory(file, flags, io)),
     )
+}
+
+function addCompletion(program: Command, io: Io, choose: Choose): void {
+  const examples = [
+    { does: 'in ~/.bashrc', line: 'eval "$(balsactl completion bash)"' },
+    { does: 'in ~/.zshrc, after compinit', line: 'eval "$(balsactl completion zsh)"' },
+    { does: 'in ~/.config/fish/config.fish', line: 'balsactl completion fish | source' },
+  ]
+  program
+    .command('completion')
+    .description('Print a shell completion script.')
+    .addArgument(new Argument('<shell>', 'your shell').choices([...COMPLETION_SCRIPTS.keys()]))
+    .addHelpText('after', exampleHelp(examples))
+    .action(choose('completion', async (_flags, [shell = '']) => (await io.out(COMPLETION_SCRIPTS.get(shell) ?? ''), EXIT.ok)))
 }
 
 /** Applies to all commands, nested ones too. */
@@ -281,6 +306,10 @@ export async function main(args: readonly string[], io: Io): Promise<number> {
     path = name
     endpoints = OFFLINE.has(name) ? [] : (flags.endpoints ?? io.environment['BALSA_ENDPOINTS'] ?? '127.0.0.1:2379').split(',')
   })
+  if (args[0] === COMPLETE_COMMAND) {
+    for (const candidate of complete(program, args.slice(1))) await io.out(`${candidate}\n`)
+    return EXIT.ok
+  }
   configure(program, help)
   path = commandNamed(program, args)
   try {

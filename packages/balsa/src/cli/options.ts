@@ -34,7 +34,7 @@ const LONGEST_WAIT = '60m'
 
 /** Throws UsageError. `humanFormat` is what a person at a terminal sees by default. */
 export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFormat = 'plain'): CommonOptions {
-  const output = flags.output ?? (io.stdoutIsTerminal ? humanFormat : 'plain')
+  const output = flags.output?.toLowerCase() ?? (io.stdoutIsTerminal ? humanFormat : 'plain')
   if (!isFormat(output)) throw new UsageError(`--output must be ${OUTPUT_FORMATS.join(', ')}, not ${JSON.stringify(output)}`)
   const protocol = flags.etcd === true ? 'etcd' : 'balsa'
   const given = flags.endpoints ?? io.environment['BALSA_ENDPOINTS'] ?? DEFAULT_ENDPOINT
@@ -62,16 +62,20 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
  * `NAME:PASSWORD`, or the name alone and the password in the environment, where other users of the machine do not see it. Throws
  * UsageError.
  */
-export function readLogin(text: string | undefined, { environment }: Pick<Io, 'environment'>, flag = '--user'): Login | null {
-  const given = text ?? environment['BALSA_USER']
+export function readLogin(text: string | undefined, io: Pick<Io, 'environment'>, flag = '--user'): Login | null {
+  const given = text ?? variable(io, 'BALSA_USER')
   if (given === undefined) return null
   const colon = given.indexOf(':')
   const user = colon < 0 ? given : given.slice(0, colon)
-  const password = colon < 0 ? environment['BALSA_PASSWORD'] : given.slice(colon + 1)
+  const password = colon < 0 ? variable(io, 'BALSA_PASSWORD') : given.slice(colon + 1)
   if (user === '') throw new UsageError(`${flag} names nobody`)
   if (password === undefined) throw new UsageError(`${flag} ${user}: the password is missing: BALSA_PASSWORD, or ${flag} ${user}:PASSWORD`)
   return { user, password }
 }
+
+/** A shell that sources a file with CRLF line endings leaves the CR in each value. */
+export const variable = ({ environment }: Pick<Io, 'environment'>, name: string): string | undefined =>
+  environment[name]?.replace(/\r$/, '')
 
 const isSecure = (endpoint: string): boolean => /^https:/i.test(endpoint)
 
@@ -96,9 +100,9 @@ export function readEndpoints(text: string, source: string): readonly string[] {
   return [...new Set(endpoints)]
 }
 
-const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 } as const
+const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
 
-/** `500ms`, `5s`, `2m`, `1h`; a bare number is seconds. Throws UsageError for what is not between `least` and `most`. */
+/** `500ms`, `5s`, `2m`, `1h`, `7d`; a bare number is seconds. Throws UsageError for what is not between `least` and `most`. */
 export function readDuration(text: string, flag = '--timeout', least = '1ms', most = LONGEST_WAIT): number {
   const ms = toMs(text)
   if (ms >= toMs(least) && ms <= toMs(most)) return ms
@@ -106,6 +110,9 @@ export function readDuration(text: string, flag = '--timeout', least = '1ms', mo
 }
 
 function toMs(text: string): number {
-  const [, number, unit = 's'] = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text) ?? []
+  const [, number, unit = 's'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? []
   return Number(number) * MS[unit as keyof typeof MS]
 }
+
+/** A lease's TTL in whole ms. The upper limit, almost 300 years, is etcd's. */
+export const readTtl = (text: string, flag: string): number => Math.ceil(readDuration(text, flag, '1s', '2500000h'))

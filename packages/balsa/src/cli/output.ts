@@ -10,16 +10,43 @@ export interface Column {
   readonly right?: boolean
 }
 
-/** Columns without borders, wide enough for their content: easy for the eye, and for awk. The last column is not padded. */
-export function table(columns: readonly Column[], rows: readonly (readonly string[])[]): string {
+/** A wrapped column that is narrower than this is hard to read. */
+const MIN_WRAP_WIDTH = 20
+
+/**
+ * Aligned columns without borders. A table that exceeds `width` wraps its last column. If that is not enough, each row becomes a block of
+ * "TITLE  value" lines. Nothing is cut off. `paint` colours the text of a row; the heading is row -1.
+ */
+export function table(
+  columns: readonly Column[],
+  rows: readonly (readonly string[])[],
+  width: number = Number.POSITIVE_INFINITY,
+  paint: (text: string, row: number) => string = (text) => text,
+): string {
+  const titles = columns.map(({ title }) => title)
   const safe = rows.map((row) => row.map((cell) => (cell === '' ? '-' : escapeControl(cell))))
-  const widths = columns.map(({ title }, at) => safe.reduce((most, row) => Math.max(most, row[at]?.length ?? 0), title.length))
-  const line = (cells: readonly string[]): string =>
-    cells
-      .map((cell, at) => (columns[at]?.right === true ? cell.padStart(widths[at] ?? 0) : cell.padEnd(widths[at] ?? 0)))
-      .join('  ')
-      .trimEnd()
-  return `${[line(columns.map(({ title }) => title)), ...safe.map(line)].join('\n')}\n`
+  const widths = titles.map((title, at) => safe.reduce((most, row) => Math.max(most, row[at]?.length ?? 0), title.length))
+  const indent = widths.slice(0, -1).reduce((sum, each) => sum + each + 2, 0)
+  if (indent + Math.min(MIN_WRAP_WIDTH, widths.at(-1) ?? 0) > width) {
+    const labelWidth = Math.max(...titles.map(({ length }) => length)) + 2
+    const block = (row: readonly string[]): string =>
+      titles.map((title, at) => hanging(title.padEnd(labelWidth), row[at] ?? '', width)).join('\n')
+    return safe.map((row, at) => `${paint(block(row), at)}\n`).join('\n')
+  }
+  const line = (cells: readonly string[]): string => {
+    const padded = cells.map((cell, at) => (columns[at]?.right === true ? cell.padStart(widths[at] ?? 0) : cell.padEnd(widths[at] ?? 0)))
+    const text = padded.join('  ').trimEnd()
+    return hanging(text.slice(0, indent), text.slice(indent), width)
+  }
+  return [titles, ...safe].map((row, at) => `${paint(line(row), at - 1)}\n`).join('')
+}
+
+/** `label` followed by `text`, which wraps at spaces where it can and continues under its own start. */
+function hanging(label: string, text: string, width: number): string {
+  const room = Math.max(MIN_WRAP_WIDTH, width - label.length)
+  if (text.length <= room) return label + text
+  const lines = text.match(new RegExp(`.{1,${room}}(?: |$)|.{${room}}`, 'gsu')) ?? []
+  return label + lines.map((line) => line.trimEnd()).join(`\n${' '.repeat(label.length)}`)
 }
 
 /** For scripts: one line per row, cells divided by tabs, no head. `nothing` stands for an empty cell. */
@@ -27,9 +54,15 @@ export const tabbed = (rows: readonly (readonly string[])[], nothing = '-'): str
   rows.map((row) => `${row.map((cell) => (cell === '' ? nothing : escapeControl(cell))).join('\t')}\n`).join('')
 
 /** A list in each form; `value` is what JSON says. */
-export function listing(format: OutputFormat, columns: readonly Column[], rows: readonly (readonly string[])[], value: unknown): string {
+export function listing(
+  format: OutputFormat,
+  columns: readonly Column[],
+  rows: readonly (readonly string[])[],
+  value: unknown,
+  width?: number,
+): string {
   if (format === 'json') return json(value)
-  return format === 'plain' ? tabbed(rows) : table(columns, rows)
+  return format === 'plain' ? tabbed(rows) : table(columns, rows, width)
 }
 
 /** Indented, for both readers. */

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline'
-import { type Readable, Writable } from 'node:stream'
-import { firstLine, type Io } from './io.js'
-import type { CommonFlags } from './options.js'
+import { Writable } from 'node:stream'
+import { firstLine, type Io, isTerminal } from './io.js'
+import { type CommonFlags, variable } from './options.js'
 import { UsageError } from './text.js'
 
 /** A password: what is typed does not appear. Null = nothing is. */
@@ -24,7 +24,6 @@ async function secretLines(io: Io, prompts: readonly string[]): Promise<readonly
   const { stdin } = io
   const ask = (at: number): void => io.err(prompts[at] ?? '')
   if (!isTerminal(stdin)) {
-    ask(0)
     const line = await firstLine({ stdin })
     return line === null ? [] : [line]
   }
@@ -49,11 +48,9 @@ async function secretLines(io: Io, prompts: readonly string[]): Promise<readonly
   }
 }
 
-const isTerminal = (stdin: Readable): boolean => 'isTTY' in stdin && stdin.isTTY === true
-
 /** Whoever gives his name alone is asked for the rest, where he can type it. */
 export async function withPassword<Flags extends CommonFlags>(flags: Flags, io: Io): Promise<Flags> {
-  const name = flags.user ?? io.environment['BALSA_USER'] ?? ''
+  const name = flags.user ?? variable(io, 'BALSA_USER') ?? ''
   if (name === '' || name.includes(':') || io.environment['BALSA_PASSWORD'] !== undefined || !isTerminal(io.stdin)) return flags
   return { ...flags, user: `${name}:${(await secretLine(io, `Password of ${name}: `)) ?? ''}` }
 }

@@ -53,6 +53,7 @@ function nextStep(error: BalsaError, command: string, endpoints: string): string
   // Between two clusters nobody is asked but what --from and --to say.
   if (command === 'migrate' && (error.family === 'unknown' || UNREACHABLE.has(error.code)))
     return 'check --from and --to, and run the same command again: it goes on where it was'
+  if (command === 'import' && error.family === 'unknown') return 'fix the cause and import again; that overwrites the keys imported so far'
   const shownBy = SHOWN_BY.get(command.replace(/ .*/, ''))
   if (error.family === 'unknown' && shownBy !== undefined) return `see what became of it: balsactl --endpoints ${endpoints} ${shownBy}`
   if (error.family === 'unknown') return `read the key before writing again: balsactl --endpoints ${endpoints} get KEY`

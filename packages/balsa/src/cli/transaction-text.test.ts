@@ -8,7 +8,7 @@ describe('transactions as text', () => {
       compare: [{ key: '--prefix', version: 1 }],
       success: [{ key: { prefix: 'cfg/#1/' } }, { key: '--prev', value: '---', previous: false }],
     })
-    expect(() => parseTransaction('del --prefix "cfg/"#1/')).toThrow('the operation is')
+    expect(() => parseTransaction('del --prefix "cfg/"#1/')).toThrow('a space is missing')
   })
 
   it('has conditions and two branches, comments and quotes', () => {
@@ -63,7 +63,7 @@ describe('transactions as text', () => {
     ['if\nversion a 1', 'line 2: a condition is'],
     ['if\nsize a = 1', 'line 2: "size" cannot be compared'],
     ['if\nversion a = x', 'line 2: version must be a whole number'],
-    ['put a "open', 'line 1: what is'],
+    ['put a "open', 'line 1: unclosed quote'],
     ['put a "\\x"', 'line 1: "\\x" is not a text'],
     ['get a --sorted', 'line 1: --sorted is not known here'],
     ['put a b --lease zz', 'line 1: --lease must be hexadecimal'],

@@ -25,7 +25,7 @@ const isSection = (word: string): word is Section => word === 'if' || word === '
 
 /** Throws UsageError for all that no store would take. */
 export function parseTransaction(text: string): Transaction {
-  const transaction = text.trimStart().startsWith('{') ? parseJson(text) : parseLines(text)
+  const transaction = text.trimStart().startsWith('{') ? parseJson(text.trim()) : parseLines(text)
   try {
     const { compares, success, failure } = toTxn(transaction)
     if (compares.length + success.length + failure.length === 0) throw new UsageError('the transaction is empty')
@@ -72,12 +72,21 @@ const textsOf = (words: readonly Word[]): string[] => words.map(({ text }) => te
 
 function wordsOf(line: string, number: number): Word[] {
   const words: Word[] = []
+  const fail = (message: string): UsageError => new UsageError(`line ${number}: ${message}`)
+  if (/^\s*\w+\(/.test(line))
+    throw fail('etcdctl syntax is not supported; use sections if, then and else, with conditions such as: modified KEY = 0')
   WORD.lastIndex = 0
   while (line.slice(WORD.lastIndex).trim() !== '') {
     const at = WORD.lastIndex
     const match = WORD.exec(line)
-    if (match === null) throw new UsageError(`line ${number}: what is ${JSON.stringify(line.slice(at).trim())}?`)
+    if (match === null)
+      throw fail(`unclosed quote in column ${line.length - line.slice(at).trimStart().length + 1}; close it, or quote the whole value`)
     const [, quoted, plain, bare] = match
+    // `put name="Ann"` would otherwise write the key `name=`. An operator may touch its operands.
+    const touches =
+      at > 0 && /\S/.test(line.charAt(at)) && !OPERATORS.some((operator) => operator === bare || operator === words.at(-1)?.text)
+    if (touches) throw fail(`a space is missing next to the quote in column ${at + 1}; write KEY VALUE, and quote the value as a whole`)
+    if (/^[“„‘]/.test(bare ?? '')) throw fail('typographic quotes do not quote; use " or \' around the value')
     const text = quoted === undefined ? (plain ?? bare) : unquoted(quoted, number)
     if (text !== undefined) words.push({ text, isOption: bare?.startsWith('--') ?? false })
   }

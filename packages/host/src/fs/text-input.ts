@@ -37,7 +37,7 @@ class ChunkDecoder {
     let bytes = chunk
     if (this.#decoder === undefined) {
       bytes = this.#head = Buffer.concat([this.#head, chunk])
-      if (bytes.length < 2 && !last) return
+      if (bytes.length < 2 && (bytes[0] ?? 0xff) >= 0xfe && !last) return
       this.#decoder = new TextDecoder(encodingOf(bytes), { fatal: true })
     }
     for (let start = 0; start < bytes.length; ) {

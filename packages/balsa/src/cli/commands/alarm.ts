@@ -1,6 +1,6 @@
 import type { AlarmDetail } from '@balsa/kv'
 import { formatId } from '@balsa/server'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { json, table, tabbed } from '../output.js'
 import { withClient } from '../store.js'
@@ -23,7 +23,7 @@ export function list(flags: CommonFlags, io: Io): Promise<ExitCode> {
     const alarms = await client.admin.alarms()
     if (options.output === 'json') await io.out(json(alarms.map(toJson)))
     else if (options.output === 'plain') await io.out(tabbed(alarms.map(row)))
-    else if (alarms.length > 0) await io.out(table(TITLES, alarms.map(row)))
+    else if (alarms.length > 0) await io.out(table(TITLES, alarms.map(row), tableWidth(io)))
     else io.err('no alarms\n')
     return EXIT.ok
   })

@@ -1,8 +1,8 @@
-import { readFile } from 'node:fs/promises'
-import { text } from 'node:stream/consumers'
+import { constants } from 'node:buffer'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { checkJsonLines, type CheckResult, type Verdict } from '@balsa/sim/checker'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { inputText, sourceName } from '../input.js'
+import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { json, table } from '../output.js'
 import { UsageError } from '../text.js'
@@ -17,12 +17,13 @@ const EXIT_CODES: Readonly<Record<Verdict, ExitCode>> = { linearizable: EXIT.ok,
 export async function checkHistory(file: string, flags: CheckHistoryFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
   const maxSteps = flags.maxSteps === undefined ? {} : { maxSteps: stepsOf(flags.maxSteps) }
-  const result = check(await read(file, io), maxSteps, file)
-  if (result.operations === 0)
-    throw new UsageError(`${file === '-' ? 'standard input' : file}: no operation that may have happened: nothing was checked`)
+  const result = check(asLines(await inputText(file, io.stdin, constants.MAX_STRING_LENGTH), file), maxSteps, file)
+  if (result.operations === 0) throw new UsageError(`${sourceName(file)}: no operation that may have happened: nothing was checked`)
   if (output === 'json') await io.out(json(result))
   else if (output === 'table')
-    await io.out(table([{ title: 'VERDICT' }, { title: 'OPERATIONS', right: true }, { title: 'KEYS NOT PROVEN' }], [row(result)]))
+    await io.out(
+      table([{ title: 'VERDICT' }, { title: 'OPERATIONS', right: true }, { title: 'KEYS NOT PROVEN' }], [row(result)], tableWidth(io)),
+    )
   else await io.out(plain(result))
   return EXIT_CODES[result.verdict]
 }
@@ -33,11 +34,13 @@ function stepsOf(given: string): number {
   return steps
 }
 
-async function read(file: string, io: Io): Promise<string> {
+/** Turns a JSON array of events into one event per line. Line numbers in errors then count events. */
+function asLines(history: string, file: string): string {
+  if (!history.trimStart().startsWith('[')) return history
   try {
-    return file === '-' ? await text(io.stdin) : await readFile(file, 'utf8')
+    return (JSON.parse(history) as unknown[]).map((event) => JSON.stringify(event)).join('\n')
   } catch (error) {
-    throw new UsageError(`${file} cannot be read: ${messageOf(error)}`)
+    throw new UsageError(`${sourceName(file)}: expected one event per line, or a JSON array of events: ${messageOf(error)}`)
   }
 }
 

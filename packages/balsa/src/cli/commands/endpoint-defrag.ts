@@ -1,10 +1,11 @@
 import { performance } from 'node:perf_hooks'
 import { MaintenanceService } from '@balsa/proto/etcdserverpb'
 import { BalsaError, messageOf } from '@balsa/raft'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, type CommonOptions, commonOptions, urlsOf } from '../options.js'
 import { listing } from '../output.js'
 import { httpGet } from '../../http-get.js'
+import { withStatusLine } from '../status-line.js'
 import { withCalls } from '../store.js'
 import { describeError, exitCodeOf } from '../text.js'
 import { memberTls } from '../tls.js'
@@ -57,7 +58,7 @@ export async function endpointDefrag(flags: CommonFlags, io: Io): Promise<ExitCo
   let code: ExitCode = EXIT.ok
   for (const endpoint of options.endpoints) {
     try {
-      done.push(await defragment(endpoint, options))
+      done.push(await withStatusLine(io, `defragmenting ${endpoint}`, () => defragment(endpoint, options)))
     } catch (error) {
       if (!(error instanceof BalsaError)) throw error
       // The others have no less to give back.
@@ -78,6 +79,6 @@ export async function endpointDefrag(flags: CommonFlags, io: Io): Promise<ExitCo
     { title: 'AFTER MB', right: true },
     { title: 'TOOK MS', right: true },
   ]
-  await io.out(listing(options.output, columns, rows, done))
+  await io.out(listing(options.output, columns, rows, done, tableWidth(io)))
   return code
 }

@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks'
 import { messageOf } from '@balsa/raft'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { listing } from '../output.js'
 import { httpGet } from '../../http-get.js'
@@ -52,6 +52,6 @@ export async function endpointHealth(flags: CommonFlags, io: Io): Promise<ExitCo
   const found = await Promise.all(options.endpoints.map((endpoint) => probe(endpoint, options)))
   const rows = found.map(({ endpoint, healthy, tookMs, reason }) => [endpoint, healthy ? 'healthy' : 'unhealthy', String(tookMs), reason])
   const columns = [{ title: 'ENDPOINT' }, { title: 'HEALTH' }, { title: 'TOOK MS', right: true }, { title: 'REASON' }]
-  await io.out(listing(options.output, columns, rows, found))
+  await io.out(listing(options.output, columns, rows, found, tableWidth(io)))
   return found.every(({ healthy }) => healthy) ? EXIT.ok : EXIT.unreachable
 }

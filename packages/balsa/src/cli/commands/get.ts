@@ -2,7 +2,7 @@ import type { EntriesOptions, KeyValue, KeyValueStore, ReadMode, Selection } fro
 import { escapeControl } from '@balsa/server'
 import { displayLines, type Encoding, type EncodingFlags, encodingOf } from '../bytes.js'
 import { entryJson, entryLines, entryTable } from '../entries.js'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { json } from '../output.js'
 import { type ReadFlags, readModeOf } from '../read-mode.js'
@@ -37,7 +37,7 @@ export async function get(keyText: string, flags: GetFlags, io: Io): Promise<Exi
 
 async function print(found: KeyValue, encoding: Encoding, { output }: CommonOptions, io: Io): Promise<void> {
   if (output === 'json') return io.out(json({ ...entryJson(found, encoding), revision: found.revision, ageMs: found.ageMs }))
-  if (output === 'table') return io.out(entryTable([found], encoding))
+  if (output === 'table') return io.out(entryTable([found], encoding, tableWidth(io)))
   // Into a pipe or a file go the bytes as they are; a terminal gets nothing that it would obey.
   const bytes = encoding === 'text' && !io.stdoutIsTerminal ? found.value : Buffer.from(displayLines(found.value, encoding))
   await io.out(Buffer.concat([bytes, Buffer.from('\n')]))
@@ -92,7 +92,7 @@ async function printAll(
   const entries: KeyValue[] = []
   for await (const entry of store.entries(selection, cut)) entries.push(entry)
   const keysOnly = cut.keysOnly ?? false
-  if (output === 'table') await io.out(entryTable(entries, encoding, keysOnly))
+  if (output === 'table') await io.out(entryTable(entries, encoding, tableWidth(io), keysOnly))
   else {
     const revision = entries[0]?.revision ?? cut.revision ?? null
     await io.out(json({ entries: entries.map((entry) => entryJson(entry, encoding, keysOnly)), revision }))

@@ -5,7 +5,7 @@ import { escapeControl } from '@balsa/server'
 import { displayBytes, jsonBytes } from '../bytes.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
 import { formatLease, parseLease } from '../leases.js'
-import { type CommonFlags, type CommonOptions, commonOptions, readDuration } from '../options.js'
+import { type CommonFlags, type CommonOptions, commonOptions, readTtl } from '../options.js'
 import { json, jsonLine, listing, table, tabbed } from '../output.js'
 import { withStore } from '../store.js'
 import { untilInterrupted } from '../interrupt.js'
@@ -16,14 +16,12 @@ export interface KeepAliveFlags extends CommonFlags {
 }
 
 const ASKED_AT_A_TIME = 64
-/** As etcd has it: almost three hundred years. */
-const LONGEST_TTL = '2500000h'
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)}s`
 
 export async function grant(ttlText: string, flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
-  const ttlMs = Math.ceil(readDuration(ttlText, 'TTL', '1s', LONGEST_TTL))
+  const ttlMs = readTtl(ttlText, 'TTL')
   const granted = await withStore(options, (store) => store.grantLease(ttlMs))
   const { id, ...rest } = granted
   if (options.output === 'json') await io.out(json({ lease: formatLease(id), ...rest }))

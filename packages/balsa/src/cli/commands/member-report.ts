@@ -7,6 +7,8 @@ export interface MemberReport {
   readonly memberId: string
   readonly name: string
   readonly version: string
+  readonly clusterVersion?: number
+  readonly maxClusterVersion?: number
   readonly role: string
   readonly term: number
   readonly leaderId: string | null

@@ -2,7 +2,7 @@ import type { Client, MembershipChanged } from '@balsa/client'
 import type { MemberDetail, MembersView } from '@balsa/kv'
 import { asMemberId, BalsaError, type Member, type MembershipChange } from '@balsa/raft'
 import { formatId, memberNameFault } from '@balsa/server'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import {
   DEFAULT_WAIT,
   describe,
@@ -158,7 +158,7 @@ export async function list(flags: CommonFlags, io: Io): Promise<ExitCode> {
   const { clusterId, leaderId, term, commitIndex, members } = view
   const value = { clusterId: formatId(clusterId), leaderId: formatId(leaderId), term, commitIndex, members: members.map(rowJson) }
   const rows = members.map((member) => rowOf(member, view))
-  await io.out(listing(options.output, COLUMNS, rows, value))
+  await io.out(listing(options.output, COLUMNS, rows, value, tableWidth(io)))
   const voters = votersOf(view)
   const silent = voters.filter(({ healthy }) => !healthy).length
   if (options.output === 'table') io.err(`cluster ${value.clusterId}: ${quorumWords(voters.length, silent)}\n`)

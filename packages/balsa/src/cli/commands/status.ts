@@ -1,5 +1,6 @@
+import { escapeControl } from '@balsa/server'
 import pc from 'picocolors'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { type Column, json, table, tabbed } from '../output.js'
 import { memberTls } from '../tls.js'
@@ -62,21 +63,33 @@ export async function status(flags: CommonFlags, io: Io): Promise<ExitCode> {
   const rows = reports.map((report) => rowOf(report, reports))
   if (options.output === 'json') await io.out(json(reports.map((report) => ({ ...report, lag: lagOf(report, reports) }))))
   else if (options.output === 'plain') await io.out(tabbed(rows))
-  else await io.out(coloured(table(withoutDetails(COLUMNS), rows.map(withoutDetails)), reports, io))
-  for (const warning of warnings(reports)) io.err(`warning: ${warning}\n`)
+  else await io.out(table(withoutDetails(COLUMNS), rows.map(withoutDetails), tableWidth(io), painter(reports, io)))
+  const versions = versionSummary(reports)
+  if (versions !== null && (options.output === 'table' || versions.isUpgrading)) io.err(versions.text)
+  for (const warning of warnings(reports)) io.err(`warning: ${escapeControl(warning)}\n`)
   return reports.some((report) => report.status === null) ? EXIT.unreachable : EXIT.ok
 }
 
-function coloured(text: string, reports: readonly EndpointReport[], io: Io): string {
+function painter(reports: readonly EndpointReport[], io: Io): (text: string, row: number) => string {
   const colours = pc.createColors(io.stdoutIsTerminal && io.environment['NO_COLOR'] === undefined)
-  const [head = '', ...lines] = text.trimEnd().split('\n')
-  const painted = lines.map((line, at) => {
-    const member = reports[at]?.status ?? null
-    if (member === null) return colours.red(line)
-    if (!member.ready) return colours.yellow(line)
-    return member.role === 'leader' ? colours.green(line) : line
-  })
-  return `${[colours.bold(head), ...painted].join('\n')}\n`
+  return (text, row) => {
+    if (row < 0) return colours.bold(text)
+    const member = reports[row]?.status ?? null
+    if (member === null) return colours.red(text)
+    if (!member.ready) return colours.yellow(text)
+    return member.role === 'leader' ? colours.green(text) : text
+  }
+}
+
+/** The cluster version, and the members that keep it from rising. A 0.1.0 member reports no version and counts as 1. */
+function versionSummary(reports: readonly EndpointReport[]): { readonly text: string; readonly isUpgrading: boolean } | null {
+  const members = reports.flatMap(({ status }) => status ?? [])
+  if (new Set(members.map(({ clusterId }) => clusterId)).size !== 1) return null
+  const version = Math.max(...members.map(({ clusterVersion = 1 }) => clusterVersion))
+  const highest = Math.max(...members.map(({ maxClusterVersion = 1 }) => maxClusterVersion))
+  const behind = members.filter(({ maxClusterVersion = 1 }) => maxClusterVersion < highest).map(({ name }) => escapeControl(name))
+  const waiting = behind.length === 0 ? '' : `; version ${highest} is not supported or allowed by ${behind.join(', ')}`
+  return { text: `cluster version ${version}${waiting}\n`, isUpgrading: behind.length > 0 }
 }
 
 /** The log may take so much more, or a unit of changes on its way to the tables. */

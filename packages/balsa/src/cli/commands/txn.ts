@@ -1,23 +1,31 @@
-import { isUtf8 } from 'node:buffer'
-import { readFile } from 'node:fs/promises'
 import type { OperationResult } from '@balsa/kv'
-import { messageOf } from '@balsa/raft'
-import { readValue } from '../bytes.js'
 import { entryJson, entryLines } from '../entries.js'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { inputText } from '../input.js'
+import { EXIT, type ExitCode, type Io, isTerminal } from '../io.js'
 import { formatLease } from '../leases.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { json } from '../output.js'
 import { withStore } from '../store.js'
-import { UsageError } from '../text.js'
 import { parseTransaction } from '../transaction-text.js'
+
+/** Enough for the largest transaction with every byte escaped. */
+const MAX_LENGTH = 10 * 1024 * 1024
+
+const PROMPT = `Type a transaction, then press Ctrl-D on an empty line. Ctrl-C cancels. Example:
+  if
+    value color = red
+  then
+    put color blue
+  else
+    get color
+
+`
 
 /** Reads a transaction from a file or standard input. The exit code says which branch was taken. */
 export async function txn(file: string, flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
-  const bytes = file === '-' ? await readValue('-', 'text', io) : await read(file)
-  if (!isUtf8(bytes)) throw new UsageError('the transaction is not UTF-8: convert it, or write such a value with balsactl put')
-  const transaction = parseTransaction(Buffer.from(bytes).toString('utf8'))
+  if (file === '-' && isTerminal(io.stdin)) io.err(PROMPT)
+  const transaction = parseTransaction(await inputText(file, io.stdin, MAX_LENGTH))
   const { succeeded, revision, results } = await withStore(options, (store) => store.transaction(transaction))
   if (options.output === 'json') await io.out(json({ succeeded, revision, results: results.map(resultJson) }))
   else {
@@ -25,14 +33,6 @@ export async function txn(file: string, flags: CommonFlags, io: Io): Promise<Exi
     for (const result of results) await io.out(resultText(result))
   }
   return succeeded ? EXIT.ok : EXIT.notFound
-}
-
-async function read(file: string): Promise<Uint8Array> {
-  try {
-    return await readFile(file)
-  } catch (error) {
-    throw new UsageError(`${file} cannot be read: ${messageOf(error)}`)
-  }
 }
 
 function resultText(result: OperationResult): string {

@@ -3,7 +3,7 @@ import { boundsOf, keyFromString, type KeyRange, toKeyRange } from '@balsa/kv'
 import { type Permission, Permission_Type } from '@balsa/proto/authpb'
 import { AuthService } from '@balsa/proto/etcdserverpb'
 import { displayBytes, encodingOf, type EncodingFlags } from '../bytes.js'
-import { EXIT, type ExitCode, type Io } from '../io.js'
+import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { json, listing } from '../output.js'
 import { newPassword } from '../password.js'
@@ -122,7 +122,7 @@ async function list(
   const options = commonOptions(flags, io, 'table')
   const found = await withCalls(options, read)
   const rows = found.map(([name, parts]) => [name, parts.join(', ')])
-  await io.out(listing(options.output, [{ title }, { title: about }], rows, Object.fromEntries(found)))
+  await io.out(listing(options.output, [{ title }, { title: about }], rows, Object.fromEntries(found), tableWidth(io)))
   return EXIT.ok
 }
 

@@ -14,9 +14,10 @@ import { type Encoding, type EncodingFlags, encodingOf, readValue } from '../byt
 import { entryJson, entryLines } from '../entries.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
 import { parseLease } from '../leases.js'
-import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
+import { type CommonFlags, type CommonOptions, commonOptions, readTtl } from '../options.js'
 import { json, table } from '../output.js'
 import { isRange, keyOf, type SelectionFlags, selectionOf, wholeNumber } from '../selection.js'
+import { withStatusLine } from '../status-line.js'
 import { withStore } from '../store.js'
 import { UsageError } from '../text.js'
 
@@ -25,6 +26,7 @@ export interface WriteFlags extends CommonFlags, EncodingFlags {}
 export interface PutFlags extends WriteFlags {
   readonly ifAbsent?: boolean
   readonly ifRevision?: string
+  readonly ttl?: string
   readonly lease?: string
   readonly keepLease?: boolean
   readonly prev?: boolean
@@ -72,12 +74,15 @@ async function conditionalPut(
 function putOptions(flags: PutFlags): PutOptions {
   if (flags.ifAbsent === true && flags.ifRevision !== undefined) throw new UsageError('--if-absent and --if-revision exclude each other')
   if (flags.lease !== undefined && flags.keepLease === true) throw new UsageError('--lease and --keep-lease exclude each other')
+  if (flags.ttl !== undefined && (flags.lease !== undefined || flags.keepLease === true))
+    throw new UsageError('--ttl cannot be combined with --lease or --keep-lease')
   const ifModRevision = wholeNumber(flags.ifRevision, '--if-revision')
   return {
     ifAbsent: flags.ifAbsent ?? false,
     keepLease: flags.keepLease ?? false,
     previous: flags.prev ?? false,
     ...(ifModRevision === undefined ? {} : { ifModRevision }),
+    ...(flags.ttl === undefined ? {} : { ttlMs: readTtl(flags.ttl, '--ttl') }),
     ...(flags.lease === undefined ? {} : { lease: parseLease(flags.lease, '--lease') }),
   }
 }
@@ -98,7 +103,9 @@ export async function del(keyText: string, flags: DeleteFlags, io: Io): Promise<
   const { prev: previous = false, inPieces = false } = flags
   if (previous && inPieces) throw new UsageError('--prev and --in-pieces exclude each other')
   const { entries, ...result } = await withStore(options, (store) =>
-    inPieces ? deletePieces(store, selection) : store.delete(selection, { previous }),
+    withStatusLine(io, 'deleting', (_io, progress) =>
+      inPieces ? deletePieces(store, selection, progress) : store.delete(selection, { previous }),
+    ),
   )
   await report(String(result.count), { ...result, ...(flags.prev === true ? { entries } : {}) }, encoding, options, io)
   if (result.deleted) return EXIT.ok
@@ -112,7 +119,7 @@ const KEYS_OF_PIECE = 10_000
  * Each piece at a revision of its own: what one command deletes lies in the memory of every member until it is durable, and other writes
  * wait for its end.
  */
-async function deletePieces(store: KeyValueStore, selection: Selection): Promise<DeleteResult> {
+async function deletePieces(store: KeyValueStore, selection: Selection, progress: (detail: string) => void): Promise<DeleteResult> {
   for (let count = 0; ; ) {
     const { isLast, result } = await deletePiece(store, selection).catch((cause: unknown) => {
       if (count === 0) throw cause
@@ -120,6 +127,7 @@ async function deletePieces(store: KeyValueStore, selection: Selection): Promise
       throw new BalsaError('OUTCOME_UNKNOWN', `${count} keys are deleted; run it again for the rest: ${messageOf(cause)}`, { cause })
     })
     count += result.count
+    progress(`${count} keys`)
     if (isLast) return { ...result, deleted: count > 0, count }
   }
 }

@@ -1,0 +1,109 @@
+import { statSync } from 'node:fs'
+import { DEFAULT_TXN_OPERATIONS, keyToString, type KeyValueStore } from '@balsa/kv'
+import { BalsaError, messageOf } from '@balsa/raft'
+import { type ImportRecord, parseRecord } from '../import-record.js'
+import { inputLines, sourceName } from '../input.js'
+import { EXIT, type ExitCode, type Io } from '../io.js'
+import { type CommonFlags, commonOptions } from '../options.js'
+import { json } from '../output.js'
+import { withStatusLine } from '../status-line.js'
+import { withStore } from '../store.js'
+import { UsageError } from '../text.js'
+
+/** Enough for the largest value with every byte escaped. */
+const MAX_LINE_LENGTH = 10 * 1024 * 1024
+const BATCH_BYTES = 512 * 1024
+/** Beyond this many, keys that shared a lease may get separate ones. That keeps memory bounded. */
+const MAX_REMEMBERED_LEASES = 100_000
+
+/** Streams JSON Lines into the store, in their order. */
+export async function importKeys(file: string, flags: CommonFlags, io: Io): Promise<ExitCode> {
+  const options = commonOptions(flags, io)
+  const imported = await withStatusLine(io, 'importing', async (_io, report) => {
+    let total = 0
+    // A regular file is checked first, so that a bad line leaves the store untouched. A pipe can be read only once.
+    if (file !== '-' && !file.startsWith('/dev/') && statSync(file, { throwIfNoEntry: false })?.isFile() === true)
+      for await (const batch of batchesOf(file, io)) report(`${(total += batch.length)} keys checked`)
+    return withStore(options, async (store) => {
+      const writer = new BatchWriter(store)
+      try {
+        for await (const batch of batchesOf(file, io)) {
+          await writer.write(batch)
+          report(`${writer.written}${total === 0 ? '' : ` of ${total}`} keys`)
+        }
+        return writer.written
+      } catch (cause) {
+        if (writer.written === 0) throw cause
+        // The exit code of the cause would claim that nothing was changed.
+        throw new BalsaError('OUTCOME_UNKNOWN', `stopped after importing ${writer.written} keys: ${messageOf(cause)}`, { cause })
+      }
+    })
+  })
+  await io.out(options.output === 'json' ? json({ imported }) : `imported ${imported} ${imported === 1 ? 'key' : 'keys'}\n`)
+  return EXIT.ok
+}
+
+/** Each batch fits one transaction, which may not write a key twice. */
+async function* batchesOf(file: string, io: Io): AsyncGenerator<ImportRecord[]> {
+  const batch = new Map<string, ImportRecord>()
+  let [number, bytes] = [0, 0]
+  for await (const line of inputLines(file, io.stdin, MAX_LINE_LENGTH)) {
+    number++
+    if (line.trim() === '') continue
+    const record = recordAt(line.trim(), `${sourceName(file)}: line ${number}`)
+    const [key, size] = [keyToString(record.key), record.key.length + record.value.length]
+    if (batch.has(key) || batch.size >= DEFAULT_TXN_OPERATIONS || (bytes > 0 && bytes + size > BATCH_BYTES)) {
+      yield [...batch.values()]
+      batch.clear()
+      bytes = 0
+    }
+    batch.set(key, record)
+    bytes += size
+  }
+  if (batch.size > 0) yield [...batch.values()]
+}
+
+function recordAt(line: string, place: string): ImportRecord {
+  try {
+    return parseRecord(line)
+  } catch (error) {
+    throw new UsageError(`${place}: ${messageOf(error)}`)
+  }
+}
+
+class BatchWriter {
+  written = 0
+  readonly #store: KeyValueStore
+  readonly #leases = new Map<string | null, Promise<bigint>>()
+
+  constructor(store: KeyValueStore) {
+    this.#store = store
+  }
+
+  async write(records: readonly ImportRecord[]): Promise<void> {
+    const putOf = async (record: ImportRecord) =>
+      ({ type: 'put', key: record.key, value: record.value, lease: await this.#lease(record) }) as const
+    const success = await Promise.all(records.map(putOf))
+    const only = success.length === 1 ? success[0] : undefined
+    try {
+      // The largest values leave no room for a transaction around them.
+      await (only?.lease === 0n ? this.#store.put(only.key, only.value) : this.#store.transaction({ success }))
+      this.written += records.length
+    } catch (error) {
+      const code = error instanceof BalsaError ? error.code : null
+      // A lease may expire before its last key is imported, and a server may have lower limits than the default.
+      if (code === 'LEASE_NOT_FOUND') for (const { lease } of records) this.#leases.delete(lease)
+      else if (only !== undefined || (code !== 'TOO_MANY_OPERATIONS' && code !== 'TOO_LARGE')) throw error
+      const half = Math.ceil(records.length / 2)
+      for (const part of [records.slice(0, half), records.slice(half)]) if (part.length > 0) await this.write(part)
+    }
+  }
+
+  async #lease({ ttlMs, lease }: ImportRecord): Promise<bigint> {
+    if (ttlMs === null) return 0n
+    const granted = this.#leases.get(lease) ?? this.#store.grantLease(ttlMs).then(({ id }) => id)
+    if (this.#leases.size >= MAX_REMEMBERED_LEASES) this.#leases.clear()
+    if (lease !== null) this.#leases.set(lease, granted)
+    return granted
+  }
+}

@@ -1,0 +1,56 @@
+import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { decodeBytes } from './bytes.js'
+import { UsageError } from './text.js'
+
+/** One line of `balsactl import`. */
+export interface ImportRecord {
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+  readonly ttlMs: number | null
+  /** Records with the same name here share one new lease. */
+  readonly lease: string | null
+}
+
+type Fields = Readonly<Record<string, unknown>>
+
+const USED = ['key', 'keyEncoding', 'value', 'valueEncoding', 'lease', 'ttlMs']
+/** Exports carry these, but the store assigns them. */
+const IGNORED = ['createRevision', 'modRevision', 'version', 'revision', 'ageMs']
+
+/** Throws UsageError. */
+export function parseRecord(line: string): ImportRecord {
+  const fields = parseObject(line)
+  const unknown = Object.keys(fields).find((name) => !USED.includes(name) && !IGNORED.includes(name))
+  if (unknown !== undefined) throw new UsageError(`unknown field ${JSON.stringify(unknown.slice(0, 40))}; expected ${USED.join(', ')}`)
+  const [key, value] = [bytesOf(fields, 'key'), bytesOf(fields, 'value')]
+  if (key.length === 0 || key.length > MAX_KEY_BYTES)
+    throw new UsageError(`the key has ${key.length} bytes; it must have 1 to ${MAX_KEY_BYTES}`)
+  const bytes = key.length + value.length
+  if (bytes > MAX_REQUEST_BYTES) throw new UsageError(`key and value have ${bytes} bytes; the limit is ${MAX_REQUEST_BYTES}`)
+  const { ttlMs = null, lease = null } = fields
+  if (lease !== null && typeof lease !== 'string') throw new UsageError('"lease" must be a string or null')
+  if (ttlMs === null && lease === null) return { key, value, ttlMs, lease }
+  if (typeof ttlMs === 'number' && Number.isInteger(ttlMs) && ttlMs >= 1 && ttlMs <= MAX_LEASE_TTL_MS) return { key, value, ttlMs, lease }
+  throw new UsageError(`a key that expires needs "ttlMs", an integer from 1 to ${MAX_LEASE_TTL_MS}, not ${JSON.stringify(ttlMs)}`)
+}
+
+function parseObject(line: string): Fields {
+  const expected = 'expected one JSON object per line, such as {"key":"a","value":"1"}'
+  if (line.startsWith('[')) throw new UsageError(`${expected}; convert a JSON array with: jq -c '.[]'`)
+  if (!line.startsWith('{')) throw new UsageError(expected)
+  try {
+    return JSON.parse(line) as Fields
+  } catch {
+    // The parser's message would quote the line, which may hold a secret.
+    throw new UsageError(`not valid JSON; ${expected}`)
+  }
+}
+
+function bytesOf(fields: Fields, name: 'key' | 'value'): Uint8Array {
+  const { [name]: text, [`${name}Encoding`]: encoding = 'utf8' } = fields
+  if (typeof text !== 'string') throw new UsageError(`"${name}" ${text === undefined ? 'is missing' : 'must be a string'}`)
+  if (encoding !== 'utf8' && encoding !== 'base64' && encoding !== 'hex')
+    throw new UsageError(`"${name}Encoding" must be utf8, base64 or hex, not ${JSON.stringify(encoding)}`)
+  if (/\p{Surrogate}/u.test(text)) throw new UsageError(`"${name}" contains a lone surrogate, which UTF-8 cannot encode`)
+  return decodeBytes(text, encoding === 'utf8' ? 'text' : encoding, `"${name}"`)
+}
