@@ -8,6 +8,7 @@ import { addMembers } from './member-commands.js'
 import { addUsers } from './user-commands.js'
 import type { CommonFlags } from './options.js'
 import { withPassword } from './password.js'
+import { withStatusLine } from './status-line.js'
 import { describeError, exitCodeOf, UsageError } from './text.js'
 import { VERSION } from './version.js'
 
@@ -166,17 +167,20 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
 }
 
 function addSnapshots(program: Command, io: Io, choose: Choose): void {
-  const load = () => import('./commands/snapshot.js')
+  const run = (name: 'save' | 'status' | 'restore', label: string) =>
+    choose(`snapshot ${name}`, (flags, [file = '']) =>
+      withStatusLine(io, label, async (inner) => (await import('./commands/snapshot.js'))[name](file, flags, inner)),
+    )
   const snapshot = program.command('snapshot').description('Back up and restore the store.')
   withCommon(snapshot.command('save'), [{ does: 'take a backup', line: 'balsactl snapshot save backup.snapshot' }])
     .description('Save a verified backup to a file.')
     .argument('<file>')
-    .action(choose('snapshot save', async (flags, [file = '']) => (await load()).save(file, flags, io)))
+    .action(run('save', 'saving the snapshot'))
   withCommon(snapshot.command('status'), [{ does: 'verify a backup', line: 'balsactl snapshot status backup.snapshot' }])
     .description('Verify a backup and show its revision, keys and size. Works offline.')
     .argument('<file>')
     .option('--skip-hash-check', 'accept an etcd database file that has no checksum')
-    .action(choose('snapshot status', async (flags, [file = '']) => (await load()).status(file, flags, io)))
+    .action(run('status', 'verifying the snapshot'))
   withCommon(snapshot.command('restore'), [
     { does: 'a single-member cluster', line: 'balsactl snapshot restore backup.snapshot --data-dir new.balsa' },
     {
@@ -195,7 +199,7 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
     .option('--mark-compacted', 'compact at the new revision, so that watchers list again')
     .option('--max-cluster-version <n>', 'start at this cluster version (default: the highest)')
     .option('--skip-hash-check', 'accept an etcd database file that has no checksum')
-    .action(choose('snapshot restore', async (flags, [file = '']) => (await load()).restore(file, flags, io)))
+    .action(run('restore', 'restoring the snapshot'))
 }
 
 function addMigration(program: Command, io: Io, choose: Choose): void {
