@@ -1,6 +1,7 @@
 // @ts-check
 /** Clients that outlive their cluster, and clients and members of different releases. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -58,8 +59,7 @@ const codeOf = (/** @type {Promise<unknown>} */ work) =>
     () => 'no error',
     (error) => error.code,
   )
-const aborted = (/** @type {AbortSignal} */ signal) =>
-  new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+const aborted = (/** @type {AbortSignal} */ signal) => once(signal, 'abort').then(() => signal.throwIfAborted())
 
 /** Starts every kind of wait. Returns a check that all have ended with CLUSTER_MISMATCH. @param {Store} store @param {string} name */
 async function waitOn(store, name) {
