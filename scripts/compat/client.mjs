@@ -5,12 +5,13 @@
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { storeConformance } from '@balsa/kv/conformance'
+import { dailyCallConformance, storeConformance } from '@balsa/kv/conformance'
 import { connect } from '../../packages/balsa/dist/index.js'
 import { sleep } from '../local-cluster.mjs'
 import { HOST, pickPorts } from '../ports.mjs'
 import { equal, execute, installed } from './checks.mjs'
 import { currentEtcd } from './programs.mjs'
+import { restrictedUser } from './client-users.mjs'
 import { startEtcd } from './etcd-server.mjs'
 
 export async function prepare(/** @type {string} */ _directory) {
@@ -25,13 +26,14 @@ export async function prepare(/** @type {string} */ _directory) {
 export async function run({ cluster, checks, directory }) {
   let number = 0
   const folder = () => join(directory, `etcd-${number++}`)
-  for (const { name, run: runCase } of storeConformance())
+  for (const { name, run: runCase } of [...storeConformance(), ...dailyCallConformance()])
     await checks.check(`etcd: ${name}`, () => onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, runCase)))
   await checks.check('etcd: appends from several sides at once', () =>
     onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, appends)),
   )
   await checks.check('etcd: locks, fences, elections', () => onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, coordination)))
   await checks.check('etcd: what it has not is refused', () => onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, refusals)))
+  await checks.check('etcd: a non-root user, a restart and a re-creation', () => restrictedUser(folder()))
   await checks.check('etcd: with certificates on both sides', () => certificates(folder()))
   await checks.check('etcd, three members: a watch misses nothing when its member is killed', () => onEtcd(folder(), 3, failover))
   await checks.check('etcd, three members: what is said of writes is true, while members are killed', () => onEtcd(folder(), 3, truth))
