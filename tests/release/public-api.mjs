@@ -82,7 +82,9 @@ function factsOf(checker, exported) {
   if (symbol.flags & ts.SymbolFlags.Class) facts.push(...members(checker.getTypeOfSymbol(symbol), 'static.'))
   if (symbol.flags & ts.SymbolFlags.Type) {
     const type = checker.getDeclaredTypeOfSymbol(symbol)
-    const literals = type.isUnion() ? type.types.flatMap((part) => (part.isStringLiteral() ? [`'${encodeURI(part.value)}'`] : [])) : []
+    const literals = type.isUnion()
+      ? type.types.flatMap((part) => (part.isStringLiteral() ? [`'${part.value.replaceAll(' ', '%20')}'`] : []))
+      : []
     facts.push('(type)', ...members(type, ''), ...literals)
   }
   return [...new Set(facts)]
