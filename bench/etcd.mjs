@@ -1,180 +1,106 @@
 // @ts-check
 /**
- * etcd's API on three members, beside etcd itself: h2load (Debian nghttp2-client) as a neutral client of the leader, Put of 256 bytes and
- * linearizable Range of one key. Both clusters run at the same time and are measured in turns, because the speed of shared machines changes
- * from minute to minute: only the ratios mean something, and each is the median of those of neighbouring turns. Without `etcd` on the
- * machine (Debian etcd-server) there are figures of Balsa alone. BENCH_SECONDS (default 3) for each cell, BENCH_ROUNDS (default 3). Before
- * the first cell each is loaded for BENCH_WARM_UP seconds (default 30), and that is not measured: what runs for long is compared, not the
- * minute in which a process that compiles as it goes has just begun. `--keys 1000000`: both hold so many keys, and each call is for one of
- * them at random. h2load has one message for all, so a client of our own sends them.
+ * npm run bench -- etcd [options]
+ *
+ * Balsa beside etcd as deployed: default settings, mutual TLS, a filled store, etcd's Go client balanced over all members, alternating
+ * turns. Needs Linux, curl, Debian's golang-go and golang-etcd-server-dev, and etcd on PATH or in ETCD_BIN.
+ *
+ *   --members N    of each cluster (3)
+ *   --keys N       of 1 KiB, written first (100000)
+ *   --rounds N     turns of 3 s for each workload and cluster (3)
+ *   --only LIST    workloads, such as put:1,batch:4 (name:callers)
+ *   --beside FILE  compare with another build's balsad.js instead of etcd
+ *   --chart FILE   write the ratios as SVG
  */
+import { execFileSync } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { parseArgs } from 'node:util'
-import { connect } from '../packages/balsa/dist/index.js'
-import { execute } from '../scripts/compat/checks.mjs'
-import { LocalCluster, until } from '../scripts/local-cluster.mjs'
-import { callOften } from './load/http2-load.mjs'
+import { join, resolve } from 'node:path'
+import { BALSAD, sleep } from '../scripts/local-cluster.mjs'
+import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
+import { deployCluster, prepareLoad } from './load/deployed-cluster.mjs'
 import { median } from './load/median.mjs'
-import { putAll } from './load/put-all.mjs'
-import { startEtcd } from './load/servers.mjs'
+import { ratioChart } from './load/ratio-chart.mjs'
 
-const { values: flags } = parseArgs({ options: { keys: { type: 'string' } } })
-/** 1: one for all calls, by h2load. */
-const KEYS = Number(flags.keys ?? 1)
+/** @import { Turn } from './load/deployed-cluster.mjs' */
 
-const SECONDS = Number(process.env['BENCH_SECONDS'] ?? 3)
-const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 3)
-/** A lone call waits for the disk and for cores that sleep, and both are quick or slow for seconds: so many times as many rounds. */
-const LONE_ROUNDS = 3
-const WARM_UP_SECONDS = Number(process.env['BENCH_WARM_UP'] ?? 30)
-/** Connections x streams. */
-const SHAPES = /** @type {const} */ ([[1, 1], [10, 1], [10, 10], [100, 10]]) // biome-ignore format: pairs
-/** Times as etcd has them; and nobody else may take over on a busy machine, because the leader is what is measured. */
-const FLAGS = ['--log-level', 'error', '--heartbeat-interval', '100', '--election-timeout', '1000', '--automatic-transfer=false']
-const CALLS = { put: '/etcdserverpb.KV/Put', range: '/etcdserverpb.KV/Range' }
-const VALUE = Buffer.alloc(256, 'v')
-const keyOf = (/** @type {number} */ at) => `benchmark/one-of-the-keys/${String(at).padStart(9, '0')}`
-const TRANSACTIONS_AT_ONCE = 16
+const ALL = 'put:1,put:64,get:1,get:64,update:1,update:64,list:4,lease:64,watched:8,batch:4,big:8'
+const TURN_SECONDS = 3
+const WARM_UP_SECONDS = 2
+const IDLE_MS = 10_000
 
-/** @typedef {{ name: string, leader: () => Promise<string>, close: () => Promise<unknown> }} Contender */
-/** @typedef {{ rate: number, p50: number, p99: number, failed: number }} Figures times in ms */
-
-/** A field of type bytes. @param {number} number @param {Buffer} value */
-const bytesField = (number, value) => {
-  const length = value.length < 128 ? [value.length] : [(value.length & 0x7f) | 0x80, value.length >> 7]
-  return Buffer.concat([Buffer.from([(number << 3) | 2, ...length]), value])
-}
-
-/** @param {Buffer} message */
-function grpcFrame(message) {
-  const head = Buffer.alloc(5)
-  head.writeUInt32BE(message.length, 1)
-  return Buffer.concat([head, message])
-}
-
-/** A call for one of the keys. @param {keyof typeof CALLS} call */
-function messageOf(call) {
-  const key = bytesField(1, Buffer.from(keyOf(Math.floor(Math.random() * KEYS))))
-  return grpcFrame(call === 'put' ? Buffer.concat([key, bytesField(2, VALUE)]) : key)
-}
-
-/** @param {string} endpoint */
-async function fill(endpoint) {
-  const store = await connect({ endpoints: [endpoint], protocol: 'etcd', deadlineMs: 60_000 })
-  await putAll(store, { keys: KEYS, keyOf, value: VALUE, atOnce: TRANSACTIONS_AT_ONCE })
-  await store.close()
-}
-
-/** @param {string} directory @returns {Promise<Contender>} */
-async function startBalsa(directory) {
-  const cluster = await LocalCluster.start({ directory, flags: FLAGS })
-  return {
-    name: 'balsa',
-    leader: async () => (await until(() => cluster.leader(), { what: 'a leader' })).endpoint,
-    close: () => cluster.close(),
-  }
-}
-
-/**
- * @param {string} file @param {'us' | 'ms'} unit lines of h2load's log: start, status, duration in us
- * @returns {Promise<number[]>} sorted, ms
- */
-async function durations(file, unit) {
-  const { out } = await execute('sh', ['-c', `cut -f3 ${file} | sort -n`])
-  const lines = out.trim().split('\n')
-  return lines.map((line) => Number(line) / (unit === 'us' ? 1000 : 1))
-}
-
-/**
- * @param {string} endpoint @param {keyof typeof CALLS} call @param {number} connections @param {number} streams @param {string} directory
- * @param {number} seconds
- */
-async function measure(endpoint, call, connections, streams, directory, seconds = SECONDS) {
-  if (KEYS > 1) {
-    const message = () => messageOf(call)
-    const span = { warmUpMs: 1000, forMs: 1000 * seconds }
-    const times = await callOften({ endpoint, path: CALLS[call], connections, streams, message, ...span })
-    return { rate: times.length / seconds, failed: 0, ...percentiles(times) }
-  }
-  const log = join(directory, 'h2load.log')
-  await rm(log, { force: true })
-  const args = ['-c', String(connections), '-m', String(streams), '-D', String(seconds), '--warm-up-time=1', '-d', join(directory, call)]
-  const headers = ['-H', 'content-type: application/grpc', '-H', 'te: trailers', `--log-file=${log}`, '-t', '1']
-  const { out, err } = await execute('h2load', [...args, ...headers, `http://${endpoint}${CALLS[call]}`], { timeoutMs: 120_000 })
-  const rate = Number(/finished in [\d.]+s, ([\d.]+) req\/s/.exec(out)?.[1] ?? Number.NaN)
-  const failed = Number(/(\d+) failed/.exec(out)?.[1] ?? Number.NaN)
-  if (Number.isNaN(rate)) throw new Error(`h2load said:\n${out}${err}`)
-  return { rate, failed, ...percentiles(await durations(log, 'us')) }
-}
-
-/** @param {readonly number[]} times sorted */
-function percentiles(times) {
-  const at = (/** @type {number} */ share) => times[Math.min(times.length - 1, Math.floor(times.length * share))] ?? Number.NaN
-  return { p50: at(0.5), p99: at(0.99) }
-}
-
-/** @param {readonly Figures[]} rounds @returns {Figures} */
-const middle = (rounds) => ({
-  rate: median(rounds.map(({ rate }) => rate)),
-  p50: median(rounds.map(({ p50 }) => p50)),
-  p99: median(rounds.map(({ p99 }) => p99)),
-  failed: rounds.reduce((sum, { failed }) => sum + failed, 0),
+const flags = readFlags(import.meta.url, {
+  members: { type: 'string', default: '3' },
+  keys: { type: 'string', default: '100000' },
+  rounds: { type: 'string', default: '3' },
+  only: { type: 'string', default: ALL },
+  beside: { type: 'string' },
+  chart: { type: 'string' },
 })
+const [size, keys, rounds] = [
+  wholeNumber('members', flags.members, 1),
+  wholeNumber('keys', flags.keys, 1000),
+  wholeNumber('rounds', flags.rounds, 1),
+]
+const workloads = flags.only.split(',')
+const unknown = workloads.find((workload) => !/^(put|get|update|list|lease|watched|batch|big):[1-9]\d*$/.test(workload))
+if (unknown !== undefined) refuse(`--only: ${unknown} is not a workload such as these: ${ALL}`)
+// etcd keeps all history by default, and would reach its default quota during the run.
+const rival = flags.beside
+  ? [process.execPath, resolve(flags.beside)]
+  : [process.env['ETCD_BIN'] ?? 'etcd', '--quota-backend-bytes=8500000000']
+const [version] = execFileSync(rival[0] ?? '', [...rival.slice(1), '--version'], { encoding: 'utf8' }).split('\n')
+console.log(`Balsa / ${version}: ${size} members, ${keys} keys`)
 
-/**
- * Of neighbours, because the machine may be another one a minute later.
- * @param {readonly Figures[]} own @param {readonly Figures[]} other the same turns @param {'rate' | 'p99'} figure
- */
-const ratio = (own, other, figure) =>
-  median(own.map((figures, round) => figures[figure] / (other[round]?.[figure] ?? Number.NaN))).toFixed(2)
+const directory = await mkdtemp(join(tmpdir(), 'balsa-bench-'))
+prepareLoad(directory)
+const balsa = await deployCluster({ name: 'balsa', command: [process.execPath, BALSAD], directory, size, keys })
+const other = await deployCluster({ name: 'other', command: rival, directory, size, keys })
 
-/** @param {Figures} figures */
-const shown = ({ rate, p50, p99, failed }) =>
-  `${rate.toFixed(0).padStart(7)}/s  p50 ${p50.toFixed(2).padStart(6)}  p99 ${p99.toFixed(2).padStart(7)} ms${failed > 0 ? `  ${failed} FAILED` : ''}`
-
-async function main() {
-  if ((await execute('sh', ['-c', 'command -v h2load'])).code !== 0) {
-    console.log('etcd: h2load is missing (Debian: apt-get install nghttp2-client etcd-server); nothing measured')
-    return
-  }
-  const directory = await mkdtemp(join(tmpdir(), 'balsa-bench-etcd-'))
-  for (const call of /** @type {const} */ (['put', 'range'])) await writeFile(join(directory, call), messageOf(call))
-  /** @type {Contender[]} */
-  const contenders = []
-  // Interrupted, it leaves nobody behind.
-  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM']))
-    process.once(signal, () => void Promise.all(contenders.map(({ close }) => close())).then(() => process.exit(130)))
-  try {
-    contenders.push(await startBalsa(join(directory, 'balsa')))
-    const etcd = await startEtcd(join(directory, 'etcd'), 3)
-    if (etcd !== null) contenders.push(etcd)
-    console.log(
-      `etcd's API, three members with ${KEYS === 1 ? 'one key, h2load' : `${KEYS.toLocaleString('en')} keys, calls for random ones`} on the leader, ${SECONDS} s a cell after ${WARM_UP_SECONDS} s of warm-up, median of ${ROUNDS} rounds in turns`,
-    )
-    for (const { leader } of contenders) await fill(await leader())
-    for (const call of /** @type {const} */ (['put', 'range'])) {
-      if (WARM_UP_SECONDS > 0) for (const { leader } of contenders) await measure(await leader(), call, 100, 10, directory, WARM_UP_SECONDS)
-      for (const [connections, streams] of SHAPES) {
-        /** @type {Map<string, Figures[]>} */
-        const figures = new Map(contenders.map(({ name }) => [name, []]))
-        const rounds = connections * streams === 1 ? LONE_ROUNDS * ROUNDS : ROUNDS
-        for (let round = 0; round < rounds; round++)
-          for (const { name, leader } of contenders)
-            figures.get(name)?.push(await measure(await leader(), call, connections, streams, directory))
-        const rows = contenders.map(({ name }) => /** @type {const} */ ([name, middle(figures.get(name) ?? [])]))
-        for (const [name, row] of rows)
-          console.log(`${call.padEnd(6)} ${`${connections}x${streams}`.padEnd(7)} ${name.padEnd(6)} ${shown(row)}`)
-        const [own, other] = [...figures.values()]
-        if (own !== undefined && other !== undefined)
-          console.log(`${' '.repeat(15)}ratio  ${ratio(own, other, 'rate')} x throughput, ${ratio(own, other, 'p99')} x p99`)
-      }
-    }
-  } finally {
-    for (const { close } of contenders) await close()
-    await rm(directory, { recursive: true, force: true })
-  }
+async function measureIdle() {
+  await sleep(IDLE_MS / 2)
+  const shares = [balsa, other].map(async ({ cpuMs }) => {
+    const before = cpuMs()
+    await sleep(IDLE_MS)
+    return ((100 * (cpuMs() - before)) / IDLE_MS).toFixed(1)
+  })
+  console.log(`idle cluster, % of a core: ${(await Promise.all(shares)).join(' / ')}`)
 }
 
-await main()
+/** @param {string} name */
+async function measure(name) {
+  for (const cluster of [balsa, other]) await cluster.load(name, WARM_UP_SECONDS)
+  /** @type {[Turn, Turn][]} */
+  const turns = []
+  for (let round = 0; round < rounds; round++) turns.push([await balsa.load(name, TURN_SECONDS), await other.load(name, TURN_SECONDS)])
+  const ratios = turns.map(([ours, theirs]) => ours.rate / theirs.rate)
+  const row = { name, ratio: median(ratios), min: Math.min(...ratios), max: Math.max(...ratios) }
+  /** @param {keyof Turn} figure @param {(values: number[]) => number} [summarize] */
+  const pair = (figure, digits = 0, summarize = median) =>
+    [turns.map(([ours]) => ours[figure]), turns.map(([, theirs]) => theirs[figure])]
+      .map((values) => summarize(values).toFixed(digits))
+      .join(' / ')
+  const errors = pair('errors', 0, (values) => values.reduce((sum, value) => sum + value))
+  const ratio = `${row.ratio.toFixed(2)} (${row.min.toFixed(2)}-${row.max.toFixed(2)})`
+  console.log(`| ${[name, ratio, pair('rate'), pair('p99', 1), pair('cpuUs'), pair('memoryMiB'), errors].join(' | ')} |`)
+  return row
+}
+
+try {
+  await Promise.all([balsa.ready(), other.ready()])
+  if (flags.only === ALL) await measureIdle()
+  for (const cluster of [balsa, other]) {
+    await cluster.load('fill', 0)
+    await cluster.load('put:64', 10)
+    await cluster.load('get:64', 5)
+  }
+  console.log('| workload | rate ratio | ops/s | p99, ms | server CPU, µs/op | memory, MiB | errors |\n|---|---|---|---|---|---|---|')
+  const rows = []
+  for (const workload of workloads) rows.push(await measure(workload))
+  const mean = Math.exp(rows.reduce((sum, { ratio }) => sum + Math.log(ratio), 0) / rows.length)
+  console.log(`geometric mean ${mean.toFixed(2)}, worst workload ${Math.min(...rows.map(({ ratio }) => ratio)).toFixed(2)}`)
+  if (flags.chart !== undefined) await writeFile(flags.chart, ratioChart(rows))
+} finally {
+  await Promise.all([balsa.close(), other.close()])
+  await rm(directory, { recursive: true, force: true })
+}

@@ -47,7 +47,7 @@ console.log(`Node ${process.version}, ${cpus().length} cores (${cpus()[0]?.model
 let failed = 0
 for (const name of wanted.length > 0 ? wanted : names.filter((each) => each !== PART_OF_STORE)) {
   console.log('')
-  const { exitCode } = await run([process.execPath, await programOf(name), ...options], { show: true })
+  const { exitCode } = await run([process.execPath, await programOf(name), ...options], { show: true, deadlineMs: 3_600_000 })
   if (exitCode !== 0) failed++
 }
 process.exitCode = failed === 0 ? 0 : 1

@@ -1,0 +1,78 @@
+// @ts-check
+/** A cluster of Balsa or etcd with default settings and mutual TLS, and load on it from etcd's Go client. */
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { copyFileSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { execute } from '../../scripts/compat/checks.mjs'
+import { sleep, until } from '../../scripts/local-cluster.mjs'
+import { HOST, pickPorts } from '../../scripts/ports.mjs'
+import { root } from '../../scripts/processes.mjs'
+import { cpuMsOf } from './servers.mjs'
+
+/** Work that a server defers, such as a flush, still counts for the turn that caused it. */
+const SETTLE_MS = 1000
+
+/** @typedef {{ rate: number, p99: number, cpuUs: number, errors: number, memoryMiB: number }} Turn */
+
+/** Puts the certificates and the compiled load generator into `directory`. @param {string} directory */
+export function prepareLoad(directory) {
+  for (const [name, source] of Object.entries({ 'ca.pem': 'ca.pem', 'cert.pem': 'server.pem', 'key.pem': 'server.key' }))
+    copyFileSync(join(root, 'packages/host/src/testdata/tls', source), join(directory, name))
+  try {
+    const env = { ...process.env, GO111MODULE: 'off', GOPATH: '/usr/share/gocode' }
+    execFileSync('go', ['build', '-o', join(directory, 'load'), join(root, 'bench/load/etcd-load.go')], { env })
+  } catch (cause) {
+    throw new Error('cannot build the load generator: apt-get install golang-go golang-etcd-server-dev', { cause })
+  }
+}
+
+/** @param {number} pid */
+const anonymousMiB = (pid) => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+
+/** @param {{ name: string, command: readonly string[], directory: string, size: number, keys: number }} options */
+export async function deployCluster({ name, command: [program = '', ...args], directory: cwd, size, keys }) {
+  const members = []
+  for (let at = 0; at < size; at++) {
+    const { client, peer } = await pickPorts()
+    members.push({ id: `${name}${at}`, client: `https://${HOST}:${client}`, peer: `https://${HOST}:${peer}` })
+  }
+  const tls = ['cert-file=cert.pem', 'key-file=key.pem', 'trusted-ca-file=ca.pem', 'client-cert-auth']
+  const common = [
+    ...tls.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]),
+    `--initial-cluster=${members.map(({ id, peer }) => `${id}=${peer}`).join(',')}`,
+    '--log-level=error',
+  ]
+  const children = members.map(({ id, client, peer }) => {
+    const urls = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`]
+    const flags = [`--name=${id}`, `--data-dir=${id}`, ...urls, `--initial-advertise-peer-urls=${peer}`, ...common]
+    return spawn(program, [...args, ...flags], { cwd, stdio: 'ignore', env: { PATH: process.env['PATH'] } })
+  })
+  const exited = Promise.all(children.map((child) => once(child, 'close')))
+  const pids = children.map(({ pid }) => pid ?? 0)
+  const endpoints = members.map(({ client }) => client)
+  const cpuMs = () => pids.reduce((sum, pid) => sum + cpuMsOf(pid), 0)
+  const curl = ['--fail', '--cacert', 'ca.pem', '--cert', 'cert.pem', '--key', 'key.pem']
+  return {
+    cpuMs,
+    async ready() {
+      for (const url of endpoints)
+        await until(async () => (await execute('curl', [...curl, `${url}/health`], { cwd })).code === 0, { what: name, intervalMs: 200 })
+    },
+    /** @param {string} workload `name:callers` @param {number} seconds @returns {Promise<Turn>} */
+    async load(workload, seconds) {
+      const [work = '', callers = '1'] = workload.split(':')
+      const before = cpuMs()
+      const flags = ['-e', endpoints.join(','), '-w', work, '-c', callers, '-s', String(seconds), '-k', String(keys), '-tls', '.']
+      const { code, out, err } = await execute(join(cwd, 'load'), flags, { cwd, timeoutMs: 400_000 })
+      if (code !== 0) throw new Error(`${workload} failed on ${name}: ${err.slice(-1000)}`)
+      const { ops, seconds: took, p99, errors } = JSON.parse(out)
+      await sleep(SETTLE_MS)
+      return { rate: ops / took, p99, errors, cpuUs: (1000 * (cpuMs() - before)) / ops, memoryMiB: Math.max(...pids.map(anonymousMiB)) }
+    },
+    close() {
+      for (const child of children) child.kill('SIGKILL')
+      return exited
+    },
+  }
+}
