@@ -1,114 +1,51 @@
-import { NodeClock, NodeRandom, openTables } from '@balsa/host'
-import {
-  type Backend,
-  type CommandResult,
-  EmbeddedStore,
-  type Store,
-  type KvAnswer,
-  type KvQuery,
-  KvStateMachine,
-  MAX_REQUEST_BYTES,
-  Upkeep,
-} from '@balsa/kv'
-import { type AbortSignalLike, checkOptions, type OptionKinds, Replica } from '@balsa/raft'
-import { soleMember } from '@balsa/server'
-import { NullTransport } from './null-transport.js'
-import { openStorage } from './open-storage.js'
+import { BalsaError } from '@balsa/raft'
+import { ManagedStore, type MemberHandle } from './embedded/managed-store.js'
+import type { OpenContext } from './embedded/opening.js'
+import { type OpenStoreOptions, readStoreOptions, type StoreSettings } from './embedded/store-options.js'
 
-export interface OpenStoreOptions {
-  /** Created when it is missing. Belongs to one process at a time. */
-  readonly dataDir: string
-  /** Ends the opening early (ABORTED). */
-  readonly signal?: AbortSignal
-  /** Time limit of each call, in ms. Default 10,000. */
-  readonly deadlineMs?: number
-  /** Size of the log that triggers a snapshot, in bytes; -1 = never. Default 64 MiB. */
-  readonly maxLogBytes?: number
-  /** Most conditions, and most operations in each list, of a transaction; at most 1024. Default 128, as members of a cluster have it. */
-  readonly maxTxnOperations?: number
-}
-
-const OPTIONS: OptionKinds<OpenStoreOptions> = {
-  dataDir: 'string',
-  signal: 'signal',
-  deadlineMs: 'number',
-  maxLogBytes: 'number',
-  maxTxnOperations: 'number',
-}
-
-/** Nobody competes with a cluster of one: short times only make it open faster. */
-const ELECTION_TIMEOUT_MS = 50
-const HEARTBEAT_INTERVAL_MS = 25
-const COMMAND_OVERHEAD_BYTES = 1024
+export type { OpenStoreOptions }
 
 /**
- * The key/value store inside this process, as a cluster of one without any network: durable when a call resolves, linearizable, with the
- * same interface as `connect` gives. The directory has the format and identity of a `balsad` with default flags, so that one can take it
- * over later. Resolves when the store is ready. Errors (fatal): DATA_DIRECTORY, LOCKED, IDENTITY_MISMATCH, CORRUPT, MISSING_SEGMENT,
- * DISK_FULL, IO_ERROR; ABORTED, INVALID (refused).
+ * Opens a durable, linearizable key/value store inside this process. It has the same calls as `connect`.
+ *
+ * With `id` and `members`, this instance is a member of a replicated store, runs in a worker thread and opens one port. The promise
+ * resolves when a majority of the members is running and this instance has caught up. Without them, the store is a single node.
+ * Its directory can later grow into a cluster, or be served by `balsad` with default flags.
+ *
+ * @throws BalsaError INVALID or CONFIG for bad options; DEADLINE or ABORTED, naming the missing peers; DATA_DIRECTORY, LOCKED,
+ * IDENTITY_MISMATCH, NEWER_VERSION, CORRUPT, MISSING_SEGMENT, DISK_FULL or IO_ERROR for the directory; REMOVED or DISK_REPLACED
+ * if the cluster refuses this member.
+ * @example
+ * const store = await openStore({ dataDir: './data' })
+ * @example
+ * const members = { a: 'host1:7001', b: 'host2:7001', c: 'host3:7001' }
+ * const store = await openStore({ dataDir: './data', id: 'a', members, secret: process.env.BALSA_SECRET })
+ * await store.put('greeting', 'hello')
+ * await store.close()
  */
-export async function openStore(options: OpenStoreOptions): Promise<Store> {
-  checkOptions('openStore', options, OPTIONS)
-  const clock = new NodeClock()
-  const random = new NodeRandom()
-  const { clusterId, memberId, members } = soleMember()
-  const identity = { clusterId, memberId }
-  let backend: Backend | undefined
-  const { storage } = await openStorage(options.dataDir, identity, members, random, async (lock) => {
-    const opened = await openTables(lock)
-    backend = opened.backend
-    return opened.directory
-  })
-  const machine = new KvStateMachine({ clock, ...(backend === undefined ? {} : { backend }) })
-  const replica = await Replica.open<CommandResult, KvQuery, KvAnswer>({
-    id: memberId,
-    identity,
-    clock,
-    random,
-    transport: new NullTransport(),
-    storage,
-    stateMachine: machine,
-    core: { electionTimeoutMs: ELECTION_TIMEOUT_MS, heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS },
-    limits: { maxCommandBytes: MAX_REQUEST_BYTES + COMMAND_OVERHEAD_BYTES },
-    ...(options.maxLogBytes === undefined ? {} : { snapshots: { maxLogBytes: options.maxLogBytes } }),
-  })
-  await ready(replica, options.signal)
-  const upkeep = Upkeep.begin(clock, machine, replica)
-  const close = (): Promise<void> => stop(upkeep, replica)
+export async function openStore(options: OpenStoreOptions): Promise<ManagedStore> {
+  const settings = readStoreOptions(options)
+  const { signal = new AbortController().signal, logger, worker = true } = options
+  if (signal.aborted) throw new BalsaError('ABORTED', 'openStore was aborted before it began', { cause: signal.reason })
+  const warn = (message: string): void => (logger === undefined ? process.emitWarning(message, 'BalsaWarning') : logger.warn({}, message))
+  const member = await openMember(settings, { signal, logger, warn }, worker)
   try {
-    return new EmbeddedStore(
-      {
-        propose: (command, call) => replica.propose(command, call),
-        watches: machine.watches,
-        closed: replica.closed,
-        readWithAge: (query, call) => replica.readWithAge(query, call),
-      },
-      {
-        clock,
-        random,
-        onClose: close,
-        ...(options.deadlineMs === undefined ? {} : { deadlineMs: options.deadlineMs }),
-        ...(options.maxTxnOperations === undefined ? {} : { maxTxnOperations: options.maxTxnOperations }),
-      },
-    )
+    return new ManagedStore(member, options)
   } catch (error) {
-    // An option that it refuses must not leave the directory locked.
-    await close()
+    await member.close()
     throw error
   }
 }
 
-function stop(upkeep: Upkeep, replica: Pick<Replica, 'close'>): Promise<void> {
-  upkeep.stop()
-  return replica.close()
-}
-
-async function ready(replica: Pick<Replica, 'waitFor' | 'close' | 'closed'>, signal: AbortSignalLike | undefined): Promise<void> {
-  try {
-    await replica.waitFor('caught-up', signal === undefined ? {} : { signal })
-  } catch (error) {
-    await replica.close()
-    // What has ended it says more than that it has stopped.
-    throw (await replica.closed) ?? error
+/** The server's code is loaded here, on first use, and only into the thread that runs it. */
+async function openMember(settings: StoreSettings, context: OpenContext, worker: boolean): Promise<MemberHandle> {
+  if (settings.cluster !== null) return (await import('./embedded/member-thread.js')).MemberThread.open(settings, context, worker)
+  const [{ startMember }, { manage }] = await Promise.all([import('./embedded/start-member.js'), import('./embedded/management.js')])
+  const member = await startMember(settings, context)
+  return {
+    stopped: member.stopped,
+    connect: () => member.service.connect(),
+    manage: (request) => manage(member, request),
+    close: () => member.close(),
   }
 }

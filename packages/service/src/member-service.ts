@@ -1,5 +1,14 @@
-import type { AdminAnswer, AdminRequest, LeaderDuty, MemberStatus, Principal } from '@balsa/kv'
-import type { MemberId } from '@balsa/raft'
+import {
+  type AdminAnswer,
+  type AdminRequest,
+  decodeCommand,
+  DirectChannel,
+  type LeaderDuty,
+  type LocalChannel,
+  type MemberStatus,
+  type Principal,
+} from '@balsa/kv'
+import { BalsaError, type MemberId } from '@balsa/raft'
 import { AdminRequests } from './admin/admin-requests.js'
 import { AdminRouter } from './admin/admin-router.js'
 import { memberStatus, withNames } from './admin/member-status.js'
@@ -112,11 +121,38 @@ export class MemberService {
     return new MemberRequests(this.#requests, options)
   }
 
+  /** Serves a store on this thread by direct calls, with the member's own rights. The store has its own deadlines and retries. */
+  connect(): LocalChannel {
+    const { store } = this
+    const { replica, clock } = this.#settings
+    const untilMs = Number.POSITIVE_INFINITY
+    return new DirectChannel(
+      {
+        propose: async (encoded) => ({ result: await store.execute(decodeCommand(encoded), { untilMs, encoded }) }),
+        readWithAge: (query, mode) => store.readWithAge(query, { ...mode, untilMs }),
+        watches: store.watches,
+        closed: replica.closed.then((error) => error ?? new BalsaError('STOPPED', 'this member has stopped')),
+      },
+      clock,
+    )
+  }
+
+  /** The applied state, for a backup. */
+  snapshot(): AsyncIterable<Uint8Array> {
+    return this.#settings.machine.snapshotAtRest()
+  }
+
   status(): MemberStatus {
     const { clusterId, name, version, peerClientAddress, replica, machine } = this.#settings
     const clientAddress = this.#clientAddressOf(replica.id)
     const store = machine.query({ type: 'stats' })
     return memberStatus({ clusterId, name, version, clientAddress, peerClientAddress, replica: replica.status(), store })
+  }
+
+  /** The applied cluster version, and the highest that this member supports. */
+  get versions(): { readonly clusterVersion: number; readonly maxClusterVersion: number } {
+    const { clusterVersion, maxClusterVersion } = this.#settings.machine
+    return { clusterVersion, maxClusterVersion }
   }
 
   get readiness(): Readiness {

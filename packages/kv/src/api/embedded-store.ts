@@ -1,5 +1,5 @@
-import { BalsaError, type Clock, invariant, type Random, type Timer } from '@balsa/raft'
-import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest, WatchAttempt, WatchHandlers } from './calls/backend.js'
+import { BalsaError, type Clock, invariant, type Timer } from '@balsa/raft'
+import type { Attempt, StoreAnswer, StoreRequest, WatchAttempt } from './calls/backend.js'
 import { SessionStore, type SessionStoreOptions } from './calls/session-store.js'
 import { clientAnswer, inSlices } from '../model/client-answers.js'
 import type { GetAnswer, KvAnswer, KvQuery, QueryCaller } from '../model/kv-queries.js'
@@ -11,15 +11,15 @@ import type { CommandResult } from '../model/result.js'
 import { Scheduler } from '../scheduling/scheduler.js'
 import { WatchStreams } from '../serving/watch-streams.js'
 import type { WatchHub } from '../watch/hub.js'
-import type { WatchRequest } from '../watch/types.js'
+import type { Watches, WatchRequest } from '../watch/types.js'
+import { type ChannelWatchHandlers, LocalBackend, type LocalChannel } from './local-backend.js'
 
-/** What the embedded store needs of a replica in the same process; `Replica` offers it. */
+/** What the embedded store calls: a member's service, or a bare `Replica`. */
 export interface EmbeddedReplica {
   propose(command: Uint8Array, options: { readonly signal?: AbortSignal }): Promise<{ readonly result: CommandResult }>
-  /** Of the state machine. */
   readonly watches: WatchHub
   readWithAge(query: KvQuery, options: ReadMode): Promise<{ readonly answer: KvAnswer; readonly ageMs: number }>
-  /** Resolves to the fatal error when one stops it. Without this nobody tells the watches: they ask the replica nothing. */
+  /** Resolves to the fatal error when one stops it. Without it, watches do not learn of the failure. */
   readonly closed?: Promise<BalsaError | null>
 }
 
@@ -28,51 +28,33 @@ export interface EmbeddedStoreOptions extends Omit<SessionStoreOptions, 'attempt
   readonly onClose?: () => Promise<void>
 }
 
-/** How often watches are looked through for those that should tell how far they are. */
+/** How often idle watches are checked for a due progress report. */
 const PROGRESS_MS = 2000
-const FIRST_BACK_OFF_MS = 10
-const LONGEST_BACK_OFF_MS = 500
 
-/** Codes of a replica after which it will never answer anything else to this request. */
-const FINAL: ReadonlySet<string> = new Set([
-  'STOPPED',
-  'INVALID',
-  'TOO_LARGE',
-  'MALFORMED',
-  'VERSION_MISMATCH',
-  'LEASES_OFF',
-  'TOO_STALE',
-  'COMPACTED',
-])
-
-/** The store of a replica in this process, without a network: the same interface, the same exactly-once writes, the same errors. */
+/** The store interface, with exactly-once writes, on a replica in this process. */
 export class EmbeddedStore extends SessionStore {
   constructor(replica: EmbeddedReplica, options: EmbeddedStoreOptions) {
-    super(new EmbeddedBackend(replica, options.clock, options.random, options.onClose ?? (async () => undefined)), {
-      maxTxnOperations: DEFAULT_TXN_OPERATIONS,
-      ...options,
-    })
+    const { onClose = async () => undefined } = options
+    const backend = new LocalBackend({ connect: () => new DirectChannel(replica, options.clock), close: onClose }, options)
+    super(backend, { maxTxnOperations: DEFAULT_TXN_OPERATIONS, ...options })
   }
 }
 
-class EmbeddedBackend implements StoreBackend {
-  readonly #replica: EmbeddedReplica
+type Target = Omit<EmbeddedReplica, 'watches'> & { readonly watches: Watches }
+
+/** Turns the store's requests into method calls. Limits, authorization and admission are the target's business. */
+export class DirectChannel implements LocalChannel {
+  readonly #replica: Target
   readonly #clock: Clock
-  readonly #random: Random
-  readonly #onClose: () => Promise<void>
-  readonly #watchers = new Map<number, WatchHandlers>()
+  readonly #watchers = new Map<number, ChannelWatchHandlers>()
   readonly #streams: WatchStreams
   #nextWatch = 1
   #progressTimer: Timer | null = null
   #fatal: BalsaError | null = null
-  #failures = 0
-  #notBeforeMs = 0
 
-  constructor(replica: EmbeddedReplica, clock: Clock, random: Random, onClose: () => Promise<void>) {
+  constructor(replica: Target, clock: Clock) {
     this.#replica = replica
     this.#clock = clock
-    this.#random = random
-    this.#onClose = onClose
     const barrier = async (fresh: boolean): Promise<void> => {
       await replica.readWithAge({ type: 'stats' }, { consistency: fresh ? 'linearizable' : 'stale' })
     }
@@ -89,17 +71,19 @@ class EmbeddedBackend implements StoreBackend {
     })
   }
 
-  attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
+  get usable(): boolean {
+    return this.#fatal === null
+  }
+
+  request(request: StoreRequest, handlers: Parameters<LocalChannel['request']>[1]): Pick<Attempt, 'cancel'> {
     const caller: { cancelled: object | null } = { cancelled: null }
     this.#answer(request, caller).then(
       (answer) => {
-        this.#failures = 0
         if (caller.cancelled === null) handlers.onAnswer(answer)
       },
       (error: unknown) => {
         const known = error instanceof BalsaError ? error : new BalsaError('OUTCOME_UNKNOWN', 'the replica failed', { cause: error })
-        const retryAfterMs = this.#retryAfterMs(known)
-        if (caller.cancelled === null) handlers.onError(known, retryAfterMs)
+        if (caller.cancelled === null) handlers.onError(known)
       },
     )
     return {
@@ -107,11 +91,10 @@ class EmbeddedBackend implements StoreBackend {
         caller.cancelled = request
         return false
       },
-      silent: () => 0,
     }
   }
 
-  watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
+  watch(request: WatchRequest, credit: number, handlers: ChannelWatchHandlers): Omit<WatchAttempt, 'silent'> {
     const id = this.#nextWatch++
     const isFirst = this.#watchers.size === 0
     this.#watchers.set(id, handlers)
@@ -126,7 +109,6 @@ class EmbeddedBackend implements StoreBackend {
         this.#forget(id)
         this.#streams.cancel(id)
       },
-      silent: () => 0,
     }
   }
 
@@ -134,7 +116,7 @@ class EmbeddedBackend implements StoreBackend {
     this.#streams.close()
     for (const [id, handlers] of [...this.#watchers]) {
       this.#forget(id)
-      handlers.onError(error, null)
+      handlers.onError(error)
     }
   }
 
@@ -156,13 +138,12 @@ class EmbeddedBackend implements StoreBackend {
     if (response.type !== 'error') return
     this.#forget(response.id)
     const error = errorFromWire(response.error)
-    handlers?.onError(error, this.#retryAfterMs(error))
+    handlers?.onError(error)
   }
 
-  close(): Promise<void> {
+  close(): void {
     this.#progressTimer?.cancel()
     this.#streams.close()
-    return this.#onClose()
   }
 
   async #answer(request: StoreRequest, caller: QueryCaller): Promise<StoreAnswer> {
@@ -186,18 +167,6 @@ class EmbeddedBackend implements StoreBackend {
     const found = await clientAnswer(answer)
     invariant(found.type === query.type, 'the state machine answers the query that it was asked')
     return { type: 'answer', ageMs: knownAge(ageMs), answer: found }
-  }
-
-  /** Calls that fail together wait together: one failure makes the back-off longer, the others of the same turn share it. */
-  #retryAfterMs(error: BalsaError): number | null {
-    if (error.family === 'fatal' || FINAL.has(error.code)) return null
-    const now = this.#clock.now()
-    if (now >= this.#notBeforeMs) {
-      const longest = Math.min(LONGEST_BACK_OFF_MS, FIRST_BACK_OFF_MS * 2 ** this.#failures)
-      this.#failures = Math.min(this.#failures + 1, 16)
-      this.#notBeforeMs = now + longest * (0.5 + this.#random.next() / 2)
-    }
-    return this.#notBeforeMs - now
   }
 }
 

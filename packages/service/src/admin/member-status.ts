@@ -42,7 +42,8 @@ export function memberStatus(parts: StatusParts): MemberStatus {
   return {
     clusterId: parts.clusterId,
     memberId: replica.id,
-    name: parts.name,
+    // A member can be renamed while it runs.
+    name: members.find(({ id }) => id === replica.id)?.name || parts.name,
     version: parts.version,
     role: replica.role,
     term: replica.term,

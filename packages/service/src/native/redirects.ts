@@ -3,7 +3,7 @@ import { BalsaError, type Clock, type MemberId, type Replica } from '@balsa/raft
 /**
  * What a follower does with a write or an admin call of a native client.
  * - `fallback`: redirects the client to the leader, which saves a hop, and forwards if the client cannot get there.
- * - `always`: forwards, and waits through elections.
+ * - `always`: forwards whenever it knows a leader.
  * - `never`: refuses with NOT_LEADER.
  */
 export type Forwarding = 'fallback' | 'always' | 'never'
@@ -31,10 +31,10 @@ export class Redirects {
   }
 
   shouldForward(forwarding: Forwarding, connection: object | undefined): boolean {
-    if (forwarding !== 'fallback') return forwarding === 'always'
     const { replica, clock, clientAddressOf } = this.#options
     const { id, leaderId } = replica
     if (leaderId === null || leaderId === id) return false
+    if (forwarding !== 'fallback') return forwarding === 'always'
     const address = clientAddressOf(leaderId)
     // Members on different hosts may all advertise the same loopback address.
     if (address === '' || address === clientAddressOf(id)) return true

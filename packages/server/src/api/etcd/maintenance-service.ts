@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { type AlarmKind, type KvStats, PLAIN_RANGE } from '@balsa/kv'
 import {
   type AlarmMember,
@@ -6,9 +5,9 @@ import {
   AlarmRequest_AlarmAction,
   type AlarmResponseInit,
   AlarmType,
+  type DefragmentResponseInit,
   type DowngradeRequest,
   DowngradeRequest_DowngradeAction,
-  type DefragmentResponseInit,
   type HashKVRequest,
   type HashKVResponseInit,
   type HashResponseInit,
@@ -27,10 +26,8 @@ import type { EtcdMember } from './member.js'
 import { PairsHash } from './pairs-hash.js'
 import { resultOf } from './range.js'
 import { ETCD_API_VERSION } from './version.js'
+import { writeBackup } from '../../base/backup-file.js'
 
-/** What etcdctl expects of a saved snapshot: whole blocks, and the hash of all of them behind. */
-const BLOCK_BYTES = 512
-const LENGTH_BYTES = 8
 const QUOTA_POLL_MS = 50
 const QUOTA_POLLS = 24
 
@@ -146,29 +143,20 @@ export class MaintenanceService {
     return { header: this.#member.header(newest), hash, compactRevision: compactedRevision, hashRevision: at }
   }
 
-  /**
-   * The state as members send it to each other, in our own format: then zeros up to whole blocks whose last eight bytes say how long the
-   * state is, and the SHA-256 of everything before.
-   */
   async snapshot(sink: Sink<SnapshotResponseInit>): Promise<void> {
     this.#requireData()
     const { dataBytes, historyBytes } = await this.#stats()
-    const hash = createHash('sha256')
-    let bytes = 0
-    const send = async (blob: Uint8Array, remainingBytes: number): Promise<void> => {
-      // Who has gone takes everything at once: the rest would be read and hashed for nobody.
+    const send = (blob: Uint8Array, remainingBytes: number): boolean =>
+      sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
+    let remaining = dataBytes + historyBytes
+    const hash = await writeBackup(this.#member.snapshot(), async (chunk) => {
+      // A cancelled sink accepts everything at once, so the rest would be read and hashed for nobody.
       if (sink.cancelled !== null) throw sink.cancelled
-      hash.update(blob)
-      bytes += blob.length
-      const taken = sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
-      if (!taken) await sink.writable()
-    }
-    // How long it will be is not known before: what is left is a guess, but never 0 before the end.
-    for await (const chunk of this.#member.snapshot()) await send(chunk, Math.max(1, dataBytes + historyBytes - bytes))
-    const padding = new Uint8Array(BLOCK_BYTES - ((bytes + LENGTH_BYTES) % BLOCK_BYTES) + LENGTH_BYTES)
-    new DataView(padding.buffer).setBigUint64(padding.length - LENGTH_BYTES, BigInt(bytes))
-    await send(padding, 1)
-    sink.send({ header: this.#member.header(), remainingBytes: 0, blob: new Uint8Array(hash.digest()), version: ETCD_API_VERSION })
+      // The length is only an estimate, but must not reach 0 before the end.
+      if (!send(chunk, Math.max(1, remaining))) await sink.writable()
+      remaining -= chunk.length
+    })
+    send(hash, 0)
   }
 
   async moveLeader({ targetID }: MoveLeaderRequest): Promise<MoveLeaderResponseInit> {

@@ -1,0 +1,178 @@
+import { resolve } from 'node:path'
+import { formatAddress, NodeClock, NodeRandom, parseAddress } from '@balsa/host'
+import {
+  DEFAULT_TXN_OPERATIONS,
+  LocalBackend,
+  type LocalMember,
+  type MemberDetail,
+  type MemberStatus,
+  type MemberSummary,
+  SessionStore,
+} from '@balsa/kv'
+import { BalsaError, checkOptions, type OptionKind } from '@balsa/raft'
+import type { ManagementRequest } from './management.js'
+import type { OpenStoreOptions } from './store-options.js'
+
+/** One instance's view of itself and the cluster. */
+export interface StoreStatus extends MemberStatus {
+  /** Whether the instance knows a leader and has caught up. */
+  readonly ready: boolean
+  /** One line that explains `ready`. */
+  readonly reason: string
+  /** The name of the Raft leader; null while there is none. */
+  readonly leader: string | null
+  readonly clusterVersion: number
+  readonly maxClusterVersion: number
+  readonly members: readonly (MemberSummary & { readonly connected: boolean })[]
+}
+
+export interface BackupInfo {
+  readonly path: string
+  /** The backup holds every write up to this revision. */
+  readonly revision: number
+  readonly bytes: number
+  readonly sha256: string
+}
+
+export interface ManagementOptions {
+  /** How long to wait for the leader, in ms. Default: the store's `deadlineMs`. */
+  readonly deadlineMs?: number
+}
+
+/** The member behind a store, on this thread or another. */
+export interface MemberHandle extends Required<LocalMember> {
+  manage(request: ManagementRequest): Promise<unknown>
+}
+
+const DEFAULT_DEADLINE_MS = 10_000
+
+/** What `openStore` returns: the key/value store, and the management of the cluster that this instance is a member of. */
+export class ManagedStore extends SessionStore {
+  /** Resolves when this instance's member has stopped: to null after `close()`, otherwise to the fatal error. Never rejects. */
+  readonly stopped: Promise<BalsaError | null>
+  readonly #member: MemberHandle
+  readonly #deadlineMs: number
+  readonly #isClustered: boolean
+  #end: BalsaError | null = null
+
+  /** @internal */
+  constructor(member: MemberHandle, options: OpenStoreOptions) {
+    const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
+    const ports = { clock: new NodeClock(), random: new NodeRandom() }
+    super(new LocalBackend(member, ports), { ...ports, deadlineMs, maxTxnOperations })
+    this.#member = member
+    this.#deadlineMs = deadlineMs
+    this.#isClustered = options.members !== undefined
+    this.stopped = member.stopped
+    void member.stopped.then((error) => (this.#end = error ?? new BalsaError('STOPPED', 'the store is closed')))
+  }
+
+  /**
+   * This instance's own view. Needs no quorum.
+   * @example
+   * const { ready, leader, members } = await store.status()
+   */
+  status(): Promise<StoreStatus> {
+    return this.#manage({ type: 'status', timeoutMs: this.#deadlineMs })
+  }
+
+  /**
+   * All members as the leader sees them, with health and replication lag.
+   * @throws BalsaError NO_LEADER or UNAVAILABLE without a quorum.
+   */
+  async members(options: ManagementOptions = {}): Promise<readonly MemberDetail[]> {
+    return this.#manage({ type: 'members', ...this.#call('members', options) })
+  }
+
+  /**
+   * Adds a member with the peer address `host:port`. It becomes a voter once it runs and has caught up, unless `learner` is set.
+   * @throws BalsaError MEMBER_EXISTS, INVALID or NO_LEADER. After OUTCOME_UNKNOWN, `members()` shows what happened.
+   * @example
+   * await store.addMember('d', 'host4:7001') // then open the store on host4, with d listed in members
+   */
+  async addMember(name: string, address: string, options: ManagementOptions & { readonly learner?: boolean } = {}): Promise<void> {
+    const call = this.#call('addMember', options, { learner: 'boolean' })
+    const added = { name: text('addMember: name', name), address: this.#peerAddress('addMember', address) }
+    return this.#manage({ type: 'add', ...added, learner: options.learner === true, ...call })
+  }
+
+  /**
+   * Makes a learner a voter.
+   * @throws BalsaError MEMBER_UNKNOWN, or UNAVAILABLE while the learner lags.
+   */
+  async promoteMember(name: string, options: ManagementOptions = {}): Promise<void> {
+    return this.#manage({ type: 'promote', name: text('promoteMember: name', name), ...this.#call('promoteMember', options) })
+  }
+
+  /**
+   * Removes a member. If it is running, its store stops with REMOVED.
+   * @throws BalsaError MEMBER_UNKNOWN, or QUORUM_AT_RISK (unless `force` is set) if too few of the remaining voters are alive.
+   */
+  async removeMember(name: string, options: ManagementOptions & { readonly force?: boolean } = {}): Promise<void> {
+    const call = this.#call('removeMember', options, { force: 'boolean' })
+    return this.#manage({ type: 'remove', name: text('removeMember: name', name), force: options.force, ...call })
+  }
+
+  /**
+   * Lets a member that has lost its data return under the same name with an empty directory, optionally at another `address`.
+   * @throws BalsaError MEMBER_UNKNOWN, or INVALID for a learner.
+   */
+  async replaceMember(name: string, options: ManagementOptions & { readonly address?: string } = {}): Promise<void> {
+    const call = this.#call('replaceMember', options, { address: 'string' })
+    this.#requireCluster('replaceMember')
+    const address = options.address === undefined ? undefined : this.#peerAddress('replaceMember', options.address)
+    return this.#manage({ type: 'replace', name: text('replaceMember: name', name), address, ...call })
+  }
+
+  /**
+   * Moves the Raft leadership to the named voter, or to the most up-to-date one. It does not affect `lead` or locks.
+   * @throws BalsaError MEMBER_UNKNOWN, INVALID (not a voter) or TRANSFER_FAILED.
+   */
+  async transferLeadership(name?: string, options: ManagementOptions = {}): Promise<void> {
+    if (name !== undefined) text('transferLeadership: name', name)
+    return this.#manage({ type: 'transfer', name, ...this.#call('transferLeadership', options) })
+  }
+
+  /**
+   * Writes a backup for `balsactl snapshot restore` while the store keeps serving. It holds every write acknowledged before the
+   * call. With `stale` it holds what this instance has, and needs no quorum. An existing file is replaced atomically.
+   * @throws BalsaError DEADLINE without a quorum, UNAVAILABLE if the file cannot be written, or CORRUPT.
+   * @example
+   * const { revision } = await store.backup('./balsa.snapshot')
+   */
+  async backup(path: string, options: ManagementOptions & { readonly stale?: boolean } = {}): Promise<BackupInfo> {
+    const call = this.#call('backup', options, { stale: 'boolean' })
+    return this.#manage({ type: 'backup', path: resolve(text('backup: path', path)), stale: options.stale === true, ...call })
+  }
+
+  #call(name: string, options: ManagementOptions, kinds: Readonly<Record<string, OptionKind>> = {}): { timeoutMs: number } {
+    checkOptions(name, options, { deadlineMs: 'number', ...kinds })
+    const { deadlineMs = this.#deadlineMs } = options
+    if (deadlineMs <= 0) throw new BalsaError('INVALID', `${name}: deadlineMs must be greater than 0, not ${deadlineMs}`)
+    return { timeoutMs: deadlineMs }
+  }
+
+  #requireCluster(call: string): void {
+    if (this.#isClustered) return
+    throw new BalsaError('INVALID', `${call}: a single-node store has no peer port`, { hint: 'Reopen it with id and members to grow it.' })
+  }
+
+  #peerAddress(call: string, address: string): string {
+    this.#requireCluster(call)
+    try {
+      return formatAddress(parseAddress(address))
+    } catch (cause) {
+      throw new BalsaError('INVALID', `${call}: address must be "host:port", not ${JSON.stringify(address)}`, { cause })
+    }
+  }
+
+  async #manage<Result>(request: ManagementRequest): Promise<Result> {
+    if (this.#end !== null) throw this.#end
+    return (await this.#member.manage(request)) as Result
+  }
+}
+
+function text(what: string, value: unknown): string {
+  if (typeof value === 'string' && value !== '') return value
+  throw new BalsaError('INVALID', `${what} must be a non-empty string`)
+}

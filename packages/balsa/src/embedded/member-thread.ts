@@ -1,0 +1,153 @@
+import { existsSync } from 'node:fs'
+import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
+import { ServerConnection } from '@balsa/client'
+import { crc32, NodeClock } from '@balsa/host'
+import type { LocalChannel } from '@balsa/kv'
+import { BalsaError, type Connection, type ConnectionHandlers } from '@balsa/raft'
+import type { MemberHandle } from './managed-store.js'
+import type { ManagementRequest } from './management.js'
+import type { OpenContext } from './opening.js'
+import type { StoreSettings } from './store-options.js'
+import { type FromMember, fromPlain, portConnection, readPort, type ThreadCall, type ToMember, toPlain } from './thread-protocol.js'
+
+const EXIT_TIMEOUT_MS = 10_000
+const NO_WORKER =
+  'openStore cannot find its worker file, so the member runs on this thread, where a blocked event loop can cause elections. ' +
+  'Mark "balsa" as external in your bundler, or pass worker: false.'
+
+/** Null in an application's own bundle, which lacks the file, and as CommonJS also `import.meta.url`. */
+function workerFile(): URL | null {
+  try {
+    const url = new URL('./member.worker.js', import.meta.url)
+    return existsSync(url) ? url : null
+  } catch {
+    return null
+  }
+}
+
+/** The application's side of a cluster member that runs in a worker thread, so that heartbeats do not depend on the application. */
+export class MemberThread implements MemberHandle {
+  readonly stopped: Promise<BalsaError | null>
+  readonly #control: MessagePort
+  readonly #worker: Worker | null
+  readonly #context: OpenContext
+  readonly #clock = new NodeClock()
+  readonly #calls = new Map<number, { resolve(result: unknown): void; reject(error: BalsaError): void }>()
+  #nextId = 1
+  #onStopped: (error: BalsaError | null) => void = () => undefined
+  /** Why the thread no longer answers. */
+  #gone: BalsaError | null = null
+
+  private constructor(control: MessagePort, worker: Worker | null, context: OpenContext) {
+    this.#control = control
+    this.#worker = worker
+    this.#context = context
+    this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
+    control.on('message', (message: FromMember) => this.#receive(message))
+    if (worker !== null) process.on('exit', this.#stopBeforeExit)
+    worker?.on('error', (error) => this.#end(fromPlain(toPlain(error))))
+    worker?.on('exit', (code) => this.#end(fromPlain(toPlain(`it exited with code ${code}`))))
+  }
+
+  static async open(settings: StoreSettings, context: OpenContext, useWorker: boolean): Promise<MemberThread> {
+    const { port1: control, port2: remote } = new MessageChannel()
+    const file = useWorker ? workerFile() : null
+    if (useWorker && file === null) context.warn(NO_WORKER)
+    if (file === null) (await import('./serve-member.js')).serveMember(remote)
+    // The application's own flags, such as --input-type or a loader, do not suit this thread.
+    const worker = file === null ? null : new Worker(file, { workerData: remote, transferList: [remote], execArgv: [], name: 'balsa' })
+    const thread = new MemberThread(control, worker, context)
+    const abort = (): void => thread.#send({ type: 'abort' })
+    if (context.signal.aborted) abort()
+    context.signal.addEventListener('abort', abort)
+    try {
+      await thread.#call({ type: 'open', settings, logs: context.logger !== undefined })
+      return thread
+    } catch (error) {
+      await thread.close()
+      throw error
+    } finally {
+      context.signal.removeEventListener('abort', abort)
+    }
+  }
+
+  connect(): LocalChannel {
+    return new ServerConnection({
+      endpoint: 'embedded member',
+      dialer: { dial: (_endpoint, handlers) => this.#dial(handlers) },
+      clock: this.#clock,
+      crc32,
+      // The port reports a dead thread, and the store limits what it sends.
+      connectTimeoutMs: Number.POSITIVE_INFINITY,
+      maxBufferedBytes: Number.POSITIVE_INFINITY,
+      onWelcome: () => undefined,
+      onClosed: () => undefined,
+    })
+  }
+
+  manage(request: ManagementRequest): Promise<unknown> {
+    return this.#call({ type: 'manage', request })
+  }
+
+  async close(): Promise<void> {
+    try {
+      if (this.#gone === null) await this.#call({ type: 'close' })
+    } finally {
+      this.#onStopped(null)
+      this.#end(new BalsaError('OUTCOME_UNKNOWN', 'the store was closed before the call finished'))
+      await this.#worker?.terminate()
+    }
+  }
+
+  #dial(handlers: ConnectionHandlers): Connection {
+    const { port1: local, port2: port } = new MessageChannel()
+    readPort(local, handlers)
+    if (this.#gone === null) this.#send({ type: 'connect', port }, [port])
+    else port.close()
+    this.#clock.defer(() => handlers.onOpen())
+    return portConnection(local)
+  }
+
+  #send(message: ToMember, transfer: readonly MessagePort[] = []): void {
+    this.#control.postMessage(message, transfer)
+  }
+
+  #call(call: ThreadCall): Promise<unknown> {
+    if (this.#gone !== null) return Promise.reject(this.#gone)
+    const id = this.#nextId++
+    return new Promise((resolve, reject) => {
+      this.#calls.set(id, { resolve, reject })
+      this.#send({ ...call, id })
+    }).finally(() => this.#calls.delete(id))
+  }
+
+  #receive(message: FromMember): void {
+    switch (message.type) {
+      case 'result':
+        return this.#calls.get(message.id)?.resolve(message.result)
+      case 'error':
+        return this.#calls.get(message.id)?.reject(fromPlain(message.error))
+      case 'log':
+        return this.#context.logger?.[message.level](message.fields, message.message)
+      case 'warning':
+        return this.#context.warn(message.message)
+      case 'stopped':
+        return this.#onStopped(message.error === null ? null : fromPlain(message.error))
+    }
+  }
+
+  /** An exiting process kills workers without running their exit handlers, and then hangs if one of them held LMDB's write lock. */
+  readonly #stopBeforeExit = (): void => {
+    const done = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+    this.#send({ type: 'exit', done })
+    Atomics.wait(done, 0, 0, EXIT_TIMEOUT_MS)
+  }
+
+  #end(error: BalsaError): void {
+    process.off('exit', this.#stopBeforeExit)
+    this.#gone ??= error
+    this.#onStopped(error)
+    this.#control.close()
+    for (const call of this.#calls.values()) call.reject(error)
+  }
+}

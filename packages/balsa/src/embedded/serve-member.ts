@@ -1,0 +1,55 @@
+import type { MessagePort } from 'node:worker_threads'
+import { invariant } from '@balsa/raft'
+import type { Logger, Member } from '@balsa/server'
+import { manage } from './management.js'
+import { startMember } from './start-member.js'
+import { type FromMember, portConnection, readPort, type ThreadCall, type ToMember, toPlain } from './thread-protocol.js'
+
+/** Runs one member for the application at the other end of `control`. */
+export function serveMember(control: MessagePort): void {
+  const opening = new AbortController()
+  const send = (message: FromMember): void => control.postMessage(message)
+  const log = (level: keyof Logger) => (fields: object, message: string) => send({ type: 'log', level, fields, message })
+  let member: Member | null = null
+
+  async function run(call: ThreadCall): Promise<unknown> {
+    if (call.type === 'close') return member?.close()
+    if (call.type === 'manage') {
+      invariant(member !== null, 'management calls follow the opening')
+      return manage(member, call.request)
+    }
+    const logger = call.logs ? { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') } : undefined
+    member = await startMember(call.settings, { signal: opening.signal, logger, warn: (message) => send({ type: 'warning', message }) })
+    void member.stopped.then((error) => {
+      send({ type: 'stopped', error: error === null ? null : toPlain(error) })
+      // Ends the watches, which would not notice otherwise.
+      member?.service.native.drain()
+    })
+    return undefined
+  }
+
+  function accept(port: MessagePort): void {
+    if (member === null || member.service.native.draining) return port.close()
+    readPort(port, member.service.accept(portConnection(port), { trusted: true, forwarding: 'always' }))
+  }
+
+  control.on('message', (message: ToMember) => {
+    if (message.type === 'abort') return opening.abort()
+    if (message.type === 'exit') return exitThread(message.done)
+    if (message.type === 'connect') return accept(message.port)
+    const { id } = message
+    run(message).then(
+      (result) => send({ type: 'result', id, result }),
+      (error: unknown) => send({ type: 'error', id, error: toPlain(error) }),
+    )
+  })
+}
+
+/** In a worker, `process.exit` runs that thread's exit handlers and ends only that thread. */
+function exitThread(done: Int32Array): never {
+  process.on('exit', () => {
+    Atomics.store(done, 0, 1)
+    Atomics.notify(done, 0)
+  })
+  process.exit()
+}

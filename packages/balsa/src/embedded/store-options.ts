@@ -1,0 +1,131 @@
+import { formatAddress, type HostPort, isLocalHost, parseAddress, requireTls, type TlsOptions } from '@balsa/host'
+import { BalsaError, checkOptions, messageOf, type OptionKinds } from '@balsa/raft'
+import type { Logger, MemberOptions } from '@balsa/server'
+import { type Cluster, CLUSTER_OPTIONS, type ClusterOptions, configError, readClusterOptions } from '../cluster-options.js'
+
+export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'>> {
+  /** Created if it is missing. One process at a time can use it. */
+  readonly dataDir: string
+  /**
+   * Name -> `host:port` of each instance's peer port. Must be the same on all instances when the cluster first starts. Later it only
+   * tells an instance where to find the others. Without `id` and `members` the store is a single node that opens no peer port.
+   */
+  readonly members?: ClusterOptions['members']
+  /** With an empty directory, only ever join a running cluster, and never bootstrap a new one. Default false. */
+  readonly join?: boolean
+  /** Cancels the opening (ABORTED). It has no effect on an open store. */
+  readonly signal?: AbortSignal
+  /** How long the opening waits for a quorum, in ms. Time spent catching up does not count. May be Infinity. Default 30,000. */
+  readonly openTimeoutMs?: number
+  /** The time limit of each call, in ms. Default 10,000. */
+  readonly deadlineMs?: number
+  /** The log size that triggers a snapshot, in bytes; -1 = never. Default 64 MiB. */
+  readonly maxLogBytes?: number
+  /** The most conditions, and the most operations per branch, in a transaction. At most 1024. Default 128. */
+  readonly maxTxnOperations?: number
+  /** `host:port` at which this instance serves `connect`, `balsactl`, the etcd API, metrics and the console. Default: none. */
+  readonly clientAddress?: string
+  /** The `host:port` to bind for clients, if it differs from `clientAddress`. */
+  readonly clientListen?: string
+  /** Mutual TLS on the client port, in PEM. Beyond loopback, that port needs this or `insecure`; `secret` does not protect it. */
+  readonly clientTls?: Required<TlsOptions>
+  /** Followers start an election after this long without the leader, in ms. Heartbeats are five times as frequent. Default 250. */
+  readonly electionTimeoutMs?: number
+  /** The highest cluster version to use. 1 keeps the directory readable by release 0.1.0. Default: the newest. */
+  readonly maxClusterVersion?: number
+  /** False runs a cluster member on the calling thread, where a blocked event loop can cause elections. Default true. */
+  readonly worker?: boolean
+  /** Receives the member's log; a pino or Fastify logger fits. Default: nothing is logged. */
+  readonly logger?: Logger
+}
+
+const CLUSTER_ONLY = ['id', 'members', 'joinAs', 'join', 'listen', 'secret', 'tls', 'clusterToken'] as const
+const TUNING = ['maxLogBytes', 'maxTxnOperations', 'maxClusterVersion', 'insecure'] as const
+
+const OPTIONS: OptionKinds<OpenStoreOptions> = {
+  dataDir: 'string',
+  ...CLUSTER_OPTIONS,
+  join: 'boolean',
+  signal: 'signal',
+  openTimeoutMs: 'number',
+  deadlineMs: 'number',
+  maxLogBytes: 'number',
+  maxTxnOperations: 'number',
+  clientAddress: 'string',
+  clientListen: 'string',
+  clientTls: 'object',
+  electionTimeoutMs: 'number',
+  maxClusterVersion: 'number',
+  worker: 'boolean',
+  logger: 'object',
+}
+
+const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
+const DEFAULT_OPEN_TIMEOUT_MS = 30_000
+const HEARTBEATS_PER_TIMEOUT = 5
+/** A single node has no rival, so a short timeout only makes it open sooner. */
+const SINGLE_NODE_TIMING = { electionTimeoutMs: 50, heartbeatIntervalMs: 25 }
+
+/** Validated options as plain data, which can be sent to a worker thread. */
+export interface StoreSettings {
+  readonly dataDir: string
+  /** Null for a single node. */
+  readonly cluster: Cluster | null
+  readonly client: { readonly address: string; readonly listen: HostPort; readonly tls: Required<TlsOptions> | undefined } | null
+  readonly openTimeoutMs: number
+  readonly tuning: Pick<MemberOptions, (typeof TUNING)[number] | 'electionTimeoutMs' | 'heartbeatIntervalMs'>
+}
+
+/** Throws INVALID, CONFIG or DATA_DIRECTORY. */
+export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
+  checkOptions('openStore', options, OPTIONS)
+  const { dataDir, logger, electionTimeoutMs, openTimeoutMs = DEFAULT_OPEN_TIMEOUT_MS } = options
+  // An empty path would be the working directory.
+  if (!dataDir) throw new BalsaError('DATA_DIRECTORY', 'openStore: dataDir is missing', { hint: "Set it, for example dataDir: './data'." })
+  for (const name of ['deadlineMs', 'openTimeoutMs', 'electionTimeoutMs', 'maxTxnOperations'] as const) {
+    const value = options[name] ?? 1
+    if (value <= 0) throw new BalsaError('INVALID', `openStore: ${name} must be greater than 0, not ${value}`)
+  }
+  if (logger !== undefined && LOG_METHODS.some((method) => typeof logger[method] !== 'function'))
+    throw new BalsaError('INVALID', `openStore: logger must have the methods ${LOG_METHODS.join(', ')}`)
+  const cluster = CLUSTER_ONLY.some((name) => options[name] !== undefined) ? readClusterOptions(options) : null
+  return {
+    dataDir,
+    cluster: cluster === null ? null : { ...cluster, joins: cluster.joins || options.join === true },
+    client: readClient(options),
+    openTimeoutMs,
+    tuning: {
+      ...(cluster === null ? SINGLE_NODE_TIMING : {}),
+      ...(electionTimeoutMs === undefined
+        ? {}
+        : { electionTimeoutMs, heartbeatIntervalMs: Math.ceil(electionTimeoutMs / HEARTBEATS_PER_TIMEOUT) }),
+      ...Object.fromEntries(TUNING.filter((name) => options[name] !== undefined).map((name) => [name, options[name]])),
+    },
+  }
+}
+
+function readClient({ clientAddress, clientListen, clientTls: tls, insecure }: OpenStoreOptions): StoreSettings['client'] {
+  if (clientAddress === undefined) {
+    if (clientListen === undefined && tls === undefined) return null
+    throw configError('openStore: clientListen and clientTls need clientAddress', 'Set it to the address that clients connect to.')
+  }
+  const address = formatAddress(readAddress('clientAddress', clientAddress))
+  const listen = readAddress('clientListen', clientListen ?? address)
+  if (tls !== undefined) {
+    // Without its own authority the port would accept every publicly signed certificate.
+    if (!tls.ca || !tls.cert || !tls.key) throw configError('openStore: clientTls needs ca, cert and key')
+    requireTls(tls, 'CONFIG')
+  } else if (insecure !== true && !isLocalHost(listen.host)) {
+    const hint = 'Set clientTls, use 127.0.0.1, or set insecure on a private network. secret protects only the peer port.'
+    throw configError(`openStore: the client port ${formatAddress(listen)} is not loopback, and clients are not authenticated`, hint)
+  }
+  return { address, listen, tls }
+}
+
+function readAddress(option: string, text: string): HostPort {
+  try {
+    return parseAddress(text)
+  } catch (error) {
+    throw configError(`openStore: ${option}: ${messageOf(error)}`)
+  }
+}

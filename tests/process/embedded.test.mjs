@@ -1,0 +1,86 @@
+// @ts-check
+/** Clustered `openStore` in real processes, with its worker thread. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { rolldown } from 'rolldown'
+import { root } from '../../scripts/processes.mjs'
+import { appDirectory } from './apps.mjs'
+
+const IDS = ['a', 'b', 'c']
+const SNIPPET = readFileSync(join(root, 'examples/cluster.mjs'), 'utf8')
+const MANUAL = readFileSync(join(root, 'docs/embedding.md'), 'utf8')
+const LIMIT = { timeout: 150_000 }
+
+/** The snippet on free ports. @param {Record<string, string>} members */
+const snippetFor = (members) => SNIPPET.replace(/(?<=const members = ).*/, JSON.stringify(members))
+
+test('the snippet runs as three instances, closes cleanly and keeps its data', LIMIT, async (context) => {
+  assert.ok(MANUAL.includes(SNIPPET), 'docs/embedding.md shows examples/cluster.mjs')
+  const { members, write, start } = await appDirectory(context)
+  write('app.js', snippetFor(members))
+  for (const expected of ['123', '456']) {
+    const apps = IDS.map((id) => start(['app.js', id]))
+    const numbers = await Promise.all(apps.map(async ({ prints }) => Number((await prints(/start number \D*(\d)/))[1])))
+    assert.equal(numbers.sort((a, b) => a - b).join(''), expected)
+    for (const { child } of apps) child.kill('SIGINT')
+    for (const { exited, output } of apps) assert.equal(await exited, 0, output())
+  }
+})
+
+test('an application that blocks its event loop causes no election; the examples of the manual run', LIMIT, async (context) => {
+  const { members, sparePorts, write, start } = await appDirectory(context)
+  const examples = [...MANUAL.matchAll(/```js\n([\s\S]*?)```/g)].slice(1).map(([, code]) => `{ ${code} }`)
+  assert.ok(examples.length > 0)
+  // Two seconds are more than twice this timeout, which in turn is safe on a busy machine.
+  const opening = snippetFor(members).replace('secret })', 'secret, electionTimeoutMs: 900 })')
+  const blocker = `
+    await store.transferLeadership('a')
+    const before = await store.status()
+    const pending = store.increment('during')
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000)
+    const counts = [await pending, await store.increment('during')]
+    const after = await store.status()
+    ${examples.join('\n').replaceAll('host4:7101', `127.0.0.1:${sparePorts[0]}`)}
+    console.log('result', JSON.stringify([counts, after.leader, after.term - before.term]))`
+  write('app.js', opening)
+  write('blocker.js', opening + blocker)
+  for (const id of ['b', 'c']) start(['app.js', id])
+  assert.equal((await start(['blocker.js', 'a']).prints(/result (.*)\n/))[1], '[[1,2],"a",0]')
+})
+
+test('process.exit ends an application in the middle of heavy writes, and loses none that was acknowledged', LIMIT, async (context) => {
+  const { members, start } = await appDirectory(context)
+  const program = `
+    import { openStore } from 'balsa'
+    const store = await openStore({ dataDir: 'data', id: 'a', members: { a: '${members.a}' } })
+    console.log('run ' + (await store.increment('runs')))
+    const puts = (round) => Array.from({ length: 128 }, (_, at) => ({ type: 'put', key: at + '/' + round, value: 'v'.repeat(100) }))
+    await Array.from({ length: 500 }, (_, round) => store.transaction({ success: puts(round) }, { deadlineMs: Infinity }))[400]
+    process.exit(7)`
+  for (const run of [1, 2]) {
+    const { exited, output } = start(['--input-type=module', '-e', program])
+    assert.deepEqual([await exited, output()], [7, `run ${run}\n`])
+  }
+})
+
+test('in a CommonJS bundle a single node works silently, and a cluster member works with a warning', LIMIT, async (context) => {
+  const { directory, members, write, start } = await appDirectory(context)
+  const program = `
+    import { openStore } from 'balsa'
+    openStore({ dataDir: 'data', ...JSON.parse(process.argv[2]) }).then(async (store) => {
+      console.log('count ' + (await store.increment('n')))
+      await store.close()
+    })`
+  write('app.js', program)
+  const transform = { define: { 'import.meta.url': 'undefined' } }
+  const bundle = await rolldown({ input: join(directory, 'app.js'), platform: 'node', external: ['lmdb'], transform })
+  await bundle.write({ file: join(directory, 'app.cjs'), format: 'cjs', codeSplitting: false })
+  await bundle.close()
+  const single = start(['app.cjs', '{}'])
+  assert.deepEqual([await single.exited, single.output()], [0, 'count 1\n'])
+  const member = start(['app.cjs', JSON.stringify({ id: 'a', members: { a: members.a } })])
+  assert.equal(await member.exited, 0, member.output())
+  assert.match(member.output(), /external in your bundler[\s\S]*count 2/)
+})
