@@ -8,9 +8,10 @@ import { once } from 'node:events'
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { freePorts, LocalCluster } from '../scripts/local-cluster.mjs'
+import { LocalCluster } from '../scripts/local-cluster.mjs'
 import { root } from '../scripts/processes.mjs'
 import { median } from './load/median.mjs'
+import { pickPort } from '../scripts/ports.mjs'
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '1' }, rounds: { type: 'string', default: '5' } } })
 const [turnMs, rounds] = [1000 * Number(values.seconds), Number(values.rounds)]
@@ -40,7 +41,7 @@ async function serverMiB(endpoints) {
 // On a real disk: the temporary folder may be in memory, where fsync costs nothing.
 const directory = await mkdtemp(join(root, '.bench-'))
 const cluster = await LocalCluster.start({ directory })
-const ports = await freePorts(IDS.length)
+const ports = await Promise.all(IDS.map(() => pickPort()))
 const members = Object.fromEntries(IDS.map((id, at) => [id, `127.0.0.1:${ports[at]}`]))
 const embedded = IDS.map((id) => start({ dataDir: join(directory, `embedded-${id}`), id, members }))
 const clients = IDS.map(() => start({ endpoints: cluster.endpoints }))

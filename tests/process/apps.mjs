@@ -5,8 +5,9 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { freePorts, until } from '../../scripts/local-cluster.mjs'
+import { until } from '../../scripts/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
+import { pickPort } from '../../scripts/ports.mjs'
 
 /** @param {import('node:test').TestContext} context */
 export async function appDirectory(context) {
@@ -20,7 +21,7 @@ export async function appDirectory(context) {
     await Promise.all(apps.map(({ exited }) => exited))
     rmSync(directory, { recursive: true, force: true })
   })
-  const [a, b, c, ...sparePorts] = await freePorts(6)
+  const [a, b, c, ...sparePorts] = await Promise.all(Array.from({ length: 6 }, () => pickPort()))
   return {
     directory,
     apps,

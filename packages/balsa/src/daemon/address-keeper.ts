@@ -58,7 +58,7 @@ export class AddressKeeper {
     const before = this.#options.status().configuration.members.find(({ id }) => id === member.id)?.address ?? ''
     try {
       await admin.changeMembership([{ type: 'update', member }], { deadlineMs: CALL_DEADLINE_MS })
-      logger.info({ before, address }, 'the cluster knows the new address of this member')
+      logger.info({ before, address }, 'updated the address of this member in the cluster')
     } catch (error) {
       if (this.#stopped) return
       const { id, configuration } = this.#options.status()
@@ -67,9 +67,12 @@ export class AddressKeeper {
         await this.#vacate(member)
       if (this.#stopped) return
       const retryInMs = Math.min(LONGEST_RETRY_MS, FIRST_RETRY_MS * 2 ** this.#failures++)
-      const hint = holder === undefined ? {} : { hint: 'Unless that member moves, too: correct --initial-advertise-peer-urls of this one.' }
+      const hint =
+        holder === undefined
+          ? {}
+          : { hint: 'Unless that member is moving too, correct --initial-advertise-peer-urls (openStore: members) of this one.' }
       const fields = { before, address, retryInMs, ...errorFields(error), ...hint }
-      logger.warn(fields, 'the cluster could not be told the new address of this member yet')
+      logger.warn(fields, 'updating the address of this member failed; retrying')
       this.#timer = clock.setTimer(retryInMs, () => void this.run())
     }
   }

@@ -178,7 +178,7 @@ export class WatchStreams {
     if (delivery.type === 'refused') this.#fail(stream, refusalError(delivery.code))
     else {
       const message = `the history before revision ${delivery.compactedRevision} is compacted: events of this watch are lost`
-      const hint = 'Read the keys anew, and watch from the revision behind that of the answer.'
+      const hint = 'Read the keys again, then watch from the revision of that read plus one.'
       this.#fail(stream, new BalsaError('COMPACTED', message, { hint }))
     }
     return null

@@ -62,7 +62,7 @@ interface Waiting {
   readonly forget: () => void
 }
 
-const abandoned = (): BalsaError => new BalsaError('ABORTED', 'nobody waits for this log-in any more')
+const abandoned = (): BalsaError => new BalsaError('ABORTED', 'login cancelled: the client has disconnected')
 
 export class Passwords {
   #worker: Worker | null = null
@@ -120,7 +120,7 @@ export class Passwords {
       signal?.addEventListener('abort', giveUp, { once: true })
       const refused = this.#waiting.add(owner, waiting)
       refused?.forget()
-      refused?.reject(new BalsaError('OVERLOADED', 'too many log-ins at a time'))
+      refused?.reject(new BalsaError('OVERLOADED', 'login rejected: too many logins are queued'))
       if (this.#underWay === null) this.#goOn()
     })
   }

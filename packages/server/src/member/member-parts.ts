@@ -156,7 +156,7 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
   if (tornAt !== null)
     logger.info(
       { file: tornAt.path, offset: tornAt.offset },
-      'the last write before the crash was incomplete and was cut off; nothing acknowledged is lost',
+      'the last write before the crash was incomplete and was truncated; nothing acknowledged is lost',
     )
   const transport = createTransport(host, incarnation, memory, {
     metrics: metrics.peers,
@@ -164,7 +164,7 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
   })
   const stillMs = options.ports === 'none' ? 0 : aloneAfterMs(storage, memory, advertisedPeerAddress(options))
   if (stillMs > 0)
-    logger.info({ forMs: stillMs }, 'it is alone by its log, and keeps still at first: members that have met it on another disk would call')
+    logger.info({ forMs: stillMs }, 'delaying the first election, in case this sole member has lost its disk and former peers connect')
   const hooks: ReplicaHooks = { service: null }
   const replica = await openReplica(
     { ...options, identity },

@@ -6,9 +6,9 @@ import { errorFields, type Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 
 const TRANSFER_TEXTS = {
-  begun: 'this leader is slow or wrong: its leadership is being handed over',
-  done: 'leadership was handed over',
-  failed: 'leadership could not be handed over; the next try comes after a pause',
+  begun: 'transferring leadership because this leader is slow or unhealthy',
+  done: 'leadership transferred',
+  failed: 'leadership transfer failed; retrying later',
 } as const
 
 type Watched = Pick<Replica, 'on' | 'status' | 'id'>
@@ -60,7 +60,7 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
   })
   replica.on('truncated', ({ fromIndex, lastIndex }) => {
     metrics.truncations.increment({})
-    logger.info({ fromIndex, lastIndex }, 'uncommitted entries of an earlier leader were cut off')
+    logger.info({ fromIndex, lastIndex }, 'truncated uncommitted entries of an earlier leader')
   })
   replica.on('snapshot', ({ meta }) => {
     metrics.snapshotsTaken.increment({})
@@ -134,10 +134,10 @@ const removed = (name: string, id: MemberId, cause: BalsaError): BalsaError =>
 const replaced = (name: string, id: MemberId, dataDir: string, cause: BalsaError): BalsaError =>
   new BalsaError(
     'DISK_REPLACED',
-    `the other members know ${name} (${formatId(id)}) with another data directory than ${dataDir}: what it promised there, votes and acknowledged writes, is not here`,
+    `the other members know ${name} (${formatId(id)}) with another data directory than ${dataDir}: this one lacks its votes and acknowledged writes`,
     {
       cause,
-      hint: `Start it with its former data directory; if that is lost: balsactl member replace ${name}, and then the balsad command that it prints, with an empty data directory.`,
+      hint: `Start it with its former data directory; if that is lost: balsactl member replace ${name}, then run the printed balsad command on an empty data directory. With openStore, call replaceMember and empty the directory.`,
     },
   )
 

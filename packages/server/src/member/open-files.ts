@@ -25,7 +25,7 @@ export function openFileLimit(limits: string = '/proc/self/limits'): number | nu
 export function demandOpenFiles(openFiles: number | null): void {
   if (openFiles === null || openFiles >= FEWEST_FILES) return
   throw new BalsaError('CONFIG', `this process may open ${openFiles} files and connections, and a member needs ${FEWEST_FILES}`, {
-    hint: 'Allow it 65536 (ulimit -n, LimitNOFILE= of systemd), then start it again.',
+    hint: 'Raise the limit to 65536 (ulimit -n, or LimitNOFILE= in systemd) and restart.',
   })
 }
 

@@ -84,8 +84,8 @@ export class RunningMember {
     if (this.#fatal === null && replica.status().role === 'leader' && others) {
       const timeoutMs = 2 * this.parts.options.electionTimeoutMs
       await replica.transferLeadership(null, { timeoutMs }).then(
-        (successor) => logger.info({ successor: formatId(successor) }, 'leadership handed over'),
-        (error: unknown) => logger.warn(errorFields(error), 'leadership could not be handed over: the others will elect a leader'),
+        (successor) => logger.info({ successor: formatId(successor) }, 'leadership transferred'),
+        (error: unknown) => logger.warn(errorFields(error), 'leadership transfer failed; the other members will elect a leader'),
       )
     }
     await this.#endpoint?.close()

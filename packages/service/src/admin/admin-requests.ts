@@ -21,21 +21,19 @@ export interface AdminRequestsOptions {
   readonly random: Random
   readonly requestTimeoutMs: number
   readonly electionTimeoutMs: number
-  /** As clients see it: knows where they reach each member. */
+  /** Supplies the members' client addresses. */
   readonly status: () => MemberStatus
   readonly hashMarks: () => readonly HashMark[]
   readonly store: Pick<MemberStore, 'readWithAge' | 'execute'>
   readonly divergence: () => Divergence | null
 }
 
-/** A member that was not heard for so many election time-outs is called silent. */
+/** A member that the leader has not heard from for this many election timeouts is unhealthy. */
 const SILENT_AFTER_TIMEOUTS = 2
-/** Each attempt holds up writes for an election time-out. */
-const HAND_OVER_ATTEMPTS = 3
+/** Each attempt can block writes for an election timeout. */
+const TRANSFER_ATTEMPTS = 3
 
-/**
- * What operators and other members ask. Only the leader answers, except for what a member knows of itself; everybody else says where it is.
- */
+/** Runs admin calls on this member. Except for `stateHashes`, a follower refuses them with NOT_LEADER. */
 export class AdminRequests {
   readonly #options: AdminRequestsOptions
 
@@ -63,7 +61,8 @@ export class AdminRequests {
   #requireLeader(): void {
     const { role, leaderId } = this.#options.replica.status()
     if (role === 'leader') return
-    if (leaderId === null) throw new BalsaError('NO_LEADER', 'no leader is known: an election is under way, or no majority can be reached')
+    if (leaderId === null)
+      throw new BalsaError('NO_LEADER', 'no leader is known: an election is in progress, or no majority can be reached')
     throw new BalsaError('NOT_LEADER', `member ${leaderId} leads`, { leaderId })
   }
 
@@ -81,7 +80,7 @@ export class AdminRequests {
   async #raised(untilMs: number): Promise<readonly AlarmDetail[]> {
     const { store, replica, divergence } = this.#options
     const { answer: stats } = await store.readWithAge({ type: 'stats' }, { consistency: 'linearizable', untilMs })
-    // Whoever answers leads.
+    // Only the leader gets here.
     const memberId = BigInt(replica.status().id)
     return allAlarms({ stats, divergence: divergence(), memberId, leaderId: memberId })
   }
@@ -89,11 +88,13 @@ export class AdminRequests {
   async #transfer(target: number | null): Promise<number> {
     const { replica, clock, requestTimeoutMs } = this.#options
     if (target === replica.status().id) return target
-    return target === null ? this.#handOver() : replica.transferLeadership(asMemberId(target), { untilMs: clock.now() + requestTimeoutMs })
+    return target === null
+      ? this.#transferToAny()
+      : replica.transferLeadership(asMemberId(target), { untilMs: clock.now() + requestTimeoutMs })
   }
 
-  /** To anybody. A transfer is given up after an election time-out, which one slow sync can take: that is no answer to an operator. */
-  async #handOver(): Promise<MemberId> {
+  /** A transfer is abandoned after one election timeout, which a single slow fsync can use up, so it is retried. */
+  async #transferToAny(): Promise<MemberId> {
     const { replica, clock, requestTimeoutMs, electionTimeoutMs } = this.#options
     const untilMs = clock.now() + requestTimeoutMs
     for (let attempt = 1; ; attempt++) {
@@ -101,9 +102,9 @@ export class AdminRequests {
         return await replica.transferLeadership(null, { untilMs })
       } catch (error) {
         const isTimeLeft = clock.now() + 2 * electionTimeoutMs <= untilMs
-        if (!(error instanceof BalsaError && error.code === 'TRANSFER_FAILED' && attempt < HAND_OVER_ATTEMPTS && isTimeLeft)) throw error
+        if (!(error instanceof BalsaError && error.code === 'TRANSFER_FAILED' && attempt < TRANSFER_ATTEMPTS && isTimeLeft)) throw error
       }
-      // What was held up is written meanwhile, and who was silent is heard again.
+      // The pause lets blocked writes through and slow followers recover.
       await new Promise<void>((resolve) => clock.setTimer(electionTimeoutMs, resolve))
     }
   }
@@ -112,9 +113,9 @@ export class AdminRequests {
     const { replica, clock, requestTimeoutMs } = this.#options
     const { id, configuration } = replica.status()
     if (changes.some((change) => leaves(change, id)) && configuration.voters.length > 1) {
-      // Whoever takes over makes the change: so the cluster is never without a leader for an election's time.
-      const leaderId = await this.#handOver()
-      throw new BalsaError('NOT_LEADER', `member ${leaderId} leads now, and makes the change`, { leaderId })
+      // The successor makes the change, which saves the cluster an election.
+      const leaderId = await this.#transferToAny()
+      throw new BalsaError('NOT_LEADER', `member ${leaderId} is the leader now and must make the change`, { leaderId })
     }
     const named = this.#withIds(changes)
     const { index } = await replica.changeMembership(named, { force, untilMs: clock.now() + requestTimeoutMs })
@@ -125,7 +126,7 @@ export class AdminRequests {
     }
   }
 
-  /** Members that come without an id get one that nobody has and nobody ever had. */
+  /** Gives each new member without an id one that was never used. */
   #withIds(changes: readonly MembershipChange[]): readonly MembershipChange[] {
     const { members, removed } = this.#options.replica.status().configuration
     const taken = new Set<MemberId>([...members.map(({ id }) => id), ...removed])
@@ -186,7 +187,7 @@ function stageOf({ configuration }: ReplicaStatus, id: MemberId): Pick<MemberDet
   return { stage: leaving ? 'leaving' : 'settled', replaces: null }
 }
 
-/** What an operator's request was, for the log: nobody changes a cluster without a trace. */
+/** Log fields for a request that changes the cluster; null for one that only reads. */
 export function describeAdmin(request: AdminRequest): Readonly<Record<string, string>> | null {
   if (request.type === 'members' || request.type === 'stateHashes') return null
   if (request.type === 'alarms') return request.disarm ? { action: 'disarm' } : null

@@ -1,21 +1,18 @@
-/** The alarms of a cluster, whoever raised them. */
+/** Combines the replicated alarms with those that this member derives itself. */
 import type { AlarmDetail, KvStats } from '@balsa/kv'
 import type { Divergence } from '../background/divergence-watch.js'
 
-/** As the asked member knows it. */
+/** This member's view. */
 export interface AlarmSources {
   readonly stats: Pick<KvStats, 'noSpace' | 'alarms'>
   /** States that differ although the logs are equal; null = none. */
   readonly divergence: Divergence | null
   readonly memberId: bigint
-  /** It says for all whether the quota is used up; 0 = unknown. */
+  /** The leader decides whether the quota is exceeded; 0 = unknown. */
   readonly leaderId: bigint
 }
 
-/**
- * What was raised by hand; `corrupt` for members whose state is, or may be, not what it should be, until they are replaced; `full` for the
- * members whose quota is used up. Each once.
- */
+/** Manually raised alarms, `corrupt` for members that may have diverged, and `full` for members over their quota. No duplicates. */
 export function allAlarms({ stats, divergence, memberId, leaderId }: AlarmSources): readonly AlarmDetail[] {
   const raised = stats.alarms.map(
     ({ kind, member }): AlarmDetail => ({ kind, member: BigInt.asUintN(64, member), byHand: kind !== 'full' }),

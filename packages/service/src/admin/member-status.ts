@@ -9,19 +9,19 @@ export interface StatusParts {
   readonly version: string
   /** Where clients reach this member, as it advertises it. */
   readonly clientAddress: string
-  /** Where clients reach another one, as it said itself; empty when it did not. */
+  /** The client address that another member has announced; empty if none. */
   readonly peerClientAddress: (id: MemberId) => string
   readonly replica: ReplicaStatus
   readonly store: KvStats
 }
 
-/** What a member says of itself is newer than the founding configuration, which often lists no client addresses at all. */
+/** An announced address is newer than the bootstrap configuration, which often has no client addresses. */
 const clientAddressOf = (configuration: Configuration, id: MemberId, parts: StatusParts): string => {
   if (id === parts.replica.id) return parts.clientAddress
   return parts.peerClientAddress(id) || (configuration.members.find((member) => member.id === id)?.clientAddress ?? '')
 }
 
-/** What a member is: a witness also while it still learns; a voter also while it is on its way out. */
+/** A witness that is still catching up counts as a witness, and a voter that is being removed as a voter. */
 export function kindOf(configuration: Configuration, id: MemberId): MembershipRole {
   if (configuration.witnesses.includes(id)) return 'witness'
   return configuration.learners.includes(id) ? 'learner' : 'voter'
@@ -65,7 +65,7 @@ export function memberStatus(parts: StatusParts): MemberStatus {
   }
 }
 
-/** The same for people and scripts over HTTP: ids as everywhere else in hexadecimal, and what only this member knows. */
+/** The body of `/status`: ids in hexadecimal, plus details of this member. */
 export function statusJson(
   status: MemberStatus,
   readiness: Readiness,

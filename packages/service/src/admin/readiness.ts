@@ -9,13 +9,12 @@ export interface Readiness {
 
 type Watched = Pick<Replica, 'on' | 'status' | 'waitFor' | 'ageMs'>
 
-/** Reads that wait for a member so far behind run out of their time, at default settings. */
-const MOST_BEHIND_MS = 5000
+/** At default settings, reads time out on a member that lags by more. */
+const MAX_LAG_MS = 5000
 
 /**
- * Whether a member should be sent traffic: it runs, knows a leader, and since this term began it has applied everything that was committed
- * when it asked the leader. So a member that was restarted is ready only when its answers are no older than the others'. A follower
- * that falls behind again, as one does that was paused and now receives the whole state, is not ready meanwhile.
+ * A member is ready when it knows a leader and has applied a ReadIndex of the current term, so a restarted member does not
+ * serve old data. A follower that falls behind again, for example while it receives a snapshot, is not ready meanwhile.
  */
 export class ReadinessTracker {
   readonly #replica: Watched
@@ -32,7 +31,7 @@ export class ReadinessTracker {
     })
     replica.on('role', ({ leaderId, term }) => {
       if (leaderId === null) return
-      if (this.#caughtUpTerm === term) this.#tell()
+      if (this.#caughtUpTerm === term) this.#resolveIfReady()
       else void this.#confirm(term)
     })
     const { leaderId, term } = replica.status()
@@ -53,16 +52,16 @@ export class ReadinessTracker {
   #whyNot({ state, role, leaderId, term, appliedIndex, commitIndex }: ReplicaStatus): string | null {
     if (state === 'failed') return 'the replica has stopped after a fatal error'
     if (this.#stopping || state !== 'running') return 'the member is stopping'
-    if (leaderId === null) return `no leader is known in term ${term}: an election is under way, or no majority can be reached`
+    if (leaderId === null) return `no leader is known in term ${term}: an election is in progress, or no majority can be reached`
     if (this.#caughtUpTerm !== term) return `catching up in term ${term}: applied ${appliedIndex} of ${commitIndex} known to be committed`
     const { ageMs } = this.#replica
-    // Infinity: it has just caught up, and nobody has told it its age yet.
-    const isBehind = role !== 'leader' && ageMs > MOST_BEHIND_MS && ageMs < Infinity
+    // Infinity means that it has just caught up and does not know its age yet.
+    const isBehind = role !== 'leader' && ageMs > MAX_LAG_MS && ageMs < Infinity
     return isBehind ? `catching up in term ${term}: its state may be ${Math.round(ageMs / 1000)} s old` : null
   }
 
-  /** The leader may have been lost while it was asked: then the member is ready when it hears of it again. */
-  #tell(): void {
+  /** The leader may have been lost during the ReadIndex round. The next role event then checks again. */
+  #resolveIfReady(): void {
     if (this.current.ready) this.#resolveFirst()
   }
 
@@ -71,7 +70,7 @@ export class ReadinessTracker {
       await this.#replica.waitFor('caught-up')
       if (this.#replica.status().term !== term) return
       this.#caughtUpTerm = term
-      this.#tell()
+      this.#resolveIfReady()
     } catch (error) {
       if (!(error instanceof BalsaError && error.code === 'STOPPED')) throw error
     }

@@ -1,7 +1,7 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { errorFields, type Logger } from '../ports/logger.js'
 
-/** Which old revisions go by themselves: those older than so many ms, or all but so many newest. */
+/** The history to keep: a period, or a number of revisions. */
 export type AutoCompactionSetting =
   | { readonly mode: 'periodic'; readonly retentionMs: number }
   | { readonly mode: 'revision'; readonly retention: number }
@@ -10,7 +10,7 @@ export interface AutoCompactionOptions {
   readonly setting: AutoCompactionSetting
   readonly clock: Clock
   readonly logger: Pick<Logger, 'info' | 'warn'>
-  /** Only the leader compacts; the others note the time, so that a new one goes on where the old one was. */
+  /** Only the leader compacts. Followers sample too, so that retention continues after a leader change. */
   readonly isLeader: () => boolean
   readonly revision: () => number
   readonly compact: (revision: number) => Promise<void>
@@ -24,7 +24,7 @@ const SHORTEST_STEP_MS = 100
 export class AutoCompaction {
   readonly #options: AutoCompactionOptions
   readonly #stepMs: number
-  /** Which revision was the newest when, oldest first. */
+  /** The current revision over time, oldest first. */
   #samples: { readonly atMs: number; readonly revision: number }[] = []
   #compacted = 0
   #timer: Timer | null = null
@@ -58,13 +58,13 @@ export class AutoCompaction {
       this.#compacted = revision
       logger.info({ revision }, 'old revisions compacted')
     } catch (error) {
-      // Somebody else was faster.
+      // A client or another leader has already compacted.
       if (error instanceof BalsaError && error.code === 'COMPACTED') this.#compacted = revision
-      else logger.warn({ revision, ...errorFields(error) }, 'old revisions could not be compacted; it is tried again')
+      else logger.warn({ revision, ...errorFields(error) }, 'automatic compaction failed; retrying later')
     }
   }
 
-  /** What may go now; 0 = nothing. */
+  /** The revision to compact to; 0 = none. */
   #due(): number {
     const { setting, clock, revision } = this.#options
     if (setting.mode === 'revision') return Math.max(0, revision() - setting.retention)

@@ -1,6 +1,6 @@
 /**
- * Members whose logs are equal must have equal states. Each member asks the others, every few seconds, for hashes of their state at places
- * that all have in common, and compares: a bug, a broken memory or a changed file shows before a change of leader makes it everybody's.
+ * Members with equal logs must have equal states. Each member periodically compares hash checkpoints with the others, so that
+ * a bug or corruption is found before a leader change spreads it.
  */
 import type { AdminAnswer, HashMark } from '@balsa/kv'
 import { BalsaError, type Clock, formatId, type MemberId, type Random, type Timer } from '@balsa/raft'
@@ -15,15 +15,15 @@ export interface DivergenceWatchOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Pick<Logger, 'error' | 'warn' | 'info'>
-  /** Between two rounds. */
+  /** The mean interval between comparisons. */
   readonly everyMs: number
-  /** Those that hold data and whose address is known. */
+  /** The other members that hold data. */
   readonly others: () => readonly OtherMember[]
-  /** Of the own state. */
+  /** This member's hash checkpoints. */
   readonly marks: () => readonly HashMark[]
   /** Fetches the hashes of another member. Rejects if it does not respond in time. */
   readonly ask: (id: MemberId) => Promise<AdminAnswer>
-  /** Told after every round: why this member should not lead, or null. */
+  /** Called after each comparison with the reason why this member should not lead, or null. */
   readonly onVerdict: (reason: string | null) => void
 }
 
@@ -38,7 +38,7 @@ export interface Divergence {
   readonly text: string
 }
 
-/** An alarm that lasts is told again. */
+/** A lasting divergence is logged again at this interval. */
 const REPEAT_MS = 10 * 60_000
 
 interface Difference {
@@ -48,19 +48,19 @@ interface Difference {
   readonly sinceIndex: number
   readonly ours: string
   readonly theirs: string
-  toldAtMs: number
+  loggedAtMs: number
 }
 
 const ADVICE: Readonly<Record<Suspect, string>> = {
   this: 'this member is most likely the one that is wrong',
   other: 'most members agree with this one',
-  unknown: 'which one is wrong cannot be told',
+  unknown: 'there is no majority to tell which is wrong',
 }
 
 export class DivergenceWatch {
   readonly #options: DivergenceWatchOptions
   readonly #differing = new Map<MemberId, Difference>()
-  /** With the place where each was last seen to agree. */
+  /** The index at which each member last agreed. */
   readonly #agreeing = new Map<MemberId, number>()
   #timer: Timer | null = null
   #stopped = false
@@ -84,7 +84,7 @@ export class DivergenceWatch {
   }
 
   get #suspect(): Suspect {
-    // One that is down or behind has agreed before anything went wrong, and says nothing about who did.
+    // Agreement from before the divergence says nothing about which member is wrong.
     const sinceIndex = Math.min(...[...this.#differing.values()].map((difference) => difference.sinceIndex))
     const withUs = 1 + [...this.#agreeing.values()].filter((index) => index >= sinceIndex).length
     const against = this.#differing.size
@@ -99,7 +99,7 @@ export class DivergenceWatch {
     this.#timer = clock.setTimer(everyMs * (0.5 + random.next()), () => void this.check().then(() => this.#schedule()))
   }
 
-  /** One round. Who does not answer keeps the verdict of the round before. */
+  /** Compares once with every member. One that does not respond keeps its previous verdict. */
   async check(): Promise<void> {
     const others = this.#options.others()
     for (const id of [...this.#differing.keys(), ...this.#agreeing.keys()]) if (!others.some((other) => other.id === id)) this.#forget(id)
@@ -108,7 +108,7 @@ export class DivergenceWatch {
       const theirs = await this.#marksOf(other)
       if (theirs !== null && !this.#stopped) this.#compare(other, theirs)
     }
-    this.#tell()
+    this.#log()
     const { current } = this
     this.#options.onVerdict(current?.suspect === 'this' ? current.text : null)
   }
@@ -124,7 +124,7 @@ export class DivergenceWatch {
     }
   }
 
-  /** The newest place that both know decides: every hash follows from all before it. */
+  /** The newest common checkpoint decides, because each hash covers all earlier ones. */
   #compare({ id, name }: OtherMember, marks: readonly HashMark[]): void {
     const theirs = new Map(marks.map(({ index, hash }) => [index, hash]))
     const ours = this.#options.marks().findLast(({ index }) => theirs.has(index))
@@ -144,7 +144,7 @@ export class DivergenceWatch {
         sinceIndex: known?.sinceIndex ?? ours.index,
         ours: ours.hash,
         theirs: hash,
-        toldAtMs: known?.toldAtMs ?? Number.NEGATIVE_INFINITY,
+        loggedAtMs: known?.loggedAtMs ?? Number.NEGATIVE_INFINITY,
       })
     }
   }
@@ -154,13 +154,13 @@ export class DivergenceWatch {
     this.#agreeing.delete(id)
   }
 
-  /** After the whole round, when it is known which of them is alone. */
-  #tell(): void {
+  /** Runs after all comparisons, when the suspect is known. */
+  #log(): void {
     const nowMs = this.#options.clock.now()
     const suspect = this.#suspect
     for (const [id, difference] of this.#differing) {
-      if (nowMs - difference.toldAtMs < REPEAT_MS) continue
-      difference.toldAtMs = nowMs
+      if (nowMs - difference.loggedAtMs < REPEAT_MS) continue
+      difference.loggedAtMs = nowMs
       const { name, index, ours, theirs } = difference
       this.#options.logger.error(
         { peer: formatId(id), name, index, ours, theirs, suspect },

@@ -1,30 +1,30 @@
 import type { Clock } from '@balsa/raft'
 
-/** A request that keeps bytes in memory until it is whole, or until its handler is done with them. */
+/** A request that holds memory until it is complete, or until its handler has finished. */
 export interface RequestHolder {
-  /** Its bytes are needed for another one, and count no more: it has to end. */
+  /** Its memory was given to another request, and it must fail. */
   evict(): void
 }
 
-/** A request that is whole, and no longer than this, counts no more: the limit of calls bounds those. It may wait for a lock for days. */
+/** Complete requests up to this size are not counted: the call limit bounds them, and they may wait for a lock for days. */
 export const UNCOUNTED_BYTES = 16 * 1024
 
-/** A request that moves is whole long before. */
+/** A request that makes progress completes much sooner. */
 const STALE_MS = 5000
 
 /**
- * What all requests hold together: thousands of clients may each send one by and by. When there is no room, those give way that have held
- * theirs for long: or a stranger who sends most of some requests, and then nothing, would keep everybody else out for as long as he likes.
+ * The memory budget shared by partly received requests. When it is exhausted, stale requests are evicted. Otherwise a client
+ * that sends most of several requests and then stalls could lock out all others.
  */
 export class RequestMemory {
-  readonly #mostBytes: number
+  readonly #maxBytes: number
   readonly #clock: Pick<Clock, 'now'>
   /** The oldest first. */
   readonly #held = new Map<RequestHolder, { bytes: number; readonly sinceMs: number }>()
   #bytes = 0
 
-  constructor(mostBytes: number, clock: Pick<Clock, 'now'>) {
-    this.#mostBytes = mostBytes
+  constructor(maxBytes: number, clock: Pick<Clock, 'now'>) {
+    this.#maxBytes = maxBytes
     this.#clock = clock
   }
 
@@ -32,7 +32,7 @@ export class RequestMemory {
     return this.#bytes
   }
 
-  /** `bytes`: all that it holds now. False: there is no room for that; it has to end, and to say 0 then. */
+  /** Sets the total that `holder` holds. False means that it does not fit: the holder must fail and set 0. */
   hold(holder: RequestHolder, bytes: number): boolean {
     const held = this.#held.get(holder)
     const more = bytes - (held?.bytes ?? 0)
@@ -40,7 +40,7 @@ export class RequestMemory {
     if (bytes === 0) this.#held.delete(holder)
     else if (held === undefined) this.#held.set(holder, { bytes, sinceMs: this.#clock.now() })
     else held.bytes = bytes
-    return more <= 0 || this.#bytes <= this.#mostBytes || this.#makeRoomFor(holder)
+    return more <= 0 || this.#bytes <= this.#maxBytes || this.#makeRoomFor(holder)
   }
 
   #makeRoomFor(holder: RequestHolder): boolean {
@@ -50,7 +50,7 @@ export class RequestMemory {
       if (other === holder) continue
       this.hold(other, 0)
       other.evict()
-      if (this.#bytes <= this.#mostBytes) return true
+      if (this.#bytes <= this.#maxBytes) return true
     }
     return false
   }

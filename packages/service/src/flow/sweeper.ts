@@ -1,8 +1,8 @@
 import type { Clock, Timer } from '@balsa/raft'
 
 /**
- * Calls `sweep` every so often, behind the input of its turn: after a pause of this process, or a burst of thousands of connections, what
- * clients have sent in time is heard before they are cut for their silence.
+ * Calls `sweep` periodically, after pending input. Following a process pause or a burst of connections, data that arrived in
+ * time is thus read before its connection is closed for silence.
  */
 export function sweepEvery(clock: Pick<Clock, 'setTimer' | 'defer'>, intervalMs: number, sweep: () => void): Timer {
   let isOver = false

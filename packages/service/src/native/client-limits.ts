@@ -1,28 +1,28 @@
 import { MAX_CLIENT_FRAME_BYTES } from '@balsa/kv'
 
-/** What one client, and all of them together, may take. Times in ms, sizes in bytes. */
+/** Limits per client connection and per member. Times are in ms, sizes in bytes. */
 export interface ClientLimits {
   readonly maxConnections: number
-  /** Below the other one, so that an operator of another machine gets in when one machine has too many. */
+  /** Below `maxConnections`, so that one host cannot lock out an operator on another. */
   readonly maxConnectionsPerAddress: number
-  /** From the connection to a whole handshake, or to the first byte of HTTP. */
+  /** The time from accept to a complete handshake, or to the first byte of HTTP. */
   readonly handshakeTimeoutMs: number
   readonly maxFrameBytes: number
-  /** A frame that has begun must be whole after this time. */
+  /** The time in which a frame must arrive completely. */
   readonly frameTimeoutMs: number
   /** Partial frames of all connections together. */
   readonly maxPartialBytes: number
   readonly maxInFlightPerConnection: number
   readonly maxInFlight: number
   readonly maxWatchesPerConnection: number
-  /** Answers that wait for a slow reader: above the first its requests are no longer read, above the second its reads are refused. */
+  /** Unread output above which the connection is no longer read. Above `maxQueuedBytes`, its reads are refused. */
   readonly pauseAboveBytes: number
   readonly maxQueuedBytes: number
-  /** A reader that takes nothing for so long, although answers wait, is cut. */
+  /** A client that reads none of its pending output for this long is disconnected. */
   readonly slowReaderTimeoutMs: number
   /** A connection without requests is closed after this time; the client dials again when it needs one. */
   readonly idleTimeoutMs: number
-  /** How often connections are looked through for those over their time. */
+  /** How often the timeouts are checked. */
   readonly sweepIntervalMs: number
 }
 

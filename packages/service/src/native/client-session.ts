@@ -66,26 +66,26 @@ export interface ClientInfo {
   readonly trusted?: boolean
 }
 
-/** A hello is a few bytes: until it came, nobody may make the server hold more. */
+/** Until the handshake is done, a client cannot make the server buffer more than this. */
 const MAX_HELLO_BYTES = 256
-/** Above this a buffer is given away with its content instead of being kept for the next answers. */
+/** A larger output buffer is given to the stream instead of being reused. */
 const KEPT_BUFFER_BYTES = 64 * 1024
 
-/** Where users have to log in. A turn's worth of bytes is thousands of small frames, and each refusal costs more than an answer. */
-const STRANGER_FRAMES_PER_TURN = 16
-/** More than a login needs. What is longer is refused unread: a transaction of one frame may take a third of a second to decode. */
-const STRANGER_FRAME_BYTES = 8 * 1024
+/** For anonymous clients while authentication is enabled. One read can hold thousands of frames, and refusals are costly. */
+const ANONYMOUS_FRAMES_PER_TURN = 16
+/** Enough for a login. Larger frames are refused undecoded, because decoding one transaction can take 300 ms. */
+const ANONYMOUS_FRAME_BYTES = 8 * 1024
 /** After a protocol error the client has this long to read the reason. */
 const LINGER_MS = 1000
 const NOTHING = new Uint8Array(0)
 
-/** No more events are given to a connection while so much waits for its client: they are in the history. */
+/** Watches pause while this much output is unread. Their events stay in the history. */
 const UNREAD_EVENTS_BYTES = 128 * 1024
 
-/** His client connects anew, and says who he is now. */
-const DISMISSED = new BalsaError('UNAVAILABLE', 'the users have changed: this connection ends')
+/** Retryable, so that the client reconnects and authenticates again. */
+const DISMISSED = new BalsaError('UNAVAILABLE', 'connection closed because authentication has changed; log in again')
 
-const isUnproved = (answer: MemberAnswer): boolean =>
+const isUnauthenticated = (answer: MemberAnswer): boolean =>
   answer.type === 'error'
     ? answer.error.code === 'UNAUTHENTICATED'
     : answer.type === 'result' && answer.result.type === 'refused' && answer.result.code === 'UNAUTHENTICATED'
@@ -104,7 +104,7 @@ const outcomeOf = (answer: MemberAnswer): Outcome => {
   return answer.type === 'result' && answer.result.type === 'refused' ? 'refused' : 'ok'
 }
 
-/** One connection that speaks the Balsa client protocol: frames in, requests to the member, answers out in one write per turn. */
+/** One connection of the native protocol. Decodes requests, and batches the responses into one write. */
 export class ClientSession implements ClientStreamHandlers, QueryCaller, RequestHolder {
   readonly #stream: ClientStream
   readonly #address: string
@@ -115,15 +115,15 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   readonly #writer = new ByteWriter(1024)
   readonly #openedMs: number
   readonly #streams: WatchStreams
-  /** Queries of which the client was told that they go on, by id: those he may cancel. */
+  /** Queries for which a `working` frame was sent, by id. Only those can be cancelled. */
   readonly #longQueries = new Map<number, WaitingClient>()
-  /** Answers whoever has proved to be on the other side. */
+  /** Has the rights of the authenticated user. */
   #handler: RequestHandler
   #token: string
   readonly #challenge: string
-  /** Of the login that is under way: aborted when the connection has gone. */
+  /** The login in progress; aborted on disconnect. */
   #loggingIn: AbortController | null = null
-  /** Whoever is on the other side is not who he was. */
+  /** The connection's credentials are no longer valid. */
   #dismissed = false
   #history: HistoryResponder | null = null
   #welcomed = false
@@ -132,7 +132,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   #inFlight = 0
   #partialSinceMs: number | null = null
   #lastRequestMs: number
-  /** Since when answers wait without any progress, and how much waited then. */
+  /** When the output last made progress, and how much was buffered then. */
   #stuckSinceMs: number | null = null
   #stuckBytes = 0
   #linger: Timer | null = null
@@ -165,7 +165,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
       barrier: (fresh) => watching().barrier(fresh),
     }
     this.#streams = new WatchStreams(service, connection, host.limits.maxWatchesPerConnection)
-    // Leaves with the first answer.
+    // Sent with the first response.
     this.#writer.raw(CLIENT_MAGIC)
   }
 
@@ -176,7 +176,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     return this.#closed ? this : null
   }
 
-  /** Their clients go on elsewhere. */
+  /** Clients resume these watches at another member. */
   endWatches(error: BalsaError): void {
     this.#streams.end(error)
   }
@@ -189,14 +189,14 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
 
   #read(data: Uint8Array): void {
     if (this.#closed) return
-    const isStranger = !this.#trusted && this.#token === '' && !this.#handler.stillHolds('')
-    let left = isStranger ? STRANGER_FRAMES_PER_TURN : Infinity
+    const isAnonymous = !this.#trusted && this.#token === '' && !this.#handler.stillHolds('')
+    let left = isAnonymous ? ANONYMOUS_FRAMES_PER_TURN : Infinity
     try {
       this.#decoder.push(data)
       for (; left > 0 && !this.#closed; left--) {
         const body = this.#decoder.next()
         if (body === null) break
-        if (isStranger && body.length > STRANGER_FRAME_BYTES) this.#turnAway(body)
+        if (isAnonymous && body.length > ANONYMOUS_FRAME_BYTES) this.#refuseUnread(body)
         else this.#frame(body)
       }
     } catch (error) {
@@ -212,7 +212,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     const { partialFrames, clock } = this.#host
     const bytes = this.#decoder.bufferedBytes
     if (bytes === 0 && this.#partialSinceMs === null) return
-    // Bytes that only add to a frame do not begin its time anew.
+    // Bytes that only extend a frame do not restart its timeout.
     if (this.#partialSinceMs === null || bytes <= arrived) {
       partialFrames.hold(this, 0)
       this.#partialSinceMs = bytes === 0 ? null : clock.now()
@@ -224,7 +224,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     this.#cut('memory', 'partial frames of all connections take too much memory')
   }
 
-  #turnAway(body: Uint8Array): void {
+  #refuseUnread(body: Uint8Array): void {
     this.#send({ type: 'error', id: requestIdOf(body), error: wireError(this.#dismissed ? DISMISSED : refusalError('UNAUTHENTICATED')) })
   }
 
@@ -278,7 +278,11 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   #login({ id, ...credentials }: Credentials & { readonly id: number }): void {
     this.#lastRequestMs = this.#host.clock.now()
     if (this.#loggingIn !== null)
-      return this.#send({ type: 'error', id, error: wireError(new BalsaError('OVERLOADED', 'a login is under way on this connection')) })
+      return this.#send({
+        type: 'error',
+        id,
+        error: wireError(new BalsaError('OVERLOADED', 'login rejected: another login is in progress on this connection')),
+      })
     this.#loggingIn = new AbortController()
     this.#handler.login(credentials, this.#challenge, this.#address, this.#loggingIn.signal).then(
       ({ handler, token }) => {
@@ -294,7 +298,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     )
   }
 
-  /** After a change of users: whoever is not who he was has to say so anew. What is under way is still answered. */
+  /** Ends the connection if its credentials are no longer valid. Requests in flight are still answered. */
   recheck(): void {
     if (this.#trusted || this.#handler.stillHolds(this.#token)) return
     this.#dismissed = true
@@ -305,7 +309,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   #watch({ id, watch, credit }: DecodedRequest & { readonly type: 'watch' }): void {
     const { draining, clock } = this.#host
     this.#lastRequestMs = clock.now()
-    if (this.#streams.has(id)) throw new BalsaError('MALFORMED', `watch ${id} is under way already`)
+    if (this.#streams.has(id)) throw new BalsaError('MALFORMED', `watch ${id} is already open`)
     if (!draining && !this.#dismissed) return this.#streams.open(id, watch, credit)
     const error = wireError(
       this.#dismissed ? DISMISSED : new BalsaError('STOPPED', 'this member is stopping', { hint: 'Ask another member.' }),
@@ -328,9 +332,9 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     let answered = false
     const answer = (given: MemberAnswer): void => {
       if (answered) return
-      // Nobody had asked him who he is when he sent it.
+      // The request was sent before authentication changed, so it deserves a retry.
       const response =
-        this.#dismissed && isUnproved(given) ? ({ type: 'error', id: request.id, error: wireError(DISMISSED) } as const) : given
+        this.#dismissed && isUnauthenticated(given) ? ({ type: 'error', id: request.id, error: wireError(DISMISSED) } as const) : given
       answered = true
       if (request.type === 'query') this.#longQueries.delete(request.id)
       this.#inFlight--
@@ -363,11 +367,11 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     return null
   }
 
-  /** A value that a slow reader would make the server keep is refused instead; answers to writes are small and never held back. */
+  /** Refuses reads whose responses would pile up for a slow reader. Write responses are small and always sent. */
   #bounded(response: MemberAnswer): MemberAnswer {
     if ((response.type !== 'value' && response.type !== 'answer') || this.#queuedBytes <= this.#host.limits.maxQueuedBytes) return response
-    const error = new BalsaError('OVERLOADED', 'answers wait for this connection to read them', {
-      hint: 'Read answers while sending requests.',
+    const error = new BalsaError('OVERLOADED', 'read rejected: too many unread responses on this connection', {
+      hint: 'Read responses while sending requests.',
     })
     return { type: 'error', id: response.id, error: wireError(error) }
   }
@@ -385,7 +389,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     this.#host.needsFlush(this)
   }
 
-  /** Everything that was answered in this turn, in one write. */
+  /** Sends all pending responses in one write. */
   flush(): void {
     this.#flushScheduled = false
     if (this.#closed || this.#writer.length === 0) return
@@ -403,7 +407,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     this.#streams.resume()
   }
 
-  /** Says what was wrong, then ends the connection: nothing that follows can be trusted. */
+  /** Reports the error and closes, because the rest of the stream cannot be trusted. */
   #protocolError(error: unknown, id: number): void {
     if (!(error instanceof BalsaError) || error.family !== 'refused') throw error
     this.#send({ type: 'error', id, error: wireError(error) })
@@ -411,7 +415,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     this.#cut(error.code === 'VERSION_MISMATCH' ? 'version' : 'malformed', error.message)
   }
 
-  /** Cuts the connection when it is over one of its times. */
+  /** Closes the connection if one of its timeouts has expired. */
   sweep(nowMs: number): void {
     if (this.#closed) return
     // Not every stream reports that it has drained.
@@ -422,7 +426,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     const cut = (reason: CutReason, detail: string): void => this.#cut(reason, detail)
     if (!this.#welcomed && nowMs - this.#openedMs >= limits.handshakeTimeoutMs) return cut('handshakeTimeout', 'no handshake in time')
     if (this.#partialSinceMs !== null && nowMs - this.#partialSinceMs >= limits.frameTimeoutMs && !this.#throttle.isPaused) {
-      return cut('frameTimeout', 'a frame did not become whole in time')
+      return cut('frameTimeout', 'timed out waiting for the rest of a frame')
     }
     if (this.#isStuck(nowMs)) return cut('slowReader', `${this.#stream.bufferedBytes} bytes of answers were not read in time`)
     if (this.#inFlight + this.#streams.size === 0 && nowMs - this.#lastRequestMs >= limits.idleTimeoutMs)

@@ -150,7 +150,7 @@ describe('MemberRequests', () => {
     await ask({ type: 'query', id: 1, query, consistency: 'linearizable' })
     const found = asked?.type === 'txn' ? asked.found : undefined
     found?.(4_000_000)
-    expect(() => found?.(1_000_000)).toThrow('cannot be given in parts')
+    expect(() => found?.(1_000_000)).toThrow('cannot be paged')
   })
 
   it('calls members by name, and tells the client where the leader is or how to find it', async () => {

@@ -198,7 +198,7 @@ function queryRefusal(query: ClientQuery, limits: RequestLimits): BalsaError | n
   return query.type === 'txn' ? excessOfTxn(query.txn, limits) : null
 }
 
-/** Nothing is gathered that cannot be sent. */
+/** Keeps the state machine from collecting more than one frame can carry. */
 function withinFrame(query: ClientQuery): ClientQuery {
   if (query.type === 'range') return { ...query, maxBytes: Math.min(query.maxBytes, MAX_PAGE_BYTES) }
   if (query.type !== 'txn') return query
@@ -206,10 +206,10 @@ function withinFrame(query: ClientQuery): ClientQuery {
   return { ...query, found: (bytes) => requireSendable((all += bytes)) }
 }
 
-/** An entry costs so much beside its key and value, at most. */
+/** The most bytes that an entry takes besides its key and value. */
 const ENTRY_BYTES = 48
 
-/** Answers in the order of keys are cut into pages; what cannot be cut must fit as it is: TOO_LARGE. */
+/** Ranges in key order are paged. Any other response must fit into one frame, or fails with TOO_LARGE. */
 function sendable(answer: ClientQueryAnswer): ClientQueryAnswer {
   requireSendable(sizeOf(answer))
   return answer
@@ -217,7 +217,7 @@ function sendable(answer: ClientQueryAnswer): ClientQueryAnswer {
 
 function requireSendable(bytes: number): void {
   if (bytes < MAX_MEMBER_FRAME_BYTES - ENTRY_BYTES) return
-  throw new BalsaError('TOO_LARGE', `the answer has ${bytes} bytes or more, and cannot be given in parts`, {
+  throw new BalsaError('TOO_LARGE', `the response has at least ${bytes} bytes (limit ${MAX_MEMBER_FRAME_BYTES}) and cannot be paged`, {
     hint: 'Set a limit, or read in the order of the keys.',
   })
 }

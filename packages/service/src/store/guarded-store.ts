@@ -26,7 +26,7 @@ export interface GuardedStoreOptions {
   readonly limits?: RequestLimits | undefined
 }
 
-/** Somebody as he has proved himself: with another password or secret of the members, or after his end, he has to do it again. */
+/** A principal's authentication. A new password, a new token secret or the user's deletion invalidates it. */
 class Standing {
   readonly #guard: Guard
   readonly #principal: Principal
@@ -46,7 +46,7 @@ class Standing {
   }
 
   get #holds(): boolean {
-    // Strangers have proved nothing; members prove themselves for each connection, which ends when they have to do it again.
+    // Anonymous clients have no credentials. A member authenticates per connection, and that connection is closed instead.
     if (this.#principal === null || this.#principal === '') return true
     return this.#presentRevision === this.#passwordRevision && bytesEqual(this.#guard.state.secret, this.#secret)
   }
@@ -56,7 +56,7 @@ class Standing {
   }
 }
 
-/** The store for somebody: with what he may not do refused. */
+/** The store as one principal may use it: checks request limits and permissions. */
 export class GuardedStore implements MemberStore {
   readonly clusterId: number
   readonly memberId: number
@@ -91,8 +91,8 @@ export class GuardedStore implements MemberStore {
   }
 
   /**
-   * Asked before, to spare the work, and after: a right that was taken away before the read began may not have been so here until then. Nor
-   * one that was granted: it is refused by a state that is as new as the answer would be.
+   * Checks permissions before the read, to save work, and after it, because this member may only then have applied a revocation.
+   * Before denying, it catches up as far as the read would, in case of a recent grant.
    */
   async readWithAge<Query extends KvQuery>(query: Query, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Query>>> {
     const rule = (authorizer: Authorizer, principal: Principal): RefusalCode | null => authorizer.ofQuery(principal, query)
@@ -105,14 +105,14 @@ export class GuardedStore implements MemberStore {
     return aged
   }
 
-  /** Whether it may be done is decided where it is done: in the state machine. */
+  /** Records the user in the command. The state machine checks permissions at the command's place in the log. */
   execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult> {
     const excess = this.#limits === undefined ? null : excessOf(command, this.#limits)
     if (excess !== null) return Promise.reject(excess)
     if (!this.#guard.authorizer.enabled) return this.#store.execute(command, options)
     const refusal = this.#standing.refusalBy((authorizer, principal) => authorizer.ofUser(principal))
     if (this.#principal === null || refusal !== null) return Promise.reject(refusalError(refusal ?? 'UNAUTHENTICATED'))
-    // What a member asks for somebody stays that one's: under the members' own name it would have every right.
+    // A member that acts for a user must keep that name, or the command would have every right.
     const user = this.#principal === '' ? (command.user ?? '') : this.#principal
     return this.#store.execute({ ...command, user }, { ...options, encoded: undefined })
   }
@@ -123,7 +123,7 @@ export class GuardedStore implements MemberStore {
   }
 }
 
-/** Watches last: whoever loses the right is told with the next change of users and roles, and hears of nothing after it. */
+/** Rechecks open watches on each change of users or roles. A watch that loses its permission sees no later event. */
 class GuardedWatches implements Watches {
   readonly #watches: Watches
   readonly #guard: Guard

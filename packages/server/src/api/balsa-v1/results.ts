@@ -10,6 +10,6 @@ export function fitting<Type extends CommandResult['type']>(
   type: Type,
 ): Extract<CommandResult, { readonly type: Type }> {
   if (result.type === 'refused') throw refusalError(result.code)
-  if (result.type !== type) throw new BalsaError('OUTCOME_UNKNOWN', `the store answered with ${result.type}, which does not fit`)
+  if (result.type !== type) throw new BalsaError('OUTCOME_UNKNOWN', `the store returned an unexpected ${result.type} result`)
   return result as Extract<CommandResult, { readonly type: Type }>
 }

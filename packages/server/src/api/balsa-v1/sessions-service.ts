@@ -33,7 +33,7 @@ export class SessionsService {
 
   async open({ ttlMs: wantedMs, clientNonce }: OpenSessionRequest): Promise<OpenSessionResponseInit> {
     if (clientNonce.length !== 0 && clientNonce.length !== CLIENT_NONCE_BYTES)
-      throw new BalsaError('INVALID', `the nonce has ${clientNonce.length} bytes, not ${CLIENT_NONCE_BYTES}`)
+      throw new BalsaError('INVALID', `client_nonce has ${clientNonce.length} bytes, not ${CLIENT_NONCE_BYTES}`)
     const nonce = clientNonce.length === 0 ? drawNonce(this.#member.random) : clientNonce
     const result = await this.#member.execute({ type: 'openSession', ttlMs: wantedMs, clientNonce: nonce })
     const { session, ttlMs } = fitting(result, 'sessionOpened')
@@ -52,7 +52,7 @@ export class SessionsService {
 }
 
 function commandOf(type: SessionCommand['type'], session: number): SessionCommand {
-  if (session === 0) throw new BalsaError('INVALID', 'no session is named')
+  if (session === 0) throw new BalsaError('INVALID', 'session is missing')
   return { type, session }
 }
 

@@ -50,7 +50,7 @@ export class StoreService {
     const stamp = stampOf(given)
     switch (operation?.case) {
       case 'append': {
-        if (operation.value.stamp !== null) throw new BalsaError('INVALID', 'the stamp belongs to the write, not to the append inside')
+        if (operation.value.stamp !== null) throw new BalsaError('INVALID', 'set stamp on the write, not on its append')
         const value = await this.append({ ...operation.value, stamp: given })
         return { header: value.header, result: { case: 'append', value } }
       }
@@ -104,11 +104,11 @@ export class StoreService {
 function stampOf(stamp: Stamp | null): WriteStamp | null {
   if (stamp === null) return null
   const { session, sequence, firstUnanswered } = stamp
-  if (session === 0) throw new BalsaError('INVALID', 'the stamp names no session')
-  if (sequence === 0) throw new BalsaError('INVALID', 'sequences of a stamp start at 1')
+  if (session === 0) throw new BalsaError('INVALID', 'stamp.session is missing')
+  if (sequence === 0) throw new BalsaError('INVALID', 'stamp.sequence must be at least 1')
   if (firstUnanswered === 0 || firstUnanswered > sequence)
     throw new BalsaError('INVALID', `first_unanswered ${firstUnanswered} is not in 1..${sequence}`, {
-      hint: 'It is the lowest sequence whose answer has not come yet; without concurrent writes, the sequence itself.',
+      hint: 'Use the lowest sequence that has no response yet. Without concurrent writes, that is the sequence itself.',
     })
   return { session, sequence, firstUnanswered }
 }

@@ -132,7 +132,7 @@ export class AuthService {
   }
 
   async #hash(password: string, hashed: string): Promise<Uint8Array> {
-    if (hashed !== '') throw statusOfCode('INVALID', 'passwords are hashed here: send the password itself, over TLS')
+    if (hashed !== '') throw statusOfCode('INVALID', 'hashed passwords are not accepted: send the password itself, over TLS')
     return this.#member.doorkeeper.passwords.hash(password).catch(rethrow)
   }
 

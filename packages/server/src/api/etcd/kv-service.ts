@@ -168,6 +168,6 @@ export class KvService {
 
 function onlyOutcome({ revision, responses }: Extract<CommandResult, { readonly type: 'txn' }>) {
   const outcome = responses?.[0]
-  if (outcome === undefined) throw statusOfCode('OUTCOME_UNKNOWN', 'an answer that does not fit')
+  if (outcome === undefined) throw statusOfCode('OUTCOME_UNKNOWN', 'the store returned an unexpected result')
   return { revision, outcome }
 }

@@ -302,7 +302,7 @@ const asItIs = <Result>(result: Result): Result => result
 /** Throws GrpcError. */
 function fitting<Type extends CommandResult['type']>(result: CommandResult, type: Type): ResultOf<Type> {
   if (result.type === 'refused') throw statusOfCode(result.code, `refused: ${result.code}`)
-  if (result.type !== type) throw statusOfCode('OUTCOME_UNKNOWN', 'an answer that does not fit')
+  if (result.type !== type) throw statusOfCode('OUTCOME_UNKNOWN', 'the store returned an unexpected result')
   return result as ResultOf<Type>
 }
 

@@ -67,7 +67,7 @@ export async function takePlace(
   if (succeeded) return { key, createRevision: revision, modRevision: revision, lease }
   const [found] = responses ?? []
   const entry = found?.type === 'range' ? found.entries[0] : undefined
-  if (entry === undefined) throw statusOfCode('OUTCOME_UNKNOWN', 'an answer that does not fit')
+  if (entry === undefined) throw statusOfCode('OUTCOME_UNKNOWN', 'the store returned an unexpected result')
   return { key, createRevision: entry.createRevision, modRevision: revision, lease }
 }
 
