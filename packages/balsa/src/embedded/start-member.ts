@@ -18,7 +18,7 @@ const GROW_TIMEOUT_MS = 30_000
 export async function startMember(settings: StoreSettings, context: OpenContext): Promise<Member> {
   const { cluster, client } = settings
   const opening = new Opening(context, settings.openTimeoutMs)
-  const stored = await storedIdentity(settings.dataDir)
+  const stored = await storedIdentity(settings.dataDir, context)
   const common = commonOptions(settings, context)
   const member = await (cluster === null ? startSingle(common, stored) : startClustered(common, stored, cluster, opening))
   try {
@@ -36,10 +36,11 @@ export async function startMember(settings: StoreSettings, context: OpenContext)
   }
 }
 
-/** Takes the lock briefly, so that an unusable directory is reported before any wait for peers. The member repeats any warning. */
-async function storedIdentity(dataDir: string): Promise<Identity | null> {
+/** Takes the lock briefly, so that an unusable directory is reported before any wait for peers. */
+async function storedIdentity(dataDir: string, { logger, warn }: OpenContext): Promise<Identity | null> {
   const fileSystem = new NodeFileSystem()
-  const directory = await openDataDirectory(dataDir, { onWarning: () => undefined })
+  // With a logger, the member reports the same warnings.
+  const directory = await openDataDirectory(dataDir, { onWarning: logger === undefined ? warn : () => undefined })
   try {
     const stored = await findIdentity(fileSystem, directory.path, crc32)
     if (stored !== null) return { clusterId: stored.clusterId, memberId: stored.memberId }
@@ -52,7 +53,12 @@ async function storedIdentity(dataDir: string): Promise<Identity | null> {
 
 const fixed = (current: Required<TlsOptions>): TlsSource => ({ current, onChange: () => undefined })
 
-function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { signal, logger }: OpenContext): CommonOptions {
+function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { signal, logger, warn }: OpenContext): CommonOptions {
+  // A corrupt cluster member may wait long for its peers, which must not happen silently.
+  const fallback =
+    cluster === null
+      ? SILENT_LOGGER
+      : { ...SILENT_LOGGER, error: (fields: object, message: string) => warn(`${message} ${JSON.stringify(fields)}`) }
   const withoutClients = cluster === null ? 'none' : 'peer'
   const withClients = cluster === null ? 'client' : 'all'
   return {
@@ -67,7 +73,7 @@ function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { si
     ...(cluster === null ? {} : { advertisePeer: cluster.own.address }),
     ...(cluster?.secret === undefined ? {} : { peerSecret: cluster.secret }),
     ...(client === null ? {} : { advertiseClient: client.address }),
-    ...(logger === undefined ? {} : { logger }),
+    logger: logger ?? fallback,
   }
 }
 

@@ -35,7 +35,7 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   readonly maxClusterVersion?: number
   /** False runs a cluster member on the calling thread, where a blocked event loop can cause elections. Default true. */
   readonly worker?: boolean
-  /** Receives the member's log; a pino or Fastify logger fits. Default: nothing is logged. */
+  /** Receives the member's log; a pino or Fastify logger fits. Default: a cluster member's errors become process warnings. */
   readonly logger?: Logger
 }
 

@@ -70,14 +70,15 @@ export class Doorkeeper {
     if (user === '') {
       const addresses = this.#options.ownAddresses?.() ?? []
       if (addresses.some((address) => isMemberProof(token, address, challenge, this.#key))) return this.#memberPass
-      throw unproved('no member has said so to this one')
+      throw unproved('authentication failed: invalid member credentials')
     }
     if (token !== '') {
-      if (this.principalOf(token) !== user) throw unproved('the token is of somebody else')
+      if (this.principalOf(token) !== user) throw unproved('authentication failed: the token belongs to another user')
       return token
     }
     const hash = this.#options.guard.state.users.get(user)?.passwordHash ?? null
-    if (!(await this.passwords.isRight({ user, password }, hash, from, signal))) throw unproved('no such user, or not this password')
+    if (!(await this.passwords.isRight({ user, password }, hash, from, signal)))
+      throw unproved('authentication failed: invalid user name or password')
     const known = this.#options.guard.state.users.get(user)
     // Deleted or changed meanwhile.
     if (known === undefined || known.passwordHash !== hash) throw unproved('the password has just changed')
@@ -112,14 +113,15 @@ export class Doorkeeper {
     const now = this.#now()
     const known = this.#known.get(token)
     const claim = known ?? readToken(token, this.#key) ?? this.#options.jwtTokens?.read(token) ?? null
-    if (claim === null) throw unproved('no member has made this token')
+    if (claim === null) throw unproved('authentication failed: the token is invalid')
     const { user, passwordRevision, endsMs, isJwt = false } = claim
     const hasEnded = endsMs < now
     // A lifetime that the operator has chosen has no exceptions.
-    if (hasEnded && !(mayHaveEnded && this.#options.tokenTtlMs === undefined)) throw unproved('the token has ended')
+    if (hasEnded && !(mayHaveEnded && this.#options.tokenTtlMs === undefined))
+      throw unproved('authentication failed: the token has expired')
     const current = guard.state.users.get(user)?.passwordRevision
     if (current === undefined || (isJwt ? passwordRevision < current : passwordRevision !== current))
-      throw unproved('the user is gone, or has a new password')
+      throw unproved('authentication failed: the user was deleted or has a new password')
     const renewedMs = isJwt ? endsMs : now + this.#ttlMs
     if (!hasEnded && (known === undefined || renewedMs - endsMs >= this.#ttlMs * RENEWAL_SHARE))
       this.#remember(token, { ...claim, endsMs: Math.max(endsMs, renewedMs) })

@@ -31,7 +31,15 @@ import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-
 import { MeteredFileSystem } from '../base/metrics/metered-ports.js'
 import { openReplica, type ReplicaHooks } from './member-replica.js'
 import { Fate, logOvergrown, watchRemoval, watchReplica } from './member-watch.js'
-import { advertisedClientAddress, advertisedPeerAddress, type MemberOptions, type MemberSettings, withDefaults } from './member-options.js'
+import {
+  advertisedClientAddress,
+  advertisedPeerAddress,
+  hasClientPort,
+  hasPeerPort,
+  type MemberOptions,
+  type MemberSettings,
+  withDefaults,
+} from './member-options.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 import { aloneAfterMs, checkName } from './own-directory.js'
 import { StorageHealth } from './storage-health.js'
@@ -76,14 +84,13 @@ export interface OpenPartsOptions {
 /** Locks the data directory and checks that the ports are free. */
 export async function openHost(options: MemberOptions): Promise<MemberHost> {
   const settings = withDefaults(options)
-  const { ports } = settings
-  if (ports !== 'none') demandOpenFiles(openFileLimit())
+  if (settings.ports !== 'none') demandOpenFiles(openFileLimit())
   const lock = await openDataDirectory(
     options.dataDir,
     options.logger === undefined ? {} : { onWarning: (text) => settings.logger.warn({}, text) },
   )
-  const clients = ports === 'all' ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
-  if (ports !== 'none') await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
+  const clients = hasClientPort(settings) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
+  if (hasPeerPort(settings)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
   const base = { settings, lock, clock: new NodeClock(), random: new NodeRandom() }
   const host: MemberHost = {
     ...base,
@@ -162,7 +169,7 @@ async function openConsensus(host: MemberHost, directory: DataDirectory, backend
     metrics: metrics.peers,
     configuration: () => opened?.status().configuration ?? null,
   })
-  const stillMs = options.ports === 'none' ? 0 : aloneAfterMs(storage, memory, advertisedPeerAddress(options))
+  const stillMs = !hasPeerPort(options) ? 0 : aloneAfterMs(storage, memory, advertisedPeerAddress(options))
   if (stillMs > 0)
     logger.info({ forMs: stillMs }, 'delaying the first election, in case this sole member has lost its disk and former peers connect')
   const hooks: ReplicaHooks = { service: null }
@@ -193,14 +200,14 @@ function createTransport(
   memory: IncarnationTable,
   observer?: PeerObserver,
 ): PeerTransport {
-  if (options.ports === 'none') return NO_NETWORK
+  if (!hasPeerPort(options)) return NO_NETWORK
   const { clusterId, memberId } = options
   return new TcpTransport({
     identity: { clusterId, memberId },
     incarnation,
     memory,
     ...peerNetwork(options, clock, observer),
-    clientAddress: () => (options.ports === 'all' ? advertisedClientAddress(options) : ''),
+    clientAddress: () => (hasClientPort(options) ? advertisedClientAddress(options) : ''),
     peerAddress: () => advertisedPeerAddress(options),
     limits: { maxConnections: withinOpenFiles(DEFAULT_CLIENT_LIMITS, openFileLimit()).peerConnections },
     clock,

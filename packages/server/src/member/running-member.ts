@@ -9,6 +9,7 @@ import { openFileLimit, withinOpenFiles } from './open-files.js'
 import type { Parts } from './member-parts.js'
 import type { ClientEndpoint } from './client-endpoint.js'
 import { VERSION } from '../base/version.js'
+import { hasClientPort } from './member-options.js'
 
 /** A member from the opening of its parts until they are closed: service, authenticator and client endpoint. */
 export class RunningMember {
@@ -43,7 +44,7 @@ export class RunningMember {
   static async start(parts: Parts): Promise<RunningMember> {
     const member = new RunningMember(parts)
     try {
-      if (parts.options.ports === 'all') await member.#listen()
+      if (hasClientPort(parts.options)) await member.#listen()
       return member
     } catch (error) {
       await member.close()
@@ -109,7 +110,7 @@ export class RunningMember {
   #createService(): MemberService {
     const { options, clock, random, replica, machine, metrics, logger, transport } = this.parts
     const { limits, warning } = withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, ...options.clientLimits }, openFileLimit())
-    if (warning !== null && options.ports === 'all') logger.warn({}, warning)
+    if (warning !== null && hasClientPort(options)) logger.warn({}, warning)
     return new MemberService({
       ...options,
       replica,
