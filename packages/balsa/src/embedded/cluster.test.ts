@@ -58,8 +58,9 @@ it('reads, writes, watches, locks and leads on every instance, and serves client
   }
   await stores[0].transferLeadership('b')
   for (const protocol of ['balsa', 'etcd'] as const) {
-    await using client = await connect({ endpoints: [spare], protocol })
+    const client = await connect({ endpoints: [spare], protocol })
     await client.put('via', protocol)
+    await client.close()
     expect(await textAt(stores[2], 'via')).toBe(protocol)
   }
   expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: 2 })

@@ -63,10 +63,13 @@ async function backup(member: Member, path: string): Promise<BackupInfo> {
   const partial = `${path}.${randomUUID()}.part`
   try {
     const file = await open(partial, 'wx', 0o600)
-    await writeBackup(member.service.snapshot(), (chunk) => file.writeFile(chunk))
-      .then((hash) => file.writeFile(hash))
-      .then(() => file.sync())
-      .finally(() => file.close())
+    try {
+      const hash = await writeBackup(member.service.snapshot(), (chunk) => file.writeFile(chunk))
+      await file.writeFile(hash)
+      await file.sync()
+    } finally {
+      await file.close()
+    }
     const { head, fileBytes, sha256 } = await readSaved(partial)
     await rename(partial, path)
     await new NodeFileSystem().syncDirectory(dirname(path))
