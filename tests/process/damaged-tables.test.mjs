@@ -8,6 +8,7 @@ import { after, test } from 'node:test'
 import { connect, openStore } from '../../packages/balsa/dist/index.js'
 import { PageKind, RawPage, readMeta, viewOf } from '../../packages/host/dist/storage/integrity/page-format.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { pickPort } from '../../scripts/ports.mjs'
 
 const KEYS = Array.from({ length: 600 }, (_, at) => `key/${1000 + at}`)
 const VICTIM = 'key/1300'
@@ -130,11 +131,30 @@ test('a cluster of three', async (context) => {
   })
 })
 
-test('an embedded store does not open a damaged data file', async () => {
-  const dataDir = join(root, 'embedded')
-  const first = await openStore({ dataDir })
-  await first.put(VICTIM, VALUE)
-  await first.close()
-  damage(dataDir, FAULTS['leaf key'])
-  await assert.rejects(openStore({ dataDir }), { code: 'CORRUPT' })
-})
+for (const kind of ['single node', 'cluster member']) {
+  test(`an embedded ${kind} rebuilds a damaged data file from its log, and calls and watches continue`, async (context) => {
+    const dataDir = join(root, kind)
+    const options = { dataDir, ...(kind === 'single node' ? {} : { id: 'a', members: { a: `127.0.0.1:${await pickPort()}` } }) }
+    const open = async () => {
+      const opened = await openStore({ ...options, deadlineMs: TIMEOUT_MS })
+      context.after(() => opened.close())
+      return opened
+    }
+    const first = await open()
+    await first.put(VICTIM, VALUE)
+    await first.close()
+    damage(dataDir, FAULTS['leaf key'])
+    const second = await open()
+    assert.equal((await second.get(VICTIM))?.text(), VALUE)
+    await second.close()
+
+    for (const name of quarantined(dataDir)) rmSync(join(dataDir, 'tables', name))
+    const store = await open()
+    const event = store.watch('after', { fromRevision: 3 })[Symbol.asyncIterator]().next()
+    damage(dataDir, FAULTS.value)
+    assert.equal((await store.get(VICTIM))?.text(), VALUE)
+    assert.notDeepEqual(quarantined(dataDir), [])
+    assert.equal(await store.increment('after'), 1)
+    assert.equal((await event).value.revision, 3)
+  })
+}

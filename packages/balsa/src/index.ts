@@ -75,6 +75,7 @@ export {
 export { Member, type MemberOptions } from '@balsa/server'
 export { connect, type ConnectOptions } from './connect.js'
 export { type OpenReplicaOptions, Replica } from './node-replica.js'
+export type { BackupInfo, ManagedStore, ManagementOptions, StoreStatus } from './embedded/managed-store.js'
 export { openStore, type OpenStoreOptions } from './open-store.js'
 export type { Commands } from './replicate/command-machine.js'
 export type { CommandCalls } from './replicate/instance.js'

@@ -1,6 +1,5 @@
 import type { Storage } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import { NullTransport } from './null-transport.js'
 import { OwnedStorage } from './owned-storage.js'
 
 describe('OwnedStorage', () => {
@@ -15,15 +14,5 @@ describe('OwnedStorage', () => {
     })
     await expect(failing.close()).rejects.toThrow('disk')
     expect(order).toEqual(['storage', 'directory', 'directory'])
-  })
-})
-
-describe('NullTransport', () => {
-  it('starts, sends to nobody and closes', async () => {
-    const transport = new NullTransport()
-    await transport.start()
-    transport.setPeers()
-    transport.send()
-    await transport.close()
   })
 })

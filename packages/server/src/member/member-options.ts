@@ -36,8 +36,8 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly members: readonly ConfiguredMember[]
   /** `host:port` under which the other members reach this one. Default: what `members` says of it, else where it listens. */
   readonly advertisePeer?: string
-  /** Which ports to open: 'peer' ignores `listenClient`, and 'none', for a cluster of one, `listenPeer` too. Default 'all'. */
-  readonly ports?: 'all' | 'peer' | 'none'
+  /** Which ports to open; the other listen address is ignored. Only a cluster of one works without a peer port. Default 'all'. */
+  readonly ports?: 'all' | 'peer' | 'client' | 'none'
   readonly listenPeer: Listener
   readonly listenClient: ClientListener
   readonly morePeerListeners?: readonly Listener[]
@@ -119,6 +119,9 @@ const DEFAULTS = {
 
 /** The same, with what is not said as it is by default. */
 export type MemberSettings = MemberOptions & Required<Pick<MemberOptions, keyof typeof DEFAULTS>>
+
+export const hasPeerPort = ({ ports }: MemberSettings): boolean => ports === 'all' || ports === 'peer'
+export const hasClientPort = ({ ports }: MemberSettings): boolean => ports === 'all' || ports === 'client'
 
 export const withDefaults = (options: MemberOptions): MemberSettings => ({ ...DEFAULTS, ...options })
 

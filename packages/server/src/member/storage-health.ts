@@ -14,6 +14,7 @@ import {
 import type { Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import type { MemberHost, OpenPartsOptions, Parts } from './member-parts.js'
+import { hasPeerPort } from './member-options.js'
 
 const REPAIRED: Readonly<Record<RepairMethod, string>> = {
   patch: 'repair: restored the damaged log records; the damaged segment is kept as *.damaged',
@@ -57,7 +58,7 @@ export class StorageHealth {
       clock,
       random,
       maxClusterVersion,
-      createTransport: settings.ports === 'none' ? null : createTransport,
+      createTransport: !hasPeerPort(settings) ? null : createTransport,
       quarantineState: () => quarantineTables(fileSystem, `${lock.path}/tables`),
       onEvent: (event) => this.#record(event),
     })
@@ -85,7 +86,7 @@ export class StorageHealth {
   /** A half-filled state would report keys as absent and may not have authentication enabled yet, so no client gets to see it. */
   async #catchUp({ replica, directory, fate, options }: Parts, { signal }: OpenPartsOptions): Promise<void> {
     // Such a store can never get a quorum, which the caller reports.
-    if (options.ports === 'none' && replica.status().configuration.voters.length > 1) return
+    if (!hasPeerPort(options) && replica.status().configuration.voters.length > 1) return
     try {
       await Promise.race([replica.waitFor('caught-up', signal === undefined ? {} : { signal }), fate.sealed.then(rethrow)])
     } catch (error) {
