@@ -53,7 +53,7 @@ async function runSuite(name) {
     cluster = await LocalCluster.start({
       directory: join(directory, 'cluster'),
       flags: TIMES,
-      size: 'size' in suite ? suite.size : 3,
+      size: 'size' in suite ? Number(suite.size) : 3,
       ...tls,
     })
     await suite.run({ cluster, checks, directory })

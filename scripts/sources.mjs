@@ -8,7 +8,7 @@ export const sources = ['packages', 'tests', 'scripts', 'bench'].filter((folder)
 export const configuration = [
   'vitest.config.ts',
   'biome.json',
-  'knip.json',
+  'knip.config.js',
   '.oxlintrc.json',
   'tsconfig.json',
   'tsconfig.base.json',
