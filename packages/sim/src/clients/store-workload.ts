@@ -5,6 +5,9 @@ import { violate } from '../invariants/violate.js'
 import { Violation } from '../world/violation.js'
 import { holdsWithin, outcomeWithin, sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
+import { CallLoops } from './call-loops.js'
+import { CounterWorkload } from './counter-workload.js'
+import { textOf } from './direct-client.js'
 import { LockWorkload } from './lock-workload.js'
 
 /** Keys of this workload. */
@@ -30,9 +33,6 @@ interface Leased {
 }
 
 type Change = Exclude<WatchEvent, { readonly type: 'progress' }>
-
-const decoder = new TextDecoder()
-const textOf = (bytes: Uint8Array): string => decoder.decode(bytes)
 
 /** What one watcher has seen so far. */
 class Seen {
@@ -65,33 +65,36 @@ export class StoreWorkload {
   /** What each revision did, as the first watcher saw it. */
   readonly #revisions = new Map<number, string>()
   readonly #thinkMs: number
-  #running = true
-  #pendingCalls = 0
+  readonly #loops: CallLoops
+  readonly #counter: CounterWorkload
   #next = 1
 
   constructor(world: World, random: SeededRandom, clients: readonly Client[], maxDrift: number, thinkMs: number) {
     this.#thinkMs = thinkMs
     this.#world = world
+    this.#loops = new CallLoops(world, 'store client')
+    this.#counter = new CounterWorkload(world)
     this.#random = random
     this.#clients = clients
-    this.#locks = new LockWorkload(world, random.fork(), clients, thinkMs)
+    this.#locks = new LockWorkload(world, random.fork(), clients, Math.min(thinkMs, 400))
     this.#maxDrift = maxDrift
   }
 
   start(): void {
     this.#locks.start()
     for (const client of this.#clients) {
-      this.#loop(() => this.#transact(client))
-      this.#loop(() => this.#read(client))
-      this.#loop(() => this.#lease(client))
+      this.#loops.repeat(this.#thinkMs, () => this.#transact(client))
+      this.#loops.repeat(this.#thinkMs, () => this.#read(client))
+      this.#loops.repeat(this.#thinkMs, () => this.#lease(client))
+      this.#loops.repeat(2 * this.#thinkMs, () => this.#counter.increment(client, DEADLINE_MS))
       const seen = new Seen()
       this.#seen.push(seen)
-      this.#watch(client, seen).catch((error: unknown) => this.#failed(error))
+      this.#watch(client, seen).catch((error: unknown) => this.#loops.failed(error))
     }
   }
 
   stop(): void {
-    this.#running = false
+    this.#loops.stop()
     this.#locks.stop()
   }
 
@@ -100,8 +103,7 @@ export class StoreWorkload {
     const world = this.#world
     const [client] = this.#clients
     if (client === undefined) return
-    if (!(await holdsWithin(world, FINISH_MS, () => this.#pendingCalls === 0)))
-      violate(world, 'calls-end', `${this.#pendingCalls} store calls are pending long after their deadline`)
+    await this.#loops.drain()
     await this.#locks.checkProgress()
     await this.#served(this.#checkLeasesExpire(client))
     await this.#served(this.#end(client, { deadlineMs: FINISH_MS }))
@@ -141,6 +143,7 @@ export class StoreWorkload {
         this.#violate('watch-complete', `watcher ${watcher} knows ${watched.join(', ')}; the store holds ${state.join(', ')}`)
     })
     await this.#locks.finish()
+    await this.#counter.audit(client, FINISH_MS)
     this.#world.coverage.hit('store workload finished')
   }
 
@@ -158,25 +161,6 @@ export class StoreWorkload {
 
   #violate(invariant: string, text: string): void {
     this.#world.fail(new Violation(invariant, text))
-  }
-
-  #failed(error: unknown): void {
-    if (error instanceof BalsaError && error.family !== 'fatal') this.#world.coverage.hit(`store client ${error.code}`)
-    else this.#world.fail(error instanceof Error ? error : new Violation('store-errors', String(error)))
-  }
-
-  #loop(work: () => Promise<void>): void {
-    this.#world.scheduler.after(this.#random.next() * 2 * this.#thinkMs, null, () => {
-      if (!this.#running) return
-      this.#world.scheduler.unsettled = true
-      this.#pendingCalls++
-      work()
-        .catch((error: unknown) => this.#failed(error))
-        .finally(() => {
-          this.#pendingCalls--
-          this.#loop(work)
-        })
-    })
   }
 
   async #transact(client: Client): Promise<void> {
@@ -222,7 +206,7 @@ export class StoreWorkload {
     this.#leased.push(leased)
     await client.put(leased.key, 'held', { ...options, lease: id })
     leased.present = true
-    for (let renewals = random.int(4); renewals >= 0 && this.#running; renewals--) {
+    for (let renewals = random.int(4); renewals >= 0 && this.#loops.isRunning; renewals--) {
       await sleep(this.#world, random.next() * ttlMs)
       const askedMs = this.#world.nowMs
       const found = await client.get(leased.key, options)
@@ -262,6 +246,7 @@ export class StoreWorkload {
         if (!(error instanceof BalsaError)) throw error
         this.#world.coverage.hit(`watch ${error.code}`)
         if (error.code === 'STOPPED') return
+        if (error.code === 'CLUSTER_MISMATCH') return this.#violate('no-false-mismatch', error.message)
         seen.parts = []
         if (error.code === 'COMPACTED') await this.#readAnew(client, seen)
       }
@@ -276,7 +261,7 @@ export class StoreWorkload {
       seen.revision = revision
       if (seen.values.has(END)) seen.ended = true
     } catch (error) {
-      this.#failed(error)
+      this.#loops.failed(error)
     }
   }
 

@@ -7,6 +7,7 @@ import { MemberClock } from '../world/member-clock.js'
 import type { EventOwner, ScheduledEvent } from '../world/scheduler.js'
 import { Violation } from '../world/violation.js'
 import type { World } from '../world/world.js'
+import { bytesOf, type DirectClient } from './direct-client.js'
 import { History } from './history.js'
 
 export interface WorkloadPlan {
@@ -72,6 +73,15 @@ class SimAbort {
   }
 }
 
+/** How a workload reaches the cluster. */
+export interface Routes {
+  readonly streams: SimStreams
+  /** The user that native clients log in as; null for none. */
+  readonly user: string | null
+  readonly direct: DirectClient
+  readonly directShare: number
+}
+
 /** Clients that work as the plan says: production client code, simulated connections. */
 export class Workload {
   readonly history = new History()
@@ -81,7 +91,7 @@ export class Workload {
   readonly #world: World
   readonly #plan: WorkloadPlan
   readonly #random: SeededRandom
-  readonly #streams: SimStreams
+  readonly #routes: Routes
   readonly #clients: Client[] = []
   readonly #keys: Key[] = []
   #running = true
@@ -89,9 +99,9 @@ export class Workload {
   /** Revisions that writes took: never twice. */
   readonly #revisions = new Map<number, string>()
 
-  constructor(world: World, streams: SimStreams, plan: WorkloadPlan) {
+  constructor(world: World, routes: Routes, plan: WorkloadPlan) {
     this.#world = world
-    this.#streams = streams
+    this.#routes = routes
     this.#plan = plan
     this.#random = world.random.fork()
     for (let at = 0; at < plan.keys; at++) {
@@ -102,7 +112,7 @@ export class Workload {
   }
 
   /** Like a user who configured some of the members; the audit asks all, or it could know only members that were removed. */
-  openClient(number: number, endpoints = 3): Client {
+  openClient(number: number, endpoints = 3, user = this.#routes.user): Client {
     const { scheduler, members } = this.#world
     const random = this.#random.fork()
     const owner = new ClientProcess()
@@ -110,7 +120,8 @@ export class Workload {
     const { attemptTimeoutMs, sessionTtlMs, deadlineMaxMs } = this.#plan
     return Client.open({
       endpoints: random.shuffle(members.map(({ id }) => `m${id}:client`)).slice(0, endpoints),
-      dialer: this.#streams.dialer(number, owner),
+      dialer: this.#routes.streams.dialer(number, owner),
+      login: user === null ? null : { user, password: user },
       clock,
       random,
       crc32,
@@ -186,7 +197,9 @@ export class Workload {
       if (input.f === 'append') this.#tokenEnded(input.value, outcome)
       this.#think(client, process)
     }
-    this.#perform(client, name, input, options).then(
+    const isDirect = input.f !== 'cas' && random.bool(this.#routes.directShare)
+    const performed = isDirect ? this.#performDirectly(name, input, options.deadlineMs) : this.#perform(client, name, input, options)
+    performed.then(
       (output) => {
         if (output !== 'done' && 'value' in output && key.generation === generation) key.seen = output.value
         ended('ok', output, '')
@@ -197,9 +210,10 @@ export class Workload {
 
   #failed(error: unknown, ended: (outcome: 'fail' | 'unknown', output: null, text: string) => void): void {
     if (!(error instanceof BalsaError) || error.family === 'fatal') {
-      this.#world.fail(error instanceof Error ? error : new Violation('client-errors', String(error)))
+      this.#world.fail(error)
       return
     }
+    if (error.code === 'CLUSTER_MISMATCH') this.#world.fail(new Violation('no-false-mismatch', error.message))
     this.#world.coverage.hit(`client ${error.code}`)
     ended(error.family === 'refused' ? 'fail' : 'unknown', null, error.code)
   }
@@ -264,6 +278,19 @@ export class Workload {
         return { swapped: answer.succeeded }
       }
     }
+  }
+
+  async #performDirectly(name: string, input: Exclude<RegisterInput, { f: 'cas' }>, deadlineMs: number): Promise<RegisterOutput> {
+    const { direct } = this.#routes
+    if (input.f === 'get') return { value: await direct.get(name, deadlineMs) }
+    const target = { stamp: null, key: bytesOf(name) }
+    if (input.f === 'delete') await direct.execute({ type: 'delete', ...target }, deadlineMs)
+    else {
+      const result = await direct.execute({ type: input.f, ...target, value: bytesOf(input.value) }, deadlineMs)
+      if (result.type === 'written') this.#tookRevision(result.metadata.modRevision, input.value)
+      else this.#world.fail(new Violation('own-result', `${input.f} of ${name} got the result ${result.type}`))
+    }
+    return 'done'
   }
 
   #tookRevision(revision: number, value: string): void {

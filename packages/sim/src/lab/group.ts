@@ -19,7 +19,7 @@ import { LabFailure } from './virtual-time.js'
 export interface Service<Result, Query, Answer> {
   readonly machine: StateMachine<Result, Query, Answer>
   /** Handles what clients send; consensus traffic never comes here. */
-  readonly clientServer?: RpcServer
+  readonly clientServer?: (replica: Replica<Result, Query, Answer>) => RpcServer
 }
 
 export interface GroupOptions<Result, Query, Answer> {
@@ -115,7 +115,7 @@ export class Group<Result, Query, Answer> {
     void server.replica.closed.then((error) => {
       if (error !== null && server.life === life) this.failure ??= error
     })
-    const { clientServer } = service
+    const clientServer = service.clientServer?.(server.replica)
     this.#network.setServer(server.id, {
       handle: (caller, request, reply) => {
         if (caller < FIRST_CLIENT) transport.handle(caller, request, reply)

@@ -1,19 +1,7 @@
-import { type BalsaError, ByteWriter, FRAME_HEADER_BYTES, type ManualClock, type Replica } from '@balsa/raft'
-import {
-  type ClientRequest,
-  type CommandResult,
-  decodeRequest,
-  type DecodedRequest,
-  type KvAnswer,
-  type KvQuery,
-  type ServerResponse,
-  wireError,
-  writeRequest,
-  writeResponse,
-} from '@balsa/kv'
+import { type ClientRequest, decodeRequest, type ServerResponse, writeRequest, writeResponse } from '@balsa/kv'
+import { ByteWriter, FRAME_HEADER_BYTES, invariant } from '@balsa/raft'
+import { MemberService, type ServiceOptions } from '@balsa/service'
 import type { RpcServer } from './network.js'
-
-export type KvReplica = Replica<CommandResult, KvQuery, KvAnswer>
 
 /**
  * A server is one thread: it takes this long for a client's request, one after the other. Without it a network without latency would give
@@ -38,40 +26,20 @@ function encodeResponse(response: ServerResponse): Uint8Array {
   return writer.take().subarray(FRAME_HEADER_BYTES)
 }
 
-/** The client side of one life of a server: requests of the production protocol, answered by the production replica. */
-export class KvClientServer implements RpcServer {
-  readonly #clock: ManualClock
-  readonly #replica: () => KvReplica | null
-  #freeAtMs = 0
-
-  constructor(clock: ManualClock, replica: () => KvReplica | null) {
-    this.#clock = clock
-    this.#replica = replica
-  }
-
-  handle(_caller: number, request: Uint8Array, reply: (bytes: Uint8Array) => void): void {
-    const nowMs = this.#clock.now()
-    this.#freeAtMs = Math.max(this.#freeAtMs, nowMs) + SERVICE_MS
-    this.#clock.setTimer(this.#freeAtMs - nowMs, () => this.#serve(decodeRequest(request), reply))
-  }
-
-  #serve(request: DecodedRequest, reply: (bytes: Uint8Array) => void): void {
-    if (request.type !== 'get' && request.type !== 'write') return
-    const { id } = request
-    this.#answer(request).then(
-      (response) => reply(encodeResponse(response)),
-      (error: BalsaError) => reply(encodeResponse({ type: 'error', id, error: wireError(error) })),
-    )
-  }
-
-  async #answer(request: DecodedRequest & { readonly type: 'get' | 'write' }): Promise<ServerResponse> {
-    const replica = this.#replica()
-    // Dead: whatever it says is lost on the way.
-    if (replica === null) return new Promise(() => undefined)
-    const { id } = request
-    if (request.type === 'write') return { type: 'result', id, result: (await replica.propose(request.command.slice())).result }
-    const answer = await replica.read({ type: 'get', key: request.key.slice() })
-    if (answer.type !== 'get') throw new TypeError('a get is answered by a get')
-    return { type: 'value', id, revision: answer.revision, ageMs: 0, record: answer.record }
+/** Adapts the course's RPCs to the production service. As in the course, a follower rejects a write and the clerk finds the leader. */
+export function kvServer(options: Pick<ServiceOptions, 'replica' | 'machine' | 'clock' | 'random'>): RpcServer {
+  const { clock, replica } = options
+  // The course counts every RPC, so the service must send nothing on its own.
+  const service = new MemberService({ ...options, crc32: noChecksum, clusterId: 1, background: false })
+  void replica.closed.then(() => service.close())
+  const handler = service.handler({ forwarding: 'never' })
+  let freeAtMs = 0
+  return {
+    handle(_caller, bytes, reply) {
+      const request = decodeRequest(bytes.slice())
+      invariant(request.type === 'get' || request.type === 'write', 'a clerk only reads and writes keys')
+      freeAtMs = Math.max(freeAtMs, clock.now()) + SERVICE_MS
+      clock.setTimer(freeAtMs - clock.now(), () => handler.handle(request, (response) => reply(encodeResponse(response))))
+    },
   }
 }

@@ -5,7 +5,7 @@ import { ClassicClerk, VersionedClerk } from './clerk.js'
 import type { DigestInput, DigestOutput } from './digest-register.js'
 import { FIRST_CLIENT, Group, type GroupServer } from './group.js'
 import { History } from './history.js'
-import { KvClientServer } from './kv-server.js'
+import { kvServer } from './kv-server.js'
 import { LabBackend } from './lab-backend.js'
 import type { Link } from './network.js'
 import { KV_PROFILE } from './profile.js'
@@ -41,11 +41,10 @@ export class KvTest {
       core: KV_PROFILE,
       snapshots: { maxLogBytes: options.maxLogBytes, trailingEntries: 0 },
       limits: {},
-      service: (server) => {
-        const { life } = server
-        const current = () => (server.life === life ? server.replica : null)
+      service: () => {
         // The course measures the living keys: a snapshot of one key has a few hundred bytes, whatever was written before.
-        return { machine: new KvStateMachine({ maxHistoryRevisions: 0 }), clientServer: new KvClientServer(lab.clock, current) }
+        const machine = new KvStateMachine({ maxHistoryRevisions: 0 })
+        return { machine, clientServer: (replica) => kvServer({ replica, machine, clock: lab.clock, random: lab.random }) }
       },
     })
   }

@@ -1,12 +1,11 @@
 import { Client } from '@balsa/client'
-import { KvStateMachine } from '@balsa/kv'
 import { type CoreOptions, crc32 } from '@balsa/raft'
-import { SimClientPort } from '../clients/client-port.js'
 import { CALM_NETWORK, type NetworkConditions } from '../network/sim-network.js'
 import { SimStreams } from '../network/sim-streams.js'
+import { KvMembers } from '../world/kv-members.js'
 import { MemberClock } from '../world/member-clock.js'
 import type { EventOwner, ScheduledEvent } from '../world/scheduler.js'
-import type { Life, Service, SimMember } from '../world/sim-member.js'
+import type { SimMember } from '../world/sim-member.js'
 import { type Settle, World } from '../world/world.js'
 
 export interface MeasureOptions {
@@ -53,26 +52,13 @@ export class MeasuredCluster {
       crashStyle: { lost: 0.4, prefix: 0.2, subset: 0.2, torn: 0.2 },
       killShare: 1,
       clock: (_member, random) => ({ offsetMs: random.int(1_000_000), rate: 1, turnMs: 0 }),
-      service: (life) => this.#service(life),
+      service: (life) => ({ ...members.serviceOf(life), fingerprint: null }),
       observers: [],
       ...(settle === undefined ? {} : { settle }),
     })
     this.#streams = new SimStreams(this.world.scheduler, this.world.random.fork(), this.world.coverage)
+    const members: KvMembers = new KvMembers({ streams: this.#streams, requestTimeoutMs: REQUEST_TIMEOUT_MS })
     for (const member of this.world.members) member.start()
-  }
-
-  #service(life: Life): Service {
-    const endpoint = `m${life.member.id}:client`
-    const machine = new KvStateMachine({ clock: life.clock })
-    return {
-      machine,
-      fingerprint: null,
-      opened: (replica) => {
-        const port = new SimClientPort(life, replica, machine.watches, REQUEST_TIMEOUT_MS)
-        this.#streams.listen(endpoint, life, (connection) => port.accept(connection))
-      },
-      ended: () => this.#streams.close(endpoint, life, false),
-    }
   }
 
   get leader(): SimMember | null {

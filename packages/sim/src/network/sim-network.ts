@@ -1,4 +1,8 @@
 import {
+  commonVersion,
+  isReplicaMessage,
+  PEER_PROTOCOL,
+  type VersionRange,
   type Lane,
   LANES,
   type Member,
@@ -260,6 +264,8 @@ export class SimNetwork {
       this.#scheduler.hold(station.owner, () => this.#arrive(parcel))
       return
     }
+    // A message dies with its connection, so it never reaches a process that was started with an older release since.
+    if (station.versions.max === 1 && (message[0] ?? 0) >= MESSAGE_TYPES.length) return
     if (!station.admits(link.from, incarnation)) return
     // The caller judges whom it has reached, too.
     const caller = this.#stations.get(link.from)
@@ -270,6 +276,7 @@ export class SimNetwork {
     )
       return
     this.delivered++
+    if (isReplicaMessage(message)) this.letPromisesGoOn()
     station.handlers?.onMessage(link.from as MemberId, message)
   }
 }
@@ -280,6 +287,7 @@ class SimTransport implements Transport {
   readonly owner: EventOwner
   readonly admission: Admission | null
   handlers: TransportHandlers | null = null
+  versions: VersionRange = PEER_PROTOCOL
   readonly #network: SimNetwork
   #peers: readonly number[] = []
   /** Who has called: answered although the own log does not know it, unless it was removed for good. */
@@ -307,7 +315,18 @@ class SimTransport implements Transport {
     this.#peers = members.map(({ id }) => id as number).filter((id) => id !== this.id)
   }
 
-  send(to: MemberId, lane: Lane, message: Uint8Array): void {
+  setVersions(range: VersionRange): void {
+    this.versions = range
+  }
+
+  /** A partition does not close a connection, so a peer counts as connected while its process runs. */
+  peerVersion(peer: MemberId): number | null {
+    const theirs = this.#network.station(peer)?.versions
+    return theirs === undefined || commonVersion(this.versions, theirs) === null ? null : theirs.max
+  }
+
+  send(to: MemberId, lane: Lane, message: Uint8Array, version = 1): void {
+    if ((commonVersion(this.versions, this.#network.station(to)?.versions ?? this.versions) ?? 0) < version) return
     const known = this.#peers.includes(to) || (this.#callers.has(to) && !this.#removed.has(to))
     if (this.owner.alive && known) this.#network.send(this.id, to, lane, message, this.admission?.incarnation ?? 0)
   }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { RECREATIONS } from '../faults/recreate.js'
 import { drawPlan, type Plan } from './plan.js'
 
 const SEEDS = 1000
@@ -8,5 +9,11 @@ const count = (from: number, has: (plan: Plan) => boolean): number =>
 describe.each([1, 1_000_000])('the default seeds from %i', (from) => {
   it('check watches, leases and locks in at least a third of the runs', () => {
     expect(count(from, ({ storeThinkMs }) => storeThinkMs !== undefined)).toBeGreaterThanOrEqual(SEEDS / 3)
+  })
+
+  it('enable authentication, mix cluster versions and re-create the cluster in every way', () => {
+    expect(count(from, ({ service }) => service?.access === true)).toBeGreaterThan(SEEDS / 10)
+    expect(count(from, ({ service }) => service?.upgrade === true)).toBeGreaterThan(SEEDS / 20)
+    for (const kind of RECREATIONS) expect(count(from, ({ service }) => service?.recreation === kind)).toBeGreaterThan(SEEDS / 100)
   })
 })

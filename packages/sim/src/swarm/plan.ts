@@ -4,7 +4,7 @@ import type { DiskConditions } from '../disk/disk-port.js'
 import type { CrashStyle } from '../disk/sim-disk.js'
 import { CALM_NETWORK, type NetworkConditions } from '../network/sim-network.js'
 import type { StreamConditions } from '../network/sim-streams.js'
-import { withServiceLoad } from './service-plan.js'
+import { type ServicePlan, withServiceLoad } from './service-plan.js'
 
 export const PROFILES = [
   'swarm',
@@ -21,6 +21,9 @@ export const PROFILES = [
   'lone',
   'late',
   'store',
+  'access',
+  'upgrade',
+  'recreated',
   'calm',
   'load',
 ] as const
@@ -107,6 +110,8 @@ export interface Plan {
   readonly workload: WorkloadPlan
   /** Mean pause between the calls that check transactions, watches, leases and locks. Absent: the run has none. */
   readonly storeThinkMs?: number
+  /** Absent: only native clients, without users, upgrades or admin calls. */
+  readonly service?: ServicePlan
 }
 
 /** Rates when a fault is on: from a tenth of this up to this. */
@@ -192,6 +197,9 @@ const ALWAYS: Readonly<Record<Profile, readonly FaultName[]>> = {
   lone: ['crash', 'slowDisk', 'takeSnapshot'],
   late: [],
   store: ['partition', 'crash', 'pause', 'transfer', 'clientCut', 'takeSnapshot'],
+  access: ['partition', 'oneWay', 'crash', 'transfer', 'slowDisk'],
+  upgrade: ['partition', 'transfer', 'takeSnapshot'],
+  recreated: [],
   calm: [],
   load: [],
 }
@@ -211,6 +219,9 @@ const SHARES: Readonly<Partial<Record<Profile, number>>> = {
   leases: 1,
   late: 2,
   store: 1,
+  access: 1,
+  upgrade: 1,
+  recreated: 2,
 }
 
 /** Virtual time stands still between the turns of a member whose turns cost nothing. */
@@ -241,8 +252,6 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   if (profile === 'lone') return lone(plan, random)
   if (profile === 'late') return late(plan, random)
   if (profile === 'sessions') return shortSessions(plan, random)
-  // Its clients live through the whole run and know the founding members only: these must not all be replaced.
-  if (profile === 'store') return { ...plan, rates: { ...plan.rates, change: 0 } }
   return profile === 'deposed' ? deposed(plan, random) : plan
 }
 

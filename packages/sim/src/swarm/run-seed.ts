@@ -1,8 +1,11 @@
-import { type Backend, KvStateMachine, type KvStateMachineOptions, Upkeep } from '@balsa/kv'
+import type { Backend, KvStateMachineOptions } from '@balsa/kv'
 import { messageOf, SeededRandom } from '@balsa/raft'
 import { StoreWorkload } from '../clients/store-workload.js'
 import { Workload } from '../clients/workload.js'
-import { SimClientPort } from '../clients/client-port.js'
+import { AccessWorkload } from '../clients/access-workload.js'
+import { DirectClient } from '../clients/direct-client.js'
+import { Operator } from '../clients/operator.js'
+import { checkRecreation } from '../clients/recreation-workload.js'
 import { LocalReaders } from '../clients/local-readers.js'
 import { SimTables } from '../disk/sim-tables.js'
 import { Nemesis } from '../faults/nemesis.js'
@@ -12,9 +15,14 @@ import { checkExactlyOnce } from '../invariants/exactly-once.js'
 import { type Invariants, invariantsOf } from '../invariants/index.js'
 import { checkLinearizability } from '../invariants/linearizability.js'
 import { checkLiveness } from '../invariants/liveness.js'
+import { Authorization, GUEST } from '../invariants/authorization.js'
+import { checkMembersServe } from '../invariants/members-serve.js'
+import { VersionGate } from '../invariants/version-gate.js'
 import { violate } from '../invariants/violate.js'
 import { SimStreams } from '../network/sim-streams.js'
-import type { Life, Service } from '../world/sim-member.js'
+import { KvMembers } from '../world/kv-members.js'
+import type { Observer } from '../world/observer.js'
+import type { Life } from '../world/sim-member.js'
 import { Violation } from '../world/violation.js'
 import { outcomeWithin } from '../world/waiting.js'
 import { type Settle, World } from '../world/world.js'
@@ -74,13 +82,22 @@ function localReadMs({ calm, seed, core }: Plan): number {
   return calm ? Infinity : Math.max(50, core.electionTimeoutMs) * (seed % 2 === 0 ? 1 : 4)
 }
 
+/** A workload beside the register clients. */
+interface Activity {
+  start(): void
+  stop(): void
+  /** Its final checks, on the converged cluster. Advances the world. */
+  finish(): Promise<void>
+}
+
 class Run {
   readonly plan: Plan
   readonly world: World
   readonly invariants: Invariants
   readonly streams: SimStreams
   readonly workload: Workload
-  readonly store: StoreWorkload | null
+  readonly members: KvMembers
+  readonly #authorization = new Authorization()
   readonly readers: LocalReaders
   readonly nemesis: Nemesis
 
@@ -114,16 +131,19 @@ class Run {
         rate: plan.maxDrift ** (plan.profile === 'leases' ? random.pick([-1, 1]) : 2 * random.next() - 1),
         turnMs: plan.turnMs,
       }),
-      service: (life) => this.#service(life),
-      observers: [...this.invariants.all, new Scenes(this.invariants.ledger)],
+      service: (life) => this.members.serviceOf(life),
+      observers: this.#observers(),
       ...(options.settle === undefined ? {} : { settle: options.settle }),
     })
     if (options.onTrace !== undefined) this.world.trace.sink = options.onTrace
     const { scheduler, coverage } = this.world
     this.streams = new SimStreams(scheduler, this.world.random.fork(), coverage)
     this.streams.conditions = { ...plan.streams }
-    this.workload = new Workload(this.world, this.streams, plan.workload)
-    this.store = plan.storeThinkMs === undefined ? null : this.#storeWorkload(plan.storeThinkMs)
+    this.members = this.#openMembers()
+    const direct = new DirectClient(this.world, this.members, 'root')
+    const user = plan.service?.access === true ? 'root' : null
+    const routes = { streams: this.streams, user, direct, directShare: plan.service?.directShare ?? 0 }
+    this.workload = new Workload(this.world, routes, plan.workload)
     this.readers = new LocalReaders(
       this.world,
       this.invariants.ledger,
@@ -136,23 +156,29 @@ class Run {
     this.nemesis = new Nemesis(this.world, this.streams, plan, survival)
   }
 
-  #service(life: Life): Service {
-    const machine = new KvStateMachine({ clock: life.clock, ...this.#longCommands(life), ...this.#tables(life) })
-    const endpoint = `m${life.member.id}:client`
-    return {
-      machine,
-      fingerprint: () => {
-        const stats = machine.query({ type: 'stats' })
-        return `${stats.stateHash} ${stats.revision} ${stats.keys} ${stats.dataBytes} ${stats.sessions} ${stats.sessionResults}`
-      },
-      opened: (replica) => {
-        Upkeep.begin(life.clock, machine, replica)
-        const port = new SimClientPort(life, replica, machine.watches, this.plan.requestTimeoutMs)
-        this.readers.opened(life, replica)
-        this.streams.listen(endpoint, life, (connection) => port.accept(connection))
-      },
-      ended: () => this.streams.close(endpoint, life, this.world.random.bool()),
-    }
+  #observers(): Observer[] {
+    const { invariants, plan } = this
+    return [
+      ...invariants.all,
+      ...(plan.service?.access === true ? [this.#authorization] : []),
+      ...(plan.service?.upgrade === true ? [new VersionGate((id) => this.members.maxVersionOf(id))] : []),
+      new Scenes(invariants.ledger),
+    ]
+  }
+
+  #openMembers(): KvMembers {
+    const { service, requestTimeoutMs } = this.plan
+    const maxHistoryRevisions = service?.maxHistoryRevisions ?? null
+    const history = maxHistoryRevisions === null ? {} : { maxHistoryRevisions }
+    return new KvMembers({
+      streams: this.streams,
+      requestTimeoutMs,
+      forwarding: service?.forwarding ?? 'fallback',
+      startsOld: service?.upgrade ?? false,
+      machine: (life) => ({ ...history, ...this.#longCommands(life), ...this.#tables(life) }),
+      opened: (life, replica) => this.readers.opened(life, replica),
+      endsSilently: () => this.world.random.bool(),
+    })
   }
 
   /**
@@ -187,31 +213,47 @@ class Run {
     return { backend: new SimTables(port, member.tables, (index) => checkBehindLog(member, index)) }
   }
 
-  #storeWorkload(thinkMs: number): StoreWorkload {
-    const clients = [101, 102, 103].map((number) => this.workload.openClient(number, Infinity))
-    return new StoreWorkload(this.world, new SeededRandom(this.plan.seed), clients, this.plan.maxDrift, thinkMs)
+  #activities(): Activity[] {
+    const { world, plan, members, workload } = this
+    const activities: Activity[] = []
+    if (plan.service !== undefined) activities.push(new Operator(this.nemesis, members, this.invariants.ledger))
+    if (plan.service?.access === true) {
+      const clients = { guest: workload.openClient(111, 3, GUEST), anonymous: workload.openClient(112, 3, null) }
+      activities.push(new AccessWorkload(world, members, this.#authorization, clients))
+    }
+    if (plan.storeThinkMs !== undefined) {
+      const clients = [101, 102, 103].map((number) => workload.openClient(number, Infinity))
+      activities.push(new StoreWorkload(world, world.random.fork(), clients, plan.maxDrift, plan.storeThinkMs))
+    }
+    return activities
   }
 
   async play(): Promise<void> {
     const { world, plan, nemesis, workload } = this
     for (const member of world.members) member.start()
+    // A direct call fails while no member runs, and a calm run allows no failure.
+    if (plan.calm) await world.run(RECOVERY_MS, () => world.members.every(({ running }) => running))
     this.#survey()
     workload.start()
-    this.store?.start()
+    const activities = this.#activities()
+    for (const activity of activities) activity.start()
     nemesis.start()
     await world.run(plan.chaosMs)
     workload.stop()
-    this.store?.stop()
+    for (const activity of activities) activity.stop()
     this.readers.stop()
     nemesis.heal()
     await this.#callsEnd()
     workload.close()
     await this.#converge()
     const values = await this.#audit()
-    await this.store?.finish()
+    for (const activity of activities) await activity.finish()
     await this.#staysQuiet()
     this.#judge(values)
-    await checkLiveness(world, plan, nemesis.survival, nemesis.random)
+    await checkMembersServe(world, this.members)
+    const recreation = plan.service?.recreation ?? null
+    if (recreation === null || world.members.some(({ lost }) => lost)) await checkLiveness(world, plan, nemesis.survival, nemesis.random)
+    else await checkRecreation(world, this.members, recreation, () => workload.openClient(121, Infinity))
   }
 
   #survey(): void {
@@ -257,7 +299,7 @@ class Run {
     const latestMs = world.network.latestArrivalMs
     // Until a leader that was slow has found itself well again, it may still leave.
     const { windows = 5, windowMs = 1000 } = plan.slowness
-    await world.run(world.nowMs + (windows + 1) * windowMs)
+    if (!plan.calm) await world.run(Math.max(world.nowMs, plan.chaosMs + (windows + 2) * windowMs))
     // Nor does it count what the network has kept since before it was healed: the answer to it may tell of the terms of a member that was
     // removed.
     if (latestMs > world.nowMs - SETTLING_TIMEOUTS * plan.core.electionTimeoutMs)

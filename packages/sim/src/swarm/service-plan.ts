@@ -1,21 +1,59 @@
 import type { SeededRandom } from '@balsa/raft'
+import type { Forwarding } from '@balsa/service'
+import { type Recreation, RECREATIONS } from '../faults/recreate.js'
 import type { Plan, Profile } from './plan.js'
 
+/** What a run does with the service layer. */
+export interface ServicePlan {
+  /** What a follower does with the write of a native client. */
+  readonly forwarding: Forwarding
+  /** The share of register calls that go to a random member without a session. */
+  readonly directShare: number
+  /** Authentication is enabled during the run, and permissions keep changing. */
+  readonly access: boolean
+  /** Members start at cluster version 1, and are upgraded and rolled back one by one. */
+  readonly upgrade: boolean
+  /** The run ends by re-creating the cluster under live clients. */
+  readonly recreation: Recreation | null
+  /** Null: the default retention. A short history reaches compaction and keeps snapshots small. */
+  readonly maxHistoryRevisions: number | null
+}
+
 /** Profiles that tune their own workload to reach one kind of situation. */
-const TUNED: readonly Profile[] = ['churn', 'deposed', 'leases', 'lone', 'late', 'load']
+const TUNED: readonly Profile[] = ['churn', 'deposed', 'leases', 'lone', 'late']
+/** Their clients live for the whole run and know only the initial members, so these must stay. */
+const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade', 'recreated']
 /** Register calls per run, roughly. Beyond this a run mostly repeats the fault-free path, and another seed is worth more. */
-const MAX_CALLS = 1000
+const MAX_CALLS = 600
 
 /** Adds what a run does above consensus. */
-export function withServiceLoad(plan: Plan, random: SeededRandom): Plan {
-  const { profile, workload, chaosMs, rates } = plan
+export function withServiceLoad(drawn: Plan, random: SeededRandom): Plan {
+  const { profile, workload, chaosMs } = drawn
+  if (profile === 'load') return drawn
+  const rates = FIXED_MEMBERS.includes(profile) ? { ...drawn.rates, change: 0 } : drawn.rates
+  const service = drawService({ ...drawn, rates }, random)
+  const plan = { ...drawn, rates, service }
   if (TUNED.includes(profile)) return plan
-  // The store's clients live for the whole run and know only the initial members, so these must stay.
   const hasStore = rates.change === 0
   const minThinkMs = (workload.clients * workload.parallel * chaosMs) / (hasStore ? MAX_CALLS / 2 : MAX_CALLS)
   return {
     ...plan,
+    // An image holds files only, and the simulated tables are not files.
+    durableState: plan.durableState && (service.recreation ?? 'empty') === 'empty',
+    chaosMs: profile === 'recreated' ? 3000 : chaosMs,
     workload: { ...workload, thinkMs: Math.max(workload.thinkMs, minThinkMs) },
-    ...(hasStore ? { storeThinkMs: profile === 'store' ? 120 : random.pick([300, 600]) } : {}),
+    ...(hasStore ? { storeThinkMs: chaosMs / (profile === 'store' ? 50 : 15) } : {}),
+  }
+}
+
+function drawService({ profile, calm, rates }: Plan, random: SeededRandom): ServicePlan {
+  const isMixed = !calm && profile !== 'recreated' && !TUNED.includes(profile)
+  return {
+    forwarding: random.pick(['fallback', 'always']),
+    directShare: random.pick([0.1, 0.3, 0.6]),
+    access: profile === 'access' || (isMixed && random.bool(0.2)),
+    upgrade: profile === 'upgrade' || (isMixed && rates.change === 0 && random.bool(0.15)),
+    recreation: profile === 'recreated' ? random.pick(RECREATIONS) : null,
+    maxHistoryRevisions: random.pick([null, 30, 30, 100]),
   }
 }

@@ -78,6 +78,7 @@ export class ObservedCore implements ConsensusCore {
   readonly #place: Place
   /** Of the role in `before`. */
   #rows: Rows
+  #wasForwarding = false
 
   constructor(inner: RaftCore, life: Life) {
     this.inner = inner
@@ -159,7 +160,12 @@ export class ObservedCore implements ConsensusCore {
 
   /** Asked for by turns, and by the one timer of consensus, which settles no promise either. */
   deadlineMs(): number {
-    this.#life.member.world.scheduler.quietTurn = true
+    const { replica, member } = this.#life
+    // A turn may end forwarded proposals, of which the core knows nothing.
+    const isForwarding = this.inner.role !== 'leader' && (replica?.pendingProposals ?? 0) > 0
+    if (isForwarding || this.#wasForwarding) member.world.scheduler.unsettled = true
+    this.#wasForwarding = isForwarding
+    member.world.scheduler.quietTurn = true
     return this.inner.deadlineMs()
   }
 

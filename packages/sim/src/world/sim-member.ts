@@ -8,6 +8,7 @@ import {
   type MemberId,
   RaftCore,
   Replica,
+  type ReplicaOptions,
   type SeededRandom,
   type StateMachine,
   type Transport,
@@ -36,6 +37,7 @@ export interface Service {
   readonly machine: StateMachine
   /** Equal states of the machine give equal texts. Null: only the answers of members are compared. */
   readonly fingerprint: Fingerprint | null
+  readonly replicaOptions?: Pick<ReplicaOptions<unknown, unknown, unknown>, 'maxClusterVersion' | 'firstCommand'>
   /** The replica runs: clients may come. */
   opened?(replica: AnyReplica): void
   /** This life is over. */
@@ -280,6 +282,7 @@ export class SimMember {
       transport: await disk.attach(this.#connect(life, storage.incarnation, meetings), storage),
       storage,
       stateMachine: new ObservedMachine(service.machine, life, service.fingerprint),
+      ...service.replicaOptions,
       core: { ...options.core, disk: disk.space },
       snapshots: options.snapshots,
       limits: options.limits,

@@ -81,7 +81,7 @@ export class World {
   readonly trace = new Trace()
   readonly coverage = new Coverage()
   readonly tables = new Tables()
-  readonly observers: Observers
+  observers: Observers
   readonly network: SimNetwork
   readonly members: SimMember[] = []
   readonly founding: Configuration
@@ -129,6 +129,10 @@ export class World {
     const member = this.find(id)
     if (member === undefined) throw new BalsaError('INVALID', `there is no member ${id}`)
     return member
+  }
+
+  stopObserving(): void {
+    this.observers = observersOf([])
   }
 
   /** Remembers what must stop the run, also when the code in between catches it. */

@@ -1,0 +1,43 @@
+import type { Client } from '@balsa/client'
+import { BalsaError } from '@balsa/raft'
+import { violate } from '../invariants/violate.js'
+import type { World } from '../world/world.js'
+
+const KEY = 'counter'
+
+/** One counter that several clients increment: every result is unique, above all earlier ones, and explained by the calls made. */
+export class CounterWorkload {
+  readonly #world: World
+  readonly #results = new Set<number>()
+  #highest = 0
+  /** Calls that were not refused. */
+  #possible = 0
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  async increment(client: Client, deadlineMs: number): Promise<void> {
+    const before = this.#highest
+    this.#possible++
+    const value = await client.increment(KEY, 1, { deadlineMs }).catch((error: unknown) => {
+      if (error instanceof BalsaError && error.family === 'refused') this.#possible--
+      throw error
+    })
+    if (this.#results.has(value)) violate(this.#world, 'increment-atomic', `two increments returned ${value}`)
+    this.#requireBetween(value, before + 1)
+    this.#results.add(value)
+    this.#highest = Math.max(this.#highest, value)
+    this.#world.coverage.hit('counter incremented')
+  }
+
+  async audit(client: Client, deadlineMs: number): Promise<void> {
+    const entry = await client.get(KEY, { deadlineMs })
+    this.#requireBetween(Number(entry?.text() ?? 0), this.#highest)
+  }
+
+  #requireBetween(value: number, least: number): void {
+    if (value >= least && value <= this.#possible) return
+    violate(this.#world, 'increment-atomic', `the counter is ${value}; the calls so far allow ${least} to ${this.#possible}`)
+  }
+}

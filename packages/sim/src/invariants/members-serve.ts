@@ -1,0 +1,31 @@
+import { refusalError } from '@balsa/kv'
+import type { KvMember, KvMembers } from '../world/kv-members.js'
+import { holdsWithin, outcomeWithin } from '../world/waiting.js'
+import type { World } from '../world/world.js'
+import { violate } from './violate.js'
+
+const DEADLINE_MS = 10_000
+
+async function writeAndList({ life, service }: KvMember): Promise<void> {
+  const options = { untilMs: life.clock.now() + DEADLINE_MS }
+  const result = await service.storeFor('root').execute({ type: 'delete', stamp: null, key: Uint8Array.of(0x64) }, options)
+  if (result.type === 'refused') throw refusalError(result.code)
+  await service.admin({ type: 'members' }, options, 'root')
+}
+
+/** In the healed cluster every member with data reports ready, takes a write and an admin call, and has dropped the closed watches. */
+export async function checkMembersServe(world: World, { serving }: KvMembers): Promise<void> {
+  // A member with undetected corruption may stop at any moment.
+  if (serving.some(({ life }) => life.member.lost)) return
+  const listed = serving.find(({ replica }) => replica.role === 'leader')?.replica.status().configuration.members ?? []
+  for (const member of serving) {
+    const { replica, service, machine, life } = member
+    if (life.member.isWitness || !listed.some(({ id }) => id === replica.id)) continue
+    const outcome = await outcomeWithin(world, DEADLINE_MS, writeAndList(member))
+    if (outcome.state !== 'fulfilled') violate(world, 'every-member-serves', `member ${replica.id} does not serve: ${outcome.describe()}`)
+    if (!(await holdsWithin(world, DEADLINE_MS, () => service.readiness.ready && service.divergence === null)))
+      violate(world, 'every-member-serves', `member ${replica.id} reports ${JSON.stringify([service.readiness, service.divergence])}`)
+    if (!(await holdsWithin(world, DEADLINE_MS, () => machine.watches.size === 0)))
+      violate(world, 'queues-drain', `member ${replica.id} keeps ${machine.watches.size} watches of clients that have closed`)
+  }
+}

@@ -1,0 +1,26 @@
+import { decodeCommand, requiredVersion } from '@balsa/kv'
+import { type Effects, EntryType, type RaftCore } from '@balsa/raft'
+import type { Observer } from '../world/observer.js'
+import type { Life } from '../world/sim-member.js'
+import { violate } from './violate.js'
+
+/** A leader appends no command that the release of some member, running or not, cannot apply. */
+export class VersionGate implements Observer {
+  readonly name = 'version-gate'
+  readonly #maxVersionOf: (id: number) => number
+
+  constructor(maxVersionOf: (id: number) => number) {
+    this.#maxVersionOf = maxVersionOf
+  }
+
+  effects({ member }: Life, core: RaftCore, { persist }: Effects): void {
+    if (persist === null || core.role !== 'leader') return
+    for (const { type, index, payload } of persist.entries) {
+      if (type !== EntryType.command) continue
+      const command = decodeCommand(payload)
+      const old = core.configuration.members.find(({ id }) => this.#maxVersionOf(id) < requiredVersion(command))
+      if (old !== undefined)
+        violate(member.world, this.name, `leader ${member.id} appended ${command.type} at ${index}, which member ${old.id} cannot apply`)
+    }
+  }
+}

@@ -1,0 +1,93 @@
+import { KvStateMachine, type KvStateMachineOptions, MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { crc32, DEFAULT_ELECTION_TIMEOUT_MS } from '@balsa/raft'
+import { type Forwarding, type KvReplica, MemberService } from '@balsa/service'
+import type { SimStreams } from '../network/sim-streams.js'
+import type { AnyReplica, Life, Service } from './sim-member.js'
+import { plainAuthenticator } from './plain-authenticator.js'
+
+export interface KvMembersOptions {
+  readonly streams: SimStreams
+  readonly requestTimeoutMs: number
+  readonly forwarding?: Forwarding
+  /** Members start at cluster version 1 and reach each other's client ports, which that version needs. */
+  readonly startsOld?: boolean
+  readonly machine?: (life: Life) => KvStateMachineOptions
+  readonly opened?: (life: Life, replica: AnyReplica) => void
+  /** Whether clients learn late that a process has ended. */
+  readonly endsSilently?: () => boolean
+}
+
+export interface KvMember {
+  readonly life: Life
+  readonly machine: KvStateMachine
+  readonly replica: AnyReplica
+  readonly service: MemberService
+}
+
+/** Keeps the routes of members apart from those of clients. */
+const FIRST_MEMBER_CALLER = 1000
+
+/** Runs the production state machine and service in every member process, as `balsad` does. */
+export class KvMembers {
+  /** With `startsOld`: the ids of the members that run the current release at their next start. */
+  readonly upgraded = new Set<number>()
+  readonly #options: KvMembersOptions
+  readonly #running = new Map<Life, KvMember>()
+
+  constructor(options: KvMembersOptions) {
+    this.#options = options
+  }
+
+  /** The members that can take a call now. */
+  get serving(): KvMember[] {
+    return [...this.#running.values()].filter(({ life }) => !life.paused)
+  }
+
+  maxVersionOf(id: number): number {
+    return this.#options.startsOld === true && !this.upgraded.has(id) ? 1 : MAX_CLUSTER_VERSION
+  }
+
+  serviceOf(life: Life): Service {
+    const options = this.#options
+    const { streams, forwarding = 'fallback' } = options
+    const maxClusterVersion = this.maxVersionOf(life.member.id)
+    const machine = new KvStateMachine({ clock: life.clock, maxClusterVersion, ...options.machine?.(life) })
+    const endpoint = `m${life.member.id}:client`
+    return {
+      machine,
+      replicaOptions: { maxClusterVersion, firstCommand: (context) => this.#running.get(life)?.service.firstCommand(context) ?? null },
+      fingerprint: () => {
+        const stats = machine.query({ type: 'stats' })
+        return `${stats.stateHash} ${stats.revision} ${stats.keys} ${stats.dataBytes} ${stats.sessions} ${stats.sessionResults}`
+      },
+      opened: (replica) => {
+        const service = this.#openService(life, machine, replica)
+        this.#running.set(life, { life, machine, replica, service })
+        options.opened?.(life, replica)
+        streams.listen(endpoint, life, (connection) => service.accept(connection, { forwarding }))
+      },
+      ended: () => {
+        this.#running.delete(life)
+        streams.close(endpoint, life, options.endsSilently?.() ?? false)
+      },
+    }
+  }
+
+  #openService(life: Life, machine: KvStateMachine, replica: AnyReplica): MemberService {
+    const { streams, requestTimeoutMs, startsOld = false } = this.#options
+    const { world, random, id } = life.member
+    const service: MemberService = new MemberService({
+      replica: replica as KvReplica,
+      machine,
+      clock: life.clock,
+      random: random.fork(),
+      crc32,
+      clusterId: world.options.clusterId,
+      authenticator: plainAuthenticator(machine.guard, () => service.catchUp()),
+      dialer: startsOld ? streams.dialer(FIRST_MEMBER_CALLER + id, life) : null,
+      requestTimeoutMs,
+      electionTimeoutMs: world.options.core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS,
+    })
+    return service
+  }
+}

@@ -1,0 +1,18 @@
+import { type Guard, refusalError } from '@balsa/kv'
+import type { Authenticator } from '@balsa/service'
+
+/** The Authenticator port without cryptography: it believes every known user, and a token is the user's name with a prefix. */
+export function plainAuthenticator(guard: Guard, catchUp: () => Promise<void>): Authenticator {
+  const isValid = (token: string): boolean => token === '@' || guard.state.users.has(token.slice(1))
+  return {
+    login: async ({ user, token }) => {
+      if (!isValid(token)) await catchUp()
+      if (!guard.authorizer.enabled) return ''
+      if (!isValid(`@${user}`)) throw refusalError('UNAUTHENTICATED')
+      return `@${user}`
+    },
+    tokenOfCertificate: () => '',
+    stillHolds: (token) => !guard.authorizer.enabled || isValid(token),
+    memberCredentials: () => ({ user: '', password: '', token: '@' }),
+  }
+}
