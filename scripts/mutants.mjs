@@ -1,33 +1,35 @@
 // @ts-check
 /**
- * npm run mutants: plants the known hard bugs of Raft systems one by one and tells what finds them.
+ * npm run mutants: applies each mutant (a deliberate bug) to the built code and reports which check or test catches it.
  *
- *   --only A1,B7        these mutants, or entries with all their variants
- *   --first-twenty      the twenty entries that matter most, each within 200 runs
- *   --seeds N           at most N runs of the swarm for each (default 200, or what the mutant says)
- *   --seconds N         at most N seconds of the processor on the swarm for each (default 200)
- *   --jobs N            so many at a time (default: one per core)
- *   --again             also what is known of this build
- *   --json FILE         writes the results there
- *   --no-tests          the swarm only
- *   --no-table          leaves docs/mutants.md as it is
- *   --no-build          takes what was built last
- *   --quick             twenty mutants that are found soon: part of npm test
- *   --list              what is planted, and what is known of it on this build
+ *   --only A1,B7        these mutants, with their variants
+ *   --checks            one mutant for each check of the simulator
+ *   --stale             mutants without a recorded catch: new, changed or surviving ones
+ *   --quick             a few that are caught within a few seeds; records nothing (part of npm test)
+ *   --first-twenty      the twenty most important Raft bugs
+ *   --seeds N           at most N simulator runs per mutant (default 200, or the mutant's own budget)
+ *   --seconds N         at most N CPU seconds of simulation per mutant (default 200)
+ *   --jobs N            parallel processes (default: one per core)
+ *   --again             ignores cached results of this build
+ *   --json FILE         writes the results to FILE
+ *   --no-tests          uses the simulator only
+ *   --no-table          leaves docs/mutants.md and results.json unchanged
+ *   --no-build          uses the last build
+ *   --list              lists the mutants and their results on this build
  *   --replay A1 --profile P --seed N   shows one run of a mutant
- *   --help              this text
+ *   --help              prints this text
  *
- * What is found is kept for the build it was found on (node_modules/.cache/balsa-mutants): another run of the same build does what is
- * missing. docs/mutants.md and scripts/mutants/results.json follow; mutants that have not been run on this build keep what is known of an
- * earlier one.
+ * Results are cached per build in node_modules/.cache/balsa-mutants, so an interrupted run resumes. They are merged into
+ * scripts/mutants/results.json and docs/mutants.md. The exit code is 1 if a mutant survives.
  */
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { catalogue, entryOf, FIRST_TWENTY, mutantOf, patchedFiles } from './mutants/catalogue.mjs'
-import { buildHash, Ledger, updateRecord } from './mutants/ledger.mjs'
+import { buildHash, isRecorded, Ledger, updateRecord } from './mutants/ledger.mjs'
 import { SeedRunner } from './mutants/processes.mjs'
 import { Progress } from './mutants/progress.mjs'
+import { checkProvedBy } from './mutants/proofs.mjs'
 import { budgetOf, Control, hunt } from './mutants/runner.mjs'
 import { counts, document } from './mutants/table.mjs'
 import { build, tool } from './processes.mjs'
@@ -47,6 +49,8 @@ const values = readFlags(import.meta.url, {
   'no-tests': { type: 'boolean', default: false },
   'no-table': { type: 'boolean', default: false },
   'no-build': { type: 'boolean', default: false },
+  checks: { type: 'boolean', default: false },
+  stale: { type: 'boolean', default: false },
   quick: { type: 'boolean', default: false },
   list: { type: 'boolean', default: false },
   replay: { type: 'string' },
@@ -55,7 +59,7 @@ const values = readFlags(import.meta.url, {
 })
 
 /** One of each kind, found within a few runs. */
-const QUICK = 'A2 A3 A4 B1 B4 B5 B8 B9 B11 B13 B17 C5 C7 C8 C18 D2 D5 F2 G2 G8'.split(' ')
+const QUICK = 'A2 B2b B13 C8 D2 E1 F14 G3 I7 L11 S5 S6 S11 S14'.split(' ')
 
 if (!values['no-build']) await build([tool('tsc'), '-b'])
 if (values.list) list()
@@ -124,7 +128,7 @@ function chosen() {
       : catalogue.filter((mutant) => names.includes(mutant.key) || (!values.quick && names.includes(entryOf(mutant))))
   const unknown = names.filter((name) => !mutants.some((mutant) => mutant.key === name || entryOf(mutant) === name))
   if (unknown.length > 0) refuse(`there is no mutant ${unknown.join(', ')}`)
-  return mutants
+  return mutants.filter((mutant) => (!values.checks || checkProvedBy(mutant.key) !== undefined) && !(values.stale && isRecorded(mutant)))
 }
 
 /** @param {readonly Result[]} fresh @param {Ledger} ledger @param {readonly string[]} failures */
@@ -134,11 +138,8 @@ function conclude(fresh, ledger, failures) {
   const planted = fresh.filter(({ caught }) => caught !== 'unplantable').length
   console.log(`\nbuild ${ledger.build}: ${found} of ${planted} found${survivors.length === 0 ? '' : `; survivors: ${survivors.join(' ')}`}`)
   for (const failure of failures) console.log(`the clean build fails as well, which proves nothing: ${failure}`)
-  if (values.quick) {
-    if (survivors.length > 0) process.exitCode = 1
-    return
-  }
-  if (values['no-table']) return
+  if (survivors.length > 0) process.exitCode = 1
+  if (values.quick || values['no-table']) return
   const record = updateRecord(ledger.build, ledger.results())
   writeFileSync(fileURLToPath(new URL('../docs/mutants.md', import.meta.url)), document(record))
   const total = counts(record)

@@ -1,13 +1,16 @@
 // @ts-check
-/** The planted bugs: every entry of the list of known hard bugs of Raft systems, A to H, each as a small patch of built code. */
+/** The mutants, each a small patch of built code. A to H follow known bugs of Raft systems; the other sections are specific to Balsa. */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { clients } from './catalogue/clients.mjs'
 import { durability } from './catalogue/durability.mjs'
 import { elections } from './catalogue/elections.mjs'
+import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
 import { reads } from './catalogue/reads.mjs'
 import { replication } from './catalogue/replication.mjs'
+import { safety } from './catalogue/safety.mjs'
+import { service } from './catalogue/service.mjs'
 import { snapshots } from './catalogue/snapshots.mjs'
 
 /**
@@ -28,7 +31,18 @@ import { snapshots } from './catalogue/snapshots.mjs'
  */
 
 /** @type {readonly Mutant[]} */
-export const catalogue = [...elections, ...replication, ...snapshots, ...membership, ...reads, ...durability, ...clients]
+export const catalogue = [
+  ...elections,
+  ...replication,
+  ...snapshots,
+  ...membership,
+  ...reads,
+  ...durability,
+  ...clients,
+  ...safety,
+  ...liveness,
+  ...service,
+]
 
 /** Entries in the list: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */
 export const ENTRIES = 130
@@ -38,7 +52,7 @@ export const FIRST_TWENTY = 'A1 A2 A4 A6 B1 B2 B3 B7 B10 B17 C1 C4 C9 D1 D3 D5 E
 export const FIRST = [...FIRST_TWENTY, ...'G1 G2 G3 G4 F3 F8 A15 D9'.split(' ')]
 
 /** @param {Mutant} mutant */
-export const entryOf = ({ key }) => /^[A-H]\d+/.exec(key)?.[0] ?? key
+export const entryOf = ({ key }) => /^[A-Z]\d+/.exec(key)?.[0] ?? key
 
 /** @param {string} key */
 export function mutantOf(key) {

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { catalogue } from './catalogue.mjs'
+import { checkProvedBy } from './proofs.mjs'
 
 /** @typedef {import('./runner.mjs').Result} Result */
 /** @typedef {Result & { readonly plan: string }} Kept */
@@ -19,7 +20,7 @@ const short = (/** @type {import('node:crypto').Hash} */ hash) => hash.digest('h
 /** Of everything that a run of the swarm executes: the built engine, store and simulator. */
 export function buildHash() {
   const hash = createHash('sha256')
-  for (const name of ['raft', 'kv', 'sim']) {
+  for (const name of ['raft', 'kv', 'client', 'service', 'sim']) {
     const dist = new URL(`packages/${name}/dist/`, root)
     const files = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.js'))
     for (const file of files.sort()) hash.update(`${name}/${file}\0`).update(readFileSync(new URL(file, dist)))
@@ -29,6 +30,19 @@ export function buildHash() {
 
 /** Of what is planted and where it is looked for. @param {import('./catalogue.mjs').Mutant} mutant */
 const planOf = ({ patches, swarm, tests }) => short(createHash('sha256').update(JSON.stringify([patches, swarm, tests])))
+
+/** The committed results, possibly of earlier builds. @returns {Map<string, Recorded>} */
+export function readRecord() {
+  /** @type {{ results: Recorded[] }} */
+  const { results } = existsSync(RECORD) ? JSON.parse(readFileSync(RECORD, 'utf8')) : { results: [] }
+  return new Map(results.map((result) => [result.key, result]))
+}
+
+/** Whether the committed results settle the mutant as it is now. @param {import('./catalogue.mjs').Mutant} mutant */
+export function isRecorded(mutant) {
+  const result = readRecord().get(mutant.key)
+  return result?.plan === planOf(mutant) && result.caught !== 'survivor' && result.by === (checkProvedBy(mutant.key) ?? result.by)
+}
 
 export class Ledger {
   #path
@@ -78,16 +92,15 @@ export class Ledger {
  * @param {string} build @param {ReadonlyMap<string, Result>} results @returns {Map<string, Recorded>}
  */
 export function updateRecord(build, results) {
-  /** @type {{ results: Recorded[] }} */
-  const before = existsSync(RECORD) ? JSON.parse(readFileSync(RECORD, 'utf8')) : { results: [] }
+  const before = readRecord()
   /** @type {Map<string, Recorded>} */
   const merged = new Map()
   for (const mutant of catalogue) {
     const plan = planOf(mutant)
     const fresh = results.get(mutant.key)
-    const old = before.results.find((each) => each.key === mutant.key && each.plan === plan)
+    const old = before.get(mutant.key)
     if (fresh !== undefined) merged.set(mutant.key, { ...recorded(fresh), build, plan })
-    else if (old !== undefined) merged.set(mutant.key, old)
+    else if (old?.plan === plan) merged.set(mutant.key, old)
   }
   writeFileSync(RECORD, `${JSON.stringify({ build, results: [...merged.values()] }, null, 2)}\n`)
   return merged

@@ -12,15 +12,15 @@ const here = (/** @type {string} */ name) => fileURLToPath(new URL(name, import.
 /** @typedef {{ invariant: string | null, message: string, tail: readonly string[], traceHash?: string, cpuMs?: number }} Outcome */
 
 /** A run that computes for longer, of usually a second or two, will not end. */
-const RUN_LIMIT_CPU_MS = 30_000
+const RUN_LIMIT_CPU_MS = 60_000
 /** Where nobody tells how long a process has computed, this decides. */
 const RUN_LIMIT_MS = 600_000
 const LOOK_EVERY_MS = 2000
 const CLOCK_TICK_MS = 10
 /** Tests of a whole package take longer. */
 const TESTS_LIMIT_MS = 600_000
-/** A run keeps what it makes for a while: a larger nursery spares moving it twice. */
-const NODE_FLAGS = ['--max-old-space-size=1500', '--max-semi-space-size=64', '--min-semi-space-size=32']
+/** A larger young generation saves copying. Most processes run only a few seeds, which does not repay the compile time of inlining. */
+const NODE_FLAGS = ['--max-old-space-size=1500', '--max-semi-space-size=64', '--min-semi-space-size=32', '--no-turbo-inlining']
 
 /** How long a process has computed; null where the system does not tell. @param {number | undefined} pid */
 function computedMs(pid) {

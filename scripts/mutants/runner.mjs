@@ -1,7 +1,9 @@
 // @ts-check
 /** Runs mutants until something finds them, or the budget is spent. */
 import { FIRST } from './catalogue.mjs'
+import { readRecord } from './ledger.mjs'
 import { failingTest, SeedRunner } from './processes.mjs'
+import { checkProvedBy } from './proofs.mjs'
 
 /**
  * @typedef {object} Result
@@ -32,8 +34,21 @@ const UNDECIDED = 'linearizability-undecided'
  * The run with this number (from 0): the profiles in turn, each with seeds from 1 on.
  * @param {readonly string[]} profiles @param {number} at
  */
-export function taskAt(profiles, at) {
+function taskAt(profiles, at) {
   return { profile: profiles[at % profiles.length] ?? 'default', seed: 1 + Math.floor(at / profiles.length) }
+}
+
+const record = readRecord()
+
+/**
+ * The recorded seed comes first. It keeps its plan when other code changes, so it usually catches the mutant again.
+ * @param {import('./catalogue.mjs').Mutant} mutant @param {number} budget
+ */
+function tasksOf({ key, swarm: profiles = [] }, budget) {
+  const tasks = Array.from({ length: budget }, (_, at) => taskAt(profiles, at))
+  const last = record.get(key)
+  if (last?.caught !== 'swarm' || budget === 0) return tasks
+  return [last, ...tasks.filter(({ profile, seed }) => profile !== last.profile || seed !== last.seed)].slice(0, budget)
 }
 
 /** Knows which runs and tests pass on the clean build: what fails there as well proves nothing. */
@@ -92,13 +107,17 @@ export async function hunt(mutant, control, limits, onRun = () => undefined) {
   const { key } = mutant
   const nothing = { key, by: '', message: mutant.reason ?? '', runs: 0, profile: '', seed: 0 }
   if (mutant.patches.length === 0) return { ...nothing, caught: 'unplantable' }
-  const { found, runs, timedOut } = await swarm(mutant, control, limits, onRun)
-  if (found !== null) return found
-  if (limits.tests && mutant.tests !== undefined) {
-    const by = await failingTest(key, mutant.tests)
-    if (by !== null && (await control.testsPass(mutant.tests))) return { ...nothing, caught: 'test', by, runs }
+  const tests = limits.tests && checkProvedBy(key) === undefined ? mutant.tests : undefined
+  /** @returns {Promise<Result | null>} */
+  const byTests = async () => {
+    const by = tests === undefined ? null : await failingTest(key, tests)
+    return by !== null && (await control.testsPass(tests ?? [])) ? { ...nothing, caught: 'test', by } : null
   }
-  return { ...nothing, caught: 'survivor', runs, timedOut }
+  const testsFirst = record.get(key)?.caught === 'test'
+  const early = testsFirst ? await byTests() : null
+  if (early !== null) return early
+  const { found, runs, timedOut } = await swarm(mutant, control, limits, onRun)
+  return found ?? (testsFirst ? null : await byTests()) ?? { ...nothing, caught: 'survivor', runs, timedOut }
 }
 
 /**
@@ -106,18 +125,19 @@ export async function hunt(mutant, control, limits, onRun = () => undefined) {
  * @returns {Promise<{ found: Result | null, runs: number, timedOut: boolean }>}
  */
 async function swarm(mutant, control, { seeds, seconds }, onRun) {
-  const { key, swarm: profiles = [] } = mutant
+  const { key } = mutant
+  const check = checkProvedBy(key)
   const budget = budgetOf(mutant, seeds)
   let leftMs = seconds * 1000
   const runner = new SeedRunner(key)
   try {
-    for (let at = 0; at < budget; at++) {
+    for (const [at, { profile, seed }] of tasksOf(mutant, budget).entries()) {
       if (leftMs <= 0) return { found: null, runs: at, timedOut: true }
       onRun(at)
-      const { profile, seed } = taskAt(profiles, at)
       const { invariant, message, cpuMs = 1000 } = await runner.run(profile, seed)
       leftMs -= cpuMs
-      if (invariant === null || invariant === UNDECIDED || !(await control.passes(profile, seed))) continue
+      if (invariant === null || invariant === UNDECIDED || invariant !== (check ?? invariant) || !(await control.passes(profile, seed)))
+        continue
       return { found: { key, caught: 'swarm', by: invariant, message, runs: at + 1, profile, seed }, runs: at + 1, timedOut: false }
     }
     return { found: null, runs: budget, timedOut: false }

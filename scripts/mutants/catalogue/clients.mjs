@@ -77,7 +77,7 @@ export const clients = [
     key: 'G7',
     title: 'a write that was handed to the leader is handed on again, whatever became of it',
     patches: [['service/store/replica-store', '!TRANSIENT.has(error.code)', 'false']],
-    swarm: [],
+    swarm: ['deposed'],
     tests: ['packages/service/src/store/replica-store.test.ts'],
   },
   {
@@ -96,8 +96,7 @@ export const clients = [
     key: 'G9',
     title: 'callers are not told that leadership was lost',
     patches: [['raft/replica/driver', 'proposals.leadershipEnded(leads ? core.term : null, core.commitIndex);', '']],
-    swarm: ['deposed', 'churn', 'elections'],
-    budget: 10,
+    swarm: ['drills'],
     tests: ['packages/raft/src/replica/driver.test.ts'],
   },
   {
@@ -137,7 +136,7 @@ export const clients = [
     key: 'G12',
     title: 'writes under a lock do not check that the lock is still held',
     patches: [['kv/api/calls/transactions', 'const compares = fence === undefined ? [] : [fenceCompare(fence)];', 'const compares = [];']],
-    swarm: [],
+    swarm: ['store'],
     tests: ['packages/kv/src/api/coordination/mutual-exclusion.test.ts'],
   },
   {

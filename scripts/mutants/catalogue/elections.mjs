@@ -300,8 +300,7 @@ export const elections = [
     key: 'A18',
     title: 'no check-quorum: a leader that hears nobody stays leader',
     patches: [['raft/core/leader', 'if (!state.options.checkQuorum)\n        return Infinity;', 'if (true)\n        return Infinity;']],
-    swarm: ['deposed', 'churn', 'elections', 'network'],
-    budget: 10,
+    swarm: ['drills'],
     tests: ['packages/raft/src/core/paper-elections.test.ts'],
   },
   {

@@ -1,6 +1,6 @@
 /** "Cluster re-created under live clients": the last act of a run, after the first history has been judged. */
 import type { Client } from '@balsa/client'
-import { CLIENT_NONCE_BYTES, type Lease } from '@balsa/kv'
+import { CLIENT_NONCE_BYTES } from '@balsa/kv'
 import { BalsaError, invariant } from '@balsa/raft'
 import { recreate, type Recreation, takeImage } from '../faults/recreate.js'
 import { violate } from '../invariants/violate.js'
@@ -31,7 +31,12 @@ async function openSession(world: World, direct: DirectClient): Promise<SessionW
   }
 }
 
-const aborted = (signal: Lease['signal']): Promise<never> =>
+interface Signal {
+  readonly reason: unknown
+  addEventListener(type: 'abort', listener: () => void): void
+}
+
+const aborted = (signal: Signal): Promise<never> =>
   new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)))
 
 async function consume(events: AsyncIterable<unknown>): Promise<void> {

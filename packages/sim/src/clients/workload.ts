@@ -178,7 +178,7 @@ export class Workload {
     const options = this.#options()
     if (stale) {
       client.get(name, { ...options, consistency: 'stale' }).then(
-        (found) => this.#staleRead(found),
+        (found) => this.#staleRead(name, found),
         () => undefined,
       )
       this.#think(client, process)
@@ -301,13 +301,13 @@ export class Workload {
     this.#revisions.set(revision, value)
   }
 
-  /** A stale read may be old, but it is something that was once written. */
-  #staleRead(found: KeyValue | null): void {
+  /** A stale read may be old, but it is something that was once written to that key. */
+  #staleRead(key: string, found: KeyValue | null): void {
     this.#world.coverage.hit('stale read')
     if (found === null) return
     const tokens = found.text().match(/\.*\d+;/g) ?? []
-    const made = tokens.every((token) => this.tokens.has(token))
-    if (!made) this.#world.fail(new Violation('stale-reads', `a stale read saw ${found.text()}, which nobody wrote`))
+    const made = tokens.every((token) => this.tokens.get(token)?.key === key)
+    if (!made) this.#world.fail(new Violation('stale-reads', `a stale read saw ${found.text()}, which nobody wrote to ${key}`))
   }
 
   /** One linearizable read per key, by a new client, into the history. Resolves to the values. */

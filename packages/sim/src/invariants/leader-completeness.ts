@@ -17,8 +17,11 @@ export class LeaderCompleteness implements Observer {
   }
 
   moved(life: Life, core: RaftCore, _input: Input, before: Before): void {
-    if (core.role !== 'leader' || (before.role === 'leader' && before.term === core.term)) return
+    if (core.role !== 'leader') return
     const { world, id } = life.member
+    if (core.lastIndex < before.lastIndex)
+      violate(world, 'leader-append-only', `the log of leader ${id} shrank from ${before.lastIndex} to ${core.lastIndex}`)
+    if (before.role === 'leader' && before.term === core.term) return
     world.coverage.hit('elections won')
     if (core.isWitness) violate(world, this.name, `witness ${id} leads term ${core.term}`)
     // A member that was frozen may learn late that it was elected, while a later leader commits already.

@@ -25,6 +25,7 @@ export const PROFILES = [
   'upgrade',
   'recreated',
   'calm',
+  'drills',
   'load',
 ] as const
 export type Profile = (typeof PROFILES)[number]
@@ -201,6 +202,7 @@ const ALWAYS: Readonly<Record<Profile, readonly FaultName[]>> = {
   upgrade: ['partition', 'transfer', 'takeSnapshot'],
   recreated: [],
   calm: [],
+  drills: [],
   load: [],
 }
 
@@ -249,6 +251,9 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   }
   if (profile === 'churn') return churned(plan, random)
   if (profile === 'leases') return leased(plan, random)
+  if (profile === 'drills') return { ...plan, chaosMs: 3000 }
+  // No member may be lost for good before the cluster is re-created.
+  if (profile === 'recreated') return { ...plan, chaosMs: 3000, rates: { ...NO_FAULTS, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
   if (profile === 'lone') return lone(plan, random)
   if (profile === 'late') return late(plan, random)
   if (profile === 'sessions') return shortSessions(plan, random)
@@ -404,7 +409,7 @@ function drawUsual(random: SeededRandom, seed: number, profile: Profile): Plan {
   const between = (low: number, high: number): number => low + random.next() * (high - low)
   // Small numbers are as likely as large ones.
   const scaled = (low: number, high: number): number => low * (high / low) ** random.next()
-  const calm = profile === 'calm' || profile === 'load'
+  const calm = profile === 'calm' || profile === 'drills' || profile === 'load'
   const size = profile === 'load' ? 5 : drawSize(random, profile)
   const heartbeatIntervalMs = profile === 'load' ? 100 : random.pick([30, 50, 50, 100, 100, 150])
   const electionTimeoutMs = profile === 'load' ? 500 : Math.round(heartbeatIntervalMs * random.pick([2, 3, 4, 5, 7, 10]))
@@ -448,6 +453,7 @@ function drawUsual(random: SeededRandom, seed: number, profile: Profile): Plan {
 }
 
 function drawSize(random: SeededRandom, profile: Profile): number {
+  if (profile === 'drills') return 3
   if (profile === 'membership') return random.pick([3, 4, 5, 5, 7])
   return random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7])
 }

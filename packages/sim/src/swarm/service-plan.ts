@@ -22,7 +22,7 @@ export interface ServicePlan {
 /** Profiles that tune their own workload to reach one kind of situation. */
 const TUNED: readonly Profile[] = ['churn', 'deposed', 'leases', 'lone', 'late']
 /** Their clients live for the whole run and know only the initial members, so these must stay. */
-const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade', 'recreated']
+const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade']
 /** Register calls per run, roughly. Beyond this a run mostly repeats the fault-free path, and another seed is worth more. */
 const MAX_CALLS = 600
 
@@ -40,9 +40,8 @@ export function withServiceLoad(drawn: Plan, random: SeededRandom): Plan {
     ...plan,
     // An image holds files only, and the simulated tables are not files.
     durableState: plan.durableState && (service.recreation ?? 'empty') === 'empty',
-    chaosMs: profile === 'recreated' ? 3000 : chaosMs,
     workload: { ...workload, thinkMs: Math.max(workload.thinkMs, minThinkMs) },
-    ...(hasStore ? { storeThinkMs: chaosMs / (profile === 'store' ? 50 : 15) } : {}),
+    ...(hasStore ? { storeThinkMs: profile === 'store' ? chaosMs / 50 : Math.max(400, chaosMs / 15) } : {}),
   }
 }
 

@@ -85,6 +85,7 @@ export class KvMembers {
       clusterId: world.options.clusterId,
       authenticator: plainAuthenticator(machine.guard, () => service.catchUp()),
       dialer: startsOld ? streams.dialer(FIRST_MEMBER_CALLER + id, life) : null,
+      ...(life.space === null ? {} : { disk: life.space }),
       requestTimeoutMs,
       electionTimeoutMs: world.options.core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS,
     })

@@ -74,7 +74,7 @@ function hasMoved(place: Place, core: RaftCore): boolean {
 export class ObservedCore implements ConsensusCore {
   readonly inner: RaftCore
   readonly #life: Life
-  readonly #before: Before = { role: 'follower', term: 0, commitIndex: 0 }
+  readonly #before: Before = { role: 'follower', term: 0, commitIndex: 0, lastIndex: 0 }
   readonly #place: Place
   /** Of the role in `before`. */
   #rows: Rows
@@ -98,6 +98,7 @@ export class ObservedCore implements ConsensusCore {
       this.#rows = world.tables.of(inner.role)
     }
     before.term = inner.term
+    before.lastIndex = inner.lastIndex
     before.commitIndex = inner.commitIndex
     world.scheduler.quietTurn = true
     if (input.type === 'message') this.#hears(input.message)

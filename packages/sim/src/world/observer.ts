@@ -6,6 +6,7 @@ export interface Before {
   role: Role
   term: number
   commitIndex: number
+  lastIndex: number
 }
 
 /**

@@ -2,6 +2,7 @@ import {
   asMemberId,
   type Configuration,
   crc32,
+  type DiskSpace,
   DurableStorage,
   type Identity,
   IncarnationTable,
@@ -58,6 +59,8 @@ export class Life implements EventOwner {
   appliedIndex = 0
   /** With which disks it has met the others; null while it starts. */
   meetings: IncarnationTable | null = null
+  /** Null while it starts. */
+  space: DiskSpace | null = null
   refused = false
   /** Faults that were injected into this life: a stop because of them is what shall happen. */
   readonly excuses = new Set<string>()
@@ -273,6 +276,7 @@ export class SimMember {
     if (!life.alive) return
     this.incarnation = storage.incarnation
     life.meetings = meetings
+    life.space = disk.space
     const { service } = life
     const replica = await Replica.open<unknown, unknown, unknown>({
       id: this.id,

@@ -1,0 +1,97 @@
+// @ts-check
+/** L. Liveness: bugs that lose no data, but stall or slow down the cluster. */
+/** @type {import('../catalogue.mjs').Mutant[]} */
+export const liveness = [
+  {
+    key: 'L1',
+    title: 'a write of unknown outcome never settles',
+    patches: [
+      [
+        'kv/api/calls/call',
+        'const unknown = this.#isWrite && this.#undecided > 0;',
+        'const unknown = this.#isWrite && this.#undecided > 0;\nif (unknown) return this.#settle(() => undefined, true);',
+      ],
+    ],
+    swarm: ['elections'],
+  },
+  {
+    key: 'L2',
+    title: 'the replica never frees the slot of a finished read',
+    patches: [['raft/replica/reads', 'this.#pending--;', '']],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L3',
+    title: 'committed entries still count towards the limit of uncommitted bytes',
+    patches: [['raft/core/leader', 'leadership.uncommittedBytes -= batch.bytes;', '']],
+    swarm: ['lone'],
+  },
+  {
+    key: 'L4',
+    title: 'a write fails during an election instead of waiting for the leader',
+    patches: [['service/store/replica-store', "['NOT_LEADER', 'NO_LEADER', ", "['NOT_LEADER', "]],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L5',
+    title: 'a ReadIndex round waits for the next heartbeat',
+    patches: [['raft/core/read-index', 'sendHeartbeats(state, leadership);', '']],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L6',
+    title: 'followers learn of a commit only with the next heartbeat',
+    patches: [['raft/core/leader', 'if (!lacksCommit(state, progress))', 'if (true)']],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L7',
+    title: 'a leadership transfer is never abandoned',
+    patches: [
+      ['raft/core/transfer', 'const deadlineMs = state.nowMs + leadership.patience.ms(state.nowMs);', 'const deadlineMs = Infinity;'],
+    ],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L8',
+    title: 'an isolated follower raises its term without a pre-vote',
+    patches: [['raft/core/election', 'state.options.preVote', 'state.term === 0']],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L9',
+    title: 'a follower waits 100 election timeouts for a leader that it has heard',
+    patches: [
+      [
+        'raft/core/follower',
+        'followLeader(state, from);',
+        'followLeader(state, from);\nstate.electionDeadlineMs += 100 * state.options.electionTimeoutMs;',
+      ],
+    ],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L10',
+    title: 'a TTL in milliseconds is taken for seconds',
+    patches: [['kv/mvcc/leases', 'deadlineMs: timeMs + ttlMs', 'deadlineMs: timeMs + ttlMs * 1000']],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L11',
+    title: 'a lock waiter is not woken by the release',
+    patches: [['kv/api/coordination/queue', "if (event.type === 'delete')", 'if (false)']],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L12',
+    title: 'a follower does not forward admin calls',
+    patches: [['service/admin/admin-router', 'options.forward === false ||', 'true ||']],
+    swarm: ['drills'],
+  },
+  {
+    key: 'L13',
+    title: 'the cluster version can rise only at an election',
+    patches: [['kv/machine/leader-duty', 'if (version <= before)', 'if (true)']],
+    swarm: ['upgrade'],
+  },
+]

@@ -1,0 +1,104 @@
+// @ts-check
+/** S. The service layer: forwarding, authorization, the version gate and history identity. */
+/** @type {import('../catalogue.mjs').Mutant[]} */
+export const service = [
+  {
+    key: 'S1',
+    title: 'the leader appends a retransmitted forward again',
+    patches: [['raft/forwarding/inbox', 'if (known === undefined) {', 'if (true) {']],
+    swarm: ['network', 'deposed'],
+  },
+  {
+    key: 'S2',
+    title: 'the leader accepts a forward of an earlier term',
+    patches: [['raft/forwarding/inbox', 'if (message.term !== this.term)', 'if (false)']],
+    swarm: ['deposed', 'churn'],
+  },
+  {
+    key: 'S3',
+    title: 'a forward whose leader was lost is reported as refused',
+    patches: [['raft/forwarding/outbox', 'const error = leaderLost();', 'const error = refusal();']],
+    swarm: ['deposed'],
+  },
+  {
+    key: 'S4',
+    title: 'a forward whose index was skipped by a snapshot is reported as refused',
+    patches: [['raft/forwarding/outbox', 'resultMissed(command.index)', 'notInLog(this.options.term)']],
+    swarm: ['late', 'snapshots'],
+  },
+  {
+    key: 'S5',
+    title: 'a follower responds before it has applied the write',
+    patches: [
+      ['service/store/replica-store', '&& !replica.canForward', ''],
+      ['service/store/replica-store', 'if (!isVisibleAt(this.revision(), result))', 'if (false)'],
+    ],
+    swarm: ['drills'],
+  },
+  {
+    key: 'S6',
+    title: "a client's write runs with the member's rights",
+    patches: [['service/store/guarded-store', "(command.user ?? '') : this.#principal;", "(command.user ?? '') : '';"]],
+    swarm: ['access'],
+  },
+  {
+    key: 'S7',
+    title: 'read permission also allows writes',
+    patches: [['kv/auth/authorizer', "write: boundsFor('read')", "write: boundsFor('')"]],
+    swarm: ['access'],
+  },
+  {
+    key: 'S8',
+    title: 'a read is authorized only before the member has caught up',
+    patches: [['service/store/guarded-store', 'this.#demand(rule);\n        const answer', 'const answer']],
+    swarm: ['access'],
+  },
+  {
+    key: 'S9',
+    title: 'a watch outlives the permission to read',
+    patches: [['service/store/guarded-store', 'refusal = refusalNow();\n            if (refusal === null)', 'if (refusal === null)']],
+    swarm: ['access'],
+  },
+  {
+    key: 'S10',
+    title: 'any user may make admin changes',
+    patches: [['kv/auth/authorizer', 'this.#allowed(principal, () => false)', 'this.#allowed(principal, () => true)']],
+    swarm: ['access'],
+  },
+  {
+    key: 'S11',
+    title: 'a version 2 command is admitted at cluster version 1',
+    patches: [['kv/machine/admission', 'if (required > version)', 'if (false)']],
+    swarm: ['upgrade'],
+  },
+  {
+    key: 'S12',
+    title: 'the cluster version rises as soon as one member supports it',
+    patches: [['kv/machine/leader-duty', 'Math.min(maxClusterVersion, ...peers)', 'Math.max(...peers)']],
+    swarm: ['upgrade'],
+  },
+  {
+    key: 'S13',
+    title: 'a member that is down counts as upgraded',
+    patches: [['kv/machine/leader-duty', 'isNewCluster ? maxClusterVersion : clusterVersion', 'maxClusterVersion']],
+    swarm: ['upgrade'],
+  },
+  {
+    key: 'S14',
+    title: 'the session id is the log index, as in 0.1.0',
+    patches: [['kv/machine/kv-state-machine', 'epoch === undefined ? index :', 'true ? index :']],
+    swarm: ['recreated'],
+  },
+  {
+    key: 'S15',
+    title: "every history passes for the client's own",
+    patches: [['kv/protocol/history', "verdict === 'same' || verdict === 'unknown'", 'true']],
+    swarm: ['recreated'],
+  },
+  {
+    key: 'S16',
+    title: 'a new epoch is not announced on open connections',
+    patches: [['kv/protocol/history', 'this.#announced.epoch === this.#source.epoch', 'true']],
+    swarm: ['elections'],
+  },
+]
