@@ -55,7 +55,7 @@ export const liveness = [
   {
     key: 'L8',
     title: 'an isolated follower raises its term without a pre-vote',
-    patches: [['raft/core/election', 'state.options.preVote', 'state.term === 0']],
+    patches: [['raft/core/election', 'state.options.preVote)', 'state.term === 0)']],
     swarm: ['drills'],
   },
   {

@@ -31,13 +31,8 @@ async function openSession(world: World, direct: DirectClient): Promise<SessionW
   }
 }
 
-interface Signal {
-  readonly reason: unknown
-  addEventListener(type: 'abort', listener: () => void): void
-}
-
-const aborted = (signal: Signal): Promise<never> =>
-  new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)))
+const aborted = (signal: AbortSignal): Promise<never> =>
+  new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
 
 async function consume(events: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of events);
