@@ -6,6 +6,7 @@ import { recreate, type Recreation, takeImage } from '../faults/recreate.js'
 import { violate } from '../invariants/violate.js'
 import { converged } from '../swarm/convergence.js'
 import type { KvMembers } from '../world/kv-members.js'
+import { asError } from '../world/violation.js'
 import { outcomeWithin, sleep, Tracked } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { bytesOf, DirectClient } from './direct-client.js'
@@ -32,7 +33,7 @@ async function openSession(world: World, direct: DirectClient): Promise<SessionW
 }
 
 const aborted = (signal: AbortSignal): Promise<never> =>
-  new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+  new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(asError(signal.reason))))
 
 async function consume(events: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of events);
