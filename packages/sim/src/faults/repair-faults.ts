@@ -26,7 +26,11 @@ export function damageState(arena: Arena, victim: SimMember): boolean {
 
 /** These faults rely on a fixed set of healthy members that all speak the repair protocol. */
 const isPlainCluster = ({ world, plan }: Arena): boolean =>
-  plan.rates.change === 0 && world.members.length === plan.size && plan.size >= 3 && world.members.every(({ lost }) => !lost)
+  plan.service?.upgrade !== true &&
+  plan.rates.change === 0 &&
+  world.members.length === plan.size &&
+  plan.size >= 3 &&
+  world.members.every(({ lost }) => !lost)
 
 /** Entries that begin a batch, extend the log, and have a durable batch behind them. */
 function* entrySites({ disk }: SimMember): Generator<{ file: SimFile; offset: number; index: number; term: number }> {
