@@ -10,7 +10,9 @@ RUN --mount=from=build,source=/src,target=/src \
  && npm cache clean --force \
  && install -d -o 1000 -g 0 -m 0770 /var/lib/balsa
 USER 1000
+# The lowest precedence: a flag or BALSA_DATA_DIR overrides it.
+ENV ETCD_DATA_DIR=/var/lib/balsa/data
 WORKDIR /var/lib/balsa
 VOLUME /var/lib/balsa
 EXPOSE 2379 2380
-CMD ["balsad", "--data-dir=/var/lib/balsa/data"]
+CMD ["balsad"]

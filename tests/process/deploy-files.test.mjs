@@ -51,8 +51,9 @@ async function deploy(directory, members, clientFlags = []) {
 
 test('compose.yaml with the command of the Dockerfile', { skip }, async (t) => {
   const command = JSON.parse(/^CMD (.*)/m.exec(read('Dockerfile'))?.[1] ?? '')
+  const image = parseEnv(/^ENV (.*)/m.exec(read('Dockerfile'))?.[1] ?? '')
   const { services } = parse(read('compose.yaml'), { merge: true })
-  const members = Object.keys(services).map((names) => ({ names, command, env: services[names].environment }))
+  const members = Object.keys(services).map((names) => ({ names, command, env: { ...image, ...services[names].environment } }))
   const { first, path } = await deploy(scratch(t), members)
   await first.run(services.n1.healthcheck.test.slice(1), { ...services.n1.environment, ...path })
 })

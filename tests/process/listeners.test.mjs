@@ -6,6 +6,7 @@ import { existsSync, readFileSync, renameSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
+import { hashSync } from 'bcryptjs'
 import { connect } from '../../packages/balsa/dist/index.js'
 import { TestAuthority } from '../../scripts/certificates.mjs'
 import { Running } from '../../scripts/compat/checks.mjs'
@@ -125,9 +126,9 @@ for (const [type, parts, flag] of /** @type {const} */ ([
     const directory = scratch(t)
     new TestAuthority(directory).issue('jwt')
     const url = await freeUrl()
-    await balsad(directory, [ALONE, `--listen-client-urls=${url}`, flag])
+    await balsad(directory, [ALONE, `--name=${'n'.repeat(200)}`, `--listen-client-urls=${url}`, flag])
     const root = { name: 'root', password: 'example' }
-    await call(url, 'auth/user/add', root)
+    await call(url, 'auth/user/add', type === 'JWT' ? root : { name: 'root', hashedPassword: btoa(hashSync(root.password, 4)) })
     await call(url, 'auth/user/grant', { user: 'root', role: 'root' })
     await call(url, 'auth/enable', {})
     const store = await connect({ endpoints: [url], login: { user: 'root', password: 'example' } })

@@ -39,8 +39,8 @@ for (const [name, prepare] of Object.entries(SECURITY))
       ['--name=a', `--listen-client-urls=${first}`, `--listen-peer-urls=${await freeUrl(scheme)}`, ...security],
       PATIENT,
     )
-    /** @type {{ members: { name?: string, peerURLs: string[] }[] }} */
-    const { members } = await call(first, 'cluster/member/add', { peerURLs })
+    /** @type {{ member: { ID: string }, members: { name?: string, peerURLs: string[] }[] }} */
+    const { member: added, members } = await call(first, 'cluster/member/add', { peerURLs })
     await balsad(directory, [`--listen-client-urls=${second}`, `--listen-peer-urls=${peerURLs.join()}`, ...security], {
       ...PATIENT,
       ETCD_NAME: 'b',
@@ -49,6 +49,9 @@ for (const [name, prepare] of Object.entries(SECURITY))
       ETCD_INITIAL_CLUSTER_STATE: 'existing',
     })
     await writeEverywhere([first, second])
+    const id = BigInt(added.ID).toString(16)
+    assert.deepEqual([id.length, JSON.parse((await request(second, '/status')).text).memberId], [16, id])
+    assert.equal((await call(second, 'maintenance/status', {})).header.member_id, added.ID)
     const entry = `"name":"b","peerURLs":${JSON.stringify(peerURLs)}`
     await until(async () => JSON.stringify(await call(first, 'cluster/member/list', {})).includes(entry), { what: 'b in the list' })
     const measured = /^etcd_network_peer_round_trip_time_seconds_count\{To="\w+"\} [1-9]/m

@@ -6,12 +6,12 @@ import { clusterIdOf, drawId, formatId, memberIdOf, parseId } from './ids.js'
 const founding = (name: string, port: number) => ({ name, address: `127.0.0.1:${port}` })
 
 describe('drawId', () => {
-  it('has 48 random bits, and is never 0', () => {
+  it('has 12 digits, and never a leading zero', () => {
     const random = new SeededRandom(5)
     const ids = Array.from({ length: 1000 }, () => drawId(random))
     expect(new Set(ids.map((id) => id % 2 ** 24)).size).toBeGreaterThan(990)
     expect(Math.max(...ids)).toBeGreaterThan(2 ** 47)
-    expect(drawId({ next: () => 0 })).toBe(1)
+    expect(drawId({ next: () => 0 })).toBe(2 ** 44)
   })
 })
 

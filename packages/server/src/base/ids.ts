@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { asMemberId, BalsaError, type MemberId } from '@balsa/raft'
+import { asMemberId, fromPublicId, BalsaError, type MemberId } from '@balsa/raft'
 
 export { formatId } from '@balsa/raft'
 export { drawId } from '@balsa/service'
@@ -30,7 +30,7 @@ export function clusterIdOf(token: string, members: readonly FoundingMember[]): 
 
 /** The inverse of {@link formatId}. INVALID (refused) for anything else. */
 export function parseId(text: string): number {
-  const id = /^[0-9a-f]{1,14}$/.test(text) ? Number.parseInt(text, 16) : 0
+  const id = /^[0-9a-f]{1,16}$/.test(text) ? Number(fromPublicId(BigInt(`0x${text}`))) : 0
   if (!Number.isSafeInteger(id) || id === 0)
     throw new BalsaError('INVALID', `${JSON.stringify(text)} is not an id: hexadecimal digits, as status shows them`)
   return id

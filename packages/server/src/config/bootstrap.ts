@@ -33,7 +33,8 @@ interface Context {
   readonly hasClientTls: boolean
 }
 
-const MAX_NAME_LENGTH = 64
+/** That of a DNS name: kubeadm names a member after its node. */
+const MAX_NAME_LENGTH = 253
 const MAX_INITIAL_MEMBERS = 15
 
 /** The identity of an unnamed cluster of one. `openStore` uses the same, so that both can open the same directory. */

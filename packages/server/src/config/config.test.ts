@@ -113,7 +113,7 @@ describe('parseConfig', () => {
     const flags = ['--name=n5', `--initial-cluster=${cluster}`]
     const { members } = parseConfig([...flags, '--initial-cluster-state=existing'], {})
     expect(members.map(({ name }) => name)).toEqual(['n1', 'n5'])
-    expect(() => parseConfig(flags, {})).toThrow(/a name must be 1 to 64/)
+    expect(() => parseConfig(flags, {})).toThrow(/a name must be 1 to 253/)
   })
 
   it('takes what etcdctl prints for a member that joins while another one is being replaced under its name', () => {
@@ -155,9 +155,9 @@ describe('wrong flags', () => {
     [['--name', '--insecure'], /^--name needs a value/],
     [['--insecure=yes'], /--insecure must be true or false/],
     // values
-    [['--name='], /--name must be 1 to 64/],
+    [['--name='], /--name must be 1 to 253/],
     [['--name=a b'], /--name must be/],
-    [[`--name=${'a'.repeat(65)}`], /--name must be/],
+    [[`--name=${'a'.repeat(254)}`], /--name must be/],
     [['--name=../x'], /--name must be/],
     [['--data-dir='], /--data-dir must name a directory/],
     [['--initial-cluster-token='], /token must be/],

@@ -57,7 +57,9 @@ function fromEnvironment(environment: Environment, prefix: 'ETCD_' | 'BALSA_', w
     else if (!VARIABLES_OF_BALSACTL.includes(source) && !/_(?:PORT|SERVICE)(?:_|$)/.test(source)) {
       const meant = nearest(
         source,
-        FLAG_NAMES.map((flag) => environmentName(flag).replace('BALSA_', prefix)),
+        FLAG_NAMES.filter((flag) => prefix === 'BALSA_' || FLAGS[flag].balsaOnly !== true).map((flag) =>
+          environmentName(flag).replace('BALSA_', prefix),
+        ),
       )
       // Container images have ETCD_ variables of their own.
       if (meant !== null || prefix === 'BALSA_')

@@ -9,6 +9,7 @@ import type { Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import type { ClientListener } from '../config/listeners.js'
 import { restrictToProbes } from './http.js'
+import { createWebSocketServer, isWebSocketRequest } from './websocket.js'
 import { addressOf, remoteOf } from '../base/remote.js'
 
 /** How clients and a member prove to each other who they are. */
@@ -79,6 +80,7 @@ export class ClientPort {
   readonly metrics: MemberMetrics
   draining = false
   readonly #options: ClientPortOptions
+  readonly #webSockets: HttpServer
   readonly #servers: readonly { readonly listener: ClientListener; readonly server: Server }[]
   /** All connections, also those whose TLS handshake has not ended. */
   readonly #sockets = new Set<Socket>()
@@ -93,6 +95,7 @@ export class ClientPort {
     this.clock = options.clock
     this.limits = options.native.limits
     this.metrics = options.metrics
+    this.#webSockets = createWebSocketServer(options.http)
     this.#servers = [options.listen, ...(options.alsoListen ?? [])].map((listener) => {
       const server = options.tls && listener.plain !== true ? this.#tlsServer(options.tls, listener) : this.#plainServer(listener)
       // Before anything that TLS does: a connection too many costs no handshake.
@@ -217,7 +220,7 @@ export class ClientPort {
     const client: Client = { socket, sinceMs: this.clock.now(), kind: 'new' }
     this.#clients.add(client)
     socket.once('close', () => this.#clients.delete(client))
-    this.#sniff(client, serves !== undefined)
+    this.#sniff(client, serves)
   }
 
   /** What happens to a connection is no reason to end the process; the close event follows. */
@@ -239,20 +242,20 @@ export class ClientPort {
     else this.#byAddress.set(remote, left)
   }
 
-  #sniff(client: Client, isHttpOnly: boolean): void {
+  #sniff(client: Client, serves: ClientListener['serves']): void {
     const { socket } = client
     let head: Buffer = Buffer.alloc(0)
     const onEnd = (): void => void socket.destroy()
     const onData = (data: Buffer): void => {
       head = head.length === 0 ? data : Buffer.concat([head, data])
-      const kind = isHttpOnly ? 'http' : kindOf(head)
+      const kind = serves === undefined ? kindOf(head) : 'http'
       if (kind === 'new') return
       socket.removeListener('data', onData)
       socket.removeListener('end', onEnd)
       client.kind = kind
       if (kind === 'balsa') this.#openSession(client, head)
       else if (kind === 'grpc') this.#options.grpc.attach(socket, head)
-      else this.#handToHttp(client, head)
+      else this.#handToHttp(client, head, serves !== 'metrics' && isWebSocketRequest(head) ? this.#webSockets : this.#options.http)
     }
     socket.on('end', onEnd)
     socket.on('data', onData)
@@ -280,10 +283,10 @@ export class ClientPort {
     session.onData(head)
   }
 
-  #handToHttp(client: Client, head: Buffer): void {
+  #handToHttp(client: Client, head: Buffer, server: HttpServer): void {
     client.socket.pause()
     client.socket.unshift(head)
-    this.#options.http.emit('connection', client.socket)
+    server.emit('connection', client.socket)
     client.socket.resume()
   }
 

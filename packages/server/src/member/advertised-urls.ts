@@ -3,11 +3,13 @@
  * others for theirs whenever they connect.
  */
 import type { Listener } from '@balsa/host'
-import type { MemberId, Replica } from '@balsa/raft'
+import { BalsaError, type MemberId, type Replica } from '@balsa/raft'
 import type { MemberUrls } from '../api/etcd/cluster-service.js'
 import type { MemberOptions } from './member-options.js'
 
 const METHOD = 'balsad.urls'
+const ATTEMPTS = 20
+const RETRY_MS = 500
 const isTexts = (value: unknown): value is string[] => Array.isArray(value) && value.every((item) => typeof item === 'string')
 
 /** A program may add certificates to options that it parsed from flags without TLS. */
@@ -17,7 +19,7 @@ const withScheme = (hasTls: boolean, listeners: readonly Listener[], urls: reado
 /** Returns a look-up by member id. It has nothing for 0.1.0 members and for those that this process has not met. */
 export function exchangeUrls(
   replica: Pick<Replica, 'id' | 'on' | 'callPeer' | 'handlePeerCalls'>,
-  connected: Iterable<MemberId>,
+  connected: ReadonlySet<MemberId>,
   options: MemberOptions,
 ): (id: number) => MemberUrls | undefined {
   const { peerTls, clientTls, listenPeer, listenClient, morePeerListeners = [], moreClientListeners = [] } = options
@@ -31,12 +33,15 @@ export function exchangeUrls(
     const { peer, client } = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>
     if (isTexts(peer) && isTexts(client)) known.set(id, { peer, client })
   }
-  // Both sides call, and each call carries the lists both ways: the member that gets here later completes the exchange.
-  const exchange = (id: MemberId): void => {
+  // A peer counts as up once one direction is connected, so the first calls may be lost.
+  const exchange = (id: MemberId, attemptsLeft = ATTEMPTS): void => {
     replica
-      .callPeer(id, METHOD, encoded)
+      .callPeer(id, METHOD, encoded, { timeoutMs: RETRY_MS })
       .then((bytes) => learn(id, bytes))
-      .catch(() => undefined)
+      .catch((error: unknown) => {
+        const isStopped = error instanceof BalsaError && error.code === 'STOPPED'
+        if (!isStopped && attemptsLeft > 1 && connected.has(id)) setTimeout(exchange, RETRY_MS, id, attemptsLeft - 1).unref()
+      })
   }
   replica.handlePeerCalls(METHOD, (bytes, from) => {
     learn(from, bytes)

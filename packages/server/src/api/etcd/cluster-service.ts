@@ -1,6 +1,6 @@
 import { type HostPort, parseAddress, preferredAddresses } from '@balsa/host'
 import type { MemberSummary } from '@balsa/kv'
-import { asMemberId, BalsaError, type MembershipChange } from '@balsa/raft'
+import { asMemberId, BalsaError, type MembershipChange, toPublicId } from '@balsa/raft'
 import {
   ClusterService as ClusterMethods,
   type MemberAddRequest,
@@ -56,7 +56,7 @@ export class ClusterService {
     const member = { id: asMemberId(0), name: '', address, clientAddress: '' }
     const [id = 0] = await this.#change({ type: 'add', member, promote: !isLearner, witness: false })
     const added: MemberInit = {
-      ID: BigInt(id),
+      ID: toPublicId(id),
       name: '',
       peerURLs,
       clientURLs: [],
@@ -109,7 +109,7 @@ export class ClusterService {
   }
 
   #find(ID: bigint): MemberSummary {
-    const found = this.#members().find(({ id }) => BigInt(id) === ID)
+    const found = this.#members().find(({ id }) => toPublicId(id) === ID)
     if (found === undefined) throw etcdError('memberNotFound')
     return found
   }
@@ -141,7 +141,13 @@ function memberOf({ id, name, address, clientAddress, role }: MemberSummary, { s
     const list = advertised?.[side] ?? []
     return current === '' || list.some((url) => url.endsWith(`://${current}`)) ? list : [`${schemes[side]}://${current}`]
   }
-  return { ID: BigInt(id), name, peerURLs: urls('peer', address), clientURLs: urls('client', clientAddress), isLearner: role === 'learner' }
+  return {
+    ID: toPublicId(id),
+    name,
+    peerURLs: urls('peer', address),
+    clientURLs: urls('client', clientAddress),
+    isLearner: role === 'learner',
+  }
 }
 
 /** Any scheme is accepted: a member's own flags decide whether it uses TLS. */

@@ -49,7 +49,7 @@ export class EtcdFront implements HttpFront {
       endpointsFor: (principal) => this.#endpointsFor(principal, options),
       hasLeader: () => this.#member.hasLeader,
     })
-    this.#gateway = new Gateway(endpoints, options.clock, options.corsOrigins)
+    this.#gateway = new Gateway(endpoints, options.clock, options.corsOrigins, undefined, undefined, options.requestLimits.maxRequestBytes)
     this.#servesGateway = options.gateway ?? true
     this.#health = new HealthChecks(this.#member, options.ready)
     const methods = grpcMethods(endpoints)

@@ -81,6 +81,7 @@ type Hold = (bytes: number) => void
 export class Gateway {
   readonly #endpoints = new Map<string, Endpoint>()
   readonly #requests: RequestMemory
+  readonly #maxBodyBytes: number
   readonly #answers: HeldBytes
   /** Streams and calls under way. */
   inFlight = 0
@@ -98,7 +99,9 @@ export class Gateway {
     origins: readonly string[] = [],
     maxHeldBytes = MAX_HELD_BYTES,
     maxAnswerBytes = MAX_ANSWER_BYTES,
+    maxRequestBytes = 0,
   ) {
+    this.#maxBodyBytes = Math.max(MAX_BODY_BYTES, 2 * maxRequestBytes)
     this.#clock = clock
     this.#requests = new RequestMemory(maxHeldBytes, clock)
     this.#answers = new HeldBytes(maxAnswerBytes)
@@ -139,7 +142,7 @@ export class Gateway {
     }
     try {
       call.endAfter(call.header('grpc-timeout'))
-      if (endpoint.kind === 'unary') await this.#answer(endpoint, await wholeBody(request, hold), call, response)
+      if (endpoint.kind === 'unary') await this.#answer(endpoint, await wholeBody(request, hold, this.#maxBodyBytes), call, response)
       else await stream(endpoint, request, call, hold)
     } catch (error) {
       const status = statusOfRequest(error)
@@ -206,13 +209,13 @@ async function stream(endpoint: ServerStreamEndpoint | BidiEndpoint, request: In
   call.end()
 }
 
-async function wholeBody(request: IncomingMessage, hold: Hold): Promise<string> {
+async function wholeBody(request: IncomingMessage, hold: Hold, maxBytes = MAX_BODY_BYTES): Promise<string> {
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of request as AsyncIterable<Buffer>) {
     bytes += chunk.length
     hold(bytes)
-    if (bytes > MAX_BODY_BYTES) throw tooLarge(MAX_BODY_BYTES)
+    if (bytes > maxBytes) throw tooLarge(maxBytes)
     chunks.push(chunk)
   }
   if (bytes <= UNCOUNTED_BYTES) hold(0)

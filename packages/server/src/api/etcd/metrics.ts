@@ -1,5 +1,6 @@
 /** The figures that dashboards and alerts for etcd look for, under etcd's names, behind Balsa's own on `/metrics`. */
 import type { BackendDisk, KvStats, MemberStatus } from '@balsa/kv'
+import { toPublicId } from '@balsa/raft'
 import type { MemberMetrics } from '../../base/metrics/member-metrics.js'
 import { formatValue, metricHeader } from '../../base/metrics/registry.js'
 import { ETCD_API_VERSION } from './version.js'
@@ -41,7 +42,7 @@ export function etcdMetrics(figures: EtcdFigures): string {
     ['etcd_server_proposals_pending', 'gauge', 'Proposals without an outcome.', pendingProposals],
     ['etcd_server_proposals_failed_total', 'counter', 'Proposals that failed.', failedProposals],
     ['etcd_server_version', 'gauge', 'Version of the API.', 1, `server_version="${ETCD_API_VERSION}"`],
-    ['etcd_server_id', 'gauge', 'Id of this member.', 1, `server_id="${memberId.toString(16)}"`],
+    ['etcd_server_id', 'gauge', 'Id of this member.', 1, `server_id="${toPublicId(memberId).toString(16)}"`],
     ['etcd_cluster_version', 'gauge', 'Version of the API.', 1, `cluster_version="${ETCD_API_VERSION.replace(/\.\d+$/, '')}"`],
     ['etcd_server_quota_backend_bytes', 'gauge', 'The quota, or without one the data file plus the free disk space.', limitBytes],
     ['process_cpu_seconds_total', 'counter', 'CPU time since the start.', metrics.cpu.get({})],
@@ -58,6 +59,6 @@ export function etcdMetrics(figures: EtcdFigures): string {
   ])
   lines.push(metricHeader(WAL_FSYNC, 'histogram', 'Duration of one fsync of the log.'))
   metrics.syncDuration.render(lines, WAL_FSYNC)
-  metrics.peers.render(lines, new Map(members.filter(({ id }) => id !== memberId).map(({ id }) => [id, id.toString(16)])))
+  metrics.peers.render(lines, new Map(members.filter(({ id }) => id !== memberId).map(({ id }) => [id, toPublicId(id).toString(16)])))
   return `${lines.join('\n')}\n`
 }

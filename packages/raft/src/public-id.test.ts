@@ -1,0 +1,13 @@
+import { expect, it } from 'vitest'
+import { fromPublicId, toPublicId } from './public-id.js'
+import { formatId } from './types.js'
+
+it('widens new ids, keeps released ones, and loses none', () => {
+  expect([1, 2 ** 48 - 1, 2 ** 48, 2 ** 52 - 1].map(formatId)).toEqual([
+    '000000000001',
+    'ffffffffffff',
+    '1000000000000000',
+    'fffffffffffff000',
+  ])
+  for (const id of [0n, 1n << 48n, 1n << 52n, 1n << 60n, (1n << 64n) - 1n]) expect(toPublicId(fromPublicId(id))).toBe(id)
+})
