@@ -1,14 +1,10 @@
 /** The listen flags: which sockets a member opens, and whether each is safe to open. */
 import { formatAddress, isLocalListener, type Listener } from '@balsa/host'
+import type { ClientListener } from '../listener/client-port.js'
 import type { FlagName } from './flags.js'
 import { configError, type Settings } from './settings.js'
 import { readTlsSetting, type TlsSetting } from './tls-flags.js'
 import { formatUrl, isWildcard, overlaps, readUrls, type Url } from './urls.js'
-
-export interface ClientListener extends Listener {
-  /** `http`: no gRPC or native protocol. `metrics`: health checks and metrics only. Default: everything. */
-  readonly serves?: 'http' | 'metrics'
-}
 
 interface Listeners {
   readonly listenPeer: Listener

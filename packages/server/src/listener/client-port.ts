@@ -1,13 +1,21 @@
 import type { Server as HttpServer } from 'node:http'
 import { createServer, type Server, type Socket } from 'node:net'
-import { createTlsServer, formatAddress, isLocalListener, listenAt, onHandshakeFailure, SOCKET_OPTIONS, type TlsSource } from '@balsa/host'
+import {
+  createTlsServer,
+  formatAddress,
+  isLocalListener,
+  listenAt,
+  type Listener,
+  onHandshakeFailure,
+  SOCKET_OPTIONS,
+  type TlsSource,
+} from '@balsa/host'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { type ClientLimits, type ClientStream, type NativeServer, sweepEvery } from '@balsa/service'
 import type { GrpcServer } from '../transport/grpc/grpc-server.js'
 import { PREFACE } from '../transport/http2/frames.js'
 import type { Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
-import type { ClientListener } from '../config/listeners.js'
 import { restrictToProbes } from './http.js'
 import { createWebSocketServer, isWebSocketRequest } from './websocket.js'
 import { addressOf, remoteOf } from '../base/remote.js'
@@ -17,6 +25,11 @@ export interface ClientTls {
   readonly source: TlsSource
   /** Only clients with a certificate of a trusted authority get in. */
   readonly demandCertificate: boolean
+}
+
+export interface ClientListener extends Listener {
+  /** `http`: no gRPC or native protocol. `metrics`: health checks and metrics only. Default: everything. */
+  readonly serves?: 'http' | 'metrics'
 }
 
 export interface ClientPortOptions {

@@ -10,9 +10,8 @@ import {
 import { type AutoCompactionSetting, type ClientLimits, DEFAULT_REQUEST_LIMITS, type RequestLimits } from '@balsa/service'
 import { DEFAULT_SNAPSHOT_BYTES_PER_SECOND } from '../config/flags.js'
 import type { JwtTokens } from '../auth/jwt-tokens.js'
-import type { ClientListener } from '../config/listeners.js'
 import type { GrpcLimits } from '../transport/grpc/limits.js'
-import type { ClientTls } from '../listener/client-port.js'
+import type { ClientListener, ClientTls } from '../listener/client-port.js'
 import { type Logger, SILENT_LOGGER } from '../base/logger.js'
 
 /** What a member needs to run; a `ServerConfig` has all of it. Times in ms, sizes in bytes. */
