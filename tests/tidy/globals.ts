@@ -27,7 +27,7 @@ const FORBIDDEN_GLOBALS = new Map<string, string>([
   ['fetch', 'a port'],
 ])
 
-/** Members that differ between machines or runs although their object does not. */
+/** Diverged members between machines or runs although their object does not. */
 const FORBIDDEN_MEMBERS = new Map<string, string>([
   ['Math.random', 'the Random port'],
   ['AbortSignal.timeout', 'the Clock port'],

@@ -1,4 +1,5 @@
 /** The vocabulary of the Raft paper as types. Numbers are branded so that a term can never be passed where an index is meant. */
+import { toPublicId } from './public-id.js'
 
 declare const brand: unique symbol
 
@@ -14,7 +15,7 @@ export const asIndex = (value: number): LogIndex => value as LogIndex
 export const asMemberId = (value: number): MemberId => value as MemberId
 
 /** How an id of a member or of a cluster is written everywhere: in logs, tables, JSON, metrics and errors. */
-export const formatId = (id: number | bigint): string => id.toString(16).padStart(12, '0')
+export const formatId = (id: number | bigint): string => (Number.isInteger(Number(id)) ? toPublicId(id) : id).toString(16).padStart(12, '0')
 
 export const ZERO_TERM: Term = asTerm(0)
 export const ZERO_INDEX: LogIndex = asIndex(0)

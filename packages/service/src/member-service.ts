@@ -74,6 +74,7 @@ export class MemberService {
       ...settings,
       store: this.store,
       status,
+      clusterVersion: () => machine.clusterVersion,
       hashMarks: () => machine.hashMarks,
       divergence: () => this.divergence,
     })

@@ -22,7 +22,7 @@ export function findMember({ members }: MembersView, text: string): MemberDetail
     const ids = named.map(({ id, role, stage }) => `${formatId(id)} (${role}${stage === 'settled' ? '' : `, ${stage}`})`).join(' or ')
     throw new UsageError(`${named.length} members are called ${text}: say which one by its id, ${ids}`)
   }
-  const byId = members.find(({ id }) => formatId(id) === text.toLowerCase())
+  const byId = members.find(({ id }) => formatId(id) === text.toLowerCase().padStart(12, '0'))
   if (byId !== undefined) return byId
   // Never the nearest: n1 is as near to n4 as can be, and whoever follows such advice at night removes a member that works.
   const names = members.map((member) => (member.name === '' ? formatId(member.id) : escapeControl(member.name))).join(', ')

@@ -34,7 +34,7 @@ interface Job {
   readonly bcrypt?: string
 }
 
-const BCRYPT = /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z\d]{53}$/
+export const BCRYPT = /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z\d]{53}$/
 const BCRYPT_SALT_BYTES = 29
 
 const isSame = (a: Job, b: Job): boolean => a.password === b.password && bytesEqual(a.salt, b.salt) && a.costLog2 === b.costLog2

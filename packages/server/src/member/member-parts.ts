@@ -108,24 +108,25 @@ async function openOnce(host: MemberHost): Promise<Parts> {
   const { space } = host.health
   const { settings } = host
   const lock = { path: host.lock.path, close: () => Promise.resolve() }
+  const metrics = createMemberMetrics()
   const tables = {
+    onCommit: (ms: number) => metrics.backendCommit.observe(ms / 1000),
     fileSystem: waitingFileSystem(settings.fileSystem ?? new NodeFileSystem(), space),
     retryWhenFull: space.retry,
     onOvergrown: (overgrown: Overgrown) => logOvergrown(settings.logger, overgrown),
   }
   const { directory, backend } = settings.stateMachine === undefined ? await openTables(lock, tables) : { directory: lock }
   try {
-    return await openConsensus(host, directory, backend)
+    return await openConsensus(host, metrics, directory, backend)
   } catch (error) {
     await directory.close()
     throw error
   }
 }
 
-async function openConsensus(host: MemberHost, directory: DataDirectory, backend?: LmdbBackend): Promise<Parts> {
+async function openConsensus(host: MemberHost, metrics: MemberMetrics, directory: DataDirectory, backend?: LmdbBackend): Promise<Parts> {
   const { settings: options, clock, random, health } = host
   const { logger } = options
-  const metrics = createMemberMetrics()
   const fate = new Fate()
   // Also while nobody writes: what cannot go on should not look as if it did.
   void backend?.failed.then((error) => fate.seal(error))

@@ -1,6 +1,7 @@
 import type { AdminAnswer, AdminRequest, AlarmDetail, AlarmsView, HashMark, MemberDetail, MemberStatus, MembersView } from '@balsa/kv'
 import {
   asMemberId,
+  FIRST_WIDE_ID,
   BalsaError,
   type Clock,
   formatId,
@@ -23,6 +24,8 @@ export interface AdminRequestsOptions {
   readonly electionTimeoutMs: number
   /** Supplies the members' client addresses. */
   readonly status: () => MemberStatus
+  /** Default 1. */
+  readonly clusterVersion?: () => number
   readonly hashMarks: () => readonly HashMark[]
   readonly store: Pick<MemberStore, 'readWithAge' | 'execute'>
   readonly divergence: () => Divergence | null
@@ -130,9 +133,12 @@ export class AdminRequests {
   #withIds(changes: readonly MembershipChange[]): readonly MembershipChange[] {
     const { members, removed } = this.#options.replica.status().configuration
     const taken = new Set<MemberId>([...members.map(({ id }) => id), ...removed])
-    const draw = (): MemberId => {
+    const draw = (name: string): MemberId => {
+      // Only etcd's API adds members without a name.
+      const isWide = name === '' && (this.#options.clusterVersion?.() ?? 1) >= 2
       for (;;) {
-        const id = asMemberId(drawId(this.#options.random))
+        const drawn = drawId(this.#options.random)
+        const id = asMemberId(isWide ? drawn + FIRST_WIDE_ID * (1 + (drawn % 15)) : drawn)
         if (taken.has(id)) continue
         taken.add(id)
         return id
@@ -140,7 +146,7 @@ export class AdminRequests {
     }
     return changes.map((change) => {
       if ((change.type !== 'add' && change.type !== 'replace') || change.member.id !== 0) return change
-      return { ...change, member: { ...change.member, id: draw() } }
+      return { ...change, member: { ...change.member, id: draw(change.member.name) } }
     })
   }
 
@@ -172,9 +178,9 @@ export class AdminRequests {
   }
 }
 
-/** A random id. Two draws, since one has no more than 32 random bits on some systems. */
+/** A random id of 12 digits, without a leading zero for etcdctl to drop. Two draws, since one may have only 32 random bits. */
 export const drawId = (random: Random): number =>
-  Math.max(1, Math.floor(random.next() * 2 ** 24) * 2 ** 24 + Math.floor(random.next() * 2 ** 24))
+  Math.floor((1 + 15 * random.next()) * 2 ** 20) * 2 ** 24 + Math.floor(random.next() * 2 ** 24)
 
 const leaves = (change: MembershipChange, id: MemberId): boolean =>
   (change.type === 'remove' || change.type === 'demote') && change.id === id

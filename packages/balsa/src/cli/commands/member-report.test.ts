@@ -44,7 +44,7 @@ describe('status', () => {
     await serve(b, JSON.stringify(report('n2', [], { stateHash: 'other', divergence })))
     const { code, err } = await run(['status', '--endpoints', `127.0.0.1:${a},127.0.0.1:${b}`])
     expect(code).toBe(0)
-    expect(err).toMatch(/^warning: n2 reports: the state differs from that of n1 at index 4; see "Members that differ"/)
+    expect(err).toMatch(/^warning: n2 reports: the state differs from that of n1 at index 4; see "Diverged members"/)
     expect(err).toMatch(/\nwarning: the state of n2 differs from another member's at index 5/)
   })
 

@@ -104,7 +104,7 @@ function warnings(reports: readonly EndpointReport[]): readonly string[] {
   else if (alive.length > 0 && !alive.some(({ role }) => role === 'leader')) found.push('no leader among the members that answered')
   for (const { name, divergence } of alive) {
     if (divergence !== undefined && divergence !== null)
-      found.push(`${name} reports: ${divergence.text}; see "Members that differ" in docs/operations.md`)
+      found.push(`${name} reports: ${divergence.text}; see "Diverged members" in docs/troubleshooting.md`)
   }
   for (const { name, diskFreeBytes } of alive) {
     if (typeof diskFreeBytes === 'number' && diskFreeBytes < LITTLE_FREE_BYTES)

@@ -1,5 +1,5 @@
 import type { MemberStatus, MemberSummary } from '@balsa/kv'
-import type { ReplicaEvent, Timer } from '@balsa/raft'
+import { type ReplicaEvent, type Timer, toPublicId } from '@balsa/raft'
 import {
   type EventInit,
   type EventsRequest,
@@ -108,9 +108,9 @@ export class NodeService {
         return { case: 'membership', value: { index: event.index, members: members.map(infoOf) } }
       }
       case 'peer':
-        return { case: 'peer', value: { id: BigInt(event.id), up: event.up } }
+        return { case: 'peer', value: { id: toPublicId(event.id), up: event.up } }
       case 'automaticTransfer':
-        return { case: 'transfer', value: { target: BigInt(event.target), reason: event.reason, outcome: OUTCOMES[event.outcome] } }
+        return { case: 'transfer', value: { target: toPublicId(event.target), reason: event.reason, outcome: OUTCOMES[event.outcome] } }
       case 'overflow':
         return { case: 'overflow', value: { lost: event.lost } }
       case 'truncated':
@@ -157,10 +157,10 @@ class AlarmChanges {
 const includes = (alarms: readonly AlarmMember[], { memberID, alarm }: AlarmMember): boolean =>
   alarms.some((other) => other.memberID === memberID && other.alarm === alarm)
 
-const idOf = (id: number | null): bigint | null => (id === null ? null : BigInt(id))
+const idOf = (id: number | null): bigint | null => (id === null ? null : toPublicId(id))
 
 const infoOf = ({ id, name, address, clientAddress, role }: MemberSummary): MemberInfoInit => ({
-  id: BigInt(id),
+  id: toPublicId(id),
   name,
   peerAddress: address,
   clientAddress,

@@ -11,6 +11,7 @@ import {
   type AuthUserGetResponseInit,
   type ResponseHeaderInit,
 } from '@balsa/proto/etcdserverpb'
+import { BCRYPT } from '../../auth/passwords.js'
 import { type Endpoint, unary } from './endpoint.js'
 import { etcdError, statusOfCode, rethrow, statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'
@@ -132,8 +133,11 @@ export class AuthService {
   }
 
   async #hash(password: string, hashed: string): Promise<Uint8Array> {
-    if (hashed !== '') throw statusOfCode('INVALID', 'hashed passwords are not accepted: send the password itself, over TLS')
-    return this.#member.doorkeeper.passwords.hash(password).catch(rethrow)
+    if (hashed === '') return this.#member.doorkeeper.passwords.hash(password).catch(rethrow)
+    const hash = Buffer.from(hashed, 'base64')
+    if (!BCRYPT.test(hash.toString('latin1'))) throw statusOfCode('INVALID', 'hashedPassword must be a bcrypt hash in base64')
+    if (this.#member.clusterVersion() < 2) throw statusOfCode('INVALID', 'hashedPassword needs cluster version 2: upgrade all members')
+    return new Uint8Array(hash)
   }
 
   async #addRole(role: string): Answer {

@@ -18,7 +18,7 @@ import {
   type StatusResponseInit,
 } from '@balsa/proto/etcdserverpb'
 import { GrpcCode } from '@balsa/proto/grpc-code'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, fromPublicId, toPublicId } from '@balsa/raft'
 import { GrpcError } from '../../transport/grpc/index.js'
 import { type Endpoint, serverStream, type Sink, unary } from './endpoint.js'
 import { ETCD_ERRORS, etcdError, rethrow, statusOfError } from './errors.js'
@@ -65,7 +65,7 @@ export class MaintenanceService {
     const kind = KINDS[alarm]
     if (kind === undefined) return { header: this.#member.header(), alarms: [] }
     const raise = action === AlarmRequest_AlarmAction.ACTIVATE
-    await this.#member.command({ type: 'alarm', raise, alarm: { kind, member: BigInt.asIntN(64, memberID) } })
+    await this.#member.command({ type: 'alarm', raise, alarm: { kind, member: BigInt.asIntN(64, fromPublicId(memberID)) } })
     const isIt = (entry: AlarmMember): boolean => entry.memberID === memberID && entry.alarm === alarm
     if (!raise && kind === 'noSpace') await this.#untilQuotaChecked(isIt)
     const after = await this.#member.alarms(false)
@@ -116,7 +116,7 @@ export class MaintenanceService {
       version: ETCD_API_VERSION,
       dbSize: totalBytes,
       dbSizeInUse: usedBytes,
-      leader: BigInt(leaderId ?? 0),
+      leader: toPublicId(leaderId ?? 0),
       raftIndex: commitIndex,
       raftTerm: term,
       raftAppliedIndex: appliedIndex,
@@ -160,7 +160,7 @@ export class MaintenanceService {
   }
 
   async moveLeader({ targetID }: MoveLeaderRequest): Promise<MoveLeaderResponseInit> {
-    const target = this.#member.store.status().members.find(({ id }) => BigInt(id) === targetID)
+    const target = this.#member.store.status().members.find(({ id }) => toPublicId(id) === targetID)
     if (target === undefined || target.role !== 'voter') throw etcdError('badTransferee')
     await this.#member.admin({ type: 'transfer', target: target.id }).catch(rethrow)
     return {}

@@ -15,7 +15,7 @@ import {
   Scheduler,
   type WriteCommand,
 } from '@balsa/kv'
-import { type AgedAnswer, BalsaError, type Clock, type Random, type ReplicaEvent, type Timer } from '@balsa/raft'
+import { type AgedAnswer, BalsaError, type Clock, type Random, type ReplicaEvent, type Timer, toPublicId } from '@balsa/raft'
 import { type AlarmMember, AlarmType, type ResponseHeaderInit } from '@balsa/proto/etcdserverpb'
 import {
   allAlarms,
@@ -49,6 +49,8 @@ export interface EtcdMemberOptions {
   readonly watchProgressIntervalMs: number
   /** How URLs of members begin. */
   readonly schemes: { readonly peer: 'http' | 'https'; readonly client: 'http' | 'https' }
+  /** Default 1. */
+  readonly clusterVersion?: () => number
   /** All URLs that a member advertises, if they are known. */
   readonly urlsOf?: (id: number) => Readonly<Record<'peer' | 'client', readonly string[]>> | undefined
   /** Of operators; any member takes them. */
@@ -82,6 +84,7 @@ export class EtcdMember {
   readonly memberId: bigint
   readonly schemes: EtcdMemberOptions['schemes']
   readonly urlsOf: EtcdMemberOptions['urlsOf']
+  readonly clusterVersion: () => number
   readonly requestLimits: RequestLimits
   readonly guard: Guard
   readonly doorkeeper: Doorkeeper
@@ -101,6 +104,7 @@ export class EtcdMember {
     this.requestLimits = options.requestLimits
     this.schemes = options.schemes
     this.urlsOf = options.urlsOf
+    this.clusterVersion = options.clusterVersion ?? (() => 1)
     this.clock = options.clock
     this.turns = Scheduler.of(options.clock)
     this.answers = options.sameAs?.answers ?? { bytes: 0 }
@@ -109,7 +113,7 @@ export class EtcdMember {
     this.watchProgressIntervalMs = options.watchProgressIntervalMs
     this.quotaBytes = options.quotaBytes
     this.clusterId = BigInt(options.store.clusterId)
-    this.memberId = BigInt(options.store.memberId)
+    this.memberId = toPublicId(options.store.memberId)
   }
 
   /** From now on every stream that has no end of its own ends. */
@@ -170,9 +174,13 @@ export class EtcdMember {
   /** All, as etcd has them: whoever raised one, it has the same name. Rejects with GrpcError. */
   async alarms(serializable = true): Promise<readonly AlarmMember[]> {
     const stats = await this.read({ type: 'stats' }, serializable)
-    const { divergence, memberId } = this
+    const { divergence } = this
+    const memberId = BigInt(this.store.memberId)
     const leaderId = BigInt(this.store.status().leaderId ?? 0)
-    const all = allAlarms({ stats, divergence, memberId, leaderId }).map(({ kind, member }) => ({ memberID: member, alarm: ALARMS[kind] }))
+    const all = allAlarms({ stats, divergence, memberId, leaderId }).map(({ kind, member }) => ({
+      memberID: toPublicId(member),
+      alarm: ALARMS[kind],
+    }))
     return [...new Map(all.map((entry) => [`${entry.memberID} ${entry.alarm}`, entry])).values()]
   }
 
