@@ -31,7 +31,7 @@ import { SeedRunner } from './mutants/processes.mjs'
 import { Progress } from './mutants/progress.mjs'
 import { checkProvedBy } from './mutants/proofs.mjs'
 import { budgetOf, Control, hunt } from './mutants/runner.mjs'
-import { counts, document } from './mutants/table.mjs'
+import { document } from './mutants/table.mjs'
 import { build, tool } from './processes.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
 
@@ -142,6 +142,4 @@ function conclude(fresh, ledger, failures) {
   if (values.quick || values['no-table']) return
   const record = updateRecord(ledger.build, ledger.results())
   writeFileSync(fileURLToPath(new URL('../docs/mutants.md', import.meta.url)), document(record))
-  const total = counts(record)
-  console.log(`docs/mutants.md: ${total.planted} entries planted, ${total.caught} found, ${total.bySwarm} of them by the swarm`)
 }

@@ -1,20 +1,20 @@
 #!/usr/bin/env node
 // @ts-check
 /**
- * npm run sim: whole clusters of production code under virtual time, one seed after the other, on all cores.
+ * npm run sim: runs whole clusters in virtual time under seeded faults. See docs/simulation.md.
  *
- *   --seeds N      how many seeds (default 100)
- *   --from S       the first one (default 1)
- *   --jobs N       worker processes (default: one per core)
- *   --profile P    one mix of faults for all of them; without it each seed draws its own
- *   --replay S     one seed, with the end of its trace
- *   --trace FILE   with --replay: the whole trace goes there
- *   --demand-marks fails when a mark was never reached (of 1,000 seeds or more)
- *   --measure M    speed: how much faster than real time; --for S: seconds of computing for each load (default 10)
- *                  transfer, failover: time without writes when leadership moves, over --seeds; idle: elections in an idle hour, over
- *                  --seeds
- *   --marks        lists every counter, not only what was never reached
- *   --no-build     takes what was built last
+ *   --seeds N       number of seeds (default 100)
+ *   --from S        first seed (default 1)
+ *   --jobs N        worker processes (default: one per core)
+ *   --profile P     one profile for all seeds; by default each seed draws its own
+ *   --replay S      runs one seed and, if it fails, prints the end of its trace
+ *   --trace FILE    with --replay: writes the whole trace to FILE
+ *   --marks         lists the count of every coverage point
+ *   --demand-marks  fails if a coverage point was never reached (needs 1,000 seeds)
+ *   --measure M     speed: virtual seconds per CPU second, for --for S seconds per load (default 10)
+ *                   transfer, failover: the time without writes when the leader changes, over --seeds
+ *                   idle: elections during an idle hour, over --seeds
+ *   --no-build      uses the last build
  */
 import { fork, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -51,6 +51,8 @@ const MEMORY = {
   MALLOC_TOP_PAD_: '67108864',
   MALLOC_TRIM_THRESHOLD_: '268435456',
 }
+/** A loop of promises never yields to the simulator, so only the parent can end it. */
+const SEED_LIMIT_MS = 600_000
 const env = { ...process.env, ...MEMORY }
 
 const values = readFlags(import.meta.url, {
@@ -174,16 +176,20 @@ async function spread(from, count, take) {
       (_, number) =>
         new Promise((resolve, reject) => {
           const worker = fork(fileURLToPath(new URL('sim/worker.mjs', import.meta.url)), [whole], { ...placed(number), env })
+          let seed = from
+          const watchdog = setTimeout(() => worker.kill('SIGKILL'), SEED_LIMIT_MS).unref()
           const more = () => {
-            if (next >= from + count) worker.disconnect()
-            else worker.send({ seed: next++, profile })
+            watchdog.refresh()
+            seed = next++
+            if (seed >= from + count) worker.disconnect()
+            else worker.send({ seed, profile })
           }
           worker.on('message', (/** @type {SeedReport} */ report) => {
             take(report)
             more()
           })
           worker.once('error', reject)
-          worker.once('exit', (code) => (code === 0 ? resolve(undefined) : reject(new Error(`a worker ended with ${code}`))))
+          worker.once('exit', (code) => (code === 0 ? resolve(undefined) : reject(new Error(`seed ${seed} hung or crashed its worker`))))
           more()
         }),
     ),

@@ -49,6 +49,7 @@ export const PROOFS = {
   'own-result': 'S14',
   'waiters-end': 'S15',
   'no-false-mismatch': 'S16',
+  'no-busy-loop': 'L14',
   'calls-end': 'L1',
   'converges-after-healing': 'A8',
   'serves-after-healing': 'L3',

@@ -16,7 +16,7 @@ export const clients = [
   },
   {
     key: 'G2',
-    title: 'the answers of sessions are kept in memory only, not in snapshots',
+    title: 'the responses of sessions are kept in memory only, not in snapshots',
     patches: [['kv/machine/snapshot-codec', 'results.set(sequence, readResult(reader));', 'readResult(reader);']],
     swarm: ['snapshots', 'default'],
   },
@@ -34,13 +34,13 @@ export const clients = [
   },
   {
     key: 'G3b',
-    title: 'cluster time keeps that of an entry that was cut off',
+    title: 'cluster time keeps that of an entry that was truncated',
     patches: [['raft/core/follower', 'state.timeMs = entry.timeMs;', 'state.timeMs = Math.max(state.timeMs, entry.timeMs);']],
     swarm: ['deposed', 'elections', 'default'],
   },
   {
     key: 'G4',
-    title: 'a write of an unknown session begins that session anew',
+    title: 'a write of an unknown session begins that session again',
     patches: [
       [
         'kv/machine/sessions',
@@ -69,13 +69,13 @@ export const clients = [
   },
   {
     key: 'G6',
-    title: 'a client reports a time-out as a failure',
+    title: 'a client reports a timeout as a failure',
     patches: [['kv/api/calls/call', 'const unknown = this.#isWrite && this.#undecided > 0;', 'const unknown = false;']],
     swarm: ['sessions', 'deposed', 'churn', 'elections', 'default', 'network'],
   },
   {
     key: 'G7',
-    title: 'a write that was handed to the leader is handed on again, whatever became of it',
+    title: 'a forwarded write of unknown outcome is forwarded again',
     patches: [['service/store/replica-store', '!TRANSIENT.has(error.code)', 'false']],
     swarm: ['deposed'],
     tests: ['packages/service/src/store/replica-store.test.ts'],
@@ -101,7 +101,7 @@ export const clients = [
   },
   {
     key: 'G10',
-    title: 'whoever waits for an index gets the answer of whatever stands there',
+    title: 'a proposal gets the result of another entry at its index',
     patches: [
       ['raft/replica/proposals', 'if (proposal.term === term) {', 'if (true) {'],
       ['raft/replica/proposals', 'if (proposal.index <= commitIndex || proposal.term === leaderTerm)', 'if (true)'],
@@ -110,7 +110,7 @@ export const clients = [
   },
   {
     key: 'G11',
-    title: 'who has lost its leader still names it, and names itself after stepping down',
+    title: 'a member that has lost its leader still names it, and names itself after stepping down',
     patches: [
       [
         'raft/core/election',
@@ -141,7 +141,7 @@ export const clients = [
   },
   {
     key: 'H1',
-    title: 'no heart-beat leaves while appends are under way',
+    title: 'no heartbeat leaves while appends are in flight',
     patches: [
       [
         'raft/core/leader',
@@ -155,7 +155,7 @@ export const clients = [
   },
   {
     key: 'H2',
-    title: 'answers to heart-beats wait for the disk',
+    title: 'responses to heartbeats wait for the disk',
     patches: [['raft/core/follower', "state.send({ type: 'heartbeatResponse'", "state.sendAfterPersist({ type: 'heartbeatResponse'"]],
     swarm: ['disk'],
     budget: 10,
@@ -206,7 +206,7 @@ export const clients = [
   },
   {
     key: 'H8',
-    title: 'closing does not wait for work under way',
+    title: 'closing does not wait for work in flight',
     patches: [['raft/replica/driver', 'while (this.#underWay > 0)', 'while (false)']],
     swarm: ['default'],
     budget: 10,

@@ -109,7 +109,7 @@ export const elections = [
   },
   {
     key: 'A6',
-    title: 'cutting the log sets the term back to that of the leader’s entry',
+    title: 'truncating the log sets the term back to that of the leader’s entry',
     patches: [
       [
         'raft/core/follower',
@@ -162,7 +162,7 @@ export const elections = [
   },
   {
     key: 'A9',
-    title: 'everybody who answers is counted as a voter',
+    title: 'every vote response counts as a granted vote',
     patches: [
       ['raft/core/election', '|| !isVoter(state.configuration, to))', '|| false)'],
       [
@@ -194,7 +194,7 @@ export const elections = [
   },
   {
     key: 'A11',
-    title: 'refusing a vote sets the election timer anew',
+    title: 'refusing a vote resets the election timer',
     patches: [
       [
         'raft/core/election',
@@ -208,7 +208,7 @@ export const elections = [
   },
   {
     key: 'A12',
-    title: 'a message of an old leader sets the election timer anew',
+    title: 'a message of an old leader resets the election timer',
     patches: [
       [
         'raft/core/core',
@@ -241,7 +241,7 @@ export const elections = [
   },
   {
     key: 'A14',
-    title: 'whoever knows a leader refuses every pre-vote, also the leader’s own and however long ago it was heard',
+    title: 'a member that knows a leader refuses every pre-vote, also the leader’s own and however long ago it was heard',
     patches: [
       ['raft/core/election', 'if (state.promisedTo === message.from)\n        return false;', ''],
       ['raft/core/election', 'return state.nowMs < state.promisedUntilMs;', 'return state.leaderId !== null;'],
@@ -284,7 +284,7 @@ export const elections = [
   },
   {
     key: 'A17',
-    title: 'appends and heart-beats of an older term are dropped in silence',
+    title: 'appends and heartbeats of an older term are dropped in silence',
     patches: [
       [
         'raft/core/core',
@@ -326,7 +326,7 @@ export const elections = [
   },
   {
     key: 'A21',
-    title: 'TimeoutNow of an old term, or of somebody who does not lead, is obeyed',
+    title: 'TimeoutNow of an old term, or of a non-leader, is obeyed',
     patches: [
       ['raft/core/core', 'if (term < state.term) {', "if (term < state.term && type !== 'timeoutNow') {"],
       ['raft/core/transfer', '|| state.leaderId !== message.from)', '|| false)'],
@@ -337,7 +337,7 @@ export const elections = [
   },
   {
     key: 'A21b',
-    title: 'proposals are accepted while leadership is handed over',
+    title: 'proposals are accepted while leadership is being transferred',
     patches: [['raft/core/leader', ': leadership.transfer !== null || leadership.retiresAtMs !== null\n', ': false\n']],
     swarm: ['deposed', 'churn', 'elections'],
     budget: 20,
@@ -345,7 +345,7 @@ export const elections = [
   },
   {
     key: 'A22',
-    title: 'the election time-out is always the same',
+    title: 'the election timeout is always the same',
     patches: [['raft/core/election', 'timeoutMs + state.random.next() * timeoutMs;', 'timeoutMs;']],
     swarm: ['calm', 'default', 'elections'],
     budget: 10,

@@ -94,4 +94,10 @@ export const liveness = [
     patches: [['kv/machine/leader-duty', 'if (version <= before)', 'if (true)']],
     swarm: ['upgrade'],
   },
+  {
+    key: 'L14',
+    title: 'maintenance polls without a pause',
+    patches: [['kv/machine/maintenance', 'return this.#again(waitMs);', 'return this.#again(0);']],
+    swarm: ['drills'],
+  },
 ]

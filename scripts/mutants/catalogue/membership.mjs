@@ -15,7 +15,7 @@ export const membership = [
   },
   {
     key: 'D2',
-    title: 'a second change is accepted while one is under way',
+    title: 'a second change is accepted while one is in flight',
     patches: [
       ['raft/core/leader', 'state.membership.activeIndex > state.commitIndex || accepted.some(', 'false && accepted.some('],
       [
@@ -41,7 +41,7 @@ export const membership = [
   },
   {
     key: 'D4',
-    title: 'a configuration stays in force when its entry is cut off',
+    title: 'a configuration stays in force when its entry is truncated',
     patches: [
       ['raft/core/follower', 'if (state.membership.truncateFrom(first.index))\n            configurationChanged(state);', ''],
       [
@@ -229,7 +229,7 @@ export const membership = [
   },
   {
     key: 'D18',
-    title: 'two stores of the configuration: heads of segments keep the founding one',
+    title: 'two stores of the configuration: heads of segments keep the initial one',
     patches: [
       [
         'raft/log/durable-storage',

@@ -11,7 +11,7 @@ const noCheckQuorum = [
 export const reads = [
   {
     key: 'E1',
-    title: 'who believes to lead answers reads without asking anybody',
+    title: 'a leader serves reads without confirming its leadership',
     patches: [
       [
         'raft/core/read-index',
@@ -29,13 +29,13 @@ export const reads = [
   },
   {
     key: 'E3',
-    title: 'every read round has the same number: late answers of an earlier one confirm it',
+    title: 'every read round has the same number: late responses of an earlier one confirm it',
     patches: [['raft/core/reads', 'number: ++this.#round,', 'number: (this.#round = 1),']],
     swarm: ['deposed', 'churn', 'elections', 'network', 'default'],
   },
   {
     key: 'E3b',
-    title: 'a follower’s question keeps its number when it is asked anew, also after a restart',
+    title: 'a follower’s ReadIndex request keeps its number when it is asked again, also after a restart',
     patches: [['raft/core/reads', 'request: ++this.#requestNumber,', 'request: 7,']],
     swarm: ['deposed', 'churn', 'elections', 'network', 'default'],
     tests: ['packages/raft/src/core/reads.test.ts'],
@@ -66,13 +66,13 @@ export const reads = [
   },
   {
     key: 'E7',
-    title: 'the lease lasts two election time-outs, and no check-quorum ends it before',
+    title: 'the lease lasts two election timeouts, and no check-quorum ends it before',
     patches: [[...leaseEnd, 'return nowMs < record.startedMs + 2 * electionTimeoutMs;'], noCheckQuorum],
     swarm: ['leases'],
   },
   {
     key: 'E7b',
-    title: 'the lease is counted from the answer, not from the question',
+    title: 'the lease is counted from the response, not from the request',
     patches: [
       [...leaseEnd, 'return nowMs < (record.answeredMs ?? -Infinity) + electionTimeoutMs / (1 + leaseReads.maxClockDrift);'],
       ['raft/core/lease', 'leadership.provenRound = record;', 'leadership.provenRound = record;\n    record.answeredMs = state.nowMs;'],
@@ -87,7 +87,7 @@ export const reads = [
   },
   {
     key: 'E7d',
-    title: 'a state counts as new as the answer of the leader, not as the question',
+    title: 'the age of a state is counted from the ReadIndex response, not from the request',
     patches: [['raft/core/freshness', 'this.prove(issued.atMs, index, applied);', 'this.prove(this.#issued.at(-1).atMs, index, applied);']],
     swarm: ['leases', 'deposed', 'churn'],
     tests: ['packages/raft/src/core'],
@@ -103,7 +103,7 @@ export const reads = [
   },
   {
     key: 'E9',
-    title: 'lease reads go on while leadership is handed over',
+    title: 'lease reads go on while leadership is being transferred',
     patches: [
       ['raft/core/lease', 'leaseReads === null || leadership.transfer !== null || leadership.retiresAtMs !== null', 'leaseReads === null'],
     ],
@@ -148,7 +148,7 @@ export const reads = [
   },
   {
     key: 'E13',
-    title: 'a member that does not lead answers a follower’s question with its own commit index',
+    title: 'a member that does not lead answers a follower’s ReadIndex request with its own commit index',
     patches: [
       ['raft/core/read-index', "request }, 'NOT_LEADER')", 'request }, state.commitIndex)'],
       ['raft/core/read-index', 'if (message.from !== state.leaderId)\n        return;', ''],

@@ -33,7 +33,7 @@ export const replication = [
   },
   {
     key: 'B3',
-    title: 'a heart-beat raises the term of a leader, which steps down only after its next step (hashicorp)',
+    title: 'a heartbeat raises the term of a leader, which steps down only after its next step (hashicorp)',
     patches: [
       [
         'raft/core/core',
@@ -68,7 +68,7 @@ export const replication = [
   },
   {
     key: 'B4b',
-    title: 'answers of an older term are counted',
+    title: 'responses of an older term are counted',
     patches: [['raft/core/core', 'if (term < state.term) {', "if (term < state.term && type !== 'appendEntriesResponse') {"]],
     swarm: ['deposed', 'churn', 'elections', 'network', 'default'],
     budget: 10,
@@ -98,7 +98,7 @@ export const replication = [
   },
   {
     key: 'B7',
-    title: 'every append cuts the log behind its prevLogIndex, also when the entries are there',
+    title: 'every append truncates the log after its prevLogIndex, also when the entries are there',
     patches: [
       [
         'raft/core/follower',
@@ -122,7 +122,7 @@ export const replication = [
   },
   {
     key: 'B9',
-    title: 'an old append cuts off what is committed, and nothing objects',
+    title: 'an old append truncates what is committed, and nothing objects',
     patches: [
       [
         'raft/core/follower',
@@ -148,7 +148,7 @@ export const replication = [
   },
   {
     key: 'B11',
-    title: 'a heart-beat carries the leader’s commit index as it is',
+    title: 'a heartbeat carries the leader’s commit index as it is',
     patches: [
       [
         'raft/core/leader',
@@ -196,7 +196,7 @@ export const replication = [
   },
   {
     key: 'B15',
-    title: 'the cache of entries keeps what was cut off the log',
+    title: 'the cache of entries keeps what was truncated',
     patches: [
       ['raft/log/log-state', 'this.cache.truncateFrom(index);', ''],
       [
@@ -224,15 +224,15 @@ export const replication = [
       ['raft/core/leader', 'id === state.id ? state.log.stableIndex :', 'id === state.id ? state.log.lastIndex :'],
       [
         'raft/core/leader',
-        'state.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    broadcast(state, leadership, false);',
-        'state.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    broadcast(state, leadership, false);\n    advanceCommit(state, leadership);',
+        'state.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    }\n    broadcast(state, leadership, false);',
+        'state.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    }\n    broadcast(state, leadership, false);\n    advanceCommit(state, leadership);',
       ],
     ],
     swarm: ['default'],
   },
   {
     key: 'B18',
-    title: 'answered heart-beats repair nothing',
+    title: 'answered heartbeats repair nothing',
     patches: [
       [
         'raft/core/replication',
@@ -244,7 +244,7 @@ export const replication = [
   },
   {
     key: 'B19',
-    title: 'a snapshot piece that could not be read ends the feeding of that peer',
+    title: 'a snapshot chunk that could not be read ends the feeding of that peer',
     patches: [
       [
         'raft/core/snapshot-sending',

@@ -73,7 +73,7 @@ export const snapshots = [
   },
   {
     key: 'C6',
-    title: 'the state is cut when the file is written, not when its index was taken',
+    title: 'the state is captured when the file is written, not when its index was taken',
     patches: [
       [
         'raft/replica/snapshot-taking',
@@ -95,7 +95,7 @@ export const snapshots = [
   },
   {
     key: 'C7b',
-    title: 'snapshots carry the founding configuration',
+    title: 'snapshots carry the initial configuration',
     patches: [['raft/replica/snapshot-taking', 'this.#core.configurationAt(index);', 'this.#core.configurationAt(0);']],
     swarm: ['churn', 'deposed', 'membership'],
     budget: 40,
@@ -188,7 +188,7 @@ export const snapshots = [
   },
   {
     key: 'C14',
-    title: 'pieces of a snapshot are joined whatever their offset says, and nobody checks the whole',
+    title: 'chunks of a snapshot are joined whatever their offset says, and nobody checks the whole',
     patches: [
       ['raft/log/snapshot-store', 'if (offset === receiving.size && data.length > 0)', 'if (data.length > 0)'],
       ['raft/log/snapshot-store', 'if (offset === receiving.size && overlong)', 'if (false && overlong)'],

@@ -73,6 +73,8 @@ const LIVES = 100_000
 const CLUSTER_ID = 0xba15a
 /** In these many ms of virtual time a healed cluster must serve, whatever happened before. */
 const RECOVERY_MS = 60_000
+/** Far above the replay of a whole log, one entry per turn. */
+const MAX_INSTANT_EVENTS = 50_000
 const SURVEY_MS = 250
 /** Election time-outs after which the cluster has come to rest from whatever made it hold an election. */
 const SETTLING_TIMEOUTS = 5
@@ -133,6 +135,7 @@ class Run {
       }),
       service: (life) => this.members.serviceOf(life),
       observers: this.#observers(),
+      maxInstantEvents: MAX_INSTANT_EVENTS,
       ...(options.settle === undefined ? {} : { settle: options.settle }),
     })
     if (options.onTrace !== undefined) this.world.trace.sink = options.onTrace

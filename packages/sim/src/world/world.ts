@@ -42,6 +42,8 @@ export interface WorldOptions {
   readonly service: (life: Life) => Service
   readonly observers: readonly Observer[]
   readonly settle?: Settle
+  /** More events than this at one instant of virtual time count as a busy loop. Default: no limit. */
+  readonly maxInstantEvents?: number
 }
 
 /**
@@ -89,6 +91,7 @@ export class World {
   crashPerCall = 0
   /** Set when a hook threw inside of code that swallows errors. */
   #violation: Error | null = null
+  #instantEvents = 0
   /** Called when a life ended by itself (not by `crash`). */
   onLifeEnded: (member: SimMember, error: BalsaError | null) => void = () => undefined
 
@@ -173,12 +176,17 @@ export class World {
   /** Goes on until promises have to go on first (false), or to the end (true). */
   #advance(endMs: number, done: (() => boolean) | null): boolean {
     const { scheduler } = this
+    const { maxInstantEvents = Infinity } = this.options
     for (;;) {
       if (scheduler.unsettled) return false
       if (this.#violation !== null) throw this.#violation
       if (done?.() === true) return true
       try {
+        const { nowMs } = scheduler
         if (!scheduler.step(endMs)) break
+        this.#instantEvents = scheduler.nowMs === nowMs ? this.#instantEvents + 1 : 0
+        if (this.#instantEvents > maxInstantEvents)
+          throw new Violation('no-busy-loop', `${maxInstantEvents} events ran while time stood still`)
       } catch (error) {
         this.fail(error)
       }
