@@ -110,4 +110,11 @@ export const safety = [
     ],
     swarm: ['drills'],
   },
+  {
+    key: 'I14',
+    title: 'a preallocated segment is reused after a restart, although its fsync may have failed',
+    patches: [['raft/log/spare-pool', 'await this.#fileSystem.remove(this.#path(name));', 'this.#ready.push(name);']],
+    swarm: [],
+    tests: ['packages/sim/src/swarm/failed-sync.test.ts'],
+  },
 ]
