@@ -31,7 +31,7 @@ import { Flush } from './flush/flush.js'
 import { LayeredReader } from './memtable/layered-reader.js'
 import { LmdbBatch, LmdbOpenBatch } from './lmdb-batch.js'
 import { loadEngine } from './lmdb/engine.js'
-import { type FileSettings, LmdbFile } from './lmdb/lmdb-file.js'
+import { type FileSettings, type LiveVerifyOptions, LmdbFile } from './lmdb/lmdb-file.js'
 import { type LmdbBackendOptions, MAX_DELAY_MS, THRESHOLDS, type Thresholds } from './lmdb-options.js'
 import { LmdbReplacement } from './maintenance/lmdb-replacement.js'
 import { IncomingFile, shareFile } from './maintenance/lmdb-transfer.js'
@@ -106,7 +106,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     })
     this.#current = current
     this.#options = options
-    this.#scrub = new Scrub(() => this.#verify(this.#live, 'scrub'), verification?.ms ?? 0)
+    this.#scrub = new Scrub(() => this.#verify(this.#live, { isOptional: true }), verification?.ms ?? 0)
     this.#settings = settings
     this.#thresholds = { ...THRESHOLDS, ...options }
     this.#growing = { needlessBytes: this.#thresholds.needlessBytes, defragment: () => this.defragment(), onOvergrown: options.onOvergrown }
@@ -128,15 +128,15 @@ export class LmdbBackend extends ReadThrough implements Backend {
   }
 
   /** Verifies the whole data file while reads and writes continue. Corruption fails the backend and rejects with CORRUPT. */
-  verify(): Promise<void> {
-    return this.#verify(this.#live, 'request')
+  verify(onProgress?: LiveVerifyOptions['onProgress']): Promise<void> {
+    return this.#verify(this.#live, { onProgress })
   }
 
-  async #verify(open: OpenFile, occasion: 'scrub' | 'request', pin = {}): Promise<void> {
+  async #verify(open: OpenFile, options: LiveVerifyOptions): Promise<void> {
     this.#usable()
     open.holders += 1
-    const verification = await open.file.verify({ isOptional: occasion === 'scrub', pin }).finally(() => this.#release(open))
-    this.#options.onVerified?.({ ...verification, occasion })
+    const verification = await open.file.verify(options).finally(() => this.#release(open))
+    this.#options.onVerified?.({ ...verification, occasion: options.isOptional === true ? 'scrub' : 'request' })
   }
 
   get appliedIndex(): number {
@@ -277,7 +277,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
     })
     this.#snapshots.add(snapshot)
     const pin = {}
-    return Object.assign(snapshot, { verify: () => this.#verify(live, 'request', pin) })
+    return Object.assign(snapshot, { verify: () => this.#verify(live, { pin }) })
   }
 
   async flush(): Promise<void> {

@@ -174,6 +174,8 @@ export interface BackendDisk {
    * nothing has changed.
    */
   defragment?(): Promise<void>
+  /** Checks everything stored while batches and reads continue. Throws CORRUPT (fatal), or what `onProgress` throws. */
+  verify?(onProgress?: (bytes: number, totalBytes: number) => void): Promise<void>
   /** Waits until compacted revisions no longer count in `usedBytes`. Provided by `KvStateMachine.disk`, not by backends. */
   reclaim?(): Promise<void>
 }

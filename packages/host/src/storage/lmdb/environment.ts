@@ -75,7 +75,8 @@ export function engineOptions(path: string, noSync: boolean, mapBytes: number = 
     maxDbs: MAX_DATABASES,
     maxReaders: MAX_READERS,
     mapSize: mapBytes,
-    // A promise of the library then means durable, and the order of transactions on the disk is theirs.
+    // A resolved write is then durable, in order. With overlapping syncs LMDB also trusts a sync that follows a failed one.
+    // `useWritemap` must stay off too: with it, a full disk kills the process.
     overlappingSync: false,
     noSync,
     // A random read needs one page; reading ahead only pushes others out.

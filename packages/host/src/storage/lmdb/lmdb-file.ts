@@ -31,7 +31,7 @@ import type { Job } from '../flush/thread-job.js'
 import { freeDiskBytes } from '../../fs/disk-space.js'
 import { DIGESTS_KEY, type Digests } from '../integrity/digests.js'
 import { type Operation, PendingDigests } from '../integrity/pending-digests.js'
-import { type Verification, verifyFile } from '../integrity/verify.js'
+import { type Verification, type VerifyOptions, verifyFile } from '../integrity/verify.js'
 import { allocateLockFile, engineOptions, requireAddressSpace } from './environment.js'
 import { CHANGE_BUFFER, DATABASE_OPTIONS, decodeState, encodeState, LONG_KEYS, STAGED, STATE, STATE_KEY } from './schema.js'
 import type { Pin } from '../integrity/raw-file.js'
@@ -55,6 +55,13 @@ export interface LmdbFileOptions extends FileSettings {
   readonly path: string
   /** Nothing is durable until the caller syncs the file: for one that is being built. */
   readonly noSync?: boolean
+}
+
+export interface LiveVerifyOptions extends VerifyOptions {
+  /** Gives up with UNAVAILABLE before concurrent writes, which cannot reuse pages, fill the disk. */
+  readonly isOptional?: boolean
+  /** If the pin is already set, the caller holds a read transaction at least as old. */
+  readonly pin?: Pin
 }
 
 /** What becomes of the change buffer with some changes. */
@@ -177,13 +184,11 @@ export class LmdbFile {
     return this.#verifications.size > 0
   }
 
-  /**
-   * Verifies what is committed while writes continue. With `isOptional`, gives up (UNAVAILABLE) rather than let them fill the disk.
-   * A caller that passes a used `pin` holds a read transaction at least as old.
-   */
-  async verify({ isOptional = false, pin = {} }: { isOptional?: boolean; pin?: Pin } = {}): Promise<Verification> {
+  /** Verifies what is committed while writes continue. */
+  async verify({ isOptional = false, pin = {}, ...options }: LiveVerifyOptions = {}): Promise<Verification> {
     const startBytes = this.sizeBytes
-    const onProgress = (): void => {
+    const onProgress = (bytes: number, totalBytes: number): void => {
+      options.onProgress?.(bytes, totalBytes)
       if (this.#closed !== null) throw new BalsaError('STOPPED', 'the data file is closed')
       const grownBytes = isOptional ? this.sizeBytes - startBytes : 0
       if (grownBytes > 0 && grownBytes > (freeDiskBytes(dirname(this.path)) ?? grownBytes))
