@@ -1,5 +1,8 @@
 // @ts-check
-/** Bundles the LMDB writer thread into a string constant, which survives whatever bundler an application uses. Part of `npm run codegen`. */
+/**
+ * Bundles the LMDB writer thread into a string constant, which survives whatever bundler an application uses. Part of `npm run
+ * codegen`.
+ */
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 import { root } from './processes.mjs'

@@ -17,7 +17,10 @@ const TIMEOUT_MS = 120_000
 const root = mkdtempSync(join(tmpdir(), 'balsa-damaged-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 
-/** Each returns the offset to damage, given a page with one node selected; false skips the node. @satisfies {Record<string, (page: RawPage) => number | false>} */
+/**
+ * Each returns the offset to damage, given a page with one node selected; false skips the node.
+ * @satisfies {Record<string, (page: RawPage) => number | false>}
+ */
 const FAULTS = {
   'leaf entry count': (page) => page.kind === PageKind.leaf && page.key === VICTIM && 20,
   'leaf key': (page) => page.kind === PageKind.leaf && page.key === VICTIM && page.keyEnd - 1,

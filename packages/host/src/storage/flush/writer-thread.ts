@@ -76,7 +76,10 @@ export class WriterThread {
     })
   }
 
-  /** Takes ownership of the pieces and resolves when they are durable. `onCommit` runs after each transaction; if it throws, the job fails. */
+  /**
+   * Takes ownership of the pieces and resolves when they are durable. `onCommit` runs after each transaction; if it throws, the job
+   * fails.
+   */
   write(job: Job | 'resume', onCommit: () => void): Promise<void> {
     if (this.#ended !== null) return Promise.reject(this.#ended)
     this.#worker.ref()

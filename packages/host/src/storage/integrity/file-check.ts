@@ -1,4 +1,4 @@
-import { type Table, TABLES } from '@balsa/kv'
+import { storedClusterVersion, type Table, TABLES } from '@balsa/kv'
 import { crc32 } from '../../runtime/crc32.js'
 import { BUFFERED_TABLE } from '../change-buffer/format.js'
 import { CHECKSUM_BYTES, checkedValue, fnv1aOfBytes, murmur3 } from '../lmdb/checksum.js'
@@ -56,11 +56,20 @@ export class FileCheck {
     const { appliedIndex, unit } = decodeState(records.get(STATE_KEY))
     const found = { unit, bufferEntries: this.#tree(CHANGE_BUFFER).entries, sums: this.#sums }
     const isCurrent = this.#compare(decodeDigests(stored), found)
+    // Throws if the state machine's own records are from a newer release.
+    storedClusterVersion({ get: (table, key) => this.#get(table, key) })
     return { appliedIndex, entries, bytes: this.totalBytes, rebuiltDigests: isCurrent ? null : found }
   }
 
   #tree(name: string): Tree {
     return this.#trees.get(`${name}\0`) ?? this.#file.fail(`table "${name}" is missing`)
+  }
+
+  /** For a short key of a checked table that has no change buffer. */
+  #get(table: Table, key: string): Uint8Array | undefined {
+    const { root, depth } = this.#tree(table)
+    const [leaf] = entriesWithPrefix(this.#file, root, depth, key)
+    return leaf?.key === key ? new Uint8Array(this.#file.value(leaf).subarray(0, -CHECKSUM_BYTES)) : undefined
   }
 
   #readCatalog(): void {

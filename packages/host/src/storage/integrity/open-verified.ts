@@ -1,4 +1,3 @@
-import { storedClusterVersion } from '@balsa/kv'
 import type { CurrentFile } from '../current-file.js'
 import { type FileSettings, LmdbFile } from '../lmdb/lmdb-file.js'
 import { type Verification, verifyFile } from './verify.js'
@@ -13,8 +12,6 @@ export async function openVerified(path: string, settings: FileSettings): Promis
   const verification = await verifyFile(path)
   const file = LmdbFile.open({ path, ...settings })
   try {
-    // Refuses tables of a newer release before anything is written to them.
-    storedClusterVersion(file.view)
     await file.recover(verification.rebuiltDigests)
     return { file, verification }
   } catch (error) {

@@ -385,7 +385,9 @@ export class LmdbFile {
     this.#digests.committed(operations)
   }
 
-  /** Adds keys in ascending order to a file that is being built. They may go into any transaction; after a failure the file is discarded. */
+  /**
+   * Adds keys in ascending order to a file that is being built. They may go into any transaction; after a failure the file is discarded.
+   */
   load(changes: Changes): Promise<void> {
     const operations = this.#operations(changes)
     this.#digests.add(operations, true)

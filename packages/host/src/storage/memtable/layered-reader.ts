@@ -188,7 +188,8 @@ interface Merging {
 
 /**
  * Fills the page with the first living keys. Of sources that have the same key, the first one speaks. Long stretches in which nothing lives
- * are told to `onTombstone`, so that the next reader gets over them: at the beginning of a queue whose first entries are taken again and again
+ * are told to `onTombstone`, so that the next reader gets over them: at the beginning of a queue whose first entries are
+ * taken again and again
  * everybody would pass all that were taken lately.
  */
 function merge(page: Page, sources: readonly Source[], range: TableRange, { read, onTombstone }: Merging): Page {

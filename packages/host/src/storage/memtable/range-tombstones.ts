@@ -8,7 +8,8 @@ export interface RangeTombstone {
 }
 
 /**
- * Random keys that come back cut a tombstone to pieces, and others are found between keys that live. What is left out then is read key by key, as
+ * Random keys that come back cut a tombstone to pieces, and others are found between keys that live. What is left out then
+ * is read key by key, as
  * everywhere else.
  */
 const MAX_TOMBSTONES = 1024
