@@ -3,8 +3,7 @@
  *
  *     CURRENT            one line: the name of the data file that counts
  *     CURRENT.new        the next one, being written; counts for nothing
- *     STAGED             one line: the name of a data file that was received as it is and not adopted yet, and the index
- * of the log up to which it goes
+ *     STAGED             one line: the name of a data file that was received as it is and not adopted yet, and the index of the log up to which it goes
  *     STAGED.new         the next one
  *     state-<n>.mdb      data files: the living one, at times one that is being built, at times one that somebody still reads
  *     state-<n>.mdb-lock LMDB's own
