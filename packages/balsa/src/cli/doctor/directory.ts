@@ -1,7 +1,7 @@
 import { crc32, freeDiskBytes, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { BalsaError, diagnoseStore, IncarnationTable } from '@balsa/raft'
 import { LITTLE_FREE_BYTES } from '../commands/status.js'
-import { requireMember, verifyState } from '../recovery-survivors.js'
+import { requireMember, verifyState } from './stopped-member.js'
 import { type Finding, percent, type Report } from './finding.js'
 
 const LOCAL_REPAIR = 'Start the member: it repairs this from its own files.'

@@ -1,0 +1,21 @@
+/** Read-only checks on the directory of a stopped member. */
+import { NodeFileSystem, type VerifyOptions, verifyTables } from '@balsa/host'
+import { BalsaError, IDENTITY_NAME } from '@balsa/raft'
+
+const fileSystem = new NodeFileSystem()
+
+export async function requireMember(directory: string): Promise<void> {
+  if (await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) return
+  throw new BalsaError('DATA_DIRECTORY', `${directory} is not a data directory: it has no identity file`, {
+    hint: 'Give the path that the member had as --data-dir.',
+  })
+}
+
+export async function verifyState(directory: string, referredIndex: number, options?: VerifyOptions): Promise<number | null> {
+  // A replica with its own state machine has no data file.
+  if (!(await fileSystem.exists(`${directory}/tables`))) return null
+  const applied = (await verifyTables(directory, options))?.appliedIndex ?? 0
+  // A state received from the leader is adopted at the next start.
+  if (applied >= referredIndex || (await fileSystem.exists(`${directory}/tables/STAGED`))) return applied
+  throw new BalsaError('CORRUPT', `${directory}: the data file ends at index ${applied}, but the snapshot needs index ${referredIndex}`)
+}
