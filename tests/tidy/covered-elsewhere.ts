@@ -35,6 +35,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/balsa/src/cli/commands/txn.ts', 'a command: cli/commands/data.test.ts, against a real member'],
   ['packages/balsa/src/cli/commands/watch.ts', 'a command: cli/commands/data.test.ts, against a real member'],
   ['packages/balsa/src/cli/data-commands.ts', 'cli/commands/data.test.ts, through the command line'],
+  ['packages/balsa/src/cli/doctor/', 'cli/commands/doctor.test.ts, against real members'],
   ['packages/balsa/src/cli/entries.ts', 'cli/commands/data.test.ts, through the command line'],
   ['packages/balsa/src/cli/interrupt.ts', 'cli/commands/data.test.ts, through watch'],
   ['packages/balsa/src/cli/leases.ts', 'cli/commands/data.test.ts, through the command line'],

@@ -145,6 +145,13 @@ function addAlarms(program: Command, io: Io, choose: Choose, withCommon: WithCom
 const collect = (directory: string, before: readonly string[] = []): readonly string[] => [...before, directory]
 
 function addRecovery(program: Command, io: Io, choose: Choose): void {
+  withCommon(program.command('doctor'), [
+    { does: 'check every member of a running cluster', line: 'balsactl doctor' },
+    { does: 'check a stopped member', line: 'balsactl doctor --data-dir n1.balsa' },
+  ])
+    .description('Check a cluster or a data directory. Verifies stored data and says what to do about each problem.')
+    .option('--data-dir <directory>', 'data directory of a stopped member; may be repeated', collect)
+    .action(choose('doctor', async (flags) => (await import('./commands/doctor.js')).doctor(flags, io)))
   withCommon(program.command('recover'), [
     {
       does: 'compare the surviving members, then ask for confirmation',

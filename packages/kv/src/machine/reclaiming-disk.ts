@@ -26,6 +26,7 @@ export function reclaimingDisk(backend: Backend, clock: Clock | null, sweepPosit
       return backend.bufferedChanges ?? 0
     },
     reclaim,
+    verify: async (onProgress) => backend.verify?.(onProgress),
     defragment: () => reclaim().then(() => backend.defragment?.()),
   }
 }

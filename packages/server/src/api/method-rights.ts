@@ -33,6 +33,7 @@ const METHODS: Readonly<Record<string, Callers>> = {
   'etcdserverpb.Auth/AuthStatus': 'users',
   'etcdserverpb.Auth/UserGet': 'users',
   'etcdserverpb.Auth/RoleGet': 'users',
+  'balsa.v1.Node/Verify': 'root',
 }
 
 /** `path`: `/package.Service/Method`. */

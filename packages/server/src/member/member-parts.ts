@@ -113,6 +113,8 @@ async function openOnce(host: MemberHost): Promise<Parts> {
     onCommit: (ms: number) => metrics.backendCommit.observe(ms / 1000),
     fileSystem: waitingFileSystem(settings.fileSystem ?? new NodeFileSystem(), space),
     retryWhenFull: space.retry,
+    onVerified: ({ occasion, bytes, ms }: { occasion: string; bytes: number; ms: number }) =>
+      settings.logger[occasion === 'scrub' ? 'debug' : 'info']({ occasion, bytes, ms: Math.round(ms) }, 'verified the data file'),
     onOvergrown: (overgrown: Overgrown) => logOvergrown(settings.logger, overgrown),
   }
   const { directory, backend } = settings.stateMachine === undefined ? await openTables(lock, tables) : { directory: lock }

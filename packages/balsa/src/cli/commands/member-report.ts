@@ -19,6 +19,8 @@ export interface MemberReport {
   readonly logBytes: number
   /** On the disk of its data directory; null or absent = unknown. */
   readonly diskFreeBytes?: number | null
+  /** Absent on release 0.1.0. */
+  readonly storage?: { readonly diskFull: boolean; readonly lastCorruption: string | null }
   readonly ready: boolean
   readonly reason: string
   readonly stateHash: string

@@ -93,10 +93,10 @@ function versionSummary(reports: readonly EndpointReport[]): { readonly text: st
 }
 
 /** The log may take so much more, or a unit of changes on its way to the tables. */
-const LITTLE_FREE_BYTES: number = 256 * 1024 * 1024
+export const LITTLE_FREE_BYTES: number = 256 * 1024 * 1024
 
 /** What a person should look into. */
-function warnings(reports: readonly EndpointReport[]): readonly string[] {
+export function warnings(reports: readonly EndpointReport[]): readonly string[] {
   const found: string[] = []
   const alive = reports.flatMap(({ status }) => (status === null ? [] : [status]))
   const clusters = new Set(alive.map(({ clusterId }) => clusterId))
@@ -109,7 +109,7 @@ function warnings(reports: readonly EndpointReport[]): readonly string[] {
   for (const { name, diskFreeBytes } of alive) {
     if (typeof diskFreeBytes === 'number' && diskFreeBytes < LITTLE_FREE_BYTES)
       found.push(
-        `the disk of ${name} has ${Math.floor(diskFreeBytes / 1024 ** 2)} MiB left, and the member stops when it is full: enlarge it, or free space on it`,
+        `the disk of ${name} has ${Math.floor(diskFreeBytes / 1024 ** 2)} MiB left, and the member refuses writes when it is full: enlarge it, or free space on it`,
       )
   }
   const hashes = new Map<number, string>()

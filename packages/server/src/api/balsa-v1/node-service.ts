@@ -16,6 +16,7 @@ import { type Endpoint, serverStream, type Sink, unary } from '../etcd/endpoint.
 import type { EtcdMember } from '../etcd/member.js'
 import { untilEnd } from '../etcd/stream-end.js'
 import { rethrow } from './errors.js'
+import { verifyEndpoint } from './verify-endpoint.js'
 
 type EventContent = NonNullable<EventInit['event']>
 
@@ -47,6 +48,7 @@ export class NodeService {
     const { methods } = NodeMethods
     return [
       unary(methods.Status, () => this.status()),
+      verifyEndpoint(this.#member),
       serverStream(methods.Events, (request, sink) => this.events(request, sink).catch(rethrow)),
     ]
   }

@@ -2185,6 +2185,134 @@ export const TransferEventType: MessageType<TransferEvent, TransferEventInit> = 
   write: writeTransferEvent,
 }
 
+export interface VerifyRequest {
+}
+
+/** What is left out has its default. */
+export interface VerifyRequestInit {
+}
+
+export const newVerifyRequest = (): VerifyRequest => ({})
+
+const VerifyRequestFields: ReadonlySet<number> = new Set([])
+
+/** A field that comes again replaces what is there, a message is merged, a list goes on. */
+export function readVerifyRequest(reader: Reader, message: VerifyRequest): VerifyRequest {
+  while (reader.more()) {
+    const tag = reader.tag()
+    reader.skip(tag, VerifyRequestFields)
+  }
+  return message
+}
+
+/** In front of what the writer holds. */
+export function writeVerifyRequest(_writer: Writer, _message: VerifyRequestInit): void {
+}
+
+/** INVALID (refused) when a number does not fit its type. */
+export function encodeVerifyRequest(message: VerifyRequestInit): Uint8Array {
+  sharedWriter.begin()
+  writeVerifyRequest(sharedWriter, message)
+  return sharedWriter.finish()
+}
+
+/** MALFORMED (refused) when the bytes are no such message. Fields of type bytes are views of `bytes`. */
+export const decodeVerifyRequest = (bytes: Uint8Array): VerifyRequest => readVerifyRequest(new Reader(bytes, 'balsa.v1.VerifyRequest'), newVerifyRequest())
+
+export const VerifyRequestType: MessageType<VerifyRequest, VerifyRequestInit> = {
+  name: 'balsa.v1.VerifyRequest',
+  fields: [],
+  create: newVerifyRequest,
+  encode: encodeVerifyRequest,
+  decode: decodeVerifyRequest,
+  read: readVerifyRequest,
+  write: writeVerifyRequest,
+}
+
+export interface VerifyResponse {
+  /** Progress, in all messages but the last. */
+  readonly verifiedBytes: number
+  readonly totalBytes: number
+  /** Set in the last message. */
+  readonly done: boolean
+  /** What is damaged; empty if the file is intact. */
+  readonly corruption: string
+}
+
+/** What is left out has its default. */
+export interface VerifyResponseInit {
+  readonly verifiedBytes?: number | undefined
+  readonly totalBytes?: number | undefined
+  readonly done?: boolean | undefined
+  readonly corruption?: string | undefined
+}
+
+export const newVerifyResponse = (): VerifyResponse => ({ verifiedBytes: 0, totalBytes: 0, done: false, corruption: '' })
+
+const VerifyResponseFields: ReadonlySet<number> = new Set([1, 2, 3, 4])
+
+/** A field that comes again replaces what is there, a message is merged, a list goes on. */
+export function readVerifyResponse(reader: Reader, message: VerifyResponse): VerifyResponse {
+  const m = message as Mutable<VerifyResponse>
+  while (reader.more()) {
+    const tag = reader.tag()
+    switch (tag) {
+      case 8:
+        m.verifiedBytes = reader.uint64()
+        break
+      case 16:
+        m.totalBytes = reader.uint64()
+        break
+      case 24:
+        m.done = reader.bool()
+        break
+      case 34:
+        m.corruption = reader.string()
+        break
+      default:
+        reader.skip(tag, VerifyResponseFields)
+    }
+  }
+  return message
+}
+
+/** In front of what the writer holds. */
+export function writeVerifyResponse(writer: Writer, message: VerifyResponseInit): void {
+  const v4 = message.corruption
+  if (v4 !== undefined && v4 !== '') writer.string(34, v4)
+  const v3 = message.done
+  if (v3 === true) writer.bool(24, v3)
+  const v2 = message.totalBytes
+  if (v2 !== undefined && v2 !== 0) writer.uint64(16, v2)
+  const v1 = message.verifiedBytes
+  if (v1 !== undefined && v1 !== 0) writer.uint64(8, v1)
+}
+
+/** INVALID (refused) when a number does not fit its type. */
+export function encodeVerifyResponse(message: VerifyResponseInit): Uint8Array {
+  sharedWriter.begin()
+  writeVerifyResponse(sharedWriter, message)
+  return sharedWriter.finish()
+}
+
+/** MALFORMED (refused) when the bytes are no such message. Fields of type bytes are views of `bytes`. */
+export const decodeVerifyResponse = (bytes: Uint8Array): VerifyResponse => readVerifyResponse(new Reader(bytes, 'balsa.v1.VerifyResponse'), newVerifyResponse())
+
+export const VerifyResponseType: MessageType<VerifyResponse, VerifyResponseInit> = {
+  name: 'balsa.v1.VerifyResponse',
+  fields: [
+    { number: 1, name: 'verified_bytes', property: 'verifiedBytes', kind: 'uint64' },
+    { number: 2, name: 'total_bytes', property: 'totalBytes', kind: 'uint64' },
+    { number: 3, name: 'done', property: 'done', kind: 'bool' },
+    { number: 4, name: 'corruption', property: 'corruption', kind: 'string' },
+  ],
+  create: newVerifyResponse,
+  encode: encodeVerifyResponse,
+  decode: decodeVerifyResponse,
+  read: readVerifyResponse,
+  write: writeVerifyResponse,
+}
+
 export const StoreService = {
   name: 'balsa.v1.Store',
   methods: {
@@ -2277,6 +2405,16 @@ export const NodeService = {
       request: EventsRequestType,
       response: EventType,
       http: ['/balsa/v1/events'],
+    },
+    /** Verifies this member's data file. Requires the root role. A member that finds corruption stops serving and repairs itself. */
+    Verify: {
+      name: 'Verify',
+      path: '/balsa.v1.Node/Verify',
+      clientStreaming: false,
+      serverStreaming: true,
+      request: VerifyRequestType,
+      response: VerifyResponseType,
+      http: ['/balsa/v1/verify'],
     },
   },
 } as const satisfies ServiceType
