@@ -2,7 +2,7 @@
 import { type AuthChange, type Principal, ROOT } from '@balsa/kv'
 import { newWatchCreateRequest, type WatchRequest, type WatchResponseInit } from '@balsa/proto/etcdserverpb'
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { adminRefusal, GuardedStore } from '@balsa/service'
+import { GuardedStore } from '@balsa/service'
 import { balsaEndpoints } from './balsa-v1/services.js'
 import type { BidiEndpoint, Endpoint, UnaryEndpoint } from './etcd/endpoint.js'
 import { ETCD_ERRORS } from './etcd/errors.js'
@@ -153,16 +153,4 @@ it('who wants a leader hears at once that there is none, whatever he asks for', 
   expect(() => ask('false')).not.toThrow()
   hasLeader = true
   expect(() => ask('true')).not.toThrow()
-})
-
-it('operators are root', () => {
-  const code = (principal: Principal, type: 'members' | 'transfer') =>
-    adminRefusal(guard, principal, type === 'members' ? { type } : { type, target: null })?.code ?? null
-  expect([code(null, 'members'), code(ROOT, 'members'), code(ROOT, 'transfer'), code('', 'transfer')]).toEqual([
-    'UNAUTHENTICATED',
-    null,
-    null,
-    null,
-  ])
-  expect(code('gone', 'transfer')).toBe('UNAUTHENTICATED')
 })

@@ -35,7 +35,7 @@ export class LegacyLink {
     this.#options = options
   }
 
-  /** One attempt. Refused: the member's own refusals, UNAVAILABLE, CLUSTER_MISMATCH, DEADLINE, STOPPED. Otherwise the outcome is unknown. */
+  /** One attempt. Refused: the member's own refusals, UNAVAILABLE, CLUSTER_MISMATCH, DEADLINE, STOPPED. */
   request(address: string, request: PeerRequest, untilMs: number): Promise<StoreAnswer> {
     if (this.#closed) return Promise.reject(new BalsaError('STOPPED', 'this member is stopping'))
     const { clock } = this.#options
@@ -63,7 +63,7 @@ export class LegacyLink {
     }
   }
 
-  /** Fails the requests that still wait for a former leader. Its host may be gone, and nothing else would end them before their deadline. */
+  /** Fails the requests that still wait for a former leader. If its host is gone, only their deadline would end them. */
   leaderChanged(leaderAddress: () => string): void {
     if (this.#links.size === 0) return
     this.#graceTimer?.cancel()
