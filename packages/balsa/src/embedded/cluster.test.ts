@@ -144,6 +144,7 @@ it.each([
   [{ secret: undefined, listen: '0.0.0.0:1' }, 'not loopback'],
   [{ clientAddress: '127.0.0.1:1', clientListen: '0.0.0.0:1' }, 'not loopback'],
   [{ clientListen: '127.0.0.1:1' }, 'need clientAddress'],
+  [{ secret: undefined, tls: {} as never }, 'needs ca, cert and key'],
   [{ id: 'x' }, 'does not list'],
 ])('refuses the options %j before it touches the disk', async (options, message) => {
   await expect(open('a', options)).rejects.toMatchObject({ code: 'CONFIG', message: expect.stringContaining(message) })

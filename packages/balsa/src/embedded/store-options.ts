@@ -88,6 +88,11 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
   }
   if (logger !== undefined && LOG_METHODS.some((method) => typeof logger[method] !== 'function'))
     throw new BalsaError('INVALID', `openStore: logger must have the methods ${LOG_METHODS.join(', ')}`)
+  for (const name of ['tls', 'clientTls'] as const) {
+    const tls = options[name]
+    // Without an authority of its own, the port would accept every publicly signed certificate.
+    if (tls !== undefined && !(tls.ca && tls.cert && tls.key)) throw configError(`openStore: ${name} needs ca, cert and key`)
+  }
   const cluster = CLUSTER_ONLY.some((name) => options[name] !== undefined) ? readClusterOptions(options) : null
   return {
     dataDir,
@@ -112,8 +117,6 @@ function readClient({ clientAddress, clientListen, clientTls: tls, insecure }: O
   const address = formatAddress(readAddress('clientAddress', clientAddress))
   const listen = readAddress('clientListen', clientListen ?? address)
   if (tls !== undefined) {
-    // Without its own authority the port would accept every publicly signed certificate.
-    if (!tls.ca || !tls.cert || !tls.key) throw configError('openStore: clientTls needs ca, cert and key')
     requireTls(tls, 'CONFIG')
   } else if (insecure !== true && !isLocalHost(listen.host)) {
     const hint = 'Set clientTls, use 127.0.0.1, or set insecure on a private network. secret protects only the peer port.'

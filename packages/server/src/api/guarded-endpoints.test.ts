@@ -87,8 +87,8 @@ describe('where users are asked who they are', () => {
   })
 
   it('a token ends after a day, but for leases that are kept alive, and with its user', async () => {
-    const [list, keepAlive] = ['LeaseLeases', 'LeaseKeepAlive'].map((name) =>
-      endpoints.find(({ method }) => method.path === `/etcdserverpb.Lease/${name}`),
+    const [list, keepAlive] = ['Cluster/MemberList', 'Lease/LeaseKeepAlive'].map((name) =>
+      endpoints.find(({ method }) => method.path === `/etcdserverpb.${name}`),
     ) as [Endpoint, Endpoint]
     expect(await refusal(list, 'ann')).toBeNull()
     today = NOW + 25 * 3_600_000
