@@ -87,7 +87,7 @@ describe('where users are asked who they are', () => {
   })
 
   it('a token ends after a day, but for leases that are kept alive, and with its user', async () => {
-    const [list, keepAlive] = ['Cluster/MemberList', 'Lease/LeaseKeepAlive'].map((name) =>
+    const [list, keepAlive] = ['Lease/LeaseTimeToLive', 'Lease/LeaseKeepAlive'].map((name) =>
       endpoints.find(({ method }) => method.path === `/etcdserverpb.${name}`),
     ) as [Endpoint, Endpoint]
     expect(await refusal(list, 'ann')).toBeNull()
