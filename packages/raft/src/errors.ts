@@ -181,8 +181,6 @@ export interface ErrorDetails {
   readonly leaderName?: string | undefined
 }
 
-const BRAND = Symbol.for('balsa.BalsaError')
-
 /**
  * The error type of every Balsa call. Branch on `code` or `family`; messages may change between releases.
  * @example
@@ -194,15 +192,10 @@ const BRAND = Symbol.for('balsa.BalsaError')
  * }
  */
 export class BalsaError extends Error {
-  static {
-    // `balsa` bundles its own copy of this class. `instanceof` must also hold in a program that imports `@balsa/raft` beside it.
-    Object.defineProperty(BalsaError.prototype, BRAND, { value: true })
-    Object.defineProperty(BalsaError, Symbol.hasInstance, {
-      value(this: unknown, value: unknown): boolean {
-        if (this !== BalsaError) return Function.prototype[Symbol.hasInstance].call(this, value)
-        return typeof value === 'object' && value !== null && BRAND in value
-      },
-    })
+  /** `balsa` bundles its own copy of this class. `instanceof` also holds for errors of an `@balsa/raft` that is installed beside it. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    if (Function.prototype[Symbol.hasInstance].call(this, value)) return true
+    return this === BalsaError && value instanceof Error && value.name === 'BalsaError' && 'outcome' in value
   }
 
   readonly code: ErrorCode
