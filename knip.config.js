@@ -3,4 +3,35 @@ import { readFileSync } from 'node:fs'
 /** Libraries of the packages that are bundled into `balsa`. Those packages' own manifests are checked for unused ones. */
 const bundled = Object.keys(JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8')).dependencies)
 
-export default {"ignoreExportsUsedInFile": true, "ignoreDependencies": ["@biomejs/biome", "@bufbuild/buf", "oxlint", "oxlint-tsgolint", "@typescript/native"], "ignoreBinaries": ["openssl", "cc", "go", "h2load", "apt-get", "etcd", "chrt", "taskset", "chromium"], "workspaces": {".": {"entry": ["scripts/*.mjs", "scripts/mutants/*.mjs", "scripts/compat/runtime-smoke.mjs", "bench/load/app.mjs", "bench/*.{ts,mjs}", "tests/**/*.test.{ts,mjs}"], "project": ["scripts/**/*.{ts,mjs}", "bench/**/*.{ts,mjs}", "tests/**/*.{ts,mjs}"], "ignoreDependencies": [...bundled, "fastify"]}, "packages/balsa": {"entry": ["src/index.ts", "src/bin/*.ts", "src/**/*.test.ts", "src/keyv.ts", "src/**/*.worker.ts"], "project": ["src/**/*.ts"], "ignoreDependencies": bundled}, "packages/host": {"entry": ["src/storage/flush/writer-main.ts", "src/index.ts", "src/**/*.test.ts"], "project": ["src/**/*.ts"], "ignoreDependencies": ["@node-rs/crc32"]}, "packages/console": {"entry": ["src/view/app.ts", "src/**/*.test.ts"], "project": ["src/**/*.ts"]}, "packages/*": {"entry": ["src/index.ts", "src/**/*.test.ts"], "project": ["src/**/*.ts"]}}, "ignore": ["**/dist/**"]}
+export default {
+  ignoreExportsUsedInFile: true,
+  ignoreDependencies: ['@biomejs/biome', '@bufbuild/buf', 'oxlint', 'oxlint-tsgolint', '@typescript/native'],
+  ignoreBinaries: ['openssl', 'cc', 'go', 'h2load', 'apt-get', 'etcd', 'chrt', 'taskset', 'chromium'],
+  workspaces: {
+    '.': {
+      entry: [
+        'scripts/*.mjs',
+        'scripts/mutants/*.mjs',
+        'scripts/compat/runtime-smoke.mjs',
+        'bench/load/app.mjs',
+        'bench/*.{ts,mjs}',
+        'tests/**/*.test.{ts,mjs}',
+      ],
+      project: ['scripts/**/*.{ts,mjs}', 'bench/**/*.{ts,mjs}', 'tests/**/*.{ts,mjs}'],
+      ignoreDependencies: [...bundled, 'fastify'],
+    },
+    'packages/balsa': {
+      entry: ['src/index.ts', 'src/bin/*.ts', 'src/**/*.test.ts', 'src/keyv.ts', 'src/**/*.worker.ts'],
+      project: ['src/**/*.ts'],
+      ignoreDependencies: bundled,
+    },
+    'packages/host': {
+      entry: ['src/storage/flush/writer-main.ts', 'src/index.ts', 'src/**/*.test.ts'],
+      project: ['src/**/*.ts'],
+      ignoreDependencies: ['@node-rs/crc32'],
+    },
+    'packages/console': { entry: ['src/view/app.ts', 'src/**/*.test.ts'], project: ['src/**/*.ts'] },
+    'packages/*': { entry: ['src/index.ts', 'src/**/*.test.ts'], project: ['src/**/*.ts'] },
+  },
+  ignore: ['**/dist/**'],
+}

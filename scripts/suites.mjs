@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * The suites of `npm test`, in the order in which they begin. One line adds one: `vitest(filters)`, `nodeTest(folder)` or
+ * The test suites, in the order in which they begin. One line adds one: `vitest(filters)`, `nodeTest(folder)` or
  * `program(command)`. Each has its own deadline; a suite that crashes, hangs or finds no tests counts as failed. A deadline is there to end
  * what hangs: it is at least twice what the suite takes on two cores of the slowest machine that has run it, which has a third of the usual
  * speed.
@@ -9,6 +9,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root, run, tool } from './processes.mjs'
+import { SLOW_TESTS } from './slow-tests.mjs'
 
 /**
  * @typedef {{ passed: number, failed: number, skipped?: number, output: string, failures?: string }} Counts skipped: tests for which this
@@ -22,23 +23,43 @@ const minutes = 60_000
  * For what has virtual time, to which it does not matter how slowly it runs. It gets the CPU time that the other suites leave while they
  * wait for timers and disks, so it may take as long as all of them.
  */
-const BACKGROUND = { background: true, deadlineMs: 50 * minutes }
+const BACKGROUND = { background: true, deadlineMs: 70 * minutes }
 
-/** @type {readonly Suite[]} */
-export const suites = [
-  { name: 'build', run: program([process.execPath, 'scripts/build.mjs']) },
+const BUILD = { name: 'build', run: program([process.execPath, 'scripts/build.mjs']) }
+/** @param {string} path */
+const hasVirtualTime = (path) => /^packages\/(raft|sim)\//.test(path)
+
+/** `npm test`: every package, and the course suites. Needs only Node.js. @type {readonly Suite[]} */
+export const quickSuites = [
+  BUILD,
   { name: 'lab', ...inBackground([process.execPath, 'scripts/lab.mjs', '--quiet', '--no-build']) },
-  { name: 'sim', ...inBackground([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300']) },
-  { name: 'tidy', run: vitest(['tests/tidy']) },
-  { name: 'unit', run: vitest(['--exclude=tests/**', '--exclude=packages/{raft,sim}/**'], { deadlineMs: 25 * minutes }) },
   {
-    name: 'integration',
-    run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**', '--exclude=tests/process/**'], { mayBeEmpty: true }),
+    name: 'unit',
+    run: vitest(['packages/', ...SLOW_TESTS.map((path) => `--exclude=${path.replace(/\/$/, '/**')}`)], { deadlineMs: 20 * minutes }),
   },
-  // Only now: each of their steps has a limit of ten minutes, and `unit` leaves them hardly any time. `process` waits most of its own.
+]
+
+/** `npm run test:full`: the rest, except tests/tidy, which `npm run check` runs. @type {readonly Suite[]} */
+export const fullSuites = [
+  BUILD,
+  { name: 'sim', ...inBackground([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300']) },
+  {
+    name: 'unit-slow',
+    run: vitest(
+      SLOW_TESTS.filter((path) => !hasVirtualTime(path)),
+      { deadlineMs: 25 * minutes },
+    ),
+  },
+  { name: 'integration', run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**']) },
+  // Only now: each of their steps has a limit of ten minutes, and unit tests leave them hardly any time. `process` mostly waits.
   { name: 'mutants', ...inBackground([process.execPath, 'scripts/mutants.mjs', '--no-build', '--quick']) },
-  { name: 'unit-virtual', background: true, run: vitest(['packages/raft/', 'packages/sim/', `--testTimeout=${10 * minutes}`], BACKGROUND) },
-  { name: 'process', run: nodeTest('tests/process', { deadlineMs: 25 * minutes }) },
+  {
+    name: 'unit-virtual',
+    background: true,
+    run: vitest([...SLOW_TESTS.filter(hasVirtualTime), `--testTimeout=${10 * minutes}`], BACKGROUND),
+  },
+  { name: 'process', run: nodeTest('tests/process', { deadlineMs: 40 * minutes }) },
+  { name: 'release', run: nodeTest('tests/release', { deadlineMs: 25 * minutes, env: {} }) },
 ]
 
 /**
@@ -120,15 +141,15 @@ const NO_FURTHER_AUTHORITIES = { NODE_EXTRA_CA_CERTS: '' }
 /**
  * The `*.test.mjs` of a folder under node:test, one file after the other: they start processes and would disturb each other.
  * @param {string} folder
- * @param {{ deadlineMs?: number, mayBeEmpty?: boolean }} [options]
+ * @param {{ deadlineMs?: number, mayBeEmpty?: boolean, env?: Record<string, string> }} [options]
  */
 export function nodeTest(folder, options = {}) {
-  const { deadlineMs = 5 * minutes, mayBeEmpty = false } = options
+  const { deadlineMs = 5 * minutes, mayBeEmpty = false, env = NO_FURTHER_AUTHORITIES } = options
   return async () => {
     const files = listTests(folder)
     if (files.length === 0) return { passed: 0, failed: mayBeEmpty ? 0 : 1, output: `no *.test.mjs in ${folder}\n` }
     const command = [process.execPath, '--test', '--test-concurrency=1', '--test-reporter=tap', ...files]
-    const { exitCode, output } = await run(command, { deadlineMs, env: NO_FURTHER_AUTHORITIES })
+    const { exitCode, output } = await run(command, { deadlineMs, env })
     return countTap(output, exitCode)
   }
 }

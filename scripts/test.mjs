@@ -1,15 +1,16 @@
 #!/usr/bin/env node
 // @ts-check
 /**
- * `npm test [-- suite ...]`: the suites of suites.mjs one after the other, the simulated ones in the background. The output of a suite is
+ * `npm test [-- suite ...]`: the quick suites of suites.mjs, or the named ones; with `--full`, the others. The output of a suite is
  * shown when something in it failed, or with `--verbose`. The last line is always `N passed, N failed`.
  */
 import { seconds } from './processes.mjs'
-import { suites } from './suites.mjs'
+import { fullSuites, quickSuites } from './suites.mjs'
 
 const words = process.argv.slice(2)
 const verbose = words.includes('--verbose')
-const wanted = words.filter((word) => word !== '--verbose')
+const wanted = words.filter((word) => word !== '--verbose' && word !== '--full')
+const suites = wanted.length > 0 ? [...new Set([...quickSuites, ...fullSuites])] : words.includes('--full') ? fullSuites : quickSuites
 const unknown = wanted.filter((name) => !suites.some((suite) => suite.name === name))
 if (unknown.length > 0) {
   console.error(`test: no suite named ${unknown.join(', ')}. Suites: ${suites.map((suite) => suite.name).join(', ')}`)
@@ -46,6 +47,7 @@ async function runAndTell(suite) {
       (counts.skipped ? `  ${counts.skipped} skipped on this machine` : '') +
       (suite.background === true ? '  in the background' : ''),
   )
+  for (const [, name, reason] of counts.output.matchAll(/^ *ok \d+ - (.*) # SKIP(.*)$/gm)) console.log(`      skipped: ${name}:${reason}`)
   passed += counts.passed
   failed += counts.failed
 }

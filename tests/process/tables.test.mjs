@@ -151,7 +151,9 @@ else {
   })
 
   // Before, neither the store could be closed nor the process end: a supervisor never started it again.
-  test('a process whose disk does not take the first pages of the tables ends', { skip: process.platform !== 'linux' }, async () => {
+  test('a process whose disk does not take the first pages of the tables ends', {
+    skip: process.platform !== 'linux' && 'needs Linux',
+  }, async () => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-tables-'))
     const env = { ...process.env, BALSA_TABLES: directory, BALSA_IN_VAIN: 'yes' }
     const child = fork(fileURLToPath(import.meta.url), { env, execArgv: ['--expose-gc'], timeout: 30_000, killSignal: 'SIGKILL' })
