@@ -23,6 +23,7 @@ const SETUP: readonly AuthChange[] = [
   addUser(GUEST),
   { type: 'addRole', role: ROLE },
   GRANT_ROLE,
+  { type: 'grant', role: ROLE, permission: { ...range, access: 'readWrite' } },
   { type: 'enable', secret: new Uint8Array(32).fill(1) },
 ]
 
@@ -65,7 +66,7 @@ export class AccessWorkload {
       const direct = new DirectClient(this.#world, this.#members, actor === GUEST ? GUEST : null)
       loops.repeat(PAUSE_MS, () => this.#try(actor, null))
       loops.repeat(PAUSE_MS / 2, () => this.#try(actor, direct))
-      loops.repeat(2 * PAUSE_MS, () => this.#watch(actor))
+      loops.repeat(PAUSE_MS / 2, () => this.#watch(actor))
     }
   }
 

@@ -80,6 +80,10 @@ export class LockWorkload {
       if (!held.isHeld) this.#world.coverage.hit('lock lost')
       this.#held.delete(held)
       await held.release()
+      if (!isCareless) continue
+      // Like a holder that was paused: it writes once more, when its successor is already at work.
+      await sleep(this.#world, this.#thinkMs)
+      await this.#write(client, held.fence)
     }
     this.#contenders--
   }

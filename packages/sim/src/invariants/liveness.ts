@@ -139,9 +139,10 @@ export async function checkLiveness(world: World, plan: Plan, survival: Survival
     ({ member }) => voters.includes(member.id) && !witnesses.includes(member.id) && survival.mayLose(member),
   )
   if (expendable.length === 0 || !survival.mayLose(leader.member)) return
-  const kind = random.int(4)
-  if (kind === 0 && plan.core.preVote !== false) await drill.rejoin(random.pick(expendable))
-  else if (kind === 1) await drill.transfer(random.pick(expendable), random.bool())
+  // Chosen by the seed alone, so that a recorded seed keeps its drill when other code changes.
+  const kind = plan.seed % 5
+  if (kind === 2 && plan.core.preVote !== false) await drill.rejoin(random.pick(expendable))
+  else if (kind >= 3) await drill.transfer(random.pick(expendable), kind === 4)
   // Without pre-vote, a member that sends but cannot receive disrupts every election.
   else await drill.failover(plan.core.preVote !== false && random.bool() ? 'inbound' : 'both')
 }

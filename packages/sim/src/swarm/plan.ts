@@ -198,7 +198,7 @@ const ALWAYS: Readonly<Record<Profile, readonly FaultName[]>> = {
   lone: ['crash', 'slowDisk', 'takeSnapshot'],
   late: [],
   store: ['partition', 'crash', 'pause', 'transfer', 'clientCut', 'takeSnapshot'],
-  access: ['partition', 'oneWay', 'crash', 'transfer', 'slowDisk'],
+  access: [],
   upgrade: ['partition', 'transfer', 'takeSnapshot'],
   recreated: [],
   calm: [],
@@ -254,6 +254,9 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   if (profile === 'drills') return { ...plan, chaosMs: 3000 }
   // No member may be lost for good before the cluster is re-created.
   if (profile === 'recreated') return { ...plan, chaosMs: 3000, rates: { ...NO_FAULTS, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
+  // Few faults, so that permissions change often; these make members lag behind the changes.
+  if (profile === 'access')
+    return { ...plan, crashPerCall: 0, rates: { ...NO_FAULTS, clog: 0.5, partition: 0.1, crash: 0.2, transfer: 0.2 } }
   if (profile === 'lone') return lone(plan, random)
   if (profile === 'late') return late(plan, random)
   if (profile === 'sessions') return shortSessions(plan, random)
