@@ -1,6 +1,6 @@
 import { connect } from 'balsa'
 
-// Configuration that changes while the program runs: read once, then followed. A bad one is told and not used.
+// Live configuration: read it once, then watch it. An invalid value is logged and ignored.
 const store = await connect({ endpoints: (process.env.BALSA_ENDPOINTS ?? '127.0.0.1:2379').split(',') })
 const stop = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
@@ -18,7 +18,7 @@ function use(entry) {
   }
 }
 
-/** From the value that is there on: no change is missed between reading and watching. */
+// Watches from the revision after the read, so that no change is missed.
 async function follow() {
   const { entries, revision } = await store.range('config/limits', { signal: stop.signal, deadlineMs: Infinity })
   for (const entry of entries) use(entry)
@@ -29,7 +29,7 @@ async function follow() {
 console.log(`using ${JSON.stringify(config)}`)
 while (!stop.signal.aborted) {
   await follow().catch((error) => {
-    // COMPACTED: this process slept through the history. The newest value is what counts, so read it again.
+    // COMPACTED: the watch fell behind the history. Read the current value again.
     if (error.code !== 'COMPACTED' && error.code !== 'ABORTED') throw error
   })
 }

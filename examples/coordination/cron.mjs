@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'balsa'
 
-// A job once in every period, on one of however many instances run this file. What was done last is in the store, under the fence of the
-// leader: so a fail-over repeats no tick, and skips none but those for which nobody ran.
+// Runs a job once per period on one of several instances. The last tick is stored under the leader's fence,
+// so a failover does not repeat it.
 const store = await connect({ endpoints: (process.env.BALSA_ENDPOINTS ?? '127.0.0.1:2379').split(',') })
 const periodMs = Number(process.env.PERIOD_MS ?? 60_000)
 const stop = new AbortController()
@@ -11,18 +11,18 @@ for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort())
 await store.lead(
   'cron/report',
   async ({ signal, fence }) => {
-    // A cluster that is away is waited for, for as long as this instance leads.
+    // Wait through a cluster outage for as long as this instance leads.
     const patient = { signal, deadlineMs: Infinity }
     while (!signal.aborted) {
-      // When the period began: a time stays comparable when the period is changed one day.
+      // The start of the period, which stays comparable if the period is changed later.
       const tick = Math.floor(Date.now() / periodMs) * periodMs
       const last = Number((await store.get('cron-done/report', patient))?.text() ?? 0)
       if (tick > last) {
-        // Marked first: at most once. Mark it after the job, and it is at least once.
+        // Recording the tick first gives at-most-once. Record it after the job for at-least-once.
         await store.put('cron-done/report', String(tick), { fence, ...patient })
         await report(tick, signal)
       }
-      // Not at all when the job has run into the next period; a day at most, as timers do not reach a month.
+      // Sleep until the next period, but a day at most: timers overflow after 24 days.
       await sleep(Math.min(Math.max(0, tick + periodMs - Date.now()), 86_400_000), null, { signal }).catch(() => undefined)
     }
   },

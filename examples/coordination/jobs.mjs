@@ -1,7 +1,7 @@
 import { connect } from 'balsa'
 
-// A queue of jobs. Adding one is a put; a worker claims one with a key that vanishes with the worker's lease, so the job of a dead worker
-// is taken by another one; finishing takes job and claim away in one transaction, which works only for the one who still holds the claim.
+// A job queue. A worker claims a job with a key on its lease, so another worker takes over if it dies.
+// One transaction finishes the job, and only for the worker that still holds the claim.
 //
 //   node jobs.mjs add 'some work' 'more work'
 //   node jobs.mjs work
@@ -18,7 +18,7 @@ async function work() {
   for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort())
   while (!stop.signal.aborted) {
     await workWithLease(stop.signal).catch((error) => {
-      // The cluster was away for longer than a call waits. Claims end with their lease: what was begun, and is not done, is begun anew.
+      // A cluster outage outlasted a call. The claims end with the lease, so unfinished jobs run again.
       if (!['DEADLINE', 'OUTCOME_UNKNOWN', 'LEASE_NOT_FOUND', 'ABORTED'].includes(error.code)) throw error
       if (error.code !== 'ABORTED') console.error(`once more: ${error.message}`)
     })
@@ -36,7 +36,7 @@ async function workWithLease(stop) {
   }
 }
 
-/** Oldest first, as their names begin with the time. Answers the revision at which nothing was left to claim. */
+// Takes the oldest jobs first. Returns the revision at which nothing was left to claim.
 async function workOff(lease, until) {
   let from = 'jobs/'
   let since = null
@@ -55,7 +55,7 @@ async function workOff(lease, until) {
 }
 
 function nameOf(job) {
-  return new TextDecoder().decode(job.key)
+  return job.keyText()
 }
 
 function claimOf(job) {
@@ -92,7 +92,7 @@ async function perform(job, lease, until) {
   return 1
 }
 
-/** Returns when a job has come, or a claim has ended, since that revision. */
+// Returns when a job was added or a claim ended after this revision.
 async function change(revision, signal) {
   const wake = new AbortController()
   const either = AbortSignal.any([signal, wake.signal])

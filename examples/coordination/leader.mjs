@@ -1,7 +1,7 @@
 import { connect } from 'balsa'
 
-// One instance works, the others stand by. SIGTERM hands over at once, after the work under way has ended; a killed or frozen leader is
-// replaced when its lease has run out. Everybody can see who leads.
+// One instance works and the others stand by. On SIGTERM the leader finishes its current work and hands over.
+// A killed or frozen leader is replaced when its lease expires.
 const store = await connect({ endpoints: (process.env.BALSA_ENDPOINTS ?? '127.0.0.1:2379').split(',') })
 const name = process.env.NAME ?? `instance ${process.pid}`
 const stop = new AbortController()
@@ -24,10 +24,7 @@ await store.lead(
 await watching
 await store.close()
 
-/**
- * What goes into the store carries the fence: a leader that was frozen, and does not know yet that it was replaced, is refused. A cluster
- * that is away is waited for, for as long as this instance leads.
- */
+// The fence rejects the writes of a leader that was frozen and has been replaced.
 async function sendOneMail({ fence, fencingToken, signal }) {
   try {
     await store.append('mailer-log', `${fencingToken} `, { fence, signal, deadlineMs: Infinity })

@@ -1,6 +1,6 @@
 import { connect } from 'balsa'
 
-// Who is here? Everybody has a key that vanishes with its lease: at once when it leaves, and after the lease's time when it dies.
+// Each instance has a key on its lease. The key is deleted when the instance leaves, or one TTL after it dies.
 const store = await connect({ endpoints: (process.env.BALSA_ENDPOINTS ?? '127.0.0.1:2379').split(',') })
 const name = process.env.NAME ?? `guest ${process.pid}`
 const stop = new AbortController()
@@ -13,7 +13,7 @@ async function beThere() {
   const lease = await store.lease(Number(process.env.TTL_MS ?? 10_000), { signal: stop.signal })
   try {
     await store.put(`presence/${name}`, new Date().toISOString(), { lease: lease.id, signal: stop.signal })
-    // After a long pause of this process the lease may be gone: then it comes back with a new one.
+    // The lease can expire during a long pause of this process. The caller then registers again.
     await ended(AbortSignal.any([lease.signal, stop.signal]))
   } finally {
     await lease.release()
@@ -22,7 +22,7 @@ async function beThere() {
 
 const ended = (signal) => new Promise((resolve) => (signal.aborted ? resolve() : signal.addEventListener('abort', resolve, { once: true })))
 
-/** First everybody who is there, then what changes behind that revision: nothing is missed in between. */
+// Lists all instances, then watches from the next revision, so that no change is missed.
 async function look() {
   const { revision } = await store.range({ prefix: 'presence/' }, { limit: 1, signal: stop.signal })
   present.clear()
@@ -37,7 +37,7 @@ async function look() {
 
 const nameOf = (key) => new TextDecoder().decode(key).slice('presence/'.length)
 
-/** What is no reason to end: a cluster that is away for longer than a call waits, and history that this process slept through. */
+// Errors that are worth a retry: a cluster outage, an expired lease, or a watch that fell behind.
 const PASSING = ['DEADLINE', 'OUTCOME_UNKNOWN', 'LEASE_NOT_FOUND', 'COMPACTED', 'ABORTED']
 
 async function again(work) {
