@@ -203,7 +203,7 @@ test('leases are granted, listed, kept alive until Ctrl-C, and revoked with thei
   assert.equal((await balsactl('lease', 'info', lease)).code, 3)
   const again = await balsactl('lease', 'revoke', lease)
   assert.equal(again.code, 1)
-  assert.match(again.err, /^balsactl lease revoke: LEASE_NOT_FOUND: there is no such lease, or not any more\nNext: .+\n$/)
+  assert.match(again.err, /^balsactl lease revoke: LEASE_NOT_FOUND: the lease does not exist, has expired or was revoked\nNext: .+\n$/)
 })
 
 for (const command of ['lock', 'elect']) {
@@ -405,7 +405,7 @@ test('mistakes on the command line are 2 with one line and where to look; help s
   const wrong = [
     [['get'], /missing required argument 'key'\nSee: balsactl get --help\n$/],
     [['lease'], /a command is needed: grant, revoke, keep-alive, list, info/],
-    [['put', 'a', '-x'], /goes behind --/],
+    [['put', 'a', '-x'], /put -- before/],
     [['gte', 'a'], /Did you mean get\?/],
     [['lock', '--ttl', '10ms', 'a'], /--ttl must be between 1s and 60m/],
   ]

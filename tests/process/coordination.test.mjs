@@ -231,7 +231,7 @@ test('a worker whose lease has ended without its knowledge goes on with a new on
   await store.revokeLease(await until(async () => (await store.leases()).find((id) => !known.includes(id)), { what: 'its lease' }))
   await store.put('jobs/orphan', 'an orphan')
   await until(() => worker.read().includes('done: an orphan') || worker.child.exitCode !== null, { what: 'the job' })
-  assert.match(worker.read(), /^once more: .*no such lease.*\ndone: an orphan\n/s)
+  assert.match(worker.read(), /^retrying: .*lease does not exist.*\ndone: an orphan\n/s)
   await worker.stop()
 })
 
@@ -295,7 +295,7 @@ test('who is present, leads or works outlives a cluster that is away for longer 
   assert.equal(await example('jobs', {}, ['add', 'a job before']).exited, 0)
   await worker.says('done: a job before')
   for (const member of members) await cluster.kill(member)
-  await Promise.all([guest.says('once more: '), worker.says('once more: ')])
+  await Promise.all([guest.says('retrying: '), worker.says('retrying: ')])
   for (const member of members) await cluster.start(member)
   for (const member of members) await cluster.ready(member)
   await until(async () => (await answer('get', '--prefix', 'presence/')).text.includes('carl'), { what: 'carl' })

@@ -31,7 +31,7 @@ describe('connect', () => {
   it('says of the port for other members that it may be none for clients', async () => {
     const endpoints = [cluster.configs[0]?.advertisePeer ?? '']
     await expect(connect({ endpoints, deadlineMs: 500 })).rejects.toMatchObject({
-      message: expect.stringMatching(/is it a port for clients\?/),
+      message: expect.stringMatching(/check that this is a client port/),
     })
   })
 
@@ -53,7 +53,7 @@ describe('connect', () => {
       [{ endpoints, login: { name: 'root', password: 'x' } }, 'login: unknown option name'],
       [{ endpoints: ['https://127.0.0.1:2379'], tls: { cacert: 'x' } }, 'tls: unknown option cacert: did you mean cert?'],
       [{ endpoints: ['https://127.0.0.1:2379'], tls: { cert: 'client.pem', key: 'client.key' } }, 'tls: cert holds no certificate in PEM'],
-      [{ endpoints, protocol: 'etcd', tls: {} }, 'tls is for https:// endpoints, and there is none'],
+      [{ endpoints, protocol: 'etcd', tls: {} }, 'connect: the tls option requires https:// endpoints'],
     ] as const)
       await expect(connect(options as never)).rejects.toMatchObject({ code: 'INVALID', message })
   })

@@ -6,17 +6,13 @@ import { NodeHttp2Dialer } from './http2-dialer.js'
 export interface ConnectOptions {
   /** Client addresses of one or more members, for example `127.0.0.1:2379`. */
   readonly endpoints: readonly string[]
-  /**
-   * Default `balsa`. `etcd`: etcd's own interface, of a cluster of etcd or of Balsa; see docs/etcd-client.md for what is different then.
-   */
+  /** Default `balsa`. `etcd` uses the etcd v3 API, which etcd and Balsa both serve; see docs/etcd-client.md. */
   readonly protocol?: 'balsa' | 'etcd'
-  /** For `https://` endpoints: other certificates than those that Node.js knows, and one of this client's own. */
+  /** For `https://` endpoints: a custom CA, and a client certificate and key for mTLS. */
   readonly tls?: TlsOptions
-  /**
-   * Who this client is, where members ask for it: see docs/access.md, Users and roles. Over TLS, or the password can be read on its way.
-   */
+  /** Credentials for a cluster with authentication. Use TLS, or the password travels in clear text. */
   readonly login?: Login
-  /** Ends the connecting early (ABORTED). */
+  /** Cancels connecting with ABORTED. */
   readonly signal?: AbortSignal
   /** Time limit of each call and of connecting, in ms. Default 10,000. */
   readonly deadlineMs?: number
@@ -36,11 +32,21 @@ const LOGIN: OptionKinds<Login> = { user: 'string', password: 'string' }
 const DEFAULT_DEADLINE_MS = 10_000
 
 /**
- * The key/value store of a cluster. Resolves when a member has answered; after that the client finds the leader, follows it and repeats
- * requests by itself, each write exactly once (at most once over etcd's interface). Errors (refused): INVALID (unknown options, no
- * endpoints, or one that is not `host:port`), DEADLINE (nobody answered), ABORTED, CLUSTER_MISMATCH, VERSION_MISMATCH, UNAUTHENTICATED.
+ * Connects to a cluster over the etcd v3 API. Writes are applied at most once: a lost response gives OUTCOME_UNKNOWN.
+ * @throws INVALID for bad options; DEADLINE if no member responds; ABORTED; UNAUTHENTICATED.
+ * @example
+ * const store = await connect({ endpoints: ['127.0.0.1:2379'], protocol: 'etcd' })
  */
 export function connect(options: ConnectOptions & { readonly protocol: 'etcd' }): Promise<EtcdStore>
+/**
+ * Connects to a Balsa cluster, and resolves when a member has responded. The client then finds the leader, fails over and retries by
+ * itself. Each write is applied exactly once.
+ * @throws INVALID for bad options; DEADLINE if no member responds; ABORTED; UNAUTHENTICATED.
+ * @example
+ * const store = await connect({ endpoints: ['127.0.0.1:2379'] })
+ * await store.put('greeting', 'hello')
+ * await store.close()
+ */
 export function connect(options: ConnectOptions & { readonly protocol?: 'balsa' }): Promise<Client>
 export function connect(options: ConnectOptions): Promise<Client | EtcdStore>
 export async function connect(options: ConnectOptions): Promise<Client | EtcdStore> {
@@ -49,14 +55,14 @@ export async function connect(options: ConnectOptions): Promise<Client | EtcdSto
   if (tls !== undefined) checkOptions('tls', tls, TLS)
   if (login !== null) checkOptions('login', login, LOGIN)
   const { endpoints, secure } = readEndpoints(options.endpoints)
-  if (secure === 0 && tls !== undefined) throw new BalsaError('INVALID', 'tls is for https:// endpoints, and there is none')
+  if (secure === 0 && tls !== undefined) throw new BalsaError('INVALID', 'connect: the tls option requires https:// endpoints')
   if (tls !== undefined) requireTls(tls, 'INVALID')
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
   const clock = new NodeClock()
   const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs }
   switch (protocol) {
     case 'balsa': {
-      if (secure > 0 && secure < endpoints.length) throw new BalsaError('INVALID', 'either all endpoints are https://, or none')
+      if (secure > 0 && secure < endpoints.length) throw new BalsaError('INVALID', 'cannot mix https:// and plain endpoints')
       const dialer = dialerFor(clock, secure === 0 ? null : { current: tls ?? {} })
       const addresses = endpoints.map((endpoint) => endpoint.replace('https://', ''))
       const client = Client.open({ ...common, endpoints: addresses, dialer, crc32 })
@@ -67,7 +73,7 @@ export async function connect(options: ConnectOptions): Promise<Client | EtcdSto
       return whenAnswered(store, () => store.reached(call))
     }
     default:
-      throw new BalsaError('INVALID', `protocol is balsa or etcd, not ${String(protocol)}`)
+      throw new BalsaError('INVALID', `connect: protocol must be balsa or etcd, not ${String(protocol)}`)
   }
 }
 

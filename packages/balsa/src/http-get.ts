@@ -23,7 +23,7 @@ export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: 
         response.setEncoding('utf8')
         response.on('data', (piece: string) => {
           body += piece
-          if (body.length > MAX_BODY_BYTES) call.destroy(new Error('the answer is too long: not a Balsa member?'))
+          if (body.length > MAX_BODY_BYTES) call.destroy(new Error('the response is too long: is this a Balsa member?'))
         })
         response.on('end', () => resolve({ code: response.statusCode ?? 0, body }))
         response.on('error', reject)
@@ -43,13 +43,13 @@ export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: 
 function reasonOf(error: NodeJS.ErrnoException, secure: boolean): Error {
   switch (error.code) {
     case 'ECONNREFUSED':
-      return new Error('connection refused: nothing listens there', { cause: error })
+      return new Error('connection refused: nothing is listening', { cause: error })
     case 'ENOTFOUND':
       return new Error('the name cannot be resolved', { cause: error })
     case 'ECONNRESET':
     case 'HPE_INVALID_CONSTANT':
       return new Error(
-        `the connection was broken: not the client port of a Balsa member, or ${secure ? 'it does not take this certificate' : 'one with TLS, which needs https://'}?`,
+        `connection closed: this is not a Balsa client port, or ${secure ? 'it rejected the certificate' : 'it needs https://'}`,
         { cause: error },
       )
     default:

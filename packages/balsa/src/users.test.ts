@@ -43,7 +43,7 @@ const codeOf = (attempt: Promise<unknown>): Promise<ErrorCode | 'done'> =>
   )
 
 it('user add takes no password behind the name, where others would see it', async () => {
-  expect(await balsactl('user add eve:one', 'one\n')).toMatchObject({ code: 2, err: expect.stringContaining('a name has no colon') })
+  expect(await balsactl('user add eve:one', 'one\n')).toMatchObject({ code: 2, err: expect.stringContaining('cannot contain a colon') })
 })
 
 describe.each(['balsa', 'etcd'] as const)('over the protocol %s', (protocol) => {

@@ -2,13 +2,13 @@ import type { AdminAnswer, AlarmsView, CallOptions, LeaderRequest, MembersView, 
 import { BalsaError, type MembershipChange } from '@balsa/raft'
 
 export interface ChangeMembershipOptions extends CallOptions {
-  /** Change also when a majority of the new voters does not seem to be alive. */
+  /** Apply the change even if a majority of the new voters seems unreachable. */
   readonly force?: boolean
 }
 
 /** A committed change. */
 export interface MembershipChanged {
-  /** Where the configuration stands in the log. */
+  /** The log index of the new configuration. */
   readonly index: number
   /** Ids of the members that were added or that replace others, in the order of the changes. */
   readonly ids: readonly number[]
@@ -17,8 +17,8 @@ export interface MembershipChanged {
 type Ask = (request: LeaderRequest, options: CallOptions) => Promise<StoreAnswer>
 
 /**
- * Who belongs to the cluster, and who leads it. Every call goes to the leader, wherever it is. Changes are made at most once: when the
- * answer to one is lost, the call ends with OUTCOME_UNKNOWN, and `members` shows what became of it.
+ * Cluster administration, served by the leader. A change is applied at most once: if its response is lost, the call rejects with
+ * OUTCOME_UNKNOWN, and `members` shows the result. Every call can reject with DEADLINE, ABORTED or STOPPED.
  */
 export class Admin {
   readonly #ask: Ask
@@ -27,16 +27,22 @@ export class Admin {
     this.#ask = ask
   }
 
-  /** All members as their leader sees them. Refused: NO_LEADER, UNAVAILABLE, DEADLINE, ABORTED, STOPPED. */
+  /**
+   * Returns the leader's view of all members.
+   * @example
+   * const lagging = (await client.admin.members()).members.filter((member) => member.lag > 0)
+   */
   async members(options: CallOptions = {}): Promise<MembersView> {
     return (await this.#answer('members', { type: 'members' }, options)).view
   }
 
   /**
-   * Makes these changes in one step; resolves when it is committed. A new member with id 0 gets an id from the cluster. Members that were
-   * added with `promote`, or that replace others, become voters later, by themselves; {@link Admin.members} shows how far they are.
-   * Refused: MEMBER_EXISTS, MEMBER_UNKNOWN, MEMBER_REMOVED, QUORUM_AT_RISK (unless forced), INVALID; DEADLINE with the last reason (such as
-   * MEMBERSHIP_PENDING, or UNAVAILABLE for a learner that does not keep up yet). Unknown: OUTCOME_UNKNOWN, LEADERSHIP_LOST.
+   * Applies the changes atomically, and resolves when they are committed. The cluster assigns an id to a new member with id 0. Members
+   * added with `promote`, and replacements, become voters once they have caught up.
+   * @throws MEMBER_EXISTS, MEMBER_UNKNOWN, MEMBER_REMOVED, QUORUM_AT_RISK, INVALID; DEADLINE while another change is pending or a
+   * learner lags; OUTCOME_UNKNOWN, LEADERSHIP_LOST.
+   * @example
+   * await client.admin.changeMembership([{ type: 'remove', id }])
    */
   async changeMembership(changes: readonly MembershipChange[], options: ChangeMembershipOptions = {}): Promise<MembershipChanged> {
     const { force = false, ...call } = options
@@ -45,22 +51,21 @@ export class Admin {
   }
 
   /**
-   * Makes `target` lead (or the voter that is furthest, for null); resolves to its id once it does.
-   * Refused: INVALID (not a voter), TRANSFER_FAILED, DEADLINE. Unknown: OUTCOME_UNKNOWN.
+   * Transfers leadership to `target` (default: the most up-to-date voter), and returns the new leader's id.
+   * @throws INVALID if the target is not a voter; TRANSFER_FAILED; OUTCOME_UNKNOWN.
+   * @example
+   * await client.admin.transferLeadership()
    */
   async transferLeadership(target: number | null = null, options: CallOptions = {}): Promise<number> {
     return (await this.#answer('transferred', { type: 'transfer', target }, options)).leaderId
   }
 
-  /** All alarms, as the leader knows them. Refused: NO_LEADER, UNAVAILABLE, DEADLINE, ABORTED, STOPPED. */
+  /** Returns the active alarms. */
   async alarms(options: CallOptions = {}): Promise<AlarmsView['alarms']> {
     return (await this.#answer('alarms', { type: 'alarms', disarm: false }, options)).alarms
   }
 
-  /**
-   * Clears the alarms that were raised by hand; answers them, and those that are still raised: what members raise themselves lasts as long
-   * as what it tells of. May be done twice without harm. Refused: NO_LEADER, UNAVAILABLE, DEADLINE, ABORTED, STOPPED.
-   */
+  /** Clears the alarms that operators raised, and returns the cleared and the remaining ones. Safe to repeat. */
   async disarm(options: CallOptions = {}): Promise<AlarmsView> {
     const { alarms, cleared } = await this.#answer('alarms', { type: 'alarms', disarm: true }, options)
     return { alarms, cleared }
@@ -73,7 +78,7 @@ export class Admin {
   ): Promise<Extract<AdminAnswer, { readonly type: T }>> {
     const answer = await this.#ask(request, options)
     if (answer.type === 'admin' && isOf(answer.admin, type)) return answer.admin
-    throw new BalsaError('OUTCOME_UNKNOWN', `the answer, ${answer.type}, does not fit the question`)
+    throw new BalsaError('OUTCOME_UNKNOWN', `unexpected response: ${answer.type}`)
   }
 }
 

@@ -7,20 +7,20 @@ import { type Login, LoginMemory, type Prove } from './login.js'
 export interface ClientOptions extends SessionStoreOptions {
   /** Client addresses of one or more members, for example `127.0.0.1:2379`. The others are learned from them. */
   readonly endpoints: readonly string[]
-  /** Who this client is, where members ask for it. Default: it does not say (null). */
+  /** Credentials for a cluster with authentication. Default: none. */
   readonly login?: Login | Prove | null
   readonly dialer: Dialer
   readonly clock: Clock
   readonly random: Random
   readonly crc32: Crc32
-  /** Silence for so long makes a call try another member, with the same request. Default 500 ms. */
+  /** A call that gets no response for this long is also sent to another member. Default 500 ms. */
   readonly attemptTimeoutMs?: number
-  /** For a connection and its handshake. Default 2000 ms. */
+  /** The time limit for connecting, including the handshake. Default 2000 ms. */
   readonly connectTimeoutMs?: number
 }
 
 export interface StatusOptions extends CallOptions {
-  /** The member to ask; default: the one that is asked for everything else. */
+  /** The member to ask. Default: the one that the client currently uses. */
   readonly endpoint?: string
 }
 
@@ -28,12 +28,9 @@ export interface StatusOptions extends CallOptions {
 const DEFAULT_ATTEMPT_TIMEOUT_MS = 500
 const DEFAULT_CONNECT_TIMEOUT_MS = 2000
 
-/**
- * The store over the network. Finds and remembers the leader, repeats the same request until it is answered, and says about every failure
- * whether it was refused or is unknown; see KeyValueStore.
- */
+/** A store on a remote cluster. It finds the leader, fails over and retries by itself. Create one with `connect`. */
 export class Client extends SessionStore {
-  /** What operators ask: who belongs to the cluster, who leads it. */
+  /** Membership, leadership transfer and alarms. */
   readonly admin: Admin
   readonly #backend: ClusterBackend
 
@@ -43,11 +40,15 @@ export class Client extends SessionStore {
     this.admin = new Admin((admin, call) => this.ask({ type: 'admin', admin }, call, changes(admin)))
   }
 
-  /** Connects when it is first asked for something, not before. Throws INVALID (refused) for options that make no sense. */
+  /**
+   * Creates a client that connects on its first call.
+   * @throws INVALID for bad options.
+   */
   static open(options: ClientOptions): Client {
     const attemptTimeoutMs = options.attemptTimeoutMs ?? DEFAULT_ATTEMPT_TIMEOUT_MS
     const connectTimeoutMs = options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS
-    if (!(attemptTimeoutMs > 0 && connectTimeoutMs > 0)) throw new BalsaError('INVALID', 'time-outs must be greater than 0')
+    if (!(attemptTimeoutMs > 0 && connectTimeoutMs > 0))
+      throw new BalsaError('INVALID', 'attemptTimeoutMs and connectTimeoutMs must be greater than 0')
     const backend = new ClusterBackend({
       endpoints: options.endpoints,
       login: new LoginMemory(options.login ?? null),
@@ -61,12 +62,17 @@ export class Client extends SessionStore {
     return new Client(backend, options)
   }
 
-  /** Members known by now: the given ones and those that members have named. */
+  /** The configured endpoints, followed by those learned from members. */
   get endpoints(): readonly string[] {
     return this.#backend.endpoints
   }
 
-  /** What one member says about itself and the cluster; not linearizable. */
+  /**
+   * Returns one member's view of itself and the cluster. It needs no quorum and may be out of date.
+   * @throws DEADLINE if the member does not respond; CLUSTER_MISMATCH if it belongs to another cluster.
+   * @example
+   * const { role, version, clusterVersion } = await client.status()
+   */
   async status(options: StatusOptions = {}): Promise<MemberStatus> {
     const answer = await this.ask({ type: 'status', endpoint: options.endpoint ?? null }, options)
     if (answer.type !== 'status') throw new BalsaError('MALFORMED', `status was answered with ${answer.type}`)

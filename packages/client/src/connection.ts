@@ -160,7 +160,7 @@ export class ServerConnection {
         // The usual mistakes: the port for the other members, TLS that is spoken on one side alone, and a certificate that is not taken.
         const doubt =
           isOpen && this.#welcome === null
-            ? ', without a greeting: is it a port for clients? One with TLS needs https://, and may ask for a certificate'
+            ? ', before the handshake: check that this is a client port, and whether it needs https:// or a client certificate'
             : ''
         this.#end(new BalsaError('UNAVAILABLE', `${endpoint}: ${reason}${doubt}`))
       },
@@ -222,7 +222,7 @@ export class ServerConnection {
     if (!this.usable || this.#bufferedBytes > this.#options.maxBufferedBytes) {
       const error = this.#closed
         ? new BalsaError('UNAVAILABLE', `${this.endpoint}: the connection is closed`)
-        : new BalsaError('OVERLOADED', `${this.endpoint} does not take requests as fast as they come`)
+        : new BalsaError('OVERLOADED', `${this.endpoint} is reading requests too slowly: the send buffer is full`)
       this.#options.clock.defer(() => this.#fail(pending, error))
     } else {
       if (this.#pending.size + this.#waiting.size === 0) this.#lastProgressMs = this.#options.clock.now()
@@ -359,7 +359,7 @@ export class ServerConnection {
       for (let body = this.#decoder.next(); body !== null && !this.#closed; body = this.#decoder.next())
         this.#response(decodeResponse(body))
     } catch (error) {
-      const known = error instanceof BalsaError ? error : new BalsaError('MALFORMED', 'an answer could not be read', { cause: error })
+      const known = error instanceof BalsaError ? error : new BalsaError('MALFORMED', 'cannot decode the response', { cause: error })
       this.#end(known)
     }
     if (this.#closed) return

@@ -11,7 +11,7 @@ export interface EncodingFlags {
 }
 
 export function encodingOf(flags: EncodingFlags): Encoding {
-  if (flags.hex === true && flags.base64 === true) throw new UsageError('--hex and --base64 exclude each other')
+  if (flags.hex === true && flags.base64 === true) throw new UsageError('--hex and --base64 cannot be combined')
   if (flags.hex === true) return 'hex'
   return flags.base64 === true ? 'base64' : 'text'
 }
@@ -66,7 +66,8 @@ export async function readValue(argument: string, encoding: Encoding, io: Io): P
   for await (const piece of io.stdin) {
     const bytes: Uint8Array = typeof piece === 'string' ? Buffer.from(piece) : (piece as Uint8Array)
     length += bytes.length
-    if (length > MAX_STDIN_BYTES) throw new UsageError(`standard input holds more than ${MAX_STDIN_BYTES} bytes, no value may be so long`)
+    if (length > MAX_STDIN_BYTES)
+      throw new UsageError(`standard input has more than ${MAX_STDIN_BYTES} bytes, which exceeds the largest value`)
     pieces.push(bytes)
   }
   return Buffer.concat(pieces)

@@ -20,12 +20,12 @@ export const EXIT = { ok: 0, failed: 1, usage: 2, notFound: 3, unreachable: 4, d
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT]
 
 export const EXIT_MEANINGS: readonly (readonly [ExitCode, string])[] = [
-  [EXIT.ok, 'done'],
-  [EXIT.failed, 'failed: the cluster or this machine refused it'],
-  [EXIT.usage, 'usage: the command line is wrong, nothing was sent'],
-  [EXIT.notFound, 'the key or the member does not exist, or the comparison did not hold'],
-  [EXIT.unreachable, 'no member could be reached, or no answer came in time; nothing was changed'],
-  [EXIT.denied, 'denied: the cluster does not know this user, or he may not do that'],
+  [EXIT.ok, 'success'],
+  [EXIT.failed, 'the operation failed'],
+  [EXIT.usage, 'invalid command line or input; nothing was sent'],
+  [EXIT.notFound, 'not found, or a condition was not met'],
+  [EXIT.unreachable, 'cluster unreachable or timed out; nothing was changed'],
+  [EXIT.denied, 'authentication failed or permission denied'],
   [EXIT.unknown, 'unknown outcome: the write may or may not have been applied'],
 ]
 

@@ -236,7 +236,7 @@ describe('endpoint defrag', () => {
     const defragment = vi.spyOn(LmdbBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
     onTestFinished(() => defragment.mockRestore())
     const { code, out, err } = await balsactl('endpoint', 'defrag', '-o', 'json')
-    expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(/no room\nNext: .*see that its disk has room/)])
+    expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(/no room\nNext: .*free disk space/)])
   })
 
   it('goes on with the others when one does not answer, and says so', async () => {
@@ -271,7 +271,7 @@ describe('nobody there', () => {
       )
     }
     const status = await run([...where, 'status'])
-    expect(status).toMatchObject({ code: 4, out: expect.stringMatching(/unreachable\t.*connection refused: nothing listens there\n$/) })
+    expect(status).toMatchObject({ code: 4, out: expect.stringMatching(/unreachable\t.*connection refused: nothing is listening\n$/) })
     expect((await run([...where, 'status', '-o', 'json'])).code).toBe(4)
     const migration = await run(['migrate', '--from', `127.0.0.1:${closed}`, '--to', `127.0.0.1:${closed}`, '--timeout', '300ms'])
     expect(migration).toMatchObject({ code: 4, err: expect.stringMatching(/no answer within 300 ms/) })
@@ -294,7 +294,7 @@ describe('nobody there', () => {
     await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve))
     const address = other.address()
     const where = ['--endpoints', `127.0.0.1:${address !== null && typeof address === 'object' ? address.port : 0}`, '--timeout', '500ms']
-    expect((await run([...where, 'status'])).out).toMatch(/another kind of server/)
+    expect((await run([...where, 'status'])).out).toMatch(/is this a Balsa member/)
     other.close()
   })
 })
@@ -306,7 +306,7 @@ describe('usage', () => {
     [['get'], /missing required argument 'key'[\s\S]*balsactl get --help/],
     [['get', 'a', 'b'], /too many arguments/],
     [['put', 'a'], /missing required argument 'value'/],
-    [['get', 'a', '--json'], /unknown option '--json'; JSON is --output json/],
+    [['get', 'a', '--json'], /unknown option '--json'; use --output json/],
     [['get', 'a', '--stal'], /unknown option '--stal'.*Did you mean --stale/],
     [['get', 'a', '--output', 'xml'], /--output must be plain, table, json, not "xml"/],
     [['get', 'a', '--timeout', 'soon'], /--timeout must be between/],
@@ -316,26 +316,26 @@ describe('usage', () => {
     [['get', 'a', '--endpoints', 'localhost'], /--endpoints: "localhost" is not host:port/],
     [['get', 'a', '--endpoints', 'h:0'], /is not host:port/],
     [['get', 'a', '--endpoints', 'h:1,h:99999'], /"h:99999" is not host:port/],
-    [['get', 'a', '--endpoints', 'https://h:1,h:2'], /either all endpoints are https:\/\/, or none/],
-    [['get', 'a', '--cacert', 'x'], /for https:\/\/ endpoints, and there is none/],
-    [['get', 'a', '--etcd', '--cacert', 'x'], /for https:\/\/ endpoints, and there is none/],
-    [['get', 'a', '--etcd', '--endpoints', 'https://h:1', '--cert', 'x'], /--cert and --key go together/],
+    [['get', 'a', '--endpoints', 'https://h:1,h:2'], /cannot mix https:\/\/ and plain endpoints/],
+    [['get', 'a', '--cacert', 'x'], /require https:\/\/ endpoints/],
+    [['get', 'a', '--etcd', '--cacert', 'x'], /require https:\/\/ endpoints/],
+    [['get', 'a', '--etcd', '--endpoints', 'https://h:1', '--cert', 'x'], /--cert and --key must be given together/],
     [['get', 'a', '--etcd', '--endpoints', 'https://h:1', '--cacert', '/no/such'], /--cacert: \/no\/such cannot be read/],
     [['migrate', '--from', 'https://h:1', '--to', 'h:2', '--cacert', '/dev/null'], /--cacert: \/dev\/null holds no certificate in PEM/],
     [['get', '--hex', 'abc'], /KEY is not hexadecimal/],
     [['get', '--hex', 'xy'], /KEY is not hexadecimal/],
     [['put', '--base64', 'AA==', '???'], /VALUE is not base64/],
-    [['get', '--hex', '--base64', 'aa'], /exclude each other/],
-    [['put', '--if-absent', '--if-revision', '3', 'a', 'b'], /exclude each other/],
+    [['get', '--hex', '--base64', 'aa'], /cannot be combined/],
+    [['put', '--if-absent', '--if-revision', '3', 'a', 'b'], /cannot be combined/],
     [['put', '--if-revision', '0', 'a', 'b'], /--if-revision must be/],
     [['endpoint', 'helth'], /unknown command 'helth'/],
     [['--endpoints', 'get:1', '--timeout=1s', 'put', 'a'], /^balsactl put: missing required argument 'value'\nSee: balsactl put --help/],
     [['-o', 'json', 'lease'], /^balsactl lease: a command is needed: grant, revoke/],
-    [['--etcd', 'get', 'a'], /--etcd goes behind the name of a command about keys/],
-    [['get', 'a', '-w', 'json'], /unknown -w, as etcdctl has it; here it is -o\n/],
-    [['get', 'a', '--write-out=json'], /here it is --output\n/],
-    [['endpoint', 'status'], /here it is balsactl status\n/],
-    [['lease', 'timetolive', '1'], /here it is lease info\n/],
+    [['--etcd', 'get', 'a'], /--etcd must follow the command name/],
+    [['get', 'a', '-w', 'json'], /-w is etcdctl syntax; use -o\n/],
+    [['get', 'a', '--write-out=json'], /syntax; use --output\n/],
+    [['endpoint', 'status'], /syntax; use balsactl status\n/],
+    [['lease', 'timetolive', '1'], /syntax; use lease info\n/],
     [['lock', '--', './backup.sh'], /^balsactl lock: a name is needed before --/],
     [['--timeout', '1s', 'elect', '--ttl', '5s', '--', 'work', 'x'], /^balsactl elect: a name is needed before --/],
   ])('%j is 2, says what is wrong and sends nothing', async (args, message) => {
@@ -352,7 +352,7 @@ describe('usage', () => {
       const { code, out, err } = await run([...command.filter((word) => word !== undefined), '--help'])
       expect({ code, err }).toEqual({ code: 0, err: '' })
       expect(out).toMatch(/\nExamples:\n {2}# /)
-      expect(out).toMatch(/\nExit codes:\n {2}0 {2}done\n/)
+      expect(out).toMatch(/\nExit codes:\n {2}0 {2}success\n/)
       expect(out).toContain('--endpoints')
       expect(out).toContain('--output')
     },
@@ -425,7 +425,7 @@ describe('check-history', () => {
 
   it('calls nothing no pass: a history without an operation was not checked', async () => {
     for (const history of ['', '\n \n', event('invoke', 'a') + event('fail', 'a')]) {
-      const err = expect.stringMatching(/standard input: no operation that may have happened: nothing was checked/)
+      const err = expect.stringMatching(/standard input: the history has no completed or pending operation, so nothing was checked/)
       expect(await check(history), JSON.stringify(history)).toMatchObject({ code: 2, out: '', err })
     }
   })

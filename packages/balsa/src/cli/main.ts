@@ -380,11 +380,11 @@ async function parse(program: Command, args: readonly string[]): Promise<void> {
     const message = error.message.replace(/^error: /, '').replace(/\n/g, ' ')
     const [, word = ''] = /unknown (?:command|option) '([^'=]+)/.exec(message) ?? []
     const here = ETCDCTL_NAMES.get(word)
-    if (here !== undefined) throw new UsageError(`unknown ${word}, as etcdctl has it; here it is ${here}`)
+    if (here !== undefined) throw new UsageError(`${word} is etcdctl syntax; use ${here}`)
     if (word === '--etcd')
-      throw new UsageError('--etcd goes behind the name of a command about keys, values, leases or locks; others have none')
-    if (message.includes("'--json'")) throw new UsageError(`${message}; JSON is --output json, or -o json`)
+      throw new UsageError('--etcd must follow the command name, and only key, lease, lock, user and role commands support it')
+    if (message.includes("'--json'")) throw new UsageError(`${message}; use --output json, or -o json`)
     const isDash = error.code === 'commander.unknownOption' && !message.includes('Did you mean')
-    throw new UsageError(isDash ? `${message}; an argument that begins with a dash goes behind --` : message)
+    throw new UsageError(isDash ? `${message}; put -- before an argument that starts with a dash` : message)
   }
 }

@@ -20,7 +20,7 @@ export function findMember({ members }: MembersView, text: string): MemberDetail
   if (only !== undefined && other === undefined) return only
   if (only !== undefined) {
     const ids = named.map(({ id, role, stage }) => `${formatId(id)} (${role}${stage === 'settled' ? '' : `, ${stage}`})`).join(' or ')
-    throw new UsageError(`${named.length} members are called ${text}: say which one by its id, ${ids}`)
+    throw new UsageError(`${named.length} members are named ${text}; specify one by ID: ${ids}`)
   }
   const byId = members.find(({ id }) => formatId(id) === text.toLowerCase().padStart(12, '0'))
   if (byId !== undefined) return byId
@@ -48,8 +48,8 @@ export function quorumWords(voters: number, silent = 0): string {
   const bears =
     silent === 0
       ? `${spare === 0 ? 'none' : spare} may fail`
-      : `${silent} ${silent === 1 ? 'is' : 'are'} silent, ${spare === 0 ? 'no other' : `${spare} more`} may fail`
-  return voters === 1 ? '1 member votes, and it may not fail' : `${voters} members vote, ${majority} of them are needed, ${bears}`
+      : `${silent} ${silent === 1 ? 'is' : 'are'} unreachable, ${spare === 0 ? 'no other' : `${spare} more`} may fail`
+  return voters === 1 ? '1 voter, no fault tolerance' : `${voters} voters, quorum ${majority}, ${bears}`
 }
 
 /** Members that vote now: those that learn do not, and those that only wait to be replaced do. */
@@ -123,21 +123,21 @@ export function loopbackWarning({ members }: MembersView, joining: Pick<MemberDe
   if (others.length === 0) return null
   const local = isLocal(joining.address) ? [joining] : others
   const names = local.map(({ name, address }) => `${escapeControl(name)} (${address})`).join(', ')
-  return `other machines do not reach ${names}: with loopback addresses all members have to be on one machine.`
+  return `other machines cannot reach ${names}: loopback addresses work only if all members run on one machine.`
 }
 
 /** How far a member is that is to become a voter; null when it is one. */
 export function progressOf(view: MembersView, id: number): string | null {
   const member = view.members.find((candidate) => candidate.id === id)
-  if (member === undefined) return 'not in the cluster any more'
+  if (member === undefined) return 'no longer a member'
   const { name, role, stage, healthy, sending, rounds, lag } = member
   const replaced = member.replaces === null ? null : view.members.find((candidate) => candidate.id === member.replaces)
   if (stage === 'settled' && role !== 'learner') return null
-  if (!healthy) return `${escapeControl(name)} does not answer: waiting for it to be started`
-  if (sending === 'snapshot') return `${escapeControl(name)} receives a snapshot`
-  const behind = lag === 0 ? 'nothing is missing' : `${lag} entries behind`
-  const goes = replaced === null || replaced === undefined ? '' : `, to take the place of ${describe(replaced)}`
-  return `${escapeControl(name)} catches up: ${rounds} rounds done, ${behind}${goes}`
+  if (!healthy) return `${escapeControl(name)} is not responding: waiting for it to start`
+  if (sending === 'snapshot') return `${escapeControl(name)} is receiving a snapshot`
+  const behind = lag === 0 ? 'up to date' : `${lag} entries behind`
+  const goes = replaced === null || replaced === undefined ? '' : `, replacing ${describe(replaced)}`
+  return `${escapeControl(name)} is catching up: ${rounds} rounds done, ${behind}${goes}`
 }
 
 /** Tells news on standard error, each once, and not too fast to read. */
@@ -177,7 +177,7 @@ export async function waitUntil(
     } catch (error) {
       // Leaders come and go while a cluster changes: that is no reason to give up before the time is over.
       if (!(error instanceof BalsaError)) throw error
-      missing = `the cluster does not answer: ${error.code}`
+      missing = `the cluster is not responding: ${error.code}`
     }
     if (missing === null || performance.now() >= untilMs) return { view, missing }
     options.news.tell(missing)

@@ -46,7 +46,7 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
   if (protocol === 'etcd') return { endpoints, secure: false, login, output, timeoutMs, protocol, tls }
   const secure = endpoints.filter(isSecure).length
   // Where a member is found by way of another one, nobody says how it is to be spoken to.
-  if (secure > 0 && secure < endpoints.length) throw new UsageError('either all endpoints are https://, or none')
+  if (secure > 0 && secure < endpoints.length) throw new UsageError('cannot mix https:// and plain endpoints')
   return {
     endpoints: endpoints.map((endpoint) => endpoint.replace(/^https:\/\//i, '')),
     secure: secure > 0,
@@ -68,8 +68,9 @@ export function readLogin(text: string | undefined, io: Pick<Io, 'environment'>,
   const colon = given.indexOf(':')
   const user = colon < 0 ? given : given.slice(0, colon)
   const password = colon < 0 ? variable(io, 'BALSA_PASSWORD') : given.slice(colon + 1)
-  if (user === '') throw new UsageError(`${flag} names nobody`)
-  if (password === undefined) throw new UsageError(`${flag} ${user}: the password is missing: BALSA_PASSWORD, or ${flag} ${user}:PASSWORD`)
+  if (user === '') throw new UsageError(`${flag}: the user name is empty`)
+  if (password === undefined)
+    throw new UsageError(`${flag} ${user}: the password is missing; set BALSA_PASSWORD, or use ${flag} ${user}:PASSWORD`)
   return { user, password }
 }
 

@@ -37,9 +37,9 @@ it('asks whoever gives his name alone, and nobody else', async () => {
 it('asks twice for a new one that nobody sees, and does not take a slip', async () => {
   const { io, shown } = terminal('secret\rsecret\r')
   expect(await newPassword(io, 'ann')).toBe('secret')
-  expect(shown).toEqual(['New password of ann: ', '\n', 'The same again: ', '\n'])
-  await expect(newPassword(terminal('secret\rsecert\r').io, 'ann')).rejects.toThrow(/not the same password twice/)
-  await expect(newPassword(terminal('secret\r\x03').io, 'ann')).rejects.toThrow(/not the same/)
+  expect(shown).toEqual(['New password for ann: ', '\n', 'Repeat the password: ', '\n'])
+  await expect(newPassword(terminal('secret\rsecert\r').io, 'ann')).rejects.toThrow(/the passwords do not match/)
+  await expect(newPassword(terminal('secret\r\x03').io, 'ann')).rejects.toThrow(/do not match/)
   await expect(newPassword(terminal('\r\r').io, 'ann')).rejects.toThrow(/no password/)
   const piped: Io = { ...io, stdin: Readable.from(['secret\n']) }
   expect(await newPassword(piped, 'ann')).toBe('secret')

@@ -12,10 +12,10 @@ export async function secretLine(io: Io, prompt: string): Promise<string | null>
 
 /** One that is set, not proved. Who cannot see what he types types it twice: a slip would lock him out. Throws UsageError. */
 export async function newPassword(io: Io, name: string): Promise<string> {
-  const prompt = `New password of ${name}: `
-  const [password = '', again = ''] = await secretLines(io, isTerminal(io.stdin) ? [prompt, 'The same again: '] : [prompt])
+  const prompt = `New password for ${name}: `
+  const [password = '', again = ''] = await secretLines(io, isTerminal(io.stdin) ? [prompt, 'Repeat the password: '] : [prompt])
   if (password === '') throw new UsageError('there is no password on standard input')
-  if (isTerminal(io.stdin) && again !== password) throw new UsageError('that was not the same password twice: nothing was changed')
+  if (isTerminal(io.stdin) && again !== password) throw new UsageError('the passwords do not match; nothing was changed')
   return password
 }
 
@@ -52,5 +52,5 @@ async function secretLines(io: Io, prompts: readonly string[]): Promise<readonly
 export async function withPassword<Flags extends CommonFlags>(flags: Flags, io: Io): Promise<Flags> {
   const name = flags.user ?? variable(io, 'BALSA_USER') ?? ''
   if (name === '' || name.includes(':') || io.environment['BALSA_PASSWORD'] !== undefined || !isTerminal(io.stdin)) return flags
-  return { ...flags, user: `${name}:${(await secretLine(io, `Password of ${name}: `)) ?? ''}` }
+  return { ...flags, user: `${name}:${(await secretLine(io, `Password for ${name}: `)) ?? ''}` }
 }

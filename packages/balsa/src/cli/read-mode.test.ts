@@ -17,7 +17,7 @@ it.each<[ReadFlags, object]>([
 it.each<[ReadFlags, RegExp]>([
   [{ consistency: 'strong' }, /--consistency must be linearizable, lease or stale, not "strong"/],
   [{ consistency: 'lease', stale: true }, /--stale contradicts --consistency lease/],
-  [{ consistency: 'linearizable', maxStale: '1s' }, /--max-stale goes with stale reads/],
+  [{ consistency: 'linearizable', maxStale: '1s' }, /--max-stale requires a stale read/],
   [{ maxStale: '0' }, /--max-stale must be between 1ms and 60m/],
 ])('refuses %j', (flags, text) => {
   expect(() => readModeOf(flags)).toThrow(text)

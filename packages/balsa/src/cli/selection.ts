@@ -11,7 +11,7 @@ export interface SelectionFlags {
 /** A key alone. Throws UsageError for the empty one, which no store has. */
 export function keyOf(text: string, encoding: Encoding): Uint8Array {
   const key = decodeBytes(text, encoding, 'KEY')
-  if (key.length === 0) throw new UsageError('KEY is empty, and no key is; with --prefix it is every key')
+  if (key.length === 0) throw new UsageError('KEY is empty; add --prefix to select all keys')
   return key
 }
 
@@ -20,11 +20,11 @@ export function selectionOf(keyText: string, flags: SelectionFlags, encoding: En
   if (!isRange(flags)) return keyOf(keyText, encoding)
   const key = decodeBytes(keyText, encoding, 'KEY')
   if (flags.prefix === true && (flags.from === true || flags.to !== undefined))
-    throw new UsageError('--prefix and --from or --to exclude each other')
+    throw new UsageError('--prefix and --from or --to cannot be combined')
   if (flags.prefix === true) return { prefix: key }
   if (flags.to === undefined) return { from: key, to: null }
   const to = decodeBytes(flags.to, encoding, '--to')
-  if (Buffer.compare(to, key) <= 0) throw new UsageError('the range is empty: --to must be behind KEY')
+  if (Buffer.compare(to, key) <= 0) throw new UsageError('the range is empty: --to must sort after KEY')
   return { from: key, to }
 }
 
@@ -35,6 +35,6 @@ export function wholeNumber(text: string | undefined, flag: string, least = 1): 
   if (text === undefined) return undefined
   const number = /^\d+$/.test(text) ? Number(text) : Number.NaN
   if (!Number.isSafeInteger(number) || number < least)
-    throw new UsageError(`${flag} must be a whole number from ${least} on, not ${JSON.stringify(text)}`)
+    throw new UsageError(`${flag} must be a whole number of at least ${least}, not ${JSON.stringify(text)}`)
   return number
 }

@@ -31,10 +31,10 @@ describe('describeError', () => {
       'balsactl put: OUTCOME_UNKNOWN: lost\\u001b (asked h:1,h:2)\nNext: read the key before writing again: balsactl --endpoints h:1,h:2 get KEY\n',
     )
     expect(describeError(new BalsaError('OUTCOME_UNKNOWN', 'lost'), { ...context, command: 'user grant-role' })).toMatch(
-      /\nNext: see what became of it: balsactl --endpoints h:1,h:2 user list\n$/,
+      /\nNext: check whether it was applied: balsactl --endpoints h:1,h:2 user list\n$/,
     )
     expect(describeError(new BalsaError('INVALID', 'x', { hint: 'do y' }), context)).toMatch(/\nNext: do y\n$/)
-    expect(describeError(new BalsaError('NO_LEADER', 'x'), { ...context, command: 'status' })).toMatch(/check that balsad runs/)
+    expect(describeError(new BalsaError('NO_LEADER', 'x'), { ...context, command: 'status' })).toMatch(/check that balsad is running/)
     expect(describeError(new BalsaError('DEADLINE', 'x'), { command: 'migrate', endpoints: [] })).toMatch(/\nNext: check --from and --to/)
     expect(describeError(new UsageError('bad'), { command: '', endpoints: [] })).toBe('balsactl: bad\nSee: balsactl --help\n')
     expect(describeError(new TypeError('bug'), context)).toBe('balsactl put: bug\n')

@@ -52,15 +52,16 @@ const SHOWN_BY: ReadonlyMap<string, string> = new Map([
 function nextStep(error: BalsaError, command: string, endpoints: string): string {
   // Between two clusters nobody is asked but what --from and --to say.
   if (command === 'migrate' && (error.family === 'unknown' || UNREACHABLE.has(error.code)))
-    return 'check --from and --to, and run the same command again: it goes on where it was'
+    return 'check --from and --to, and run the same command again to resume'
   if (command === 'import' && error.family === 'unknown') return 'fix the cause and import again; that overwrites the keys imported so far'
   const shownBy = SHOWN_BY.get(command.replace(/ .*/, ''))
-  if (error.family === 'unknown' && shownBy !== undefined) return `see what became of it: balsactl --endpoints ${endpoints} ${shownBy}`
+  if (error.family === 'unknown' && shownBy !== undefined)
+    return `check whether it was applied: balsactl --endpoints ${endpoints} ${shownBy}`
   if (error.family === 'unknown') return `read the key before writing again: balsactl --endpoints ${endpoints} get KEY`
   if (UNREACHABLE.has(error.code)) {
     if (endpoints.includes('https:')) return 'check --endpoints, --cacert, --cert and --key'
     return command === 'status'
-      ? `check that balsad runs there, or name other members with --endpoints`
+      ? `check that balsad is running, or list other members with --endpoints`
       : `balsactl --endpoints ${endpoints} status`
   }
   return error.hint === undefined ? `balsactl ${command} --help` : escapeControl(error.hint)

@@ -16,9 +16,9 @@ describe('readTls', () => {
   })
 
   it.each([
-    [{ cacert: CA }, ['localhost:1'], /are for https:\/\/ endpoints, and there is none/],
-    [{ cert: CERT }, HTTPS, /--cert and --key go together/],
-    [{ key: KEY }, HTTPS, /--cert and --key go together/],
+    [{ cacert: CA }, ['localhost:1'], /require https:\/\/ endpoints/],
+    [{ cert: CERT }, HTTPS, /--cert and --key must be given together/],
+    [{ key: KEY }, HTTPS, /--cert and --key must be given together/],
     [{ cacert: '/no/such/file' }, HTTPS, /^--cacert: \/no\/such\/file cannot be read: ENOENT/],
     [{ cacert: KEY }, HTTPS, /^--cacert: .*client\.key holds no certificate in PEM/],
     [{ cert: CERT, key: CERT }, HTTPS, /^--key: .*client\.pem holds no private key in PEM/],
@@ -29,9 +29,9 @@ describe('readTls', () => {
 
   it('names the flags of one side of two', () => {
     const read = (flags: TlsFlags, endpoints = HTTPS) => readTls(flags, endpoints, '--from-')
-    expect(() => read({ cert: CERT })).toThrow('--from-cert and --from-key go together')
+    expect(() => read({ cert: CERT })).toThrow('--from-cert and --from-key must be given together')
     expect(() => read({ cacert: '/no/such/file' })).toThrow(/^--from-cacert: \/no\/such\/file cannot be read: ENOENT/)
-    expect(() => read({ cacert: CA }, ['localhost:1'])).toThrow(/^--from-cacert, .* are for https:\/\/ endpoints, and there is none/)
+    expect(() => read({ cacert: CA }, ['localhost:1'])).toThrow(/^--from-cacert, .* require https:\/\/ endpoints/)
   })
 })
 
@@ -58,8 +58,8 @@ describe('a cluster behind TLS, for clients of one authority', () => {
   })
 
   it('is not spoken to in two ways at once, nor with certificates in the clear', async () => {
-    await expect(connect({ endpoints: [...secure.endpoints, ...plain.endpoints] })).rejects.toThrow(/either all endpoints are https/)
-    await expect(connect({ endpoints: plain.endpoints, tls: {} })).rejects.toThrow(/tls is for https:\/\/ endpoints/)
+    await expect(connect({ endpoints: [...secure.endpoints, ...plain.endpoints] })).rejects.toThrow(/cannot mix https/)
+    await expect(connect({ endpoints: plain.endpoints, tls: {} })).rejects.toThrow(/tls option requires https:\/\/ endpoints/)
   })
 
   it('says what is missing to whoever comes without https:// or a certificate', async () => {
@@ -99,7 +99,7 @@ describe('a cluster behind TLS, for clients of one authority', () => {
     })
     expect(await run([...back, '--to-cert', CERT])).toMatchObject({
       code: 2,
-      err: expect.stringContaining('--to-cert and --to-key go together'),
+      err: expect.stringContaining('--to-cert and --to-key must be given together'),
     })
   })
 

@@ -19,8 +19,8 @@ export interface TlsFlags {
 export function readTls({ cacert, cert, key }: TlsFlags, endpoints: readonly string[], flag = '--'): TlsOptions {
   if (cacert === undefined && cert === undefined && key === undefined) return {}
   if (!endpoints.some((endpoint) => /^https:/i.test(endpoint)))
-    throw new UsageError(`${flag}cacert, ${flag}cert and ${flag}key are for https:// endpoints, and there is none`)
-  if ((cert === undefined) !== (key === undefined)) throw new UsageError(`${flag}cert and ${flag}key go together`)
+    throw new UsageError(`${flag}cacert, ${flag}cert and ${flag}key require https:// endpoints`)
+  if ((cert === undefined) !== (key === undefined)) throw new UsageError(`${flag}cert and ${flag}key must be given together`)
   const tls = {
     ...(cacert === undefined ? {} : { ca: readPem(cacert, `${flag}cacert`, 'CERTIFICATE') }),
     ...(cert === undefined ? {} : { cert: readPem(cert, `${flag}cert`, 'CERTIFICATE') }),

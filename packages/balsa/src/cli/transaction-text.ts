@@ -97,7 +97,7 @@ function unquoted(text: string, line: number): string {
   try {
     return String(JSON.parse(`"${text}"`))
   } catch {
-    throw new UsageError(`line ${line}: "${text}" is not a text as JSON has it`)
+    throw new UsageError(`line ${line}: "${text}" is not a valid JSON string; use single quotes for literal backslashes`)
   }
 }
 
@@ -109,7 +109,7 @@ function conditionOf(words: readonly Word[]): Condition {
   const [name, operator, operand, ...more] = isPrefix ? rest.slice(1) : rest
   const is = OPERATORS.find((one) => one === operator)
   if (name === undefined || is === undefined || operand === undefined || more.length > 0)
-    throw new UsageError(`a condition is: version|created|modified|lease|value [--prefix] KEY ${OPERATORS.join('|')} OPERAND`)
+    throw new UsageError(`expected a condition: version|created|modified|lease|value [--prefix] KEY ${OPERATORS.join('|')} OPERAND`)
   const key = isPrefix ? { prefix: name } : name
   switch (what) {
     case 'version':
@@ -123,7 +123,7 @@ function conditionOf(words: readonly Word[]): Condition {
     case 'value':
       return { key, is, value: operand }
     default:
-      throw new UsageError(`${JSON.stringify(what)} cannot be compared: version, created, modified, lease, value`)
+      throw new UsageError(`${JSON.stringify(what)} cannot be compared; use version, created, modified, lease, value`)
   }
 }
 
@@ -143,13 +143,13 @@ function partsOf(words: readonly Word[], flagNames: readonly string[], valueName
     if (!isOption) plain.push(text)
     else if (flagNames.includes(text)) flags.add(text)
     else if (valueNames.includes(text)) values.set(text, words[++at]?.text ?? '')
-    else throw new UsageError(`${text} is not known here; in quotes it is a key or a value`)
+    else throw new UsageError(`${text} is not an option of this operation; quote it to use it as a key or value`)
   }
   return { flags, values, words: plain }
 }
 
 function demand(words: readonly string[], count: number, usage: string): readonly string[] {
-  if (words.length !== count) throw new UsageError(`the operation is: ${usage}`)
+  if (words.length !== count) throw new UsageError(`wrong number of arguments; expected: ${usage}`)
   return words
 }
 
@@ -170,7 +170,7 @@ function operationOf([first, ...rest]: readonly Word[]): Operation {
     case 'get':
       return getOf(rest)
     default:
-      throw new UsageError(`${JSON.stringify(what)} is no operation: put, append, del, get`)
+      throw new UsageError(`${JSON.stringify(what)} is not an operation; use put, append, del or get`)
   }
 }
 
@@ -209,7 +209,7 @@ function parseJson(text: string): Transaction {
       name === 'lease' && typeof value === 'string' && value !== 'keep' ? parseLease(value) : value,
     ) as Transaction
     for (const name of Object.keys(transaction))
-      if (!FIELDS.includes(name)) throw new UsageError(`a transaction has ${FIELDS.join(', ')}, not ${JSON.stringify(name)}`)
+      if (!FIELDS.includes(name)) throw new UsageError(`unknown field ${JSON.stringify(name)}; expected ${FIELDS.join(', ')}`)
     return transaction
   } catch (error) {
     if (error instanceof UsageError) throw error

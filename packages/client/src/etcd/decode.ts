@@ -19,7 +19,7 @@ export function revisionOf({ header }: { readonly header: ResponseHeader | null 
   return header.revision
 }
 
-export const unfitting = (why: string): BalsaError => new BalsaError('OUTCOME_UNKNOWN', `the answer does not fit the question: ${why}`)
+export const unfitting = (why: string): BalsaError => new BalsaError('OUTCOME_UNKNOWN', `unexpected response: ${why}`)
 
 export const recordOf = ({ createRevision, modRevision, version, lease, value }: KeyValue): KeyRecord => ({
   createRevision,

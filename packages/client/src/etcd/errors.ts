@@ -58,7 +58,7 @@ const REFUSALS: ReadonlyMap<number, ErrorCode> = new Map([
 /** After these another attempt, perhaps elsewhere, may do better. */
 const RETRYABLE: ReadonlySet<ErrorCode> = new Set(['UNAVAILABLE', 'NO_LEADER', 'OVERLOADED'])
 
-const UNKNOWN_HINT = 'etcd keeps no sessions, so this write is not repeated. Read the key to see whether it was applied.'
+const UNKNOWN_HINT = 'The etcd API cannot deduplicate writes, so this one is not retried. Read the key to see whether it was applied.'
 
 export const isRetryable = (error: BalsaError): boolean => RETRYABLE.has(error.code)
 

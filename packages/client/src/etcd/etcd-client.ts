@@ -8,7 +8,7 @@ import { UnaryCall } from './unary-call.js'
 import type { RpcMethod } from './unary.js'
 
 export interface EtcdClientOptions extends GrpcChannelOptions {
-  /** Most ms that a call takes, retries included. Default 10,000. */
+  /** The time limit of a call, including retries. Default 10,000 ms. */
   readonly deadlineMs?: number
 }
 
@@ -16,10 +16,7 @@ export interface EtcdCallOptions {
   /** Ends the call: ABORTED (refused) when it has certainly no effect, else OUTCOME_UNKNOWN (unknown). */
   readonly signal?: AbortSignal
   readonly deadlineMs?: number
-  /**
-   * The request may be done twice without harm: then it is tried again, also elsewhere, when its outcome is not known. Others are tried
-   * again only when they have certainly had no effect, and reads always.
-   */
+  /** Marks the request as idempotent, so that it is retried even if its outcome is unknown. Reads are always retried. */
   readonly repeatable?: boolean
 }
 
@@ -49,10 +46,7 @@ const READS: ReadonlySet<string> = new Set([
   'Check',
 ])
 
-/**
- * Calls of etcd's own interface, message by message as `@balsa/proto` has them, to a cluster of etcd or of Balsa. Moves to another endpoint
- * when one fails. Errors are BalsaErrors; see {@link EtcdCallOptions} for what is repeated.
- */
+/** Raw RPCs of the etcd v3 API, with the messages of `@balsa/proto`. Fails over between endpoints and rejects with BalsaError. */
 export class EtcdClient implements AsyncDisposable {
   readonly channel: GrpcChannel
   readonly #clock: Clock
@@ -70,7 +64,12 @@ export class EtcdClient implements AsyncDisposable {
     return new EtcdClient(new GrpcChannel(options), options.clock, options.deadlineMs ?? DEFAULT_DEADLINE_MS)
   }
 
-  /** One message out, one back, such as `call(KVService.methods.Put, { key, value })`. */
+  /**
+   * Makes a unary call.
+   * @throws DEADLINE, ABORTED, OUTCOME_UNKNOWN, or the server's refusal.
+   * @example
+   * const { dbSize } = await store.client.call(MaintenanceService.methods.Status, {})
+   */
   call<Request extends object, Response extends object>(
     method: RpcMethod<Request, Response>,
     request: Request,
@@ -89,8 +88,8 @@ export class EtcdClient implements AsyncDisposable {
   }
 
   /**
-   * One message out, many back, such as a snapshot, or a watch that is created by its first request. Not resumed: a broken stream rejects
-   * with UNAVAILABLE, and the caller knows what came last. Whoever iterates slowly is sent no more than he takes.
+   * Makes a server-streaming call, with back-pressure.
+   * @throws UNAVAILABLE if the stream breaks; it is not resumed.
    */
   stream<Request extends object, Response extends object>(
     method: RpcMethod<Request, Response>,

@@ -9,15 +9,14 @@ export interface EtcdStoreOptions extends Omit<SessionStoreOptions, 'sessionTtlM
 const DEFAULT_ATTEMPT_TIMEOUT_MS = 1000
 
 /**
- * The store on a cluster of etcd (or on the same interface of Balsa): everything that etcd has, with the same calls and errors. What it has
- * not:
- * - sessions: a write is never made twice, so one whose answer was lost is OUTCOME_UNKNOWN, also where Balsa would find out;
- * - bounds on the age of stale reads (UNSUPPORTED), and lease reads (LEASES_OFF);
- * - appends: they are transactions that are repeated until nobody came between;
- * - a count of the keys that a revoked lease takes along: it is that of the moment before.
+ * A store over the etcd v3 API, on etcd or Balsa. It differs from the native client in these ways:
+ * - A write whose response is lost is not retried, and rejects with OUTCOME_UNKNOWN.
+ * - `maxStaleMs` rejects with UNSUPPORTED, and lease reads with LEASES_OFF.
+ * - `append` and `increment` are compare-and-swap loops.
+ * - `revokeLease` counts the keys just before it revokes the lease.
  */
 export class EtcdStore extends SessionStore {
-  /** Single calls of etcd's interface, over the same connections. */
+  /** Raw etcd RPCs over the same connections. */
   readonly client: EtcdClient
 
   private constructor(client: EtcdClient, options: EtcdStoreOptions) {
@@ -26,7 +25,10 @@ export class EtcdStore extends SessionStore {
     this.client = client
   }
 
-  /** Connects when it is first asked for something, not before. Throws INVALID (refused) for options that make no sense. */
+  /**
+   * Creates a store that connects on its first call.
+   * @throws INVALID for bad options.
+   */
   static open(options: EtcdStoreOptions): EtcdStore {
     return new EtcdStore(EtcdClient.open(options), options)
   }
@@ -35,7 +37,10 @@ export class EtcdStore extends SessionStore {
     return this.client.channel.endpoints
   }
 
-  /** Resolves when a member has answered. Refused: DEADLINE, ABORTED. */
+  /**
+   * Resolves when a member has responded.
+   * @throws DEADLINE, ABORTED, UNAUTHENTICATED.
+   */
   async reached(options: CallOptions = {}): Promise<void> {
     await this.ask({ type: 'status', endpoint: null }, options)
   }

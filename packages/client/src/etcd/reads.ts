@@ -35,7 +35,7 @@ export const isStale = ({ consistency }: ReadMode): boolean => consistency === '
 /** What etcd has nothing of. */
 export function refuseMode({ consistency, maxStaleMs }: ReadMode): void {
   if (consistency === 'lease') throw new BalsaError('LEASES_OFF', 'etcd has no lease reads', { hint: 'Read linearizably.' })
-  if (maxStaleMs !== undefined) throw new BalsaError('UNSUPPORTED', 'etcd does not say how old a stale answer is')
+  if (maxStaleMs !== undefined) throw new BalsaError('UNSUPPORTED', 'maxStaleMs is not supported over the etcd API')
 }
 
 export async function readKey(ask: Ask, key: Uint8Array, mode: ReadMode): Promise<StoreAnswer> {
@@ -83,7 +83,7 @@ async function readAtOnce(ask: Ask, request: RangeRequest, maxBytes: number, sta
   const result = rangeResult(response)
   if (request.sortTarget !== 'key' && result.entries.reduce((sum, entry) => sum + bytesOf(entry), 0) > maxBytes) {
     throw new BalsaError('TOO_LARGE', `a sorted range is limited to ${maxBytes} bytes`, {
-      hint: 'Use a limit, or read in the order of keys.',
+      hint: 'Set a limit, or sort by key.',
     })
   }
   return { type: 'range', revision: revisionOf(response), refusal: null, result }

@@ -112,6 +112,6 @@ export class EtcdTask implements Attempt {
 /** An answer that makes no sense leaves the outcome open only when there is one. */
 function asBalsaError(cause: unknown, touched: boolean): BalsaError {
   if (cause instanceof BalsaError && (touched || cause.family === 'refused')) return cause
-  const text = cause instanceof Error ? cause.message : 'an answer could not be read'
+  const text = cause instanceof Error ? cause.message : 'cannot decode the response'
   return new BalsaError(touched ? 'OUTCOME_UNKNOWN' : 'MALFORMED', text, { cause })
 }

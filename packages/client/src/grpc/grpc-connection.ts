@@ -139,7 +139,7 @@ export class GrpcConnection {
     const { clock } = this.#options
     if (!this.#open || this.#closed || this.#pingTimer !== null || clock.now() - this.#pingedMs < KEEP_ALIVE_MS) return
     this.#pingedMs = clock.now()
-    this.#pingTimer = clock.setTimer(PING_TIMEOUT_MS, () => this.close(`${this.endpoint} gives no sign of life`))
+    this.#pingTimer = clock.setTimer(PING_TIMEOUT_MS, () => this.close(`${this.endpoint} did not respond to a ping`))
     this.#session.ping(() => this.#heard())
   }
 
@@ -191,7 +191,7 @@ export class GrpcConnection {
   #refuse(status: GrpcStatus): void {
     this.#options.login.refuse()
     for (const call of [...this.#calls]) call.refused(status)
-    this.close('nobody was let in')
+    this.close('authentication failed')
   }
 
   #goAway(): void {

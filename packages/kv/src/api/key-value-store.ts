@@ -5,45 +5,45 @@ import type { SortTarget } from '../mvcc/range.js'
 import type { Consistency } from '../protocol/read-mode.js'
 import type { KeyMetadata } from '../model/result.js'
 
-/** Bytes, or a text that stands for its UTF-8. A lone surrogate has no UTF-8 and is refused with INVALID. */
+/** Bytes, or a string that is stored as UTF-8. A string with a lone surrogate is rejected with INVALID. */
 export type BytesLike = string | Uint8Array
 
 export interface CallOptions {
-  /** Ends the call early: ABORTED (refused) when it was certainly not applied, else OUTCOME_UNKNOWN (unknown). */
+  /** Cancels the call. It rejects with ABORTED, or with OUTCOME_UNKNOWN if a write may have been applied. */
   readonly signal?: AbortSignal
   /**
-   * Most ms that the call may take, retries included; Infinity = no limit. Then DEADLINE (refused) or OUTCOME_UNKNOWN (unknown). Default:
-   * what the store was opened with, 10,000 unless told otherwise.
+   * The time limit including retries; Infinity for none. The call then rejects with DEADLINE, or with OUTCOME_UNKNOWN if a write may
+   * have been applied. Default: the store's `deadlineMs`, normally 10,000.
    */
   readonly deadlineMs?: number
 }
 
-/** One key, or those that begin with `prefix` ('' = every key), or from <= key < to (to null = to the end). Never an empty range. */
+/** One key, all keys with a prefix ('' for all keys), or the range from <= key < to (`to: null` for no upper bound). */
 export type Selection = BytesLike | { readonly prefix: BytesLike } | { readonly from: BytesLike; readonly to: BytesLike | null }
 
 export interface ReadOptions extends CallOptions {
   /** Default `linearizable`. */
   readonly consistency?: Consistency
-  /** For `stale` only: greatest age of the answer in whole ms. Members whose state may be older refuse: TOO_STALE. Default: any age. */
+  /** For `stale` reads: the greatest acceptable age. A member whose state may be older refuses with TOO_STALE. */
   readonly maxStaleMs?: number
 }
 
 export interface GetOptions extends ReadOptions {
-  /** As the key was after this revision. Refused: COMPACTED, FUTURE_REVISION. Default: now. */
+  /** Read at this revision. Rejects with COMPACTED or FUTURE_REVISION if it is not available. Default: the current one. */
   readonly revision?: number
 }
 
 export type SortOrder = 'ascending' | 'descending'
 
-/** What part of a selection is wanted. */
+/** Filters and ordering for a range. */
 export interface Cut {
-  /** As the keys were after this revision. Refused: COMPACTED, FUTURE_REVISION. Default: now. */
+  /** Read at this revision. Rejects with COMPACTED or FUTURE_REVISION if it is not available. Default: the current one. */
   readonly revision?: number
   /** Default `ascending`. */
   readonly order?: SortOrder
-  /** Entries without values. */
+  /** Omit the values. */
   readonly keysOnly?: boolean
-  /** Only keys whose revisions lie in these bounds, both included. */
+  /** Inclusive bounds on the revisions of the returned keys. */
   readonly minModRevision?: number
   readonly maxModRevision?: number
   readonly minCreateRevision?: number
@@ -51,11 +51,11 @@ export interface Cut {
 }
 
 export interface RangeSelection extends Cut {
-  /** Most entries; the count is not affected. */
+  /** The most entries to return. It does not affect `count`. */
   readonly limit?: number
-  /** Default `key`. Equal ones are in the order of their keys. */
+  /** Default `key`. Ties are ordered by key. */
   readonly sortBy?: SortTarget
-  /** Only the count: no entries. */
+  /** Return only `count`. */
   readonly countOnly?: boolean
 }
 
@@ -68,52 +68,48 @@ export interface EntriesOptions extends Cut, ReadOptions {
 
 export interface RangePage {
   readonly entries: readonly KeyValue[]
-  /** True = a limit, or about 1 MiB of entries, has cut something off. */
+  /** True if `limit`, or the page size of about 1 MiB, left entries out. */
   readonly more: boolean
-  /** Keys in the selection at that revision, before bounds of revisions and limit. */
+  /** The number of keys in the selection, ignoring `limit` and the revision bounds. */
   readonly count: number
-  /** Of the store, when it was read. */
+  /** The store's revision at the time of the read. */
   readonly revision: number
 }
 
-/**
- * A lock or leadership is a key that its holder created: writes with a fence happen only while it is that very key. Else FENCED (refused).
- */
+/** Identifies one holder of a lock or leadership. A write with a fence rejects with FENCED once that holder has lost it. */
 export interface Fence {
   readonly key: Uint8Array
-  /** Grows with every holder of the same key. */
+  /** The fencing token. It increases with every new holder. */
   readonly createRevision: number
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Of a lock or leadership: FENCED (refused) when its holder has lost it. */
+  /** Write only while this lock or leadership is held; otherwise reject with FENCED. */
   readonly fence?: Fence
 }
 
 export interface PutOptions extends WriteOptions {
   /** The key expires after this time, rounded up to at least one second. It gets a lease of its own. */
   readonly ttlMs?: number
-  /**
-   * The key vanishes when this lease ends. LEASE_NOT_FOUND (refused) when there is no such lease. Default: none, also when the key had one.
-   */
+  /** Attach the key to this lease. By default a put detaches the key from any lease. */
   readonly lease?: bigint
-  /** The key stays with the lease that it has. KEY_NOT_FOUND (refused) when it is absent. */
+  /** Keep the key's current lease. Rejects with KEY_NOT_FOUND if the key does not exist. */
   readonly keepLease?: boolean
-  /** COMPARE_FAILED (refused) when the key is there already. */
+  /** Write only if the key does not exist; otherwise reject with COMPARE_FAILED. */
   readonly ifAbsent?: boolean
-  /** COMPARE_FAILED (refused) when the key's last write is of another revision; 0 = when it is there. */
+  /** Write only if the key has this `modRevision` (0 for a missing key); otherwise reject with COMPARE_FAILED. */
   readonly ifModRevision?: number
-  /** Answer also the value that was replaced. */
+  /** Also return the previous value. */
   readonly previous?: boolean
 }
 
 export interface DeleteOptions extends WriteOptions {
-  /** Answer also what was deleted; TOO_LARGE (refused) when that is more than 1.5 MiB. */
+  /** Also return the deleted entries. Rejects with TOO_LARGE if they exceed 1.5 MiB. */
   readonly previous?: boolean
 }
 
 export interface PutResult extends KeyMetadata {
-  /** Revision that this write took; equal to modRevision. */
+  /** The revision of this write. Equal to `modRevision`. */
   readonly revision: number
   /** The key before the write; null when it was absent. */
   readonly previous: KeyMetadata | null
@@ -129,15 +125,15 @@ export interface AppendResult extends PutResult {
 }
 
 export interface DeleteResult {
-  /** False when there was nothing to delete; then no revision was taken. */
+  /** False if no key matched. The revision does not increase then. */
   readonly deleted: boolean
-  /** Keys that were deleted. */
+  /** The number of deleted keys. */
   readonly count: number
   /** Revision of the store after the call. */
   readonly revision: number
-  /** The key, when one key was to be deleted; null when it was absent, and for ranges. */
+  /** The deleted key's metadata. Null for a missing key and for ranges. */
   readonly previous: KeyMetadata | null
-  /** Keys and values as they were, when asked for. */
+  /** The deleted entries, if `previous` was set. */
   readonly entries: readonly KeyValue[]
 }
 
@@ -151,11 +147,11 @@ export interface CompareFailed {
   readonly succeeded: false
   /** Revision of the store when it was compared. */
   readonly revision: number
-  /** The key as it is; null when it is absent. */
+  /** The key's current metadata, or null if it does not exist. */
   readonly actual: KeyMetadata | null
 }
 
-/** What must hold for a compareAndPut to write; at least one, both when both are given. */
+/** The conditions of `compareAndPut`. Give at least one; all must hold. */
 export interface CompareOptions {
   /** Revision of the key's last write; 0 = the key must be absent. */
   readonly modRevision?: number
@@ -166,8 +162,8 @@ export interface CompareOptions {
 export type CompareOperator = '=' | '!=' | '<' | '>'
 
 /**
- * Holds when it does for every key of the selection. An absent key, and an empty range, has version, revisions and lease 0, and a value
- * that equals nothing: `{ key, createRevision: 0 }` demands that the key is absent.
+ * A condition that must hold for every selected key. A missing key or empty range has version, revisions and lease 0, and matches no
+ * value. So `{ key, createRevision: 0 }` requires that the key does not exist.
  */
 export type Condition = { readonly key: Selection /** Default `=`. */; readonly is?: CompareOperator } & (
   | { readonly version: number }
@@ -179,7 +175,7 @@ export type Condition = { readonly key: Selection /** Default `=`. */; readonly 
 
 export type Operation =
   | ({ readonly type: 'range'; readonly key: Selection } & RangeSelection)
-  /** Value or lease `keep`: stays as it is; KEY_NOT_FOUND (refused) when the key is absent. */
+  /** `keep` leaves the value or lease unchanged, and rejects with KEY_NOT_FOUND if the key does not exist. */
   | {
       readonly type: 'put'
       readonly key: BytesLike
@@ -192,8 +188,7 @@ export type Operation =
   | ({ readonly type: 'transaction' } & Transaction)
 
 /**
- * When all conditions hold, `success` is done, else `failure`: in order, at one revision, wholly or not at all. No key may be written
- * twice.
+ * If all conditions hold, `success` runs, otherwise `failure`: in order, atomically, at one revision. A branch may write each key once.
  */
 export interface Transaction {
   readonly compare?: readonly Condition[]
@@ -203,12 +198,12 @@ export interface Transaction {
 
 export interface TransactionOutcome {
   readonly succeeded: boolean
-  /** Of the operations that were done, in their order. */
+  /** One result for each operation of the branch that ran. */
   readonly results: readonly OperationResult[]
 }
 
 export interface TransactionResult extends TransactionOutcome {
-  /** Of the store after the transaction; its own when it wrote anything. */
+  /** The store's revision after the transaction. */
   readonly revision: number
 }
 
@@ -219,37 +214,37 @@ export type OperationResult =
   | ({ readonly type: 'transaction' } & TransactionOutcome)
 
 export interface CompactResult {
-  /** Of the store; compaction takes none. */
+  /** The store's revision. Compaction does not change it. */
   readonly revision: number
 }
 
 export interface GrantOptions extends CallOptions {
-  /** Default: the store chooses. LEASE_EXISTS (refused) when it is taken. */
+  /** The lease id. Rejects with LEASE_EXISTS if it is in use. Default: the store chooses one. */
   readonly id?: bigint
 }
 
 export interface GrantedLease {
   readonly id: bigint
-  /** As granted: a second at least. */
+  /** The granted TTL, at least 1000. */
   readonly ttlMs: number
   readonly revision: number
 }
 
 export interface RevokedLease {
-  /** Keys that went with it at once. When it had more than 256, the rest goes with the writes that follow. */
+  /** The number of deleted keys. At cluster version 1 this is at most 256, and later commands delete the rest. */
   readonly count: number
   readonly revision: number
 }
 
 export interface LeaseInfoOptions extends ReadOptions {
-  /** With the keys that are attached to it. */
+  /** Also list the attached keys. */
   readonly keys?: boolean
 }
 
 export interface LeaseInfo {
   readonly id: bigint
   readonly ttlMs: number
-  /** It does not end before so much time has passed. */
+  /** The lease lasts at least this much longer. */
   readonly remainingMs: number
   readonly keys: readonly Uint8Array[]
   readonly revision: number
@@ -257,17 +252,17 @@ export interface LeaseInfo {
 
 export interface WatchOptions {
   /**
-   * First revision whose events are wanted, also an old one that is not compacted, or one to come. Default: what happens from now on. To
-   * read keys and then miss nothing of what happens to them, watch from the revision behind that of the answer.
+   * The first revision to report, in the past or the future. Default: the next change. To miss nothing after a read, pass that read's
+   * revision plus one.
    */
   readonly fromRevision?: number
-  /** With the key as it was before each change. */
+  /** Include each key's previous entry. */
   readonly previous?: boolean
   /** Default: both. */
   readonly only?: 'puts' | 'deletes'
-  /** Now and then an event that tells how far it is, though nothing happened to these keys. */
+  /** Emit `progress` events while the keys do not change. */
   readonly progress?: boolean
-  /** Ends the watch: ABORTED (refused). */
+  /** Cancels the watch with ABORTED. */
   readonly signal?: AbortSignal
 }
 
@@ -276,10 +271,10 @@ export type WatchEvent =
       readonly type: 'put'
       readonly key: Uint8Array
       readonly entry: KeyValue
-      /** Null when the key was absent, when it was not asked for, and when it is compacted. */
+      /** Null if the key did not exist, `previous` was not set, or the entry is compacted. */
       readonly previous: KeyValue | null
       readonly revision: number
-      /** True = more events of the same revision follow: one transaction wrote them. */
+      /** True if more events of the same revision, and so of the same transaction, follow. */
       readonly more: boolean
     }
   | {
@@ -289,7 +284,7 @@ export type WatchEvent =
       readonly revision: number
       readonly more: boolean
     }
-  /** All events up to this revision have been given. */
+  /** All events up to this revision have been delivered. */
   | { readonly type: 'progress'; readonly revision: number }
 
 const textDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -330,18 +325,18 @@ export interface KeyValueJson extends KeyMetadata {
   readonly ageMs: number | null
 }
 
-/** A key with its value, as it was read. The bytes belong to the caller. */
+/** A key with its value and metadata. The caller owns the bytes. */
 export class KeyValue implements KeyMetadata {
   readonly key: Uint8Array
   readonly value: Uint8Array
   readonly createRevision: number
   readonly modRevision: number
   readonly version: number
-  /** Revision of the store when it was read: nothing newer than it was seen. */
+  /** The store's revision at the time of the read. */
   readonly revision: number
-  /** How old it may have been when it was read, in ms: 0 for all but stale reads; null when the member did not know. */
+  /** For stale reads, an upper bound on the age of the data, or null if unknown. Otherwise 0. */
   readonly ageMs: number | null
-  /** The lease that it vanishes with; 0n = none. */
+  /** The id of the attached lease, or 0n. */
   readonly lease: bigint
 
   constructor(
@@ -361,7 +356,10 @@ export class KeyValue implements KeyMetadata {
     this.lease = metadata.lease ?? 0n
   }
 
-  /** The value as UTF-8 text. INVALID (refused) when it is none. */
+  /**
+   * Returns the value as text.
+   * @throws INVALID if the value is not UTF-8.
+   */
   text(): string {
     return decode(this.value, 'value')
   }
@@ -383,7 +381,10 @@ export class KeyValue implements KeyMetadata {
     return { key, keyEncoding, value, valueEncoding, createRevision, modRevision, version, lease, revision, ageMs }
   }
 
-  /** The value parsed as JSON; its shape is not checked. INVALID (refused) when it is none. */
+  /**
+   * Parses the value as JSON, without checking its shape.
+   * @throws INVALID if the value is not JSON.
+   */
   json<T = unknown>(): T {
     const text = this.text()
     try {
@@ -395,72 +396,126 @@ export class KeyValue implements KeyMetadata {
 }
 
 /**
- * The key/value store, the same over a network (`connect`) and inside a process (`openStore`).
+ * The key-value store. It is the same over a network (`connect`) and inside a process (`openStore`).
  *
- * Writes happen exactly once, whatever retries it takes, and each resolves only when it is durable on a majority. A rejection is a
- * BalsaError; its family says what is certain: `refused` = it never happened and never will, `unknown` = it may have happened. Calls
- * that do not wait for each other have no order; awaited ones do.
+ * A write is applied exactly once despite retries, and resolves when a majority has it on disk. Concurrent calls have no defined order.
  *
- * Every call may reject with INVALID, TOO_LARGE, OVERLOADED, DEADLINE, ABORTED, STOPPED (all refused); writes also with SESSION_LIMIT
- * (refused) and OUTCOME_UNKNOWN (unknown); stale reads with TOO_STALE, lease reads with LEASES_OFF (both refused).
+ * Calls reject with a BalsaError. Its `family` is `refused` if the call had no effect, and `unknown` if a write may have been applied.
+ * Any call can reject with INVALID, TOO_LARGE, OVERLOADED, DEADLINE, ABORTED, STOPPED, CLUSTER_MISMATCH, UNAUTHENTICATED or
+ * PERMISSION_DENIED. Writes can also reject with NO_SPACE, SESSION_LIMIT or OUTCOME_UNKNOWN.
  */
 export interface KeyValueStore extends Coordination, AsyncDisposable {
-  /** The key's value, or null when it is absent. Linearizable unless asked to be stale. */
+  /**
+   * Reads a key, linearizably by default. Returns null if it does not exist.
+   * @throws COMPACTED or FUTURE_REVISION with `revision`; TOO_STALE or LEASES_OFF with `consistency`.
+   * @example
+   * const name = (await store.get('app/name'))?.text()
+   */
   get(key: BytesLike, options?: GetOptions): Promise<KeyValue | null>
   /**
-   * A part of the keys, in order, at one revision: about 1 MiB at most, then `more`; {@link KeyValueStore.entries} goes on from there.
-   * Linearizable unless asked to be stale. Refused: COMPACTED, FUTURE_REVISION; TOO_LARGE when it is sorted by something else than keys and
-   * longer than that.
+   * Reads one page of keys, about 1 MiB at most, at one revision. Use {@link KeyValueStore.entries} to read all of them.
+   * @throws COMPACTED, FUTURE_REVISION; TOO_LARGE if a range that is not sorted by key exceeds one page.
+   * @example
+   * const { entries, more } = await store.range({ prefix: 'app/' }, { limit: 10 })
    */
   range(selection: Selection, options?: RangeOptions): Promise<RangePage>
   /**
-   * All entries at one revision, read page by page as they are consumed. COMPACTED (refused) when that revision is compacted on the way.
+   * Iterates over all selected keys at one revision, fetching pages as needed.
+   * @throws COMPACTED if that revision is compacted during the iteration.
+   * @example
+   * for await (const entry of store.entries({ prefix: 'app/' })) console.log(entry.keyText(), entry.text())
    */
   entries(selection: Selection, options?: EntriesOptions): AsyncIterable<KeyValue>
+  /** Creates or replaces a key, and returns its previous entry. */
   put(key: BytesLike, value: BytesLike, options: PutOptions & { readonly previous: true }): Promise<PutResultWithPrevious>
   /**
-   * Writes the whole value; creates the key when it is absent. Refused: COMPARE_FAILED when a condition of the options does not hold,
-   * FENCED, LEASE_NOT_FOUND, KEY_NOT_FOUND.
+   * Creates or replaces a key.
+   * @throws COMPARE_FAILED, FENCED, LEASE_NOT_FOUND or KEY_NOT_FOUND, depending on the options.
+   * @example
+   * await store.put('session/42', 'ann', { ttlMs: 60_000 })
    */
   put(key: BytesLike, value: BytesLike, options?: PutOptions): Promise<PutResult>
-  /** Adds to the end of the value; creates the key when it is absent. */
+  /**
+   * Appends to a value, and creates the key if it does not exist.
+   * @throws TOO_LARGE if the value would exceed 1.5 MiB; FENCED.
+   * @example
+   * await store.append('log', 'started;')
+   */
   append(key: BytesLike, value: BytesLike, options?: WriteOptions): Promise<AppendResult>
-  /** Deletes one key, or all of a range, at one revision. That there is nothing to delete is a result, not an error. */
+  /**
+   * Deletes a key or a range atomically. A missing key is not an error.
+   * @throws TOO_LARGE if the range is too large for one command; FENCED.
+   * @example
+   * const { count } = await store.delete({ prefix: 'cache/' })
+   */
   delete(selection: Selection, options?: DeleteOptions): Promise<DeleteResult>
-  /** Puts only when the key is as expected. A failed compare is a result, not an error. */
+  /**
+   * Compare-and-swap. A failed comparison returns `succeeded: false`.
+   * @throws INVALID if `expected` has no condition.
+   * @example
+   * const { succeeded } = await store.compareAndPut('state', { value: 'idle' }, 'busy')
+   */
   compareAndPut(key: BytesLike, expected: CompareOptions, value: BytesLike, options?: CallOptions): Promise<CompareAndPutResult>
   /**
-   * All of one branch at one moment, or nothing. One that can write nothing is a linearizable read: it does not go through the log, and its
-   * outcome is never unknown.
-   *
-   * Refused: TOO_MANY_OPERATIONS, DUPLICATE_KEY, KEY_NOT_FOUND, LEASE_NOT_FOUND, COMPACTED, FUTURE_REVISION; TOO_LARGE also when the answer
-   * might be above 1.5 MiB. OUTCOME_UNKNOWN also when the answer to the first of several attempts was lost and too long to be kept: the
-   * transaction was done then.
+   * Runs a transaction atomically. One without writes is a linearizable read and does not enter the log.
+   * @throws TOO_MANY_OPERATIONS, DUPLICATE_KEY, KEY_NOT_FOUND, LEASE_NOT_FOUND, COMPACTED, FUTURE_REVISION; TOO_LARGE if the response
+   * might exceed 1.5 MiB; OUTCOME_UNKNOWN if it was applied but its lost response was too large to replay.
+   * @example
+   * await store.transaction({ compare: [{ key: 'a', value: '1' }], success: [{ type: 'delete', key: 'a' }] })
    */
   transaction(transaction: Transaction, options?: CallOptions): Promise<TransactionResult>
   /**
-   * Forgets what was superseded before this revision: reads at older ones are refused with COMPACTED. COMPACTED, FUTURE_REVISION (refused).
+   * Discards the history before a revision.
+   * @throws COMPACTED if it is already compacted; FUTURE_REVISION.
+   * @example
+   * await store.compact(revision)
    */
   compact(revision: number, options?: CallOptions): Promise<CompactResult>
-  /** A lease ends after `ttlMs` of cluster time without renewal, never earlier; its keys vanish with it. */
+  /**
+   * Creates a lease. It expires, with its keys, no earlier than `ttlMs` after its last renewal.
+   * @throws LEASE_EXISTS if `id` is in use.
+   * @example
+   * const { id } = await store.grantLease(30_000)
+   */
   grantLease(ttlMs: number, options?: GrantOptions): Promise<GrantedLease>
-  /** Ends it now, with its keys. LEASE_NOT_FOUND (refused). */
+  /**
+   * Revokes a lease and deletes its keys.
+   * @throws LEASE_NOT_FOUND.
+   * @example
+   * await store.revokeLease(id)
+   */
   revokeLease(id: bigint, options?: CallOptions): Promise<RevokedLease>
-  /** Its time begins anew. LEASE_NOT_FOUND (refused). */
+  /**
+   * Renews a lease once. {@link Coordination.lease} does this automatically.
+   * @throws LEASE_NOT_FOUND.
+   * @example
+   * await store.keepLeaseAlive(id)
+   */
   keepLeaseAlive(id: bigint, options?: CallOptions): Promise<GrantedLease>
-  /** Null = there is no such lease (any more). */
+  /**
+   * Describes a lease. Returns null if it does not exist.
+   * @example
+   * const remainingMs = (await store.leaseInfo(id))?.remainingMs
+   */
   leaseInfo(id: bigint, options?: LeaseInfoOptions): Promise<LeaseInfo | null>
-  /** The ids of all leases. */
+  /**
+   * Returns the ids of all leases.
+   * @throws PERMISSION_DENIED unless the user may read every leased key.
+   */
   leases(options?: ReadOptions): Promise<readonly bigint[]>
   /**
-   * What happens to the keys: in the order of revisions, each event once, none left out, over reconnects and changes of the leader. It
-   * begins when it is iterated over, ends when the loop is left or the store is closed, and a slow reader costs nobody anything. Refused:
-   * COMPACTED when what comes next is not in the history any more (read the keys anew then), ABORTED, STOPPED, INVALID.
+   * Streams changes in revision order, each exactly once, across reconnects and leader changes. The watch starts with the iteration, and
+   * ends when the loop exits or the store closes.
+   * @throws COMPACTED if the next event is no longer in the history (read the keys again); CLUSTER_MISMATCH; ABORTED.
+   * @example
+   * for await (const event of store.watch({ prefix: 'app/' })) console.log(event.type, event.revision)
    */
   watch(selection: Selection, options?: WatchOptions): AsyncIterable<WatchEvent>
   /**
-   * Refuses new calls (STOPPED), ends watches, lets calls under way end, gives back leases and locks, and frees everything. What has not
-   * ended after three seconds rejects (STOPPED or OUTCOME_UNKNOWN). May be called again.
+   * Ends watches, waits for pending calls, and releases leases and locks. New calls reject with STOPPED. Calls still pending after three
+   * seconds reject with STOPPED or OUTCOME_UNKNOWN. Safe to call again.
+   * @example
+   * process.once('SIGTERM', () => store.close())
    */
   close(): Promise<void>
 }

@@ -33,11 +33,11 @@ describe('alarm', () => {
     const refused = await balsactl('put', 'a', '1')
     expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('balsactl alarm list') })
     expect((await balsactl('alarm', 'list')).out).toBe(
-      'NOSPACE\tno member\toperator\twhat adds is refused\nCORRUPT\t0000000000ab\toperator\tnothing is written\n',
+      'NOSPACE\tno member\toperator\twrites that add data are rejected\nCORRUPT\t0000000000ab\toperator\tall writes are rejected\n',
     )
     expect(JSON.parse((await balsactl('alarm', 'list', '-o', 'json')).out)).toEqual([
-      { alarm: 'NOSPACE', member: '000000000000', raisedBy: 'operator', means: 'what adds is refused' },
-      { alarm: 'CORRUPT', member: '0000000000ab', raisedBy: 'operator', means: 'nothing is written' },
+      { alarm: 'NOSPACE', member: '000000000000', raisedBy: 'operator', means: 'writes that add data are rejected' },
+      { alarm: 'CORRUPT', member: '0000000000ab', raisedBy: 'operator', means: 'all writes are rejected' },
     ])
     expect(await balsactl('alarm', 'disarm')).toMatchObject({
       code: 0,

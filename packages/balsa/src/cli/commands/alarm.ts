@@ -9,9 +9,9 @@ const NAMES = { noSpace: 'NOSPACE', full: 'NOSPACE', corrupt: 'CORRUPT' } as con
 
 /** What it means for whoever uses the store. */
 const EFFECTS = {
-  noSpace: 'what adds is refused',
-  full: 'the quota is used up: what adds is refused',
-  corrupt: 'nothing is written',
+  noSpace: 'writes that add data are rejected',
+  full: 'quota exceeded: writes that add data are rejected',
+  corrupt: 'all writes are rejected',
 } as const
 
 const TITLES = ['ALARM', 'MEMBER', 'RAISED BY', 'MEANS'].map((title) => ({ title }))
@@ -37,14 +37,14 @@ export function disarm(flags: CommonFlags, io: Io): Promise<ExitCode> {
     if (options.output === 'json') await io.out(json({ cleared: cleared.map(toJson), left: alarms.map(toJson) }))
     else await io.out(cleared.map((alarm) => `cleared ${NAMES[alarm.kind]} of ${memberOf(alarm)}\n`).join(''))
     if (cleared.length === 0 && alarms.length === 0) io.err('no alarms\n')
-    for (const alarm of alarms) io.err(`${NAMES[alarm.kind]} of ${memberOf(alarm)} is left: ${REMEDIES[alarm.kind]}\n`)
+    for (const alarm of alarms) io.err(`${NAMES[alarm.kind]} of ${memberOf(alarm)} remains: ${REMEDIES[alarm.kind]}\n`)
     return alarms.length === 0 ? EXIT.ok : EXIT.failed
   })
 }
 
 const REMEDIES = {
   noSpace: 'it was raised again meanwhile',
-  full: 'it goes by itself when there is space: delete keys and compact, or raise --quota-backend-bytes',
+  full: 'it clears when space is freed: delete keys and compact, or raise --quota-backend-bytes',
   corrupt: 'it lasts until the member is replaced: balsactl member replace MEMBER',
 } as const
 
@@ -52,7 +52,7 @@ const REMEDIES = {
 const memberOf = ({ member }: AlarmDetail): string => (member === 0n ? 'no member' : formatId(member))
 const raisedBy = ({ byHand }: AlarmDetail): string => (byHand ? 'operator' : 'member')
 const meaning = ({ kind, byHand }: AlarmDetail): string =>
-  kind === 'corrupt' && !byHand ? 'its state differs from that of others' : EFFECTS[kind]
+  kind === 'corrupt' && !byHand ? 'its state has diverged from the other members' : EFFECTS[kind]
 const row = (alarm: AlarmDetail): readonly string[] => [NAMES[alarm.kind], memberOf(alarm), raisedBy(alarm), meaning(alarm)]
 const toJson = (alarm: AlarmDetail): object => ({
   alarm: NAMES[alarm.kind],

@@ -18,7 +18,8 @@ export async function checkHistory(file: string, flags: CheckHistoryFlags, io: I
   const { output } = commonOptions(flags, io)
   const maxSteps = flags.maxSteps === undefined ? {} : { maxSteps: stepsOf(flags.maxSteps) }
   const result = check(asLines(await inputText(file, io.stdin, constants.MAX_STRING_LENGTH), file), maxSteps, file)
-  if (result.operations === 0) throw new UsageError(`${sourceName(file)}: no operation that may have happened: nothing was checked`)
+  if (result.operations === 0)
+    throw new UsageError(`${sourceName(file)}: the history has no completed or pending operation, so nothing was checked`)
   if (output === 'json') await io.out(json(result))
   else if (output === 'table')
     await io.out(

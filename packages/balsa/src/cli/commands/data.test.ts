@@ -47,7 +47,7 @@ describe('get and del of ranges', () => {
     expect((await balsactl('get', 'r/a', '--rev', String(revision))).out).toBe('value of r/a\n')
     expect(await balsactl('get', 'r/a', '--rev', '999999')).toMatchObject({ code: 1, err: expect.stringContaining('FUTURE_REVISION') })
     expect(await balsactl('get', 'a', '--prefix', '--to', 'b')).toMatchObject({ code: 2 })
-    expect(await balsactl('get', 'b', '--to', 'b')).toMatchObject({ code: 2, err: expect.stringContaining('--to must be behind KEY') })
+    expect(await balsactl('get', 'b', '--to', 'b')).toMatchObject({ code: 2, err: expect.stringContaining('--to must sort after KEY') })
     for (const args of [['get'], ['watch'], ['del'], ['put', 'x'], ['append', 'x']]) {
       const [command = '', ...value] = args
       expect(await balsactl(command, '', ...value), command).toMatchObject({ code: 2, err: expect.stringContaining('KEY is empty') })
@@ -84,7 +84,7 @@ describe('leases', () => {
     expect(await balsactl('lease', 'revoke', lease)).toMatchObject({ code: 1, err: expect.stringContaining('LEASE_NOT_FOUND') })
     const years = (await balsactl('lease', 'grant', '24000h')).out.trim()
     expect(await parsed('lease', 'info', years)).toMatchObject({ ttlMs: 24_000 * 3_600_000 })
-    for (const ttl of ['0', '500ms', '2500001h', '1d', 'x'])
+    for (const ttl of ['0', '500ms', '2500001h', '1w', 'x'])
       expect(await balsactl('lease', 'grant', ttl)).toMatchObject({
         code: 2,
         err: expect.stringContaining('TTL must be between 1s and 2500000h'),
@@ -99,7 +99,7 @@ describe('a revision that cannot be read', () => {
     await balsactl('put', 'old', '2')
     await balsactl('compact', String(revision + 1))
     for (const args of [['old'], ['--prefix', 'o'], ['--count', 'old']]) {
-      const gone = `COMPACTED: this revision is compacted already, the newest is ${revision + 1}\nNext: Use a later revision, or none`
+      const gone = `COMPACTED: the revision has been compacted, the newest is ${revision + 1}\nNext: Use a later revision, or omit it`
       expect(await balsactl('get', '--rev', String(revision), ...args)).toMatchObject({ code: 1, err: expect.stringMatching(gone) })
       const early = `FUTURE_REVISION: the store has not reached this revision, the newest is ${revision + 1}\nNext: Use an earlier revision. A read`
       expect(await balsactl('get', '--rev', '99999', ...args)).toMatchObject({ code: 1, err: expect.stringMatching(early) })
@@ -128,7 +128,10 @@ describe('txn', () => {
     const done = await ctl(['txn', '-', '-o', 'json'], { stdin: json })
     expect(JSON.parse(done.out)).toMatchObject({ succeeded: true, results: [{ type: 'put', version: 1 }, { entries: [{ value: '2' }] }] })
     expect(await ctl(['txn'], { stdin: 'put a' })).toMatchObject({ code: 2, err: expect.stringContaining('line 1') })
-    expect(await ctl(['txn'], { stdin: '{"success":5}' })).toMatchObject({ code: 2, err: expect.stringContaining('success is a list') })
+    expect(await ctl(['txn'], { stdin: '{"success":5}' })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('success must be an array'),
+    })
     expect(await balsactl('txn', join(directory, 'none'))).toMatchObject({ code: 2, err: expect.stringContaining('cannot be read') })
   })
 })

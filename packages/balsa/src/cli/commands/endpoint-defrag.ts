@@ -35,7 +35,7 @@ async function requireListener(endpoint: string, options: CommonOptions): Promis
 /** gRPC has no place for the member's own hint. */
 function withHint(error: BalsaError): BalsaError {
   if (!error.message.includes('the data file was not copied')) return error
-  const hint = 'the member goes on as it was; see that its disk has room (enlarge it, or delete keys and compact), then run this again'
+  const hint = 'the member is unchanged; free disk space (enlarge the disk, or delete keys and compact), then run this again'
   return new BalsaError(error.code, error.message, { cause: error, hint })
 }
 

@@ -42,7 +42,7 @@ function reasonIn(body: string): string {
     const parsed: unknown = JSON.parse(body)
     if (typeof parsed === 'object' && parsed !== null && 'reason' in parsed && typeof parsed.reason === 'string') return parsed.reason
   } catch {
-    return 'the answer is not JSON: another kind of server?'
+    return 'the response is not JSON: is this a Balsa member?'
   }
   return 'not ready'
 }

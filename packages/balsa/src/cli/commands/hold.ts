@@ -47,7 +47,7 @@ export function lock(name: string, command: readonly string[], flags: HoldFlags,
 }
 
 export function elect(name: string, command: readonly string[], flags: ElectFlags, io: Io): Promise<number> {
-  if (flags.listen === true && command.length > 0) throw new UsageError('--listen runs no command')
+  if (flags.listen === true && command.length > 0) throw new UsageError('--listen cannot be combined with a command')
   if (flags.listen === true) return listen(name, flags, io)
   const acquire: Work['acquire'] = (store, options) => store.election(name).campaign(flags.value ?? whoami(), options)
   return hold({ said: 'elect', name, command, acquire }, flags, io)
@@ -118,7 +118,9 @@ async function runWhileHeld(held: Held, { said, command }: Work, ttlMs: number, 
       complain: (text) => io.err(`balsactl ${said}: ${escapeControl(text)}\n`),
     })
     if (held.isHeld) return code
-    io.err(`balsactl ${said}: LEASE_LOST: it could not be held any longer${command.length === 0 ? '' : ', so the command was ended'}\n`)
+    const { reason } = held.signal
+    const why = reason instanceof BalsaError ? `${reason.code}: ${escapeControl(reason.message)}` : 'LEASE_LOST: the lease ended'
+    io.err(`balsactl ${said}: ${why}${command.length === 0 ? '' : '; the command was terminated'}\n`)
     return EXIT.failed
   } finally {
     await held.release()

@@ -48,6 +48,16 @@ describe('status', () => {
     expect(err).toMatch(/\nwarning: the state of n2 differs from another member's at index 5/)
   })
 
+  it('shows the cluster version, and names a 0.1.0 member that holds it back', async () => {
+    const [a = 0, b = 0] = await freePorts(2)
+    const upgraded = await serve(a, JSON.stringify(report('n1', [], { role: 'leader', clusterVersion: 1, maxClusterVersion: 2 })))
+    const old = await serve(b, JSON.stringify(report('n2', [])))
+    expect((await run(['status', '--endpoints', upgraded], { terminal: true })).err).toBe('cluster version 1\n')
+    expect((await run(['status', '--endpoints', `${upgraded},${old}`])).err).toBe(
+      'cluster version 1; version 2 is not supported or allowed by n2\n',
+    )
+  })
+
   it('warns of a disk that is nearly full', async () => {
     const [a = 0, b = 0] = await freePorts(2)
     await serve(a, JSON.stringify(report('n1', [], { role: 'leader', diskFreeBytes: 1024 ** 4 })))

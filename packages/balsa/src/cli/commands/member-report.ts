@@ -64,10 +64,10 @@ export async function askStatus(endpoint: string, timeoutMs: number, tls: TlsOpt
     const { code, body } = await httpGet(endpoint, '/status', timeoutMs, tls)
     if (code !== 200) return { endpoint, name: '', status: null, error: `HTTP ${code}` }
     const status: unknown = JSON.parse(body)
-    if (!isReport(status)) return { endpoint, name: '', status: null, error: 'the answer is not a status: another kind of server?' }
+    if (!isReport(status)) return { endpoint, name: '', status: null, error: 'the response is not a status: is this a Balsa member?' }
     return { endpoint, name: status.name, status, error: null }
   } catch (error) {
-    const reason = error instanceof SyntaxError ? 'the answer is not JSON: another kind of server?' : String((error as Error).message)
+    const reason = error instanceof SyntaxError ? 'the response is not JSON: is this a Balsa member?' : String((error as Error).message)
     return { endpoint, name: '', status: null, error: reason }
   }
 }
@@ -101,7 +101,7 @@ export async function askCluster(
 function withNowhere(reports: readonly EndpointReport[], nowhere: MemberReport['members']): readonly EndpointReport[] {
   const unnamed = reports.filter(({ status, name }) => status === null && name === '')
   if (unnamed.length < nowhere.length) {
-    const error = (address: string): string => `client address not known (peer address ${address}): name it in --endpoints`
+    const error = (address: string): string => `client address not known (peer address ${address}): add it to --endpoints`
     return [...reports, ...nowhere.map(({ name, address }) => ({ endpoint: '', name, status: null, error: error(address) }))]
   }
   const [only] = unnamed

@@ -53,12 +53,12 @@ describe('member commands', () => {
     const added = await balsactl('member', 'add', 'n4', `http://${peer}`, '--client', client, '--no-wait')
     expect(added).toMatchObject({
       code: 0,
-      err: expect.stringMatching(/n4 joins as a learner .* 4 members vote, 3 of them are needed, 1 may fail/),
+      err: expect.stringMatching(/n4 joins as a learner .* 4 voters, quorum 3, 1 may fail/),
     })
     expect(await memberNamed('n4')).toMatchObject({ role: 'learner', stage: 'joining', address: peer })
     // Whoever has lost the command that was printed asks once more.
     const again = await balsactl('member', 'add', 'n4', `http://${peer}`, '--client', client, '--no-wait')
-    expect(again).toMatchObject({ code: 0, out: added.out, err: expect.stringMatching(/n4 \([0-9a-f]{12}\) was added before/) })
+    expect(again).toMatchObject({ code: 0, out: added.out, err: expect.stringMatching(/n4 \([0-9a-f]{12}\) was already added/) })
     const member = await obey(added.out, 'n4')
     await member.whenReady()
     await expect.poll(async () => (await memberNamed('n4'))?.['role'], { timeout: 30_000 }).toBe('voter')
@@ -74,7 +74,7 @@ describe('member commands', () => {
 
   it('says what a member on another machine could not reach, and does not send it to loopback when it knows better', async () => {
     const added = await balsactl('member', 'add', 'far', 'http://10.0.0.4:2380', '--no-wait')
-    expect(added).toMatchObject({ code: 0, err: expect.stringMatching(/Warning: other machines do not reach n1 \(127\.0\.0\.1:\d+\), n2/) })
+    expect(added).toMatchObject({ code: 0, err: expect.stringMatching(/Warning: other machines cannot reach n1 \(127\.0\.0\.1:\d+\), n2/) })
     expect(added.out).toBe(
       `balsad --name far --data-dir far.balsa --listen-peer-urls http://10.0.0.4:2380 --listen-client-urls http://10.0.0.4:2379 --join ${endpoints} --insecure\n`,
     )
@@ -106,13 +106,13 @@ describe('member commands', () => {
     const command = `balsad --name n3 --data-dir n3 --listen-peer-urls http://${config.advertisePeer} --listen-client-urls http://${config.advertiseClient} --join ${cluster.endpoints[0]}`
     await obey(command, 'n3-new')
     const replaced = await replacing
-    expect(replaced, replaced.err).toMatchObject({ code: 0, out: expect.stringMatching(/has taken the place of/) })
+    expect(replaced, replaced.err).toMatchObject({ code: 0, out: expect.stringMatching(/has replaced/) })
     expect(replaced.out).toContain(`--listen-peer-urls http://${config.advertisePeer}`)
     const after = (await memberNamed('n3'))?.['id']
     expect(after).not.toBe(before)
     // Once more, when all is done: the new one, which runs, is not to be replaced by yet another one at its address.
     const late = await balsactl('member', 'replace', 'n3', '--no-wait')
-    expect(late).toMatchObject({ code: 1, err: expect.stringMatching(/n3 \([0-9a-f]{12}\) runs, [^]*all is done/) })
+    expect(late).toMatchObject({ code: 1, err: expect.stringMatching(/n3 \([0-9a-f]{12}\) is still running [^]*nothing more is needed/) })
     expect((await listed()).members).toHaveLength(3)
   })
 
@@ -141,11 +141,11 @@ describe('member commands', () => {
     expect(again).toMatchObject({
       code: 0,
       out: first.out,
-      err: expect.stringMatching(/is to take the place of n3 \([0-9a-f]{12}\) already/),
+      err: expect.stringMatching(/is already replacing n3 \([0-9a-f]{12}\)/),
     })
     expect((await listed()).members).toHaveLength(4)
     const other = await balsactl('member', 'replace', 'n3', '--peer', '127.0.0.1:1', '--no-wait')
-    const undo = /give that up first: balsactl (member remove [0-9a-f]{12})/.exec(other.err)?.[1]
+    const undo = /Cancel that replacement first: balsactl (member remove [0-9a-f]{12})/.exec(other.err)?.[1]
     expect(other, other.err).toMatchObject({ code: 1, err: expect.stringContaining('MEMBERSHIP_PENDING') })
     expect(await balsactl(...(undo ?? '').split(' '))).toMatchObject({ code: 0 })
     expect((await listed()).members).toHaveLength(3)
@@ -184,13 +184,13 @@ describe('member commands', () => {
     expect(await balsactl('member', 'promote', String(name))).toMatchObject(refusal('promote', `${name} (${id}) is a voter already`))
     const { peer } = await addresses()
     expect(await balsactl('member', 'add', 'w', peer, '--witness', '--no-wait')).toMatchObject({ code: 0 })
-    const reason = expect.stringMatching(/is a witness, which is there to vote: remove it instead/)
+    const reason = expect.stringMatching(/is a witness and cannot become a learner: remove it instead/)
     expect(await balsactl('member', 'demote', 'w')).toMatchObject({ code: 1, err: reason })
     expect(await balsactl('member', 'remove', 'w')).toMatchObject({ code: 0 })
     const alone = await LocalCluster.start(1)
     for (const command of ['demote', 'remove'])
       expect(await run(['--endpoints', alone.endpoints.join(), 'member', command, 'n1'])).toMatchObject(
-        refusal(command, 'nobody would be left to vote'),
+        refusal(command, 'the cluster would have no voters left'),
       )
     await alone.close()
   })
@@ -202,7 +202,7 @@ describe('member commands', () => {
     // The time may be up while a request is on its way: then the outcome is unknown, rightly.
     await expect
       .poll(promote, { timeout: 20_000 })
-      .toMatchObject({ code: 4, err: expect.stringMatching(/DEADLINE: late (?:does not answer|catches up)/) })
+      .toMatchObject({ code: 4, err: expect.stringMatching(/DEADLINE: late (?:is not responding|is catching up)/) })
     expect(await balsactl('member', 'remove', 'late')).toMatchObject({ code: 0 })
   })
 
@@ -220,19 +220,19 @@ describe('member commands', () => {
   })
 
   it('the last line of the list counts who is silent already among those that may fail', () => {
-    const words = [quorumWords(3), quorumWords(3, 1), quorumWords(5, 1), quorumWords(5, 3)].map((text) => text.replace(/.*needed, /, ''))
+    const words = [quorumWords(3), quorumWords(3, 1), quorumWords(5, 1), quorumWords(5, 3)].map((text) => text.replace(/.*quorum \d, /, ''))
     expect(words).toEqual([
       '1 may fail',
-      '1 is silent, no other may fail',
-      '1 is silent, 1 more may fail',
-      '3 are silent, no other may fail',
+      '1 is unreachable, no other may fail',
+      '1 is unreachable, 1 more may fail',
+      '3 are unreachable, no other may fail',
     ])
   })
 
   it('list in every form', async () => {
     const table = await balsactl('member', 'list', '-o', 'table')
     expect(table.out).toMatch(/^NAME +ID +ROLE +HEALTH +LAG +PEER ADDRESS +CLIENT ADDRESS\n/)
-    expect(table.err).toMatch(/3 members vote, 2 of them are needed, 1 may fail/)
+    expect(table.err).toMatch(/3 voters, quorum 2, 1 may fail/)
     expect((await balsactl('member', 'list')).out.trimEnd().split('\n')).toHaveLength(3)
   })
 })

@@ -89,7 +89,7 @@ class Change {
   }
 
   async make(change: MembershipChange): Promise<MembershipChanged> {
-    if (this.forced) this.say('Forced: made also if a majority of the voters does not seem to be alive.')
+    if (this.forced) this.say('Forced: skipping the check that a quorum of voters is reachable.')
     try {
       return await this.client.admin.changeMembership([change], { force: this.forced })
     } catch (error) {
@@ -112,7 +112,7 @@ class Change {
     if (options.output === 'json') await io.out(json({ ...result, done, waitingFor: missing, members: view?.members.map(rowJson) ?? [] }))
     else if (done || waitMs > 0) await io.out(`${text}\n`)
     if (done || waitMs === 0) return EXIT.ok
-    io.err(`still missing: ${missing}\n`)
+    io.err(`timed out: ${missing}\n`)
     return EXIT.unreachable
   }
 }
@@ -128,15 +128,16 @@ function withAdvice(error: unknown, path: string, endpoints: readonly string[]):
   const list = `balsactl --endpoints ${endpoints.join(',')} member list`
   if (error.code === 'QUORUM_AT_RISK') {
     return new BalsaError(error.code, error.message, {
-      hint: `bring the silent members back or replace them first (${list}); balsactl ${path} --force does it all the same`,
+      hint: `restart or replace the unreachable members first (${list}), or override with: balsactl ${path} --force`,
       cause: error,
     })
   }
   if (error.code === 'MEMBER_EXISTS') {
-    const hint = `see who that is: ${list}; for one that has lost its disk: balsactl member replace`
+    const hint = `check the members with: ${list}; after a lost disk, use: balsactl member replace`
     return new BalsaError(error.code, error.message, { hint, cause: error })
   }
-  if (error.family === 'unknown') return new BalsaError(error.code, error.message, { hint: `see what became of it: ${list}`, cause: error })
+  if (error.family === 'unknown')
+    return new BalsaError(error.code, error.message, { hint: `check whether it was applied: ${list}`, cause: error })
   return error
 }
 
@@ -203,7 +204,7 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
   Change.run('member add', flags, io, async (change) => {
     checkName(name)
     if (flags.learner === true && flags.witness === true)
-      throw new UsageError('--learner and --witness exclude each other: a witness votes')
+      throw new UsageError('--learner and --witness cannot be combined: a witness votes')
     const address = readPeerAddress(peer, 'PEER_ADDRESS')
     const { view } = change
     const waiting = view.members.find((other) => other.name === name && other.address === address && wasAdded(other, flags))
@@ -212,15 +213,15 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
     const member: Member = { id: asMemberId(0), name, address, clientAddress }
     const { id, index } = waiting === undefined ? await beginAdding(change, member, flags) : goOnAdding(change, waiting)
     const command = joinCommand(change, member, view)
-    const introduction = `${describe({ name, id })} is in the cluster. Start it where it belongs, with an empty data directory:`
+    const introduction = `${describe({ name, id })} was added. Start it on its machine, with an empty data directory:`
     // One that votes has been started since, and is not to be started again on an empty directory.
     if (waiting === undefined || waiting.stage === 'joining' || waiting.role === 'learner') await tellCommand(change, command, introduction)
     const done = flags.learner === true ? (seen: MembersView) => learns(seen, id) : (seen: MembersView) => progressOf(seen, id)
     return change.finish(
       done,
       { id: formatId(id), name, address, index, command },
-      (seen) => (flags.learner === true ? `${name} is a learner that keeps up` : `${name} is a ${roleIn(seen, id)} now`),
-      `${name} was added and is not done yet; it goes on by itself`,
+      (seen) => (flags.learner === true ? `${name} is a learner and has caught up` : `${name} is a ${roleIn(seen, id)} now`),
+      `${name} was added and continues to catch up in the background`,
     )
   })
 
@@ -230,11 +231,11 @@ const wasAdded = ({ stage, role, healthy }: MemberDetail, { learner = false }: A
 
 async function beginAdding(change: Change, member: Member, { learner, witness = false }: AddFlags): Promise<Made> {
   const { name } = member
-  const becomes = witness ? 'witness (it votes and holds no data)' : 'voter'
+  const becomes = witness ? 'witness (votes, stores no data)' : 'voter'
   change.say(
     learner === true
-      ? `${name} joins as a learner: it receives the data and does not vote, until balsactl member promote ${name}.`
-      : `${name} joins as a learner and becomes a ${becomes} by itself once it keeps up; then ${quorumWords(votersOf(change.view).length + 1)}.`,
+      ? `${name} joins as a learner: it replicates data but does not vote. To promote it: balsactl member promote ${name}.`
+      : `${name} joins as a learner and becomes a ${becomes} automatically once it has caught up. Afterwards: ${quorumWords(votersOf(change.view).length + 1)}.`,
   )
   change.warn(loopbackWarning(change.view, member))
   const { index, ids } = await change.make({ type: 'add', member, promote: learner !== true, witness })
@@ -243,7 +244,7 @@ async function beginAdding(change: Change, member: Member, { learner, witness = 
 
 /** The same command once more, by somebody who has lost what the first one printed. */
 function goOnAdding(change: Change, waiting: MemberDetail): Made {
-  change.say(`${describe(waiting)} was added before. To give that up: balsactl member remove ${formatId(waiting.id)}`)
+  change.say(`${describe(waiting)} was already added. To cancel: balsactl member remove ${formatId(waiting.id)}`)
   return { id: waiting.id, index: change.view.commitIndex }
 }
 
@@ -252,7 +253,7 @@ export const replace = (which: string, flags: ReplaceFlags, io: Io): Promise<Exi
     const { view } = change
     const old = findReplaced(view, which)
     if (old.role === 'learner')
-      throw new BalsaError('INVALID', `${describe(old)} does not vote: nobody has to take its place in one step`, {
+      throw new BalsaError('INVALID', `${describe(old)} is a learner; only voting members can be replaced`, {
         hint: `balsactl member remove ${formatId(old.id)} && balsactl member add ${old.name} ${old.address} --learner`,
       })
     const pending = view.members.find(({ replaces }) => replaces === old.id)
@@ -265,12 +266,12 @@ export const replace = (which: string, flags: ReplaceFlags, io: Io): Promise<Exi
     const { id, index } =
       pending === undefined ? await beginReplacing(change, old, member, others) : goOnReplacing(change, old, member, pending)
     const command = joinCommand(change, member, others)
-    await tellCommand(change, command, `${describe({ name, id })} is in the cluster. Start it with an empty data directory:`)
+    await tellCommand(change, command, `${describe({ name, id })} was added. Start it with an empty data directory:`)
     return change.finish(
       (seen) => progressOf(seen, id) ?? (seen.members.some((other) => other.id === old.id) ? `${describe(old)} is leaving` : null),
       { id: formatId(id), name, address, replaced: formatId(old.id), index, command },
-      () => `${describe({ name, id })} has taken the place of ${formatId(old.id)}`,
-      `${name} is not done yet; it goes on by itself`,
+      () => `${describe({ name, id })} has replaced ${formatId(old.id)}`,
+      `${name} has not caught up yet; the replacement continues in the background`,
     )
   })
 
@@ -278,9 +279,9 @@ async function beginReplacing(change: Change, old: MemberDetail, member: Member,
   const { name, address } = member
   if (address === old.address) await demandSilence(change, old)
   change.say(
-    `A new ${name} joins as a learner; once it keeps up, it comes in and ${describe(old)} goes out in one step. ${quorumWords(votersOf(change.view).length)}, as before. The old id never comes back.`,
+    `A new ${name} joins as a learner and atomically replaces ${describe(old)} once it has caught up. Unchanged: ${quorumWords(votersOf(change.view).length)}. The old ID is never reused.`,
   )
-  if (address === old.address) change.say(`Both have the address ${address}: the process of the old one must not run any more.`)
+  if (address === old.address) change.say(`Both have the address ${address}: the old process must be stopped.`)
   change.warn(loopbackWarning(others, member))
   const { index, ids } = await change.make({ type: 'replace', id: asMemberId(old.id), member })
   return { id: ids[0] ?? 0, index }
@@ -293,18 +294,18 @@ async function demandSilence({ client, io, options, forced }: Change, { id, name
   // One that was stopped just now is taken for alive for a moment.
   const { view } = await waitUntil(client, runs, { waitMs: SILENCE_MS, callMs: options.timeoutMs, news: new News(io, true) })
   if (view === null || runs(view) === null) return
-  throw new BalsaError('INVALID', `${describe({ id, name })} runs, and the new one is to have the same address ${address}`, {
-    hint: 'If it has just taken the place of another one, all is done. Otherwise stop its process first, or give the new one another --peer.',
+  throw new BalsaError('INVALID', `${describe({ id, name })} is still running at the address of its replacement, ${address}`, {
+    hint: 'If you have just replaced it, nothing more is needed. Otherwise stop it first, or pass another --peer.',
   })
 }
 
 /** As `goOnAdding`. */
 function goOnReplacing(change: Change, old: MemberDetail, member: Member, pending: MemberDetail): Made {
   const undo = `balsactl member remove ${formatId(pending.id)}`
-  const words = `${describe(pending)} at ${pending.address} is to take the place of ${describe(old)} already`
+  const words = `${describe(pending)} at ${pending.address} is already replacing ${describe(old)}`
   if (member.name !== pending.name || member.address !== pending.address)
-    throw new BalsaError('MEMBERSHIP_PENDING', words, { hint: `To replace it by another one, give that up first: ${undo}` })
-  change.say(`${words}. To give that up: ${undo}`)
+    throw new BalsaError('MEMBERSHIP_PENDING', words, { hint: `Cancel that replacement first: ${undo}` })
+  change.say(`${words}. To cancel: ${undo}`)
   return { id: pending.id, index: change.view.commitIndex }
 }
 
@@ -317,15 +318,15 @@ export const remove = (which: string, flags: ChangeFlags, io: Io): Promise<ExitC
   Change.run('member remove', flags, io, async (change) => {
     const member = findMember(change.view, which)
     const voters = votersOf(change.view).filter(({ id }) => id !== member.id).length
-    demand(voters > 0, 'nobody would be left to vote')
-    const first = member.id === change.view.leaderId ? 'It leads: leadership is handed over first. ' : ''
-    change.say(`${describe(member)} goes out, and its id never comes back. ${first}Then ${quorumWords(voters)}.`)
+    demand(voters > 0, 'the cluster would have no voters left')
+    const first = member.id === change.view.leaderId ? 'Leadership is transferred first. ' : ''
+    change.say(`Removing ${describe(member)}; its ID is never reused. ${first}Afterwards: ${quorumWords(voters)}.`)
     const { index } = await change.make({ type: 'remove', id: asMemberId(member.id) })
     return change.finish(
       (seen) => (seen.members.some(({ id }) => id === member.id) ? `${describe(member)} is leaving` : null),
       { id: formatId(member.id), name: member.name, index },
-      () => `${describe(member)} is removed: its process stops by itself, its data directory is of no further use`,
-      `${describe(member)} is not out yet; it goes on by itself`,
+      () => `${describe(member)} is removed: its process exits, and you can delete its data directory`,
+      `${describe(member)} is still a member; the removal continues in the background`,
     )
   })
 
@@ -333,7 +334,7 @@ export const promote = (which: string, flags: ChangeFlags, io: Io): Promise<Exit
   Change.run('member promote', flags, io, async (change) => {
     const member = findMember(change.view, which)
     demand(member.role === 'learner', `${describe(member)} is a ${member.role} already`)
-    change.say(`${describe(member)} votes from now on, if it keeps up: ${quorumWords(votersOf(change.view).length + 1)}.`)
+    change.say(`Promoting ${describe(member)} once it has caught up. Afterwards: ${quorumWords(votersOf(change.view).length + 1)}.`)
     const { index } = await promoteWhenReady(change, member)
     return change.finish(
       (seen) => progressOf(seen, member.id),
@@ -367,37 +368,35 @@ export const demote = (which: string, flags: ChangeFlags, io: Io): Promise<ExitC
     const member = findMember(change.view, which)
     const voters = votersOf(change.view).filter(({ id }) => id !== member.id).length
     demand(member.role !== 'learner', `${describe(member)} is a learner already`)
-    demand(member.role !== 'witness', `${describe(member)} is a witness, which is there to vote: remove it instead`)
-    demand(voters > 0, 'nobody would be left to vote')
-    const first = member.id === change.view.leaderId ? 'It leads: leadership is handed over first. ' : ''
-    change.say(`${describe(member)} keeps its data and does not vote any more. ${first}Then ${quorumWords(voters)}.`)
+    demand(member.role !== 'witness', `${describe(member)} is a witness and cannot become a learner: remove it instead`)
+    demand(voters > 0, 'the cluster would have no voters left')
+    const first = member.id === change.view.leaderId ? 'Leadership is transferred first. ' : ''
+    change.say(`${describe(member)} keeps its data and stops voting. ${first}Afterwards: ${quorumWords(voters)}.`)
     const { index } = await change.make({ type: 'demote', id: asMemberId(member.id) })
     return change.finish(
       (seen) => (roleIn(seen, member.id) === 'learner' ? null : `${describe(member)} still votes`),
       { id: formatId(member.id), name: member.name, index },
       () => `${member.name} is a learner now`,
-      `${member.name} still votes; it goes on by itself`,
+      `${member.name} still votes; the change continues in the background`,
     )
   })
 
 export const update = (which: string, flags: UpdateFlags, io: Io): Promise<ExitCode> =>
   Change.run('member update', flags, io, async (change) => {
-    if (flags.peer === undefined && flags.client === undefined) throw new UsageError('say what is new: --peer or --client')
+    if (flags.peer === undefined && flags.client === undefined) throw new UsageError('specify --peer or --client')
     const member = findMember(change.view, which)
     const address = flags.peer === undefined ? member.address : readPeerAddress(flags.peer, '--peer')
     const clientAddress = flags.client === undefined ? member.clientAddress : readPeerAddress(flags.client, '--client')
-    change.say(
-      `The cluster looks for ${describe(member)} at ${address} from now on. A member that is started elsewhere tells that by itself: this is for one that cannot.`,
-    )
+    change.say(`Setting the peer address of ${describe(member)} to ${address}.`)
     const { index } = await change.make({
       type: 'update',
       member: { id: asMemberId(member.id), name: member.name, address, clientAddress },
     })
     return change.finish(
-      (seen) => (seen.members.find(({ id }) => id === member.id)?.address === address ? null : 'the old address is still in force'),
+      (seen) => (seen.members.find(({ id }) => id === member.id)?.address === address ? null : 'the old address is still in use'),
       { id: formatId(member.id), name: member.name, address, clientAddress, index },
       () => `${member.name} is at ${address} now`,
-      'not in force yet',
+      'the change has not taken effect yet',
     )
   })
 
@@ -407,7 +406,7 @@ const roleIn = (view: MembersView | null, id: number): string => view?.members.f
 function learns(view: MembersView, id: number): string | null {
   const member = view.members.find((candidate) => candidate.id === id)
   if (member?.healthy === true && member.sending === 'replicate') return null
-  return progressOf(view, id) ?? 'not a learner any more'
+  return progressOf(view, id) ?? 'no longer a learner'
 }
 
 function clientFor(flags: ReplaceFlags, address: string, old: MemberDetail, { members }: MembersView): string {
@@ -417,7 +416,7 @@ function clientFor(flags: ReplaceFlags, address: string, old: MemberDetail, { me
 
 function checkName(name: string): void {
   const fault = memberNameFault(name)
-  if (fault !== null) throw new UsageError(`a name is ${fault}`)
+  if (fault !== null) throw new UsageError(`the name must be ${fault}`)
 }
 
 /** The command that starts a member that joins these others. */
@@ -429,5 +428,5 @@ async function tellCommand(change: Change, command: string, introduction: string
   change.say(introduction)
   if (change.options.output === 'json') change.say(command)
   else await change.io.out(`${command}\n`)
-  if (change.waitMs > 0) change.say('Waiting until it has caught up. Ctrl-C ends the waiting only.')
+  if (change.waitMs > 0) change.say('Waiting until it has caught up. Ctrl-C stops waiting but does not cancel the change.')
 }

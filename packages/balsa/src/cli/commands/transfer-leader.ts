@@ -13,10 +13,10 @@ export function transferLeader(which: string | null, flags: CommonFlags, io: Io)
     const target = which === null ? null : findMember(view, which)
     const before = view.members.find(({ id }) => id === view.leaderId)
     const from = before === undefined ? formatId(view.leaderId) : describe(before)
-    if (target?.id === view.leaderId) io.err(`${describe(target)} leads already.\n`)
+    if (target?.id === view.leaderId) io.err(`${describe(target)} is already the leader.\n`)
     else
       io.err(
-        `${from} hands leadership to ${target === null ? 'the voter that is furthest' : describe(target)}. Writes pause for about a heart-beat.\n`,
+        `${from} transfers leadership to ${target === null ? 'the most up-to-date voter' : describe(target)}. Writes pause for about one heartbeat.\n`,
       )
     const leaderId = await client.admin.transferLeadership(target?.id ?? null)
     const now = view.members.find(({ id }) => id === leaderId)

@@ -32,7 +32,7 @@ export async function status(flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   const { enabled, authRevision } = await withCalls(options, (client) => client.call(methods.AuthStatus, {}))
   if (options.output === 'json') await io.out(json({ enabled, revision: authRevision }))
-  else await io.out(enabled ? 'enabled: everybody has to prove who he is\n' : 'disabled: everybody may do everything\n')
+  else await io.out(enabled ? 'enabled: clients must authenticate\n' : 'disabled: every client has full access\n')
   return EXIT.ok
 }
 
@@ -44,7 +44,7 @@ export const disable = (flags: CommonFlags, io: Io): Promise<ExitCode> =>
 
 export async function addUser(name: string, flags: NewUserFlags, io: Io): Promise<ExitCode> {
   // As etcdctl takes it. --user could never tell such a name from its password.
-  if (name.includes(':')) throw new UsageError('a name has no colon; the password is asked for, or read from standard input')
+  if (name.includes(':')) throw new UsageError('a user name cannot contain a colon; enter the password at the prompt or on standard input')
   const noPassword = flags.password === false
   const password = noPassword ? '' : await newPassword(io, name)
   const request = { name, password, options: { noPassword }, hashedPassword: '' }
@@ -65,7 +65,7 @@ export const grantRole = (user: string, role: string, flags: CommonFlags, io: Io
   change(flags, io, `user ${user} has the role ${role}`, (client) => client.call(methods.UserGrantRole, { user, role }))
 
 export const revokeRole = (name: string, role: string, flags: CommonFlags, io: Io): Promise<ExitCode> =>
-  change(flags, io, `user ${name} has the role ${role} no more`, (client) => client.call(methods.UserRevokeRole, { name, role }))
+  change(flags, io, `user ${name} no longer has the role ${role}`, (client) => client.call(methods.UserRevokeRole, { name, role }))
 
 export const addRole = (name: string, flags: CommonFlags, io: Io): Promise<ExitCode> =>
   change(flags, io, `role ${name} added`, (client) => client.call(methods.RoleAdd, { name }))
@@ -94,7 +94,7 @@ export async function grant(
 
 export async function revoke(role: string, key: string, flags: RangeFlags, io: Io): Promise<ExitCode> {
   const range = rangeOf(key, flags)
-  return change(flags, io, `role ${role}: not ${keysText(range)}`, (client) =>
+  return change(flags, io, `role ${role}: revoked ${keysText(range)}`, (client) =>
     client.call(methods.RoleRevokePermission, { role, ...range }),
   )
 }

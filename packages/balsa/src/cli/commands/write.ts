@@ -72,8 +72,8 @@ async function conditionalPut(
 }
 
 function putOptions(flags: PutFlags): PutOptions {
-  if (flags.ifAbsent === true && flags.ifRevision !== undefined) throw new UsageError('--if-absent and --if-revision exclude each other')
-  if (flags.lease !== undefined && flags.keepLease === true) throw new UsageError('--lease and --keep-lease exclude each other')
+  if (flags.ifAbsent === true && flags.ifRevision !== undefined) throw new UsageError('--if-absent and --if-revision cannot be combined')
+  if (flags.lease !== undefined && flags.keepLease === true) throw new UsageError('--lease and --keep-lease cannot be combined')
   if (flags.ttl !== undefined && (flags.lease !== undefined || flags.keepLease === true))
     throw new UsageError('--ttl cannot be combined with --lease or --keep-lease')
   const ifModRevision = wholeNumber(flags.ifRevision, '--if-revision')
@@ -101,7 +101,7 @@ export async function del(keyText: string, flags: DeleteFlags, io: Io): Promise<
   const encoding = encodingOf(flags)
   const selection = selectionOf(keyText, flags, encoding)
   const { prev: previous = false, inPieces = false } = flags
-  if (previous && inPieces) throw new UsageError('--prev and --in-pieces exclude each other')
+  if (previous && inPieces) throw new UsageError('--prev and --in-pieces cannot be combined')
   const { entries, ...result } = await withStore(options, (store) =>
     withStatusLine(io, 'deleting', (_io, progress) =>
       inPieces ? deletePieces(store, selection, progress) : store.delete(selection, { previous }),

@@ -37,8 +37,7 @@ const NOT_REMEMBERED: ReadonlySet<string> = new Set([
   'UNAUTHENTICATED',
 ])
 
-const SESSION_EXPIRED_HINT =
-  'The session ended while this write was being retried, so its first attempt can not be found any more. Read the key to see whether it was applied.'
+const SESSION_EXPIRED_HINT = 'The session expired during a retry. Read the key to see whether the write was applied.'
 const UNKNOWN_HINT = 'The write may have been applied, or may still be. Read the key before writing again.'
 
 /** A replica in this process that has stopped for good: there is nobody else to ask, and callers hear what has ended it. */
@@ -103,7 +102,7 @@ export class Call {
   stop(): void {
     this.#giveUp(
       new BalsaError('STOPPED', 'the store was closed', { hint: 'Await all calls before `close()`.' }),
-      'the store was closed before the answer came',
+      'the store was closed before the response arrived',
     )
   }
 
@@ -196,7 +195,7 @@ export class Call {
     this.#owner.sessionExpired(this, session, false)
     this.#settle(() =>
       this.#reject(
-        new BalsaError('OUTCOME_UNKNOWN', 'the session expired before the answer came', { cause: error, hint: SESSION_EXPIRED_HINT }),
+        new BalsaError('OUTCOME_UNKNOWN', 'the session expired before the response arrived', { cause: error, hint: SESSION_EXPIRED_HINT }),
       ),
     )
   }
@@ -204,13 +203,13 @@ export class Call {
   #expired(): void {
     const cause = this.#lastError ?? this.#owner.blockedBy(this)
     const text = `no answer within ${this.#deadlineMs} ms${cause === null ? '' : `; last error: ${cause.code}: ${cause.message}`}`
-    const hint = cause?.hint ?? 'Check that a majority of the members runs and can be reached.'
+    const hint = cause?.hint ?? 'Check that a majority of the members is running and reachable.'
     this.#giveUp(new BalsaError('DEADLINE', text, { hint, ...(cause === null ? {} : { cause }) }), text)
   }
 
   #aborted(): void {
     const cause: unknown = this.#signal?.reason
-    this.#giveUp(new BalsaError('ABORTED', 'the call was aborted', { cause }), 'the call was aborted before the answer came')
+    this.#giveUp(new BalsaError('ABORTED', 'the call was aborted', { cause }), 'the call was aborted before the response arrived')
   }
 
   /** Ends the call without an answer: as `refusal` when it is certain that nothing happened. Reads have no effect that could be unknown. */

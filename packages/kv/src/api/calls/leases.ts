@@ -33,7 +33,7 @@ export async function allLeases(ask: Ask): Promise<readonly bigint[]> {
   }
 }
 
-const unfitting = (type: string): BalsaError => new BalsaError('MALFORMED', `the answer, ${type}, does not fit the question`)
+const unfitting = (type: string): BalsaError => new BalsaError('MALFORMED', `unexpected response: ${type}`)
 
 function leaseAnswer(answer: ClientQueryAnswer): LeaseAnswer {
   if (answer.type !== 'lease') throw unfitting(answer.type)

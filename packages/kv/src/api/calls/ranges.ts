@@ -23,8 +23,8 @@ export function pageOf(answer: ClientQueryAnswer, ageMs: number | null): RangePa
   if (answer.type !== 'range') throw new BalsaError('INVALID', `a range was answered with ${answer.type}`)
   const { refusal, result, revision } = answer
   if (refusal === 'TOO_LARGE') {
-    throw new BalsaError('TOO_LARGE', `a range that is sorted by something else than keys is limited to ${MAX_PAGE_BYTES} bytes`, {
-      hint: 'Use a limit, or read in the order of keys.',
+    throw new BalsaError('TOO_LARGE', `a range that is not sorted by key is limited to ${MAX_PAGE_BYTES} bytes`, {
+      hint: 'Set a limit, or sort by key.',
     })
   }
   if (refusal !== null || result === null) {

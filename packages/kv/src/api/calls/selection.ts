@@ -24,13 +24,13 @@ export function toBytes(value: BytesLike, name: string): Uint8Array {
   if (typeof value !== 'string') throw noBytes(value, name)
   const short = value.length <= SHORT_TEXT ? asciiOf(value) : null
   if (short !== null) return short
-  if (/\p{Surrogate}/u.test(value)) throw invalid(`the ${name} has a lone surrogate, which has no UTF-8`)
+  if (/\p{Surrogate}/u.test(value)) throw invalid(`the ${name} has a lone surrogate, which UTF-8 cannot encode`)
   return textEncoder.encode(value)
 }
 
 const noBytes = (value: unknown, name: string): BalsaError =>
   new BalsaError('INVALID', `the ${name} must be a string or a Uint8Array, not ${value === null ? 'null' : typeof value}`, {
-    hint: 'Make a text of it: String(it) of a number, JSON.stringify(it) of an object.',
+    hint: 'Convert it with String() or JSON.stringify(), or use store.json().',
   })
 
 /** The bytes of a text of ASCII, null of any other. */
@@ -60,7 +60,7 @@ export function toNumber(value: number, name: string, least = 0): number {
 /** An id of 64 bits, of either sign. */
 export function toLease(value: bigint): bigint {
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) return value
-  throw invalid(`a lease is given by its id, a bigint of 64 bits, not ${typeof value === 'bigint' ? value : typeof value}`)
+  throw invalid(`a lease id must be a 64-bit bigint, not ${typeof value === 'bigint' ? value : typeof value}`)
 }
 
 export const isSingle = (selection: Selection): selection is BytesLike => typeof selection === 'string' || selection instanceof Uint8Array
@@ -69,7 +69,7 @@ export function toKeyRange(selection: Selection): KeyRange {
   if (isSingle(selection)) return { key: toKey(selection), rangeEnd: EMPTY }
   const names = typeof selection === 'object' && selection !== null ? Object.keys(selection).sort().join() : ''
   if (names !== 'prefix' && names !== 'from,to')
-    throw invalid(`a selection is a key, { prefix } or { from, to }${names === '' ? '' : `, not { ${names} }`}`)
+    throw invalid(`a selection must be a key, { prefix } or { from, to }${names === '' ? '' : `, not { ${names} }`}`)
   const range = 'prefix' in selection ? prefixRange(toBytes(selection.prefix, 'prefix')) : boundedRange(selection)
   const refusal = rangeRefusal(range)
   if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
@@ -102,7 +102,7 @@ export function restOf(range: KeyRange, lastKey: Uint8Array, descending: boolean
 
 export function toRangeRequest(selection: Selection, options: RangeSelection, counted: boolean): RangeRequest {
   const { limit, sortBy = 'key', countOnly = false } = options
-  if (!SORT_TARGETS.includes(sortBy)) throw invalid(`sortBy is one of ${SORT_TARGETS.join(', ')}`)
+  if (!SORT_TARGETS.includes(sortBy)) throw invalid(`sortBy must be one of ${SORT_TARGETS.join(', ')}`)
   return {
     ...PLAIN_RANGE,
     ...toKeyRange(selection),
@@ -116,7 +116,7 @@ export function toRangeRequest(selection: Selection, options: RangeSelection, co
 
 export function cutOf(cut: Cut): Partial<RangeRequest> {
   const { order = 'ascending', keysOnly = false } = cut
-  if (order !== 'ascending' && order !== 'descending') throw invalid('order is ascending or descending')
+  if (order !== 'ascending' && order !== 'descending') throw invalid('order must be ascending or descending')
   return {
     revision: toNumber(cut.revision ?? 0, 'revision'),
     descending: order === 'descending',
@@ -129,15 +129,15 @@ export function cutOf(cut: Cut): Partial<RangeRequest> {
 }
 
 export function toWatchRequest(selection: Selection, { fromRevision = 0, previous = false, only }: WatchOptions): WatchRequest {
-  if (only !== undefined && only !== 'puts' && only !== 'deletes') throw invalid('only is puts or deletes')
+  if (only !== undefined && only !== 'puts' && only !== 'deletes') throw invalid('the option "only" must be puts or deletes')
   const startRevision = toNumber(fromRevision, 'fromRevision')
   return { ...toKeyRange(selection), startRevision, previous, noPut: only === 'deletes', noDelete: only === 'puts' }
 }
 
 export function toReadMode({ consistency = 'linearizable', maxStaleMs }: ReadOptions): ReadMode {
-  if (!CONSISTENCIES.includes(consistency)) throw invalid(`consistency is one of ${CONSISTENCIES.join(', ')}`)
+  if (!CONSISTENCIES.includes(consistency)) throw invalid(`consistency must be one of ${CONSISTENCIES.join(', ')}`)
   if (maxStaleMs === undefined) return { consistency }
-  if (consistency !== 'stale') throw invalid(`maxStaleMs goes with stale reads, not with ${consistency} ones`)
+  if (consistency !== 'stale') throw invalid(`maxStaleMs requires consistency "stale", not "${consistency}"`)
   return { consistency, maxStaleMs: toNumber(maxStaleMs, 'maxStaleMs') }
 }
 

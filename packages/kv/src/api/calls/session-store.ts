@@ -574,7 +574,7 @@ function mapped<Result>(resolve: (result: Result) => void, reject: Reject, map: 
     try {
       resolve(map(answer))
     } catch (error) {
-      reject(error instanceof BalsaError ? error : new BalsaError('INVARIANT', 'an answer could not be read', { cause: error }))
+      reject(error instanceof BalsaError ? error : new BalsaError('INVARIANT', 'cannot decode the response', { cause: error }))
     }
   }
 }

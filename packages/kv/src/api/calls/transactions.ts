@@ -50,8 +50,8 @@ export function toTxn(transaction: Transaction): Txn {
 
 function listed<Item>(name: string, list: readonly Item[]): readonly Item[] {
   const given: unknown = list
-  if (!Array.isArray(given)) throw invalid(`${name} is a list`)
-  if (!given.every((item) => typeof item === 'object' && item !== null)) throw invalid(`${name} is a list of objects`)
+  if (!Array.isArray(given)) throw invalid(`${name} must be an array`)
+  if (!given.every((item) => typeof item === 'object' && item !== null)) throw invalid(`${name} must be an array of objects`)
   return list
 }
 
@@ -59,14 +59,16 @@ const TARGETS = ['version', 'createRevision', 'modRevision', 'lease', 'value'] a
 
 function toCompare(condition: Condition): Compare {
   const result = OPERATORS.get(condition.is ?? '=')
-  if (result === undefined) throw invalid(`a condition compares with one of ${[...OPERATORS.keys()].join(' ')}`)
+  if (result === undefined) throw invalid(`the operator of a condition must be one of ${[...OPERATORS.keys()].join(' ')}`)
   const range = toKeyRange(condition.key)
   const given = Object.entries(condition).filter(([name, value]) => name !== 'key' && name !== 'is' && value !== undefined)
   const [name, operand]: readonly [string?, unknown?] = given[0] ?? []
   const target = TARGETS.find((one) => one === name)
   // Of two, one would be passed over; the compiler lets them through.
   if (target === undefined || given.length > 1)
-    throw invalid(`a condition names one of ${TARGETS.join(', ')}, not ${given.map(([other]) => other).join(' and ') || 'nothing'}`)
+    throw invalid(
+      `a condition must name exactly one of ${TARGETS.join(', ')}, not ${given.map(([other]) => other).join(' and ') || 'nothing'}`,
+    )
   if (target === 'value') return { ...range, result, target, operand: toBytes(operand as BytesLike, 'value to compare') }
   if (target === 'lease') return { ...range, result, target, operand: toLease(operand as bigint) }
   return { ...range, result, target, operand: toNumber(operand as number, target) }
@@ -95,7 +97,7 @@ function toOperation(operation: Operation): TxnOperation {
     }
     default:
       throw invalid(
-        `an operation is a range, put, append, delete or transaction, not ${JSON.stringify((operation as { type?: unknown }).type)}`,
+        `the type of an operation must be range, put, append, delete or transaction, not ${JSON.stringify((operation as { type?: unknown }).type)}`,
       )
   }
 }
@@ -107,7 +109,7 @@ const isKept = (value: (Operation & { readonly type: 'put' })['value']): value i
 export const toKeyValue = (entry: KeyEntry, revision: number, ageMs: number | null = 0): KeyValue =>
   new KeyValue(keyFromString(entry.key), entry.value.slice(), entry, revision, ageMs)
 
-export const unfitting = (type: string): BalsaError => new BalsaError('OUTCOME_UNKNOWN', `the answer, ${type}, does not fit the question`)
+export const unfitting = (type: string): BalsaError => new BalsaError('OUTCOME_UNKNOWN', `unexpected response: ${type}`)
 
 type TxnResult = CommandResult & { readonly type: 'txn' }
 
@@ -117,8 +119,8 @@ function wholeTxn(result: CommandResult): TxnResult & { readonly responses: read
   if (result.responses !== null) return { ...result, responses: result.responses }
   throw new BalsaError(
     'OUTCOME_UNKNOWN',
-    `the transaction was done (${result.succeeded ? 'success' : 'failure'}), by revision ${result.revision}, but its answer was lost and too long to be kept`,
-    { hint: 'Read the keys; ask for less in transactions whose answers matter.' },
+    `the transaction was applied (${result.succeeded ? 'success' : 'failure'} branch) at revision ${result.revision}, but its response was lost and too large to replay`,
+    { hint: 'Read the keys. To avoid this, return less data from transactions that write.' },
   )
 }
 
@@ -133,7 +135,7 @@ export function toReadResult(answer: ClientQueryAnswer, txn: Txn): TransactionRe
   if (answer.type !== 'txn') throw new BalsaError('INVALID', `a transaction was answered with ${answer.type}`)
   const { revision, refusal, outcome } = answer
   if (refusal === 'TOO_LARGE')
-    throw new BalsaError('TOO_LARGE', `the answer of a transaction is limited to ${MAX_TXN_ANSWER_BYTES} bytes`, {
+    throw new BalsaError('TOO_LARGE', `the response of a transaction is limited to ${MAX_TXN_ANSWER_BYTES} bytes`, {
       hint: 'Set limits, or read the ranges one by one at the same revision.',
     })
   if (outcome === null) throw refusalError(refusal ?? 'INVALID')
@@ -210,7 +212,7 @@ export function guardedTxn(key: Uint8Array | null, guards: Guards, operation: Tx
 
 export function putOperation(key: Uint8Array, value: Uint8Array, options: PutOptions): PutOperation {
   const { lease, keepLease = false, previous = false } = options
-  if (lease !== undefined && keepLease) throw invalid('a put has a lease or keeps the present one, not both')
+  if (lease !== undefined && keepLease) throw invalid('put: lease and keepLease cannot be combined')
   return { type: 'put', key, value, lease: keepLease ? null : toLease(lease ?? 0n), previous }
 }
 
@@ -229,7 +231,7 @@ export function guardedResult(result: CommandResult, { fence }: Guards, hasKey: 
     const holder = fence === undefined ? null : metadataIn(responses.at(-1))
     if (fence !== undefined && holder?.createRevision !== fence.createRevision) throw fenced(holder)
     const now = before === null ? 'the key is absent' : `its revision is ${before.modRevision}`
-    throw new BalsaError('COMPARE_FAILED', `the key is not as the write demands: ${now}`)
+    throw new BalsaError('COMPARE_FAILED', `the condition of the write was not met: ${now}`)
   }
   const outcome = responses.at(-1)
   if (outcome === undefined) throw unfitting('no answer')
@@ -237,9 +239,13 @@ export function guardedResult(result: CommandResult, { fence }: Guards, hasKey: 
 }
 
 const fenced = (holder: KeyMetadata | null): BalsaError =>
-  new BalsaError('FENCED', holder === null ? 'the lock is free: nobody holds it any more' : 'somebody else holds the lock', {
-    hint: 'Stop what the lock protects; take the lock again before going on.',
-  })
+  new BalsaError(
+    'FENCED',
+    holder === null ? 'write rejected: the lock has expired or was released' : 'write rejected: another client holds the lock',
+    {
+      hint: 'Stop the protected work, and acquire the lock again before you continue.',
+    },
+  )
 
 function metadataIn(outcome: OperationOutcome | undefined): KeyMetadata | null {
   if (outcome?.type !== 'range') throw unfitting(outcome?.type ?? 'nothing')

@@ -229,9 +229,11 @@ describe('a lock', () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     await log.run(first.coordinator.lock('jobs'))
-    await expect(log.run(second.coordinator.lock('jobs', { deadlineMs: 500 }))).rejects.toThrow('waiting behind others: not within 500 ms')
+    await expect(log.run(second.coordinator.lock('jobs', { deadlineMs: 500 }))).rejects.toThrow(
+      'waiting for the current holder: not within 500 ms',
+    )
     log.fault = 'refuses'
-    await expect(log.run(second.coordinator.lock('free', { deadlineMs: 500 }))).rejects.toThrow('waiting for an answer of the cluster')
+    await expect(log.run(second.coordinator.lock('free', { deadlineMs: 500 }))).rejects.toThrow('waiting for the cluster')
   })
 
   it('is not waited for by a user who may not have it, nor in a store that takes nothing until somebody repairs it', async () => {

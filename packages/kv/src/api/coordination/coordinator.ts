@@ -57,7 +57,7 @@ export class Coordinator implements Coordination {
   async lead<Result>(name: BytesLike, body: (lead: Lead) => Promise<Result>, options: LeadOptions = {}): Promise<Result | undefined> {
     checkCall('lead', options)
     // Otherwise it would show after the election, which may be days later.
-    if (typeof body !== 'function') throw new BalsaError('INVALID', 'lead: the second argument is the function to run while leading')
+    if (typeof body !== 'function') throw new BalsaError('INVALID', 'lead: the second argument must be the function to run while leading')
     const { signal, value = '', ttlMs } = options
     const environment = this.#environment
     requireOpen(environment)

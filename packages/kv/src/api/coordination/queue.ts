@@ -57,7 +57,7 @@ export function queuePrefix(name: BytesLike): Uint8Array {
 /** Waits in the queue until the place is the first. Begins anew, at the end, when its lease was lost on the way. */
 export async function waitInQueue(environment: CoordinationEnvironment, prefix: Uint8Array, options: QueueOptions): Promise<Place> {
   const { clock, random } = environment
-  const waiting = new Waiting(clock, 'waiting for an answer of the cluster', options)
+  const waiting = new Waiting(clock, 'waiting for the cluster', options)
   try {
     for (let failures = 0; ; failures++) {
       const place = await tryOnce(environment, prefix, options, waiting)
@@ -122,8 +122,8 @@ async function untilFirst(
     for (;;) {
       const { before, revision } = await answered(() => lookBefore(environment, prefix, place, waiting.signal))
       if (before === null) return
-      outer.what = 'waiting behind others'
-      outer.giveUpAfter(waitMs, `it was not free within ${waitMs} ms`)
+      outer.what = 'waiting for the current holder'
+      outer.giveUpAfter(waitMs, `the lock was not free within ${waitMs} ms`)
       await untilDeleted(environment, before, revision, waiting.signal)
       if (waiting.signal.aborted) throw waiting.error
     }

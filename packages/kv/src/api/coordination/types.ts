@@ -1,94 +1,101 @@
 import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../key-value-store.js'
 
-/** A lease that keeps itself alive until it is released, or until it can not be any more. */
+/** A lease that renews itself until it is released or lost. */
 export interface Lease extends AsyncDisposable {
   readonly id: bigint
-  /** As granted: a second at least. */
+  /** The granted TTL, at least 1000. */
   readonly ttlMs: number
   /**
-   * Fires before the lease can end in the cluster: a tenth of its time before that, counted by the local clock from the moment when the
-   * last successful keep-alive was sent. Also when it is released, when somebody else revokes it, and when the store is closed, which
-   * releases it. Its reason is a BalsaError: LEASE_LOST.
+   * Aborts before the cluster can expire the lease: 90% of the TTL after the last successful renewal was sent. It also aborts when the
+   * lease is released or revoked, and when the store closes. The reason is a BalsaError: LEASE_LOST, or CLUSTER_MISMATCH.
    */
   readonly signal: AbortSignal
   /**
-   * Ms for which the lease is still certain without another keep-alive; 0 = it is lost. Asks the clock: so it says 0 also right after a
-   * pause of the process, when the signal has not had its turn yet (and fires it).
+   * How long the lease is certain to last without a renewal; 0 if it is lost. It reads the clock, so it is correct right after a pause
+   * of the process, even before the signal has fired.
    */
   readonly remainingMs: number
   /**
-   * Ends it, with the keys that are attached to it. Never rejects. Resolves after three seconds at the latest: a cluster that is away hears
-   * of it when it is back. May be called again.
+   * Revokes the lease and deletes its keys. Never rejects, and is safe to call again. If the cluster is unreachable, it resolves after
+   * three seconds and keeps trying in the background.
    */
   release(): Promise<void>
 }
 
 export interface LockOptions {
-  /** How long others wait when the holder vanishes without releasing. Default 10,000; at least 1000. */
+  /** How long the lock outlives a crashed holder. Default 10,000; at least 1000. */
   readonly ttlMs?: number
-  /** Gives up waiting: ABORTED (refused), and the place in the queue. It has no effect on a lock that is held. */
+  /** Cancels waiting with ABORTED. It has no effect once the lock is held. */
   readonly signal?: AbortSignal
-  /** Most ms to wait. Then DEADLINE (refused). Default: Infinity. */
+  /** The total time limit (DEADLINE). Default: none. */
   readonly deadlineMs?: number
-  /**
-   * Most ms to stand behind others, counted from when the place in the queue was taken: 0 = only when it is free. Then DEADLINE (refused).
-   * Default: Infinity.
-   */
+  /** The time limit for waiting behind other holders (DEADLINE). 0 acquires the lock only if it is free. Default: none. */
   readonly waitMs?: number
-  /** What others see in the key, for example who holds it. Default: empty. */
+  /** The value of the lock's key, such as the holder's name. Default: empty. */
   readonly value?: BytesLike
 }
 
 /** A lock that is held. */
 export interface Held extends AsyncDisposable {
   /**
-   * The holder's key: the name, a slash, and the lease in hexadecimal digits, as etcd's clients have it. Put it only with `keepLease`: a
-   * key without its lease holds nobody up, and the holder is not told.
+   * The holder's key, `NAME/LEASE` with the lease in hexadecimal, as in etcd's recipes. Write it only with `keepLease`: without its
+   * lease it stops blocking others, and the holder is not told.
    */
   readonly key: Uint8Array
-  /** Grows with every holder. Whatever the lock protects should refuse lower tokens than the highest it has seen. */
+  /** Increases with every holder. An external resource should reject tokens below the highest that it has seen. */
   readonly fencingToken: number
-  /** For writes to this store: they are refused with FENCED as soon as the lock is not this holder's any more. */
+  /** Pass this to writes. They reject with FENCED once the lock is lost. */
   readonly fence: Fence
   /**
-   * Fires before anybody else can hold the lock: stop what it protects. See {@link Lease.signal}. A store that is closed leaves a tenth of
-   * the time to live for that, unless the lock is released earlier; if that is more than two seconds, the lock ends with its own time.
+   * Aborts before the lock can expire: stop the protected work. See {@link Lease.signal}. A closing store gives the holder a tenth of
+   * the TTL to release it. If that exceeds two seconds, an unreleased lock is left to expire.
    */
   readonly signal: AbortSignal
-  /** Asks the clock, too: see {@link Lease.remainingMs}. */
+  /** Whether the lock is still certain to be held. See {@link Lease.remainingMs}. */
   readonly isHeld: boolean
-  /** Lets the next one in: see {@link Lease.release}. May be called again. */
+  /** Releases the lock. See {@link Lease.release}. */
   release(): Promise<void>
 }
 
 /** A leadership that was won. */
 export interface Leadership extends Held {
-  /** Changes what observers see. FENCED (refused) when somebody else leads. */
+  /**
+   * Changes the value that observers see.
+   * @throws FENCED if the leadership is lost.
+   */
   proclaim(value: BytesLike, options?: CallOptions): Promise<void>
-  /** As `release`. */
+  /** The same as `release`. */
   resign(): Promise<void>
 }
 
 export interface CampaignOptions extends Omit<LockOptions, 'value'> {}
 
-/** One leader at a time among those who campaign under a name; the others wait in the order in which they came. */
+/** A leader election. Candidates become leader in their order of arrival. */
 export interface Election {
-  /** Resolves when this candidate leads. `value` is what observers see. Refused: ABORTED, DEADLINE. */
+  /**
+   * Resolves when this candidate is the leader. Observers see `value`.
+   * @throws ABORTED, DEADLINE, CLUSTER_MISMATCH.
+   * @example
+   * await using leadership = await store.election('mailer').campaign(hostname())
+   */
   campaign(value: BytesLike, options?: CampaignOptions): Promise<Leadership>
-  /** Key, value and create revision (the fencing token) of the present leader; null = there is none. */
+  /** Returns the current leader's entry, or null. Its `createRevision` is the fencing token. */
   leader(options?: ReadOptions): Promise<KeyValue | null>
   /**
-   * The present leader, and again whenever there is another one or it proclaims something else; null = there is none. Ends with the signal,
-   * and with the store. Waits for a cluster that does not answer.
+   * Yields the current leader (or null), and again after each change. It waits through outages, and ends when the signal aborts or the
+   * store closes.
+   * @throws CLUSTER_MISMATCH.
+   * @example
+   * for await (const leader of store.election('mailer').observe()) console.log(leader?.text())
    */
   observe(options?: { readonly signal?: AbortSignal }): AsyncIterable<KeyValue | null>
 }
 
-/** What the body of `lead` is given. */
+/** The argument of the function that `lead` runs. */
 export interface Lead extends Pick<Leadership, 'fence' | 'fencingToken' | 'isHeld' | 'key' | 'proclaim'> {
   /**
-   * Fires when the leadership is about to be lost, or when the caller wants an end. Nobody else leads before the body has ended, or the
-   * lease has.
+   * Aborts when the leadership is about to be lost, or the caller's signal aborts. No other candidate leads until the function returns
+   * or the lease ends.
    */
   readonly signal: AbortSignal
 }
@@ -96,28 +103,43 @@ export interface Lead extends Pick<Leadership, 'fence' | 'fencingToken' | 'isHel
 export interface LeadOptions {
   /** Default 10,000; at least 1000. */
   readonly ttlMs?: number
-  /** Wants an end: the body's signal fires, and when the body has ended the next candidate leads at once. */
+  /** Stops leading: the function's signal aborts, and the next candidate takes over as soon as the function returns. */
   readonly signal?: AbortSignal
-  /** What observers see. Default: empty. */
+  /** The value that observers see. Default: empty. */
   readonly value?: BytesLike
 }
 
 /** Leases, locks and elections of a store. */
 export interface Coordination {
-  /** A lease that keeps itself alive. Rejects as `grantLease`. */
+  /**
+   * Creates a lease that renews itself.
+   * @throws INVALID unless `ttlMs` is a positive integer.
+   * @example
+   * const lease = await store.lease(10_000)
+   * await store.put('present/me', '', { lease: lease.id })
+   */
   lease(ttlMs: number, options?: CallOptions): Promise<Lease>
   /**
-   * Waits for the lock `name`, in the order of arrival. The lock is a lease: a holder that is paused or cut off for too long
-   * loses it, so watch its signal, and let writes carry its fence. Refused: ABORTED, DEADLINE, and what only somebody else can mend, such
-   * as PERMISSION_DENIED and NO_SPACE.
+   * Acquires a distributed lock, in order of arrival. A holder that is paused or partitioned for too long loses the lock, so watch its
+   * signal and pass its fence to writes.
+   * @throws ABORTED, DEADLINE, CLUSTER_MISMATCH, PERMISSION_DENIED, NO_SPACE.
+   * @example
+   * await using held = await store.lock('reports')
+   * await store.put('report', text, { fence: held.fence })
    */
   lock(name: BytesLike, options?: LockOptions): Promise<Held>
-  /** The election `name`, to campaign in or to look at: nobody is asked yet. To lead, {@link Coordination.lead} is simpler. */
+  /**
+   * Returns a handle to an election, without contacting the cluster. To run code as the leader, use {@link Coordination.lead}.
+   * @example
+   * const leader = await store.election('mailer').leader()
+   */
   election(name: BytesLike): Election
   /**
-   * Runs `body` while this process leads, again each time it is elected anew after it lost its leadership. Ends with what the body answers
-   * while it leads (the leadership is handed over then), or with undefined after the signal has fired or the store was closed. Errors of a
-   * leading body go to the caller, but for those by which its signal ends it.
+   * Runs `body` whenever this process is the leader, and campaigns again if the leadership is lost. If `body` returns while leading,
+   * this resigns and returns its result. It returns undefined if the signal aborts or the store closes while it waits.
+   * @throws What `body` throws while leading, except the abort error of its signal; CLUSTER_MISMATCH.
+   * @example
+   * await store.lead('mailer', ({ signal, fence }) => sendMails(signal, fence))
    */
   lead<Result>(name: BytesLike, body: (lead: Lead) => Promise<Result>, options?: LeadOptions): Promise<Result | undefined>
 }
