@@ -419,6 +419,6 @@ test('mistakes on the command line are 2 with one line and where to look; help s
     const help = await output(...args, '--help')
     assert.match(help, new RegExp(`^Usage: balsactl ${args.join(' ')} `))
     assert.match(help, /\nExamples:\n {2}# .+\n {2}.*balsactl/)
-    assert.match(help, /\nExit codes:\n {2}0 {2}done\n/)
+    assert.match(help, /\nExit codes:\n {2}0 {2}success\n/)
   }
 })
