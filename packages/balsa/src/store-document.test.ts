@@ -1,3 +1,4 @@
+/// <reference lib="esnext.disposable" />
 /** Runs the examples of the pages about the store and its clients. */
 import { readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
