@@ -100,4 +100,17 @@ export const liveness = [
     patches: [['kv/machine/maintenance', 'return this.#again(waitMs);', 'return this.#again(0);']],
     swarm: ['drills'],
   },
+  {
+    key: 'L15',
+    title: 'self-repair gives up before its first attempt',
+    patches: [['raft/repair/self-repair', 'this.#recent.length >= MAX_REPAIRS', 'true']],
+    swarm: ['repair'],
+  },
+  {
+    key: 'L16',
+    title: 'waiting to catch up retries an overloaded read without a pause',
+    patches: [['raft/replica/replica', "if (error.code === 'OVERLOADED') {", 'if (false) {']],
+    swarm: [],
+    tests: ['packages/sim/src/swarm/overload.test.ts'],
+  },
 ]

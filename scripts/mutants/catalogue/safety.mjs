@@ -36,7 +36,7 @@ export const safety = [
         'if (known !== undefined)\n            return incarnation;',
       ],
     ],
-    swarm: ['membership'],
+    swarm: ['repair'],
   },
   {
     key: 'I5',

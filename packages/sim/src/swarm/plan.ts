@@ -11,6 +11,7 @@ export const PROFILES = [
   'default',
   'elections',
   'disk',
+  'repair',
   'snapshots',
   'network',
   'membership',
@@ -193,6 +194,7 @@ const ALWAYS: Readonly<Record<Profile, readonly FaultName[]>> = {
   membership: ['change', 'wipe', 'transfer', 'crash', 'partition'],
   churn: ['change', 'transfer', 'handover', 'crash', 'partition', 'oneWay', 'bridge', 'pause', 'filter', 'takeSnapshot'],
   deposed: [],
+  repair: [],
   leases: ['partition', 'oneWay', 'crash', 'pause', 'transfer', 'handover', 'usurp'],
   sessions: ['clientCut', 'maroon', 'transfer', 'crash', 'takeSnapshot'],
   lone: ['crash', 'slowDisk', 'takeSnapshot'],
@@ -257,6 +259,7 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   // Few faults, so that permissions change often; these make members lag behind the changes.
   if (profile === 'access')
     return { ...plan, crashPerCall: 0, rates: { ...NO_FAULTS, clog: 0.5, partition: 0.1, crash: 0.2, transfer: 0.2 } }
+  if (profile === 'repair') return repairing(plan, random)
   if (profile === 'lone') return lone(plan, random)
   if (profile === 'late') return late(plan, random)
   if (profile === 'sessions') return shortSessions(plan, random)
@@ -354,6 +357,14 @@ function leased(plan: Plan, random: SeededRandom): Plan {
   const workload = busy ? quick.workload : { ...quick.workload, clients: 3, parallel: 1, thinkMs: random.pick([100, 500]) }
   const conditions = busy ? {} : { network: QUICK_NETWORK, disk: QUICK_DISK, crashPerCall: 0, turnMs: 0 }
   return withLeases({ ...quick, core, rates, workload, ...conditions }, random)
+}
+
+/** Three members, one kind of disk trouble, and elections while it is being repaired. */
+function repairing(plan: Plan, random: SeededRandom): Plan {
+  const trouble = random.pick([{ bitFlip: 2 }, { bitFlip: 2 }, { lostFile: 1 }, { lostFile: 1 }, { wipe: 1, diskFull: 0.5 }])
+  const core = { ...plan.core, heartbeatIntervalMs: 30, electionTimeoutMs: 120 }
+  const rates = { ...NO_FAULTS, crash: 0.7, oneWay: 0.5, filter: 0.5, ...trouble }
+  return { ...plan, size: 3, chaosMs: 8000, core, crashPerCall: 0, disk: QUICK_DISK, rates }
 }
 
 /** One member, started again and again while many ask it: it has nobody to ask what it has forgotten. */

@@ -107,7 +107,8 @@ class Run {
     this.plan = plan
     const { limits, core } = plan
     this.invariants = invariantsOf({
-      maxPendingProposals: limits.maxPendingProposals,
+      // A new leader's first command is exempt from the limit.
+      maxPendingProposals: limits.maxPendingProposals + 1,
       // Reads wait in the replica and in the core, each with a limit of its own.
       maxPendingReads: limits.maxPendingReads,
       maxUncommittedBytes: core.maxUncommittedBytes ?? Infinity,

@@ -1,0 +1,48 @@
+import { encodeCommand, KvStateMachine } from '@balsa/kv'
+import { invariant } from '@balsa/raft'
+import { describe, expect, it } from 'vitest'
+import type { AnyReplica } from '../world/sim-member.js'
+import { holdsWithin, outcomeWithin, Tracked } from '../world/waiting.js'
+import { World } from '../world/world.js'
+import { converged } from './convergence.js'
+import { drawPlan } from './plan.js'
+
+/** A follower with room for one read and one proposal, whose messages no longer reach the leader. */
+async function mutedFollower(): Promise<{ world: World; replica: AnyReplica }> {
+  const world = new World({
+    ...drawPlan(1, 'drills'),
+    clusterId: 1,
+    core: {},
+    limits: { maxPendingReads: 1, maxPendingProposals: 1 },
+    clock: () => ({ offsetMs: 0, rate: 1, turnMs: 0 }),
+    service: () => ({ machine: new KvStateMachine(), fingerprint: null }),
+    observers: [],
+    maxInstantEvents: 1000,
+  })
+  for (const member of world.members) member.start()
+  await holdsWithin(world, 10_000, () => converged(world))
+  const replica = world.members.find(({ life }) => life?.core?.role === 'follower')?.life?.replica ?? null
+  invariant(replica !== null, 'the cluster has a follower')
+  for (const { id } of world.members) world.network.link(replica.id, id).cuts.add('test')
+  return { world, replica }
+}
+
+describe('an overloaded replica', () => {
+  it('waits to catch up without spinning', async () => {
+    const { world, replica } = await mutedFollower()
+    const read = new Tracked(replica.readIndex())
+    const caughtUp = replica.waitFor('caught-up')
+    expect((await outcomeWithin(world, 100, caughtUp)).state).toBe('pending')
+    world.network.heal()
+    expect([(await outcomeWithin(world, 5000, caughtUp)).state, read.state]).toEqual(['fulfilled', 'fulfilled'])
+  })
+
+  it('counts forwarded and local proposals against one limit', async () => {
+    const { world, replica } = await mutedFollower()
+    const command = encodeCommand({ type: 'advance' })
+    const forwarded = new Tracked(replica.propose(command, { forward: true }))
+    const local = await outcomeWithin(world, 100, replica.propose(command))
+    expect(forwarded.state).toBe('pending')
+    expect(local.error).toMatchObject({ code: 'OVERLOADED' })
+  })
+})
