@@ -124,7 +124,7 @@ export class Driver<Result> {
     this.#onFailure = onFailure
     this.events = new EventHub(clock)
     this.guards = new CallGuards(clock)
-    this.proposals = new ProposalTable(limits, this.guards)
+    this.proposals = new ProposalTable(limits, this.guards, () => this.forwardSender.pending)
     const shared = { ...ports, core, options, guards: this.guards, proposals: this.proposals, schedule: () => this.schedule() }
     this.forwardSender = new ForwardSender(shared)
     this.forwardReceiver = new ForwardReceiver(shared)

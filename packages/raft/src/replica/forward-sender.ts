@@ -52,7 +52,7 @@ export class ForwardSender<Result> {
 
   add(leader: MemberId, payload: Uint8Array, options: CallOptions): Promise<Proposed<Result>> {
     const { proposals, guards, schedule } = this.#parts
-    const refusal = proposals.refusal(payload, options, this.pending)
+    const refusal = proposals.refusal(payload, options)
     if (refusal !== null) return Promise.reject(refusal)
     const outbox = this.#outboxFor(leader)
     if (outbox.queuedBytes >= MAX_QUEUED_BYTES) return Promise.reject(overloaded(`${outbox.queuedBytes} bytes are waiting to be forwarded`))

@@ -88,6 +88,8 @@ const ignore = (): void => undefined
 export class ProposalTable<Result> {
   readonly #limits: ProposalLimits
   readonly #guards: CallGuards
+  /** Counts the commands that this member has forwarded. They share the limit. */
+  readonly #outbound: () => number
   #queue: PendingProposal<Result>[] = []
   #queued = 0
   /** Handed to the core and not yet answered; refs are consecutive from `#handedBase`. */
@@ -97,7 +99,8 @@ export class ProposalTable<Result> {
   #nextRef = 1
   readonly #accepted = new NumberMap<PendingProposal<Result>>()
 
-  constructor(limits: ProposalLimits, guards: CallGuards) {
+  constructor(limits: ProposalLimits, guards: CallGuards, outbound = () => 0) {
+    this.#outbound = outbound
     this.#limits = limits
     this.#guards = guards
   }
@@ -174,7 +177,7 @@ export class ProposalTable<Result> {
     if (payload.length > maxCommandBytes) {
       return new BalsaError('TOO_LARGE', `a command of ${payload.length} bytes exceeds the limit of ${maxCommandBytes}`)
     }
-    if (this.pending + elsewhere >= maxPendingProposals) return overloaded(`${maxPendingProposals} commands are pending`)
+    if (this.pending + this.#outbound() + elsewhere >= maxPendingProposals) return overloaded(`${maxPendingProposals} commands are pending`)
     return options === null ? null : this.#guards.refusal(options)
   }
 

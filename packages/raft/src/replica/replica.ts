@@ -442,6 +442,11 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       } catch (error) {
         const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED'].includes(error.code)
         if (!temporary) throw error
+        if (error.code === 'OVERLOADED') {
+          // The refused read itself causes a turn, so waiting for the next one would spin.
+          await new Promise<void>((resolve) => void this.#ports.clock.setTimer(this.#electionTimeoutMs / 10, resolve))
+          continue
+        }
       }
       // Something must have happened before it is worth another try.
       let turns = 0
