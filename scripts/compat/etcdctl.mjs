@@ -373,7 +373,7 @@ async function users({ checks }, ctl) {
     await until(seen, { what: 'an event' })
     await watch.end()
     equal(await ctl.run(['get', 'hidden', root]), 'hidden\n1\n')
-    includes((await ctl.both(['endpoint', 'health', root])).err, 'is healthy')
+    includes(Object.values(await ctl.both(['endpoint', 'health', root])).join(''), 'is healthy')
     includes(await ctl.run(['user', 'passwd', 'root', '--interactive=false', root], 'r00t\n'), 'Password updated')
     includes(await ctl.run(['auth', 'disable', root]), 'Authentication Disabled')
     equal(await ctl.run(['get', 'hidden']), 'hidden\n1\n')
