@@ -153,7 +153,7 @@ test('wrong content types, methods, paths, encodings, time-outs: a status of HTT
     assert.equal((await request({ 'content-type': type }, body))[':status'], 415, type)
   assert.equal((await request({ ':method': 'GET' }, body))[':status'], 405)
   assert.equal((await request({ ':path': '/etcdserverpb.KV/Steal' }, body))['grpc-status'], '12')
-  assert.equal((await request({ 'grpc-encoding': 'gzip' }, body))['grpc-status'], '12')
+  assert.equal((await request({ 'grpc-encoding': 'snappy' }, body))['grpc-status'], '12')
   assert.equal((await request({ 'grpc-timeout': 'soon' }, body))['grpc-status'], '13')
   assert.equal((await post('/v3/kv/steal', '{}')).status, 404)
   assert.equal((await fetch(`http://127.0.0.1:${port}/v3/kv/put`)).status, 405)

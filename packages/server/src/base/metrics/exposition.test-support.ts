@@ -86,7 +86,16 @@ export function parseExposition(text: string): ReadonlyMap<string, Family> {
     seen.add(series)
     family.samples.push({ name, labels: parseLabels(labels, line), value: parseValue(value, line) })
   }
-  for (const [name, { type, samples }] of families) if (type === 'histogram') checkHistogram(name, samples)
+  for (const [name, { type, samples }] of families) {
+    if (type !== 'histogram') continue
+    const seriesOf = ({ labels }: (typeof samples)[number]): string => JSON.stringify([...labels].filter(([label]) => label !== 'le'))
+    if (samples.length === 0) throw new Error(`histogram without samples: ${name}`)
+    for (const series of new Set(samples.map(seriesOf)))
+      checkHistogram(
+        name,
+        samples.filter((sample) => seriesOf(sample) === series),
+      )
+  }
   return families
 }
 

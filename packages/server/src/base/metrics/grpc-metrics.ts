@@ -55,8 +55,8 @@ export class GrpcMetrics {
       ...methods.flatMap(({ labels, started, handled }) =>
         (started === 0 ? ['OK'] : CODES).map((name, code) => `grpc_server_handled_total{grpc_code="${name}",${labels}} ${handled[code]}`),
       ),
-      metricHeader(DURATION, 'histogram', 'Duration of gRPC calls.'),
     ]
+    if (methods.some(({ started }) => started > 0)) lines.push(metricHeader(DURATION, 'histogram', 'Duration of gRPC calls.'))
     for (const { labels, started, duration } of methods) if (started > 0) duration.render(lines, DURATION, labels)
     return `${lines.join('\n')}\n`
   }

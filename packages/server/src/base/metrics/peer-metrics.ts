@@ -32,6 +32,7 @@ export class PeerMetrics {
   /** `labels` has the label value of each current peer. The series of former members are dropped. */
   render(lines: string[], labels: ReadonlyMap<number, string>): void {
     for (const id of this.#peers.keys()) if (!labels.has(id)) this.#peers.delete(id)
+    if (labels.size === 0) return
     for (const [name, label, field, help] of COUNTERS) {
       lines.push(metricHeader(name, 'counter', help))
       for (const [id, value] of labels) lines.push(`${name}{${label}="${value}"} ${this.of(id)[field]}`)

@@ -112,8 +112,8 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   }
 
   #onOtherRequest(stream: Http2Stream, head: HeaderBlock, last: boolean, { metadata, refusal }: RequestInfo): void {
-    const { serveHttp } = this.#options
-    if (serveHttp === undefined || isGrpc(metadata) || head.method === 'CONNECT')
+    const { serveHttp, methods } = this.#options
+    if (serveHttp === undefined || isGrpc(metadata) || methods.has(head.path) || head.method === 'CONNECT')
       return refuse(stream, refusal ?? TOO_MANY_CALLS, this.#clock.now())
     if (this.#httpRequests >= MAX_HTTP_REQUESTS) return refuse(stream, [':status', '429'], this.#clock.now())
     this.#httpRequests++
