@@ -1,8 +1,10 @@
 import { BalsaError } from '@balsa/raft'
 import type { Authorizer } from '../auth/authorizer.js'
 import { featureUnavailable } from '../model/cluster-version.js'
-import { type Command, requiredVersion } from '../model/command.js'
+import { type Command, payloadBytes, refusalOf, requiredVersion } from '../model/command.js'
 import type { MvccStore } from '../mvcc/mvcc-store.js'
+import { MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS } from '../model/limits.js'
+import { operationsIn } from '../mvcc/txn.js'
 
 /** Returns why a client's command must not enter the log, or null. */
 export function admissionRefusal(command: Command, store: MvccStore, authorizer: Authorizer): BalsaError | null {
@@ -12,8 +14,12 @@ export function admissionRefusal(command: Command, store: MvccStore, authorizer:
   const { version } = store.counters.cluster
   const required = requiredVersion(command)
   if (required > version) return featureUnavailable(type, required, version)
+  if (version >= 2) return null
+  const isLarge = payloadBytes(command) > MAX_REQUEST_BYTES || (type === 'txn' && operationsIn(command.txn) > MAX_TXN_OPERATIONS)
+  const refusal = isLarge ? refusalOf(command) : null
+  if (refusal !== null) return new BalsaError(refusal.code, `${refusal.message} at cluster version 1`)
   // The apply rules of version 1 let any user renew any lease, and they cannot change.
-  if (version < 2 && type === 'leaseKeepAlive' && authorizer.ofCommand(command, store.backend) === 'PERMISSION_DENIED')
+  if (type === 'leaseKeepAlive' && authorizer.ofCommand(command, store.backend) === 'PERMISSION_DENIED')
     return new BalsaError('PERMISSION_DENIED', 'renewing a lease needs write permission on all its keys')
   return null
 }

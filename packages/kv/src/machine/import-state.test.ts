@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { NO_AUTH } from '../auth/auth-state.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { MAX_VALUE_BYTES } from '../model/limits.js'
+import { LARGE_REQUEST_BYTES } from '../model/limits.js'
 import { DrivenMachine } from './driven-machine.test-support.js'
 import { type ImportedChange, importState } from './import-state.js'
 
@@ -29,7 +29,7 @@ it('takes the last of several changes to a key in one revision', async () => {
 })
 
 it('compacts past an old value that is too large, and refuses a live one', async () => {
-  const large = put(3, MAX_VALUE_BYTES + 1)
+  const large = put(3, LARGE_REQUEST_BYTES + 1)
   expect(await imported([put(2), large, put(4), put(5)])).toEqual([5, 4, 1])
   await expect(imported([put(2), large])).rejects.toThrow('cannot import the key "k"')
 })

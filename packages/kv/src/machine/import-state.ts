@@ -5,7 +5,7 @@ import type { AuthState } from '../auth/auth-state.js'
 import { MAX_AUTH_BYTES } from '../auth/guard.js'
 import type { Backend, WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
-import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, MAX_VALUE_BYTES } from '../model/limits.js'
+import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, LARGE_REQUEST_BYTES } from '../model/limits.js'
 import { newCounters, writeCounters } from '../mvcc/counters.js'
 import { HistoryEnd } from '../mvcc/history.js'
 import { setLease } from '../mvcc/leases.js'
@@ -14,6 +14,7 @@ import { VersionWriter } from '../mvcc/writer.js'
 import { SessionTable } from './sessions.js'
 import { encodeSnapshot } from './snapshot-codec.js'
 import { StateHash } from './state-hash.js'
+import { INITIAL_CLUSTER, writeCluster } from '../mvcc/cluster-state.js'
 
 export interface ImportedChange {
   readonly revision: number
@@ -32,7 +33,7 @@ export interface ImportedState {
 }
 
 /**
- * Yields the state stream of `state`, at log index 1. `scratch` is an empty backend that sorts the data, and is useless afterwards.
+ * Yields the state stream of `state`, at log index 1 and cluster version 2. `scratch` is an empty backend that is used up.
  *
  * @throws TOO_LARGE (refused) if a live key, or the users and roles, exceed the limits of this store.
  */
@@ -88,7 +89,7 @@ class KeyImport {
     for (const { revision, key, record } of changes) {
       counters.revision = revision - 1
       let hasGap = this.#tooLarge.delete(key)
-      if (key === '' || key.length > MAX_KEY_BYTES || (record?.value.length ?? 0) > MAX_VALUE_BYTES) {
+      if (key === '' || key.length > MAX_KEY_BYTES || (record?.value.length ?? 0) > LARGE_REQUEST_BYTES) {
         if (record !== null) this.#tooLarge.set(key, record.value.length)
       } else if (record === null) versions.remove(key)
       else {
@@ -108,7 +109,7 @@ class KeyImport {
     if (first === undefined) return
     const [key, valueBytes] = first
     const name = JSON.stringify(new TextDecoder().decode(keyFromString(key.slice(0, 100))))
-    const sizes = `key and value have ${key.length} and ${valueBytes} bytes, the limits are ${MAX_KEY_BYTES} and ${MAX_VALUE_BYTES}`
+    const sizes = `key and value have ${key.length} and ${valueBytes} bytes, the limits are ${MAX_KEY_BYTES} and ${LARGE_REQUEST_BYTES}`
     throw new BalsaError('TOO_LARGE', `cannot import the key ${name}: ${sizes}`, {
       hint: 'Shrink or delete it in the source, and save a new snapshot.',
     })
@@ -116,6 +117,7 @@ class KeyImport {
 
   finish(batch: WriteBatch): void {
     const { revision, compactedRevision } = this.#counters
+    writeCluster(batch, { ...INITIAL_CLUSTER, version: 2 })
     writeCounters(batch, {
       ...this.#counters,
       revision: Math.max(revision, compactedRevision),

@@ -25,7 +25,7 @@ import type {
   TxnAnswer,
   TxnQuery,
 } from '../model/kv-queries.js'
-import { LEASE_KEYS_ENDED_PER_COMMAND, MAX_SORT_BYTES } from '../model/limits.js'
+import { LEASE_KEYS_ENDED_PER_COMMAND, MAX_KEPT_RESPONSE_BYTES } from '../model/limits.js'
 import { loadMachine, type MachineState, saveMachine, saveSessions } from './machine-tables.js'
 import type { RaisedAlarm } from '../mvcc/alarms.js'
 import { pageOfLeases } from '../mvcc/lease-pages.js'
@@ -76,7 +76,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   readonly #maxHistoryRevisions: number | null
   /** The highest cluster version that this member supports, and announces to its peers. */
   readonly maxClusterVersion: number
-  readonly #maxSortBytes: number
+  readonly #options: KvStateMachineOptions
   /** Users, roles, and who may do what. */
   readonly guard = new Guard()
   /** Watches on the applied state of this member. */
@@ -103,12 +103,12 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#pacing = new Pacing(this.#clock)
     this.#backend = options.backend ?? new MemoryBackend()
     this.#maxHistoryRevisions = options.maxHistoryRevisions ?? null
-    this.#maxSortBytes = options.maxSortBytes ?? MAX_SORT_BYTES
+    this.#options = options
     this.#longCommands = options.longCommands ?? {}
     this.maxClusterVersion = maxClusterVersionOf(options)
     this.#take(loadMachine(this.#backend))
     this.#store = this.#newStore()
-    this.#reads = new StoreReads(this.#store, this.#pacing, this.#maxSortBytes)
+    this.#reads = new StoreReads(this.#store, this.#pacing, this.#options)
     this.durable = this.#backend.persistent ? durableState(this.#backend) : null
     this.watches = this.#newHub(options.watch ?? {})
     this.#snapshotAfterBytes = options.snapshotAfterBytes ?? Number.POSITIVE_INFINITY
@@ -262,7 +262,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   #isLongTxn(command: Command | null): command is TxnCommand {
-    return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#mostKeys)
+    return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#mostKeys, this.clusterVersion)
   }
 
   /** About how many keys it would look at or change if it were applied now. To count ends somewhere above `most`. */
@@ -370,7 +370,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       const restored = await decodeSnapshot(chunks, this.#backend, this.#pacing.pacer(), this.maxClusterVersion)
       if (restored === null) return
       this.#store = this.#newStore()
-      this.#reads = new StoreReads(this.#store, this.#pacing, this.#maxSortBytes)
+      this.#reads = new StoreReads(this.#store, this.#pacing, this.#options)
       this.#take(restored)
       this.#hashMarks.clear()
       this.#bytesSinceSnapshot = 0
@@ -449,7 +449,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     const answered = this.#answered(stamp)
     if (answered !== null) return answered
     const result = yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys)
-    if (stamp !== null) this.#sessions.record(stamp, keptResult(result))
+    if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
     return result
   }
 
@@ -529,8 +529,14 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     const answered = this.#answered(stamp)
     if (answered !== null) return answered
     const result = this.#executeChecked(writes, command, index)
-    if (stamp !== null) this.#sessions.record(stamp, keptResult(result))
+    if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
     return result
+  }
+
+  /** Clients that never confirm their results must not fill the heap: past a limit, a retry learns only that its transaction was done. */
+  #kept(result: CommandResult): CommandResult {
+    const isFull = this.#sessions.responseBytes > MAX_KEPT_RESPONSE_BYTES && this.clusterVersion >= 2
+    return isFull && result.type === 'txn' ? { ...result, responses: null } : keptResult(result)
   }
 
   /** Null when it is to be executed. */
@@ -541,7 +547,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   #executeChecked(writes: StoreWrites, command: WriteCommand, index: number): CommandResult {
-    const refusal = refusalOf(command)
+    const refusal = refusalOf(command, writes.cluster.version)
     return refusal === null ? writes.execute(command, index, this.#sessions.timeMs) : refused(refusal.code)
   }
 

@@ -36,6 +36,8 @@ export interface KvStateMachineOptions {
    * of 32 MiB together, are held; without one all. Default 512 MiB.
    */
   readonly maxSortBytes?: number
+  /** The heap that sorted ranges and read-only transactions may hold together; more is refused with TOO_LARGE. Default: no limit. */
+  readonly maxReadHeapBytes?: number
   /** Only with a clock; else every command is done in one turn. */
   readonly longCommands?: LongCommands
 }

@@ -1,6 +1,6 @@
 import type { WriteStamp } from '../model/command.js'
 import { MAX_RESULTS, MAX_SESSION_RESULTS, MAX_SESSION_TTL_MS, MAX_SESSIONS, MIN_SESSION_TTL_MS } from '../model/limits.js'
-import type { CommandResult, RefusalCode } from '../model/result.js'
+import { type CommandResult, type RefusalCode, responseBytesOf } from '../model/result.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
 import { StateHash } from './state-hash.js'
 
@@ -80,6 +80,7 @@ export class SessionTable {
   #countByUser: Map<string, number> | null = null
   #newest: OwnedSession | null = null
   #results = 0
+  #responseBytes = 0
   #place = 0
   #changedSessions = new Map<number, PlacedSession | null>()
   #changedAnswers: SessionChanges['answers'][number][] = []
@@ -102,6 +103,11 @@ export class SessionTable {
   /** Answers kept for repeated requests. */
   get results(): number {
     return this.#results
+  }
+
+  /** Of the kept answers; see {@link responseBytesOf}. */
+  get responseBytes(): number {
+    return this.#responseBytes
   }
 
   /** Cluster time of the newest command. */
@@ -266,6 +272,7 @@ export class SessionTable {
     if (session === null) return
     session.results.set(stamp.sequence, result)
     this.#results += 1
+    this.#responseBytes += responseBytesOf(result)
     this.#changedAnswers.push({ id: session.id, sequence: stamp.sequence, result })
   }
 
@@ -289,6 +296,7 @@ export class SessionTable {
     if (place !== undefined) this.#place = place - 1
     this.#add({ ...session, owner: this.#owner, place: 0 })
     this.#results += session.results.size
+    for (const result of session.results.values()) this.#responseBytes += responseBytesOf(result)
   }
 
   /** Who opened a session that was loaded. Only while restoring. */
@@ -361,6 +369,7 @@ export class SessionTable {
     if (this.#byName?.get(nameOf(session)) === session.id) this.#byName.delete(nameOf(session))
     this.#count(session.user, -1)
     this.#results -= session.results.size
+    for (const result of session.results.values()) this.#responseBytes -= responseBytesOf(result)
     if (this.#newest?.id === session.id) this.#newest = null
   }
 
@@ -378,6 +387,10 @@ export class SessionTable {
   }
 
   #forget(session: OwnedSession, sequence: number): void {
-    if (session.results.delete(sequence)) this.#changedAnswers.push({ id: session.id, sequence, result: null })
+    const result = session.results.get(sequence)
+    if (result === undefined) return
+    session.results.delete(sequence)
+    this.#responseBytes -= responseBytesOf(result)
+    this.#changedAnswers.push({ id: session.id, sequence, result: null })
   }
 }

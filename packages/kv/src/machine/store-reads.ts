@@ -1,4 +1,4 @@
-import type { LeaseAnswer, LeaseQuery, RangeAnswer, RangeQuery, ScanQuery, TxnQuery, TxnReading } from '../model/kv-queries.js'
+import type { LeaseAnswer, LeaseQuery, QueryCaller, RangeAnswer, RangeQuery, ScanQuery, TxnQuery, TxnReading } from '../model/kv-queries.js'
 import { pageOfLeaseKeys } from '../mvcc/lease-pages.js'
 import { expiryMs, leaseOf } from '../mvcc/leases.js'
 import type { MvccStore } from '../mvcc/mvcc-store.js'
@@ -10,9 +10,16 @@ import { txnRefusal } from '../mvcc/txn.js'
 import type { Pacing } from '../scheduling/pacing.js'
 import { readInSlices } from './sliced-reads.js'
 import type { Steps } from '../scheduling/steps.js'
+import { MAX_SORT_BYTES } from '../model/limits.js'
+import type { KvStateMachineOptions } from './machine-options.js'
 
 /** Keys that a scan looks at before it asks how long it has been at it. */
 const SCAN_STEP_KEYS = 512
+/** A read that holds less is not refused because of others. */
+const SMALL_READ_BYTES = 8 * 1024 * 1024
+
+/** Reports the heap that a read holds now. False means that it must give up. */
+type Hold = (heapBytes: number) => boolean
 
 /** Range, transaction and lease queries on the applied state. */
 export class StoreReads {
@@ -20,11 +27,27 @@ export class StoreReads {
   readonly #pacing: Pacing
   readonly #maxSortBytes: number
   readonly #pageCounts = new PageCounts()
+  #heapBytesLeft: number
 
-  constructor(store: MvccStore, pacing: Pacing, maxSortBytes: number) {
+  constructor(store: MvccStore, pacing: Pacing, options: KvStateMachineOptions) {
     this.#store = store
     this.#pacing = pacing
-    this.#maxSortBytes = maxSortBytes
+    this.#maxSortBytes = options.maxSortBytes ?? MAX_SORT_BYTES
+    this.#heapBytesLeft = options.maxReadHeapBytes ?? Number.POSITIVE_INFINITY
+  }
+
+  async #inSlices<Result>(steps: (reader: VersionReader, hold: Hold) => Steps<Result>, caller?: QueryCaller): Promise<Result> {
+    let held = 0
+    const hold: Hold = (heapBytes) => {
+      this.#heapBytesLeft -= heapBytes - held
+      held = heapBytes
+      return this.#heapBytesLeft >= 0 || heapBytes <= SMALL_READ_BYTES
+    }
+    try {
+      return await readInSlices(this.#store.backend, this.#pacing, (reader) => steps(reader, hold), caller)
+    } finally {
+      hold(0)
+    }
   }
 
   range({ request, maxBytes }: RangeQuery): RangeAnswer {
@@ -48,19 +71,19 @@ export class StoreReads {
     if (refusal !== null) return { type: 'range', revision, refusal, result: null }
     const at = request.revision === 0 ? revision : request.revision
     const known = this.#pageCounts.find(at, request)
-    const steps = (reader: VersionReader) => toItsEnd(this.#scanOf(reader, request, maxBytes, known), visit)
-    const scan = await readInSlices(this.#store.backend, this.#pacing, steps, caller)
-    if (!scan.isTooLarge) this.#pageCounts.note(at, request, scan)
+    const steps = (reader: VersionReader, hold: Hold) => toItsEnd(this.#scanOf(reader, request, maxBytes, known), hold, visit)
+    const scan = await this.#inSlices(steps, caller)
+    if (scan?.isTooLarge === false) this.#pageCounts.note(at, request, scan)
     return rangeAnswer(revision, scan)
   }
 
   async txn({ txn, found, caller }: TxnQuery): Promise<TxnReading> {
     const { revision, compactedRevision } = this.#store
-    const refusal = txnRefusal(txn)
+    const refusal = txnRefusal(txn, this.#store.counters.cluster.version)
     if (refusal !== null) return { revision, refusal: refusal.code, outcome: null }
-    const steps = (reader: VersionReader) =>
-      readTxn(reader, { revision, compactedRevision }, txn, SCAN_STEP_KEYS, this.#maxSortBytes, found)
-    const outcome = await readInSlices(this.#store.backend, this.#pacing, steps, caller)
+    const steps = (reader: VersionReader, hold: Hold) =>
+      readTxn(reader, { revision, compactedRevision }, txn, SCAN_STEP_KEYS, this.#maxSortBytes, found, hold)
+    const outcome = await this.#inSlices(steps, caller)
     return typeof outcome === 'string' ? { revision, refusal: outcome, outcome: null } : { revision, refusal: null, outcome }
   }
 
@@ -76,16 +99,17 @@ export class StoreReads {
   }
 }
 
-function* toItsEnd(scan: RangeScan, visit?: ScanQuery['visit']): Steps<RangeScan> {
+function* toItsEnd(scan: RangeScan, hold: Hold, visit?: ScanQuery['visit']): Steps<RangeScan | null> {
   for (let isOver = false; !isOver; ) {
     isOver = scan.step(SCAN_STEP_KEYS)
     visit?.(scan.takeFound())
+    if (!hold(scan.heapBytes)) return null
     if (!isOver) yield
   }
   return scan
 }
 
-const rangeAnswer = (revision: number, scan: RangeScan): RangeAnswer =>
-  scan.isTooLarge
+const rangeAnswer = (revision: number, scan: RangeScan | null): RangeAnswer =>
+  scan === null || scan.isTooLarge
     ? { type: 'range', revision, refusal: 'TOO_LARGE', result: null }
     : { type: 'range', revision, refusal: null, result: scan.result() }

@@ -28,10 +28,10 @@
 import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { readAuthChange, writeAuthChange } from '../auth/auth-codec.js'
 import type { AuthChange } from '../auth/auth-state.js'
-import { CLIENT_NONCE_BYTES, MAX_LEASE_TTL_MS, MAX_REQUEST_BYTES } from './limits.js'
+import { CLIENT_NONCE_BYTES, MAX_LEASE_TTL_MS } from './limits.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../mvcc/alarms.js'
 import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from '../mvcc/txn-codec.js'
-import { keyRefusal, type Refusal, type Txn, txnRefusal, txnBytes } from '../mvcc/txn.js'
+import { keyRefusal, type Refusal, sizeRefusal, type Txn, txnRefusal, txnBytes } from '../mvcc/txn.js'
 import { MAX_CLUSTER_VERSION, newerVersion, requireSupported } from './cluster-version.js'
 
 const formatOf = (clusterVersion: number): number => 8 + clusterVersion
@@ -463,11 +463,11 @@ function decodeExpected(reader: ByteReader): Expected {
  * Why the state machine would refuse this command whatever the state is, or null. The state machine asks it too, so a caller that asks
  * first saves a trip through the log and gets the same answer.
  */
-export function refusalOf(command: Command): Refusal | null {
+export function refusalOf(command: Command, clusterVersion = 1): Refusal | null {
   if (!isWrite(command)) return null
   switch (command.type) {
     case 'txn':
-      return txnRefusal(command.txn)
+      return txnRefusal(command.txn, clusterVersion)
     case 'compact':
       return command.revision === 0 ? { code: 'INVALID', message: 'there is no revision 0' } : null
     case 'leaseGrant':
@@ -479,20 +479,19 @@ export function refusalOf(command: Command): Refusal | null {
     case 'leaseKeepAlive':
       return null
     default:
-      return keyWriteRefusal(command)
+      return keyWriteRefusal(command, clusterVersion)
   }
 }
 
 const ttlRefusal = (ttlMs: number): Refusal | null =>
   ttlMs > MAX_LEASE_TTL_MS ? { code: 'INVALID', message: `the time to live is limited to ${MAX_LEASE_TTL_MS} ms, got ${ttlMs}` } : null
 
-function keyWriteRefusal(command: KeyWriteCommand): Refusal | null {
+function keyWriteRefusal(command: KeyWriteCommand, clusterVersion: number): Refusal | null {
   const refusal = keyRefusal(command.key)
   if (refusal !== null) return refusal
   const expectedBytes = command.type === 'compareAndPut' ? (command.expected.value?.length ?? 0) : 0
   const total = command.key.length + expectedBytes + (command.type === 'delete' ? 0 : command.value.length)
-  if (total > MAX_REQUEST_BYTES) return { code: 'TOO_LARGE', message: `the request has ${total} bytes, the limit is ${MAX_REQUEST_BYTES}` }
-  return null
+  return sizeRefusal('request', total, clusterVersion)
 }
 
 /** Of keys and values; the encoded command is a few dozen bytes more. */

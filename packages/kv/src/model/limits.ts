@@ -18,6 +18,22 @@ export const MAX_COMMAND_BYTES: number = MAX_REQUEST_BYTES + 256
 /** Longest value that appends may build, in bytes. */
 export const MAX_VALUE_BYTES = 1536 * 1024
 
+/** From cluster version 2, the highest values that an operator can set in place of MAX_REQUEST_BYTES and MAX_TXN_OPERATIONS. */
+export const LARGE_REQUEST_BYTES: number = 10 * 1024 * 1024
+export const LARGE_TXN_OPERATIONS = 16_384
+/**
+ * From cluster version 2, the response limit of a write that has no session, such as every write of an etcd client. Each returned entry
+ * also counts ENTRY_HEAP_BYTES.
+ */
+export const LARGE_TXN_ANSWER_BYTES: number = 20 * 1024 * 1024
+/** Roughly the heap that an entry or an operation's response takes besides its key. */
+export const ENTRY_HEAP_BYTES = 320
+/** From cluster version 2: the memory of a sorted range in a write, and of the transaction responses that all sessions keep. */
+export const MAX_WRITE_SORT_BYTES: number = 48 * 1024 * 1024
+export const MAX_KEPT_RESPONSE_BYTES: number = 48 * 1024 * 1024
+/** From cluster version 2, the keys and values that one revision may delete. They stay in memory, off the heap, until it is durable. */
+export const MAX_DELETED_BYTES: number = 1024 * 1024 * 1024
+
 /** An answer of entries that goes over a network is cut behind the one that brings it to so many bytes. */
 export const MAX_PAGE_BYTES: number = 1024 * 1024
 

@@ -1,6 +1,6 @@
 /** What the state machine answers, and its bytes on the wire and in snapshots. */
 import { type ByteReader, ByteWriter, type ErrorCode, unreachable } from '@balsa/raft'
-import { MAX_KEPT_ANSWER_BYTES } from './limits.js'
+import { ENTRY_HEAP_BYTES, MAX_KEPT_ANSWER_BYTES } from './limits.js'
 import type { OperationOutcome } from '../mvcc/execute-txn.js'
 import { readLease, readOutcome, readSigned, writeLease, writeOutcome, writeSigned } from '../mvcc/txn-codec.js'
 import type { StateHash } from '../machine/state-hash.js'
@@ -215,6 +215,21 @@ function readTxnResult(reader: ByteReader): CommandResult {
 export function keptResult(result: CommandResult): CommandResult {
   if (result.type !== 'txn' || result.responses === null) return result
   return encodedBytes(result).length > MAX_KEPT_ANSWER_BYTES ? { ...result, responses: null } : result
+}
+
+/** Roughly the memory that the responses of a transaction's result take; 0 for other results. The same on every member. */
+export const responseBytesOf = (result: CommandResult): number => (result.type === 'txn' ? bytesOfResponses(result.responses ?? []) : 0)
+
+function bytesOfResponses(responses: readonly OperationOutcome[]): number {
+  let bytes = ENTRY_HEAP_BYTES * responses.length
+  for (const response of responses) {
+    if (response.type === 'txn') bytes += bytesOfResponses(response.outcome.responses)
+    else if (response.type === 'put') bytes += response.previous?.value.length ?? 0
+    else
+      for (const { key, value } of response.type === 'range' ? response.entries : response.previous)
+        bytes += ENTRY_HEAP_BYTES + key.length + value.length
+  }
+  return bytes
 }
 
 const scratch = new ByteWriter(1024)

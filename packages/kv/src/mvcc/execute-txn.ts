@@ -11,18 +11,31 @@ import { PlannedWrites } from './planned-writes.js'
 import { boundsOf, ENTRY_BYTES, type KeyRange, type RangeRequest, type RangeResult, RangeScan, revisionToScan } from './range.js'
 import type { VersionReader } from './reader.js'
 import { decodeRecord, type KeyEntry, type KeyRecord } from './record.js'
-import type { AppendOperation, Compare, DeleteOperation, PutOperation, Txn, TxnOperation } from './txn.js'
+import {
+  type AppendOperation,
+  type Compare,
+  type DeleteOperation,
+  operationsIn,
+  type PutOperation,
+  type Txn,
+  type TxnOperation,
+} from './txn.js'
 import { isRanged } from './txn-weight.js'
 import type { VersionWriter } from './writer.js'
 import { type ByteString, compareBytes, keyToString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
 import {
   COUNTED_KEY_BYTES,
+  ENTRY_HEAP_BYTES,
+  LARGE_REQUEST_BYTES,
+  LARGE_TXN_ANSWER_BYTES,
+  MAX_DELETED_BYTES,
   MAX_DELETED_KEYS,
   MAX_SEEN_BYTES,
   MAX_SORT_BYTES,
   MAX_TXN_ANSWER_BYTES,
   MAX_VALUE_BYTES,
+  MAX_WRITE_SORT_BYTES,
   SEEN_KEY_BYTES,
 } from '../model/limits.js'
 import type { RefusalCode } from '../model/result.js'
@@ -44,6 +57,8 @@ export interface TxnContext {
   readonly timeMs: number
   /** Keys between two places where the work may be interrupted, about. */
   readonly stepKeys: number
+  /** The command belongs to no session. */
+  readonly isUnstamped?: boolean
 }
 
 /** The branches that will be taken. */
@@ -61,15 +76,27 @@ const COUNT_STEP_KEYS = 4096
 
 /** Decides and checks. A code = refused, nothing has changed. */
 export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): Steps<Path | RefusalCode> {
-  const { keys, dataBytes } = context.counters
+  const { keys, dataBytes, cluster } = context.counters
   const sight: Sight = { bytes: MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys + dataBytes, spareBytes: MAX_SEEN_BYTES }
   const path = yield* choosePath(reader, txn, context.stepKeys, sight)
   if (sight.bytes < 0) return 'TOO_LARGE'
   // Single keys are never so many, and most stores do not have so many: then nobody has to count.
   const deletions = keys > MAX_DELETED_KEYS && isRanged(txn) ? MAX_DELETED_KEYS : Number.POSITIVE_INFINITY
-  const budget = { bytes: MAX_TXN_ANSWER_BYTES, deletions, sight, planned: new PlannedWrites() }
+  const isLarge = cluster.version >= 2 && context.isUnstamped === true
+  const budget = {
+    bytes: isLarge ? LARGE_TXN_ANSWER_BYTES : MAX_TXN_ANSWER_BYTES,
+    entryBytes: isLarge ? ENTRY_HEAP_BYTES : 0,
+    sortBytes: cluster.version < 2 ? MAX_SORT_BYTES : MAX_WRITE_SORT_BYTES,
+    deletions,
+    deletedBytes:
+      cluster.version >= 2 && dataBytes > MAX_DELETED_BYTES && mayDeleteMuch(txn) ? MAX_DELETED_BYTES : Number.POSITIVE_INFINITY,
+    sight,
+    planned: new PlannedWrites(),
+  }
   return (yield* checkPath(reader, context, path, budget)) ?? (budget.bytes < 0 ? 'TOO_LARGE' : path)
 }
+
+const mayDeleteMuch = (txn: Txn): boolean => operationsIn(txn) * LARGE_REQUEST_BYTES > MAX_DELETED_BYTES || isRanged(txn)
 
 /** What may still be looked at; below 0 the transaction is refused. */
 interface Sight {
@@ -141,7 +168,12 @@ function fits(result: Compare['result'], difference: number): boolean {
 
 interface Budget {
   bytes: number
+  /** Charged to `bytes` for each returned entry, in addition to its size. */
+  readonly entryBytes: number
+  readonly sortBytes: number
   deletions: number
+  /** Of the versions that are deleted or overwritten, which move to the history. */
+  deletedBytes: number
   readonly sight: Sight
   /** By what comes before, also in the transactions around this one. */
   readonly planned: PlannedWrites
@@ -157,10 +189,17 @@ function* checkPath(reader: VersionReader, context: TxnContext, path: Path, budg
     else if (step.type === 'range') refusal = yield* checkRange(reader, context, step.request, budget)
     else if (step.type === 'txn') refusal = yield* checkPath(reader, context, step.path, budget)
     else refusal = yield* checkDelete(reader, context, step, budget)
+    if (step.type === 'put' || step.type === 'append') chargeSuperseded(reader, step.key, budget)
     if (refusal !== null) return refusal
+    if (budget.deletedBytes < 0) return 'TOO_LARGE'
     if (reader.endsStep()) yield
   }
   return null
+}
+
+function chargeSuperseded(reader: VersionReader, key: ByteString | Uint8Array, budget: Budget): void {
+  if (budget.deletedBytes === Number.POSITIVE_INFINITY) return
+  budget.deletedBytes -= key.length + (reader.current(typeof key === 'string' ? key : keyToString(key))?.valueBytes ?? 0)
 }
 
 function checkAppend(reader: VersionReader, step: AppendOperation, budget: Budget): RefusalCode | null {
@@ -179,11 +218,15 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
   // With a revision it does not see what this transaction writes.
   const planned = request.revision === 0 ? budget.planned : new PlannedWrites()
   const revision = revisionToScan(request.revision, context.counters.revision)
-  const scan = new RangeScan(planned.untouched(reader), { ...request, counted: false }, revision, budget.bytes + 1, MAX_SORT_BYTES)
-  while (!scan.step(context.stepKeys) && scan.seenBytes <= budget.sight.bytes) yield
+  const scan = new RangeScan(planned.untouched(reader), { ...request, counted: false }, revision, budget.bytes + 1, budget.sortBytes)
+  while (!scan.step(context.stepKeys) && scan.seenBytes <= budget.sight.bytes) {
+    // Only the size matters here.
+    scan.takeFound()
+    yield
+  }
   budget.sight.bytes -= scan.seenBytes
   if (scan.isTooLarge || budget.sight.bytes < 0) return 'TOO_LARGE'
-  budget.bytes -= planned.answerBytes(request, scan.bytes)
+  budget.bytes -= planned.answerBytes(request, scan.bytes + budget.entryBytes * scan.extent.keys, budget.entryBytes)
   yield
   return null
 }
@@ -227,10 +270,14 @@ function checkPut(reader: VersionReader, context: TxnContext, step: PutOperation
 }
 
 function* checkDelete(reader: VersionReader, { stepKeys }: TxnContext, step: DeleteOperation, budget: Budget): Steps<RefusalCode | null> {
-  if (budget.deletions !== Number.POSITIVE_INFINITY) {
+  if (Number.isFinite(budget.deletions) || Number.isFinite(budget.deletedBytes)) {
     for (const keys of pagesOf(reader, step, stepKeys)) {
       budget.deletions -= keys.length
-      if (budget.deletions < 0) return 'TOO_LARGE'
+      for (const key of keys) {
+        chargeSuperseded(reader, key, budget)
+        if (reader.endsStep()) yield
+      }
+      if (budget.deletions < 0 || budget.deletedBytes < 0) return 'TOO_LARGE'
       yield
     }
   }
@@ -242,7 +289,7 @@ function* checkDelete(reader: VersionReader, { stepKeys }: TxnContext, step: Del
 function* chargeRange(reader: VersionReader, step: DeleteOperation, budget: Budget, stepKeys: number): Steps<void> {
   for (const keys of pagesOf(reader, step, stepKeys)) {
     for (const key of keys) {
-      budget.bytes -= key.length + (reader.current(key)?.valueBytes ?? 0) + ENTRY_BYTES
+      budget.bytes -= key.length + (reader.current(key)?.valueBytes ?? 0) + ENTRY_BYTES + budget.entryBytes
       if (budget.bytes < 0) return
     }
     yield
@@ -262,7 +309,7 @@ export function* runPath(versions: VersionWriter, path: Path, stepKeys: number):
     else if (step.type === 'txn') responses.push({ type: 'txn', outcome: yield* runPath(versions, step.path, stepKeys) })
     else if (step.type === 'delete') responses.push({ type: 'delete', ...(yield* deleteRange(versions, step, stepKeys)) })
     else responses.push({ type: 'range', ...(yield* runRange(versions, step.request, stepKeys)) })
-    if (versions.reader.endsStep()) yield
+    if (versions.reader.endsStep() || responses.length % stepKeys === 0) yield
   }
   return { succeeded: path.succeeded, responses }
 }

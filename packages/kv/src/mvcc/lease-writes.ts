@@ -11,6 +11,7 @@ import {
   endLease,
   endWholeLease,
   expiryMs,
+  fillsRevision,
   isEnough,
   keysOfLease,
   type Lease,
@@ -72,7 +73,8 @@ export class LeaseWrites {
     let id = wanted
     if (id === 0n) for (id = this.#firstId(index); leaseOf(this.#batch, id) !== undefined; ) id += 1n
     const existing = leaseOf(this.#batch, id)
-    if (existing !== undefined && timeMs > existing.deadlineMs) toEnd(this.#end(existing, timeMs, STEP_KEYS))
+    if (existing !== undefined && this.#counters.cluster.version < 2 && timeMs > existing.deadlineMs)
+      toEnd(this.#end(existing, timeMs, STEP_KEYS))
     if (leaseOf(this.#batch, id) !== undefined) return null
     const granted = Math.min(MAX_LEASE_TTL_MS, Math.max(MIN_LEASE_TTL_MS, ttlMs))
     return this.#set(id, granted, timeMs + granted)
@@ -100,14 +102,14 @@ export class LeaseWrites {
   /** Ends the earliest overdue leases before `command` runs, and from cluster version 2 also those that it names. */
   *expire(command: Command | null, timeMs: number, stepKeys: number): Steps<void> {
     const all = { keys: 0, bytes: 0 }
-    for (const id of overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)) {
+    const earliest = overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)
+    const named = this.#counters.cluster.version < 2 ? [] : overdueNamedBy(this.#batch, command, timeMs)
+    for (const [at, id] of [...earliest, ...named].entries()) {
+      if (at < earliest.length ? isEnough(all) : fillsRevision(all)) continue
       const { keys, bytes } = yield* this.#expire(id, timeMs, stepKeys)
       all.keys += keys
       all.bytes += bytes
-      if (isEnough(all)) break
     }
-    if (this.#counters.cluster.version < 2) return
-    for (const id of overdueNamedBy(this.#batch, command, timeMs)) yield* this.#expire(id, timeMs, stepKeys)
   }
 
   /** The grace period is applied here, lease by lease, so that a restart does not have to rewrite all deadlines in one command. */
@@ -130,7 +132,7 @@ export class LeaseWrites {
     const vanished =
       this.#counters.cluster.version < 2
         ? endLease(this.#batch, this.#versions, lease, timeMs)
-        : yield* endWholeLease(this.#batch, this.#versions, lease, stepKeys)
+        : yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys)
     this.#clock.changed()
     const { keys } = vanished
     const before = this.#counters.revision

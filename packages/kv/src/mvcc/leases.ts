@@ -14,7 +14,13 @@
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
-import { LEASE_BYTES_ENDED_PER_COMMAND, LEASE_GRACE_MS, LEASE_KEYS_ENDED_PER_COMMAND } from '../model/limits.js'
+import {
+  LEASE_BYTES_ENDED_PER_COMMAND,
+  LEASE_GRACE_MS,
+  LEASE_KEYS_ENDED_PER_COMMAND,
+  MAX_DELETED_BYTES,
+  MAX_DELETED_KEYS,
+} from '../model/limits.js'
 import { behindPrefix, LEASE_BYTES, leaseAt, leaseKey, u64At, u64Key } from './table-keys.js'
 import type { VersionWriter } from './writer.js'
 import { PAGE_BYTES } from '../backend/page.js'
@@ -164,35 +170,52 @@ export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Leas
     vanished.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
     vanished.keys += 1
   }
-  batch.delete('leaseDeadlines', deadlineKey(lease))
-  if (vanished.keys === keys.length) batch.delete('leases', leaseKey(lease.id))
-  else {
-    // To the end of the line of those that are over: a lock must not wait until a million keys have gone.
-    const over = { ...lease, deadlineMs: Math.max(0, timeMs - 1) }
-    batch.put('leases', leaseKey(lease.id), encodeLease(over))
-    batch.put('leaseDeadlines', deadlineKey(over), EMPTY)
-  }
+  close(batch, lease, vanished.keys < keys.length, timeMs)
   return vanished
 }
 
-/** Ends a lease and deletes all its keys, in steps of `stepKeys`. The caller finishes the revision. */
-export function* endWholeLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, stepKeys: number): Steps<Vanished> {
+function close(batch: WriteBatch, lease: Lease, hasKeysLeft: boolean, timeMs: number): void {
+  batch.delete('leaseDeadlines', deadlineKey(lease))
+  if (!hasKeysLeft) return batch.delete('leases', leaseKey(lease.id))
+  // To the end of the line of those that are over: a lock must not wait until a million keys have gone.
+  const over = { ...lease, deadlineMs: Math.max(0, timeMs - 1) }
+  batch.put('leases', leaseKey(lease.id), encodeLease(over))
+  batch.put('leaseDeadlines', deadlineKey(over), EMPTY)
+}
+
+export const fillsRevision = ({ keys, bytes }: Vanished): boolean => keys >= MAX_DELETED_KEYS || bytes >= MAX_DELETED_BYTES
+
+/**
+ * Ends a lease and deletes all its keys, in steps of `stepKeys`. The caller finishes the revision. An expiry cannot be refused, so keys
+ * beyond what any revision may delete are left to the following commands.
+ */
+export function* endWholeLease(
+  batch: WriteBatch,
+  versions: VersionWriter,
+  lease: Lease,
+  timeMs: number,
+  stepKeys: number,
+): Steps<Vanished> {
   const vanished = { keys: 0, bytes: 0 }
   let from = ''
-  for (;;) {
-    const keys = keysOfLease(batch, lease.id, from, stepKeys, PAGE_BYTES)
-    if (keys.length === 0) break
+  let keys = keysOfLease(batch, lease.id, from, stepKeys, PAGE_BYTES)
+  while (keys.length > 0 && !fillsRevision(vanished)) {
+    const start = from
     for (const key of keys) {
+      if (fillsRevision(vanished)) break
       vanished.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
+      vanished.keys += 1
+      from = `${key}\0`
       if (versions.reader.endsStep()) yield
     }
-    vanished.keys += keys.length
-    from = `${keys.at(-1)}\0`
+    // Lets readers skip a long run of deleted keys at once.
+    if (start !== '' && batch.keys('current', { from: start, to: from }, 1).length === 0) versions.emptied(start, from)
     yield
+    keys = keysOfLease(batch, lease.id, from, stepKeys, PAGE_BYTES)
   }
   const prefix = leaseKey(lease.id)
   if (vanished.keys >= stepKeys) batch.emptied?.('leaseKeys', { from: prefix, to: prefix + from })
-  batch.delete('leaseDeadlines', deadlineKey(lease))
-  batch.delete('leases', prefix)
+  // Without a TTL, no grace period can revive the remainder.
+  close(batch, { ...lease, ttlMs: 0 }, keys.length > 0, timeMs)
   return vanished
 }

@@ -30,7 +30,6 @@ import { HistoryEnd } from './history.js'
 import { keysOfLease, LeaseClock } from './leases.js'
 import { VersionReader } from './reader.js'
 import type { StoredHead, StoredRecord } from './record.js'
-import type { Txn } from './txn.js'
 import { VersionWriter, type Written } from './writer.js'
 import { ChangedKeys, type EventJournal } from '../watch/events.js'
 import { parseCounter } from '../model/counter.js'
@@ -250,8 +249,7 @@ export class StoreWrites {
   *executeInSteps(command: TxnCommand | LeaseCommand, timeMs: number, stepKeys: number): Steps<CommandResult> {
     const { historyBytes } = this.#counters
     const refusal = this.#alarmed(command.type)
-    const steps =
-      command.type === 'txn' ? this.#txn(command.txn, timeMs, stepKeys) : this.#leaseWrites.revoke(command.lease, timeMs, stepKeys)
+    const steps = command.type === 'txn' ? this.#txn(command, timeMs, stepKeys) : this.#leaseWrites.revoke(command.lease, timeMs, stepKeys)
     const result = refusal === null ? yield* steps : refused(refusal)
     this.#versions.finish()
     this.#limitHistory(historyBytes)
@@ -277,7 +275,7 @@ export class StoreWrites {
       case 'compareAndPut':
         return this.#compareAndPut(command)
       case 'txn':
-        return toEnd(this.#txn(command.txn, timeMs, STEP_KEYS))
+        return toEnd(this.#txn(command, timeMs, STEP_KEYS))
       case 'compact':
         return this.#compact(command.revision)
       case 'leaseGrant':
@@ -337,10 +335,10 @@ export class StoreWrites {
     return written(this.#versions.put(key, command.value, 0n))
   }
 
-  *#txn(txn: Txn, timeMs: number, stepKeys: number): Steps<CommandResult> {
+  *#txn({ txn, stamp }: TxnCommand, timeMs: number, stepKeys: number): Steps<CommandResult> {
     // Its ranges may read at old revisions.
     this.#versions.flushHistory()
-    const plan = yield* planTxn(this.#versions.reader, { counters: this.#counters, timeMs, stepKeys }, txn)
+    const plan = yield* planTxn(this.#versions.reader, { counters: this.#counters, timeMs, stepKeys, isUnstamped: stamp === null }, txn)
     if (typeof plan === 'string') return refused(plan)
     if (this.#isFull() && adds(plan)) return refused('NO_SPACE')
     const outcome = yield* runPath(this.#versions, plan, stepKeys)

@@ -29,11 +29,11 @@ export class PlannedWrites {
   }
 
   /** What the answer takes at most. `others`: bytes of the first untouched keys, as many as are asked for. */
-  answerBytes(request: RangeRequest, others: number): number {
+  answerBytes(request: RangeRequest, others: number, extraEntryBytes = 0): number {
     const bounds = boundsOf(request)
     const put = this.#put
       .filter(({ key }) => isIn(bounds, key))
-      .map(({ key, valueBytes }) => key.length + (request.keysOnly ? 0 : valueBytes) + ENTRY_BYTES)
+      .map(({ key, valueBytes }) => key.length + (request.keysOnly ? 0 : valueBytes) + ENTRY_BYTES + extraEntryBytes)
     return request.limit === 1 ? Math.max(others, ...put) : put.reduce((sum, bytes) => sum + bytes, others)
   }
 }

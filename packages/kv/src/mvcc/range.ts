@@ -1,7 +1,7 @@
 import { PAGE_BYTES } from '../backend/page.js'
 import type { TableEntry, TableRange } from '../backend/backend.js'
 import { type ByteString, bytesEqual, compareBytes, keyToString } from '../backend/byte-string.js'
-import { SEEN_KEY_BYTES } from '../model/limits.js'
+import { ENTRY_HEAP_BYTES, SEEN_KEY_BYTES } from '../model/limits.js'
 import type { VersionReader } from './reader.js'
 import { decodeRecord, type KeyEntry, type KeyRecord, type StoredRecord } from './record.js'
 import { SortedEntries } from './sorted-entries.js'
@@ -104,6 +104,8 @@ export class RangeScan {
   #found = 0
   #lastKey: ByteString | null = null
   #bytes = 0
+  /** Of the keys in `#entries`. */
+  #keyBytes = 0
   #seenBytes = 0
   /** What all that pass would take in an answer. */
   #gatheredBytes = 0
@@ -161,6 +163,13 @@ export class RangeScan {
     return this.#bytes
   }
 
+  /** An estimate of the heap that the entries held now take. Their values are off the heap. */
+  get heapBytes(): number {
+    // `heldBytes` counts half of ENTRY_HEAP_BYTES for an entry, and its value.
+    const sorted = 2 * (this.#sorted?.heldBytes ?? 0)
+    return Math.max(sorted, this.#entries.length * ENTRY_HEAP_BYTES + this.#keyBytes)
+  }
+
   /** How many entries the answer has, and the key of its last one; also of those that `takeFound` has taken out of the result. */
   get extent(): { readonly keys: number; readonly lastKey: ByteString | null } {
     return { keys: this.#found, lastKey: this.#lastKey }
@@ -182,6 +191,7 @@ export class RangeScan {
 
   /** What was found since the last call: the result will not have it. */
   takeFound(): readonly KeyEntry[] {
+    this.#keyBytes = 0
     return this.#entries.splice(0)
   }
 
@@ -238,6 +248,7 @@ export class RangeScan {
     const { keysOnly } = this.#request
     this.#entries.push(keysOnly ? withoutValue(entry) : entry)
     this.#found += 1
+    this.#keyBytes += entry.key.length
     this.#lastKey = entry.key
     this.#bytes += answerBytes(entry, keysOnly)
   }

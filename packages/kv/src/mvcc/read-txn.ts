@@ -20,10 +20,20 @@ export function* readTxn(
   stepKeys: number,
   maxHeldBytes: number = Number.POSITIVE_INFINITY,
   found: (bytes: number) => void = () => undefined,
+  hold: (heapBytes: number) => boolean = () => true,
 ): Steps<TxnOutcome | RefusalCode> {
   invariant(!canWrite(txn), 'only what writes nothing is read')
   const path = yield* choosePath(reader, txn, stepKeys, { bytes: Number.POSITIVE_INFINITY, spareBytes: 0 })
-  const reading = { reader, revision: counters.revision, keys: stepKeys, maxHeldBytes, found, leftBytes: MAX_READING_BYTES }
+  const reading = {
+    reader,
+    revision: counters.revision,
+    keys: stepKeys,
+    maxHeldBytes,
+    found,
+    hold,
+    heapBytes: 0,
+    leftBytes: MAX_READING_BYTES,
+  }
   return pathRefusal(counters, path) ?? (yield* readPath(reading, path))
 }
 
@@ -44,6 +54,10 @@ interface Reading {
   readonly keys: number
   readonly maxHeldBytes: number
   readonly found: (bytes: number) => void
+  /** Told the heap that the response takes so far; false refuses the read. */
+  readonly hold: (heapBytes: number) => boolean
+  /** Of the finished ranges. */
+  heapBytes: number
   /** For all ranges together: a hundred of them may ask for the same keys. */
   leftBytes: number
 }
@@ -63,8 +77,10 @@ function* readPath(reading: Reading, path: Path): Steps<TxnOutcome | 'TOO_LARGE'
     for (let isOver = false, told = 0; !isOver; told = scan.bytes) {
       isOver = scan.step(keys)
       found(scan.bytes - told)
-      if (!isOver) yield
+      if (!reading.hold(reading.heapBytes + scan.heapBytes)) return 'TOO_LARGE'
+      if (!isOver || responses.length % keys === keys - 1) yield
     }
+    reading.heapBytes += scan.heapBytes
     reading.leftBytes -= scan.bytes
     if (scan.isTooLarge || reading.leftBytes < 0) return 'TOO_LARGE'
     responses.push({ type: 'range', ...scan.result() })

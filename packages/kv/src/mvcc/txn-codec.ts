@@ -14,7 +14,7 @@
  */
 import { BalsaError, type ByteReader, type ByteWriter } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
-import { MAX_TXN_DEPTH, MAX_TXN_OPERATIONS } from '../model/limits.js'
+import { LARGE_TXN_OPERATIONS, MAX_TXN_DEPTH } from '../model/limits.js'
 import type { OperationOutcome, TxnOutcome } from './execute-txn.js'
 import { type RangeRequest, type RangeResult, SORT_TARGETS } from './range.js'
 import type { KeyEntry, KeyRecord } from './record.js'
@@ -58,7 +58,7 @@ function readTxnAt(reader: ByteReader, depth: number): Txn {
 }
 
 /** One more than allowed is still read, so that it can be refused by its own code. */
-const MOST_LISTED = MAX_TXN_OPERATIONS * 8
+const MOST_LISTED = LARGE_TXN_OPERATIONS + 1
 
 function readList<Item>(reader: ByteReader, field: string, read: () => Item): Item[] {
   const count = reader.u16(field)

@@ -4,6 +4,7 @@ import type { TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from './range.js'
 import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from './txn.js'
+import { MAX_TXN_OPERATIONS } from '../model/limits.js'
 
 /** So many bytes of values are as much work as a key. */
 export const BYTES_OF_KEY = 4096
@@ -18,10 +19,11 @@ const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
 
 /** Whether its ranges have more than `mostKeys` keys, or the values that it reads are more work than so many. Not when it is refused. */
-export function isHeavy(tables: TableReader, txn: Txn, mostKeys: number): boolean {
+export function isHeavy(tables: TableReader, txn: Txn, mostKeys: number, clusterVersion = 1): boolean {
+  if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
   // To check many writes for duplicates takes long: it is left to the end, unless the tables are asked about ranges that may be none.
-  if (!isRanged(txn)) return readsMore(tables, txn, mostKeys) && txnRefusal(txn) === null
-  if (txnRefusal(txn) !== null) return false
+  if (!isRanged(txn)) return readsMore(tables, txn, mostKeys) && txnRefusal(txn, clusterVersion) === null
+  if (txnRefusal(txn, clusterVersion) !== null) return false
   const keys = keysInRanges(tables, txn, mostKeys)
   return keys > mostKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, mostKeys))
 }

@@ -1,7 +1,16 @@
 /** What a transaction may say, and what of it can be refused without looking at any state. */
 import { type ByteString, keyToString } from '../backend/byte-string.js'
-import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_TXN_DEPTH, MAX_TXN_OPERATIONS } from '../model/limits.js'
-import { boundsOf, type Bounds, isIn, type KeyRange, type RangeRequest } from './range.js'
+import {
+  DEFAULT_TXN_OPERATIONS,
+  LARGE_REQUEST_BYTES,
+  LARGE_TXN_OPERATIONS,
+  MAX_KEY_BYTES,
+  MAX_REQUEST_BYTES,
+  MAX_TXN_DEPTH,
+  MAX_TXN_OPERATIONS,
+} from '../model/limits.js'
+import { boundsOf, type Bounds, type KeyRange, type RangeRequest } from './range.js'
+import { covers, merged } from '../auth/intervals.js'
 
 export const COMPARE_RESULTS = ['equal', 'greater', 'less', 'notEqual'] as const
 export type CompareResult = (typeof COMPARE_RESULTS)[number]
@@ -61,13 +70,17 @@ export interface Refusal {
 export const canWrite = (txn: Txn): boolean =>
   [...txn.success, ...txn.failure].some((operation) => (operation.type === 'txn' ? canWrite(operation.txn) : operation.type !== 'range'))
 
-/** Why the transaction is refused whatever the state is, or null. */
-export function txnRefusal(txn: Txn): Refusal | null {
-  const bytes = txnBytes(txn)
-  if (bytes > MAX_REQUEST_BYTES)
-    return { code: 'TOO_LARGE', message: `the transaction has ${bytes} bytes, the limit is ${MAX_REQUEST_BYTES}` }
-  return shapeRefusal(txn, 1) ?? sumRefusal(txn) ?? duplicateRefusal(txn)
+export function sizeRefusal(subject: string, bytes: number, clusterVersion: number): Refusal | null {
+  const max = clusterVersion < 2 ? MAX_REQUEST_BYTES : LARGE_REQUEST_BYTES
+  return bytes > max ? { code: 'TOO_LARGE', message: `the ${subject} has ${bytes} bytes, the limit is ${max}` } : null
 }
+
+/** Why the transaction is refused whatever the state is, or null. */
+export const txnRefusal = (txn: Txn, clusterVersion = 1): Refusal | null =>
+  sizeRefusal('transaction', txnBytes(txn), clusterVersion) ??
+  shapeRefusal(txn, 1) ??
+  sumRefusal(txn, clusterVersion) ??
+  duplicateRefusal(txn)
 
 export function keyRefusal(key: Uint8Array): Refusal | null {
   if (key.length === 0) return { code: 'INVALID', message: 'the key is empty' }
@@ -108,12 +121,21 @@ function shapeRefusal(txn: Txn, depth: number): Refusal | null {
   return null
 }
 
-function sumRefusal(txn: Txn): Refusal | null {
+/** Checking a nested transaction, or a read among writes, takes time in proportion to all other operations. */
+function isBulk({ success, failure }: Txn): boolean {
+  const operations = [...success, ...failure]
+  const reads = operations.filter(({ type }) => type === 'range').length
+  return operations.every(({ type }) => type !== 'txn') && (reads <= DEFAULT_TXN_OPERATIONS || reads === operations.length)
+}
+
+function sumRefusal(txn: Txn, clusterVersion: number): Refusal | null {
   const sum = operationsIn(txn)
   if (sum <= MAX_TXN_OPERATIONS) return null
+  const max = clusterVersion >= 2 && isBulk(txn) ? LARGE_TXN_OPERATIONS : MAX_TXN_OPERATIONS
+  if (sum <= max) return null
   return {
     code: 'TOO_MANY_OPERATIONS',
-    message: `${sum} operations in a transaction and those nested in it, ${MAX_TXN_OPERATIONS} are allowed`,
+    message: `${sum} operations in a transaction and those nested in it, ${max} are allowed`,
   }
 }
 
@@ -196,8 +218,8 @@ function clash(a: Touched, b: Touched): boolean {
 
 /** Whether one of `a` deletes what the other puts. */
 function overlaps(a: Touched, b: Touched): boolean {
-  return a.deletes.some((bounds) => {
-    for (const key of b.puts) if (isIn(bounds, key)) return true
-    return false
-  })
+  if (a.deletes.length === 0 || b.puts.size === 0) return false
+  const deleted = merged(a.deletes)
+  for (const key of b.puts) if (covers(deleted, { from: key, to: `${key}\0` })) return true
+  return false
 }

@@ -1,6 +1,8 @@
 import { behindKey, behindLease } from '@balsa/kv'
 import type { Random } from '@balsa/raft'
 import {
+  LeaseLeasesResponseType,
+  LeaseTimeToLiveResponseType,
   type LeaseGrantRequest,
   type LeaseGrantResponseInit,
   type LeaseKeepAliveRequest,
@@ -12,21 +14,34 @@ import {
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseInit,
 } from '@balsa/proto/etcdserverpb'
-import { bidi, type Endpoint, type Sink, unary } from './endpoint.js'
+import { bidi, EncodedAnswer, type Endpoint, type Sink, unary } from './endpoint.js'
 import { etcdError } from './errors.js'
 import { answerInOrder } from './in-order.js'
 import type { EtcdMember } from './member.js'
 import { keyBytes } from './range.js'
 import { untilEnd } from './stream-end.js'
+import type { MessageType } from '@balsa/proto'
 
 const MAX_TTL_SECONDS = 9_000_000_000
 /** Of one client at a time. */
 const MAX_RENEWALS = 256
-/** What clients take in one message unless told otherwise. */
-const MAX_ANSWER_BYTES = 4 * 1024 * 1024
-/** Of a key, and of a lease, in a message, at most and about. */
-const FIELD_BYTES = 4
-const LEASE_BYTES = 12
+/** Of the keys or ids in one response, which is built in memory. */
+const MAX_ANSWER_BYTES = 256 * 1024 * 1024
+
+/** Joins the other fields, the encoded pages of a list, and its last page. As objects, a million keys or ids would take most of a small heap. */
+function joined<Init extends object>(
+  type: MessageType<object, Init>,
+  head: Init,
+  pages: readonly Uint8Array[],
+  last: Init,
+): Init | EncodedAnswer {
+  if (pages.length === 0) return { ...head, ...last }
+  const parts = [type.encode(head), ...pages, type.encode(last)]
+  function* decoded(): Generator<object> {
+    for (const part of parts) yield type.decode(part)
+  }
+  return new EncodedAnswer(parts, decoded())
+}
 
 /** Positive, 63 bits. It does not depend on the clock of a member, so members never draw the same one by being started together. */
 export function drawLeaseId(random: Random): bigint {
@@ -93,33 +108,36 @@ export class LeaseService {
     return untilEnd(this.#member, sink, answered)
   }
 
-  async timeToLive({ ID, keys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponseInit> {
-    const found: Uint8Array[] = []
+  async timeToLive({ ID, keys: withKeys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponseInit | EncodedAnswer> {
+    const pages: Uint8Array[] = []
     let bytes = 0
     for (let keysFrom = ''; ; ) {
-      const { revision, lease } = await this.#member.read({ type: 'lease', lease: ID, withKeys: keys, keysFrom }, false)
+      const { revision, lease } = await this.#member.read({ type: 'lease', lease: ID, withKeys, keysFrom }, false)
       const header = this.#member.header(revision)
       if (lease === null) return { header, ID, TTL: -1 }
-      for (const key of lease.keys) {
-        found.push(keyBytes(key))
-        bytes += key.length + FIELD_BYTES
-      }
-      const { ttlMs, remainingMs } = lease
-      if (!lease.more) return { header, ID, TTL: wholeSeconds(Math.max(0, remainingMs)), grantedTTL: wholeSeconds(ttlMs), keys: found }
-      // The interface has no pages.
+      const keys = lease.keys.map((key) => keyBytes(key))
+      const times = { TTL: wholeSeconds(lease.remainingMs), grantedTTL: wholeSeconds(lease.ttlMs) }
+      if (!lease.more) return joined(LeaseTimeToLiveResponseType, { header, ID, ...times }, pages, { keys })
+      const page = LeaseTimeToLiveResponseType.encode({ keys })
+      pages.push(page)
+      bytes += page.length
       if (bytes > MAX_ANSWER_BYTES) throw etcdError('tooManyLeaseKeys')
       keysFrom = behindKey(lease.keys)
     }
   }
 
-  async leases(): Promise<LeaseLeasesResponseInit> {
-    const found: { readonly ID: bigint }[] = []
+  async leases(): Promise<LeaseLeasesResponseInit | EncodedAnswer> {
+    const pages: Uint8Array[] = []
+    let bytes = 0
     for (let from = 0n; ; ) {
-      const { revision, leases, more } = await this.#member.read({ type: 'leases', from }, false)
-      for (const ID of leases) found.push({ ID })
-      if (!more) return { header: this.#member.header(revision), leases: found }
-      if (found.length * LEASE_BYTES > MAX_ANSWER_BYTES) throw etcdError('tooManyLeases')
-      from = behindLease(leases)
+      const { revision, leases: ids, more } = await this.#member.read({ type: 'leases', from }, false)
+      const leases = ids.map((ID) => ({ ID }))
+      if (!more) return joined(LeaseLeasesResponseType, { header: this.#member.header(revision) }, pages, { leases })
+      const page = LeaseLeasesResponseType.encode({ leases })
+      pages.push(page)
+      bytes += page.length
+      if (bytes > MAX_ANSWER_BYTES) throw etcdError('tooManyLeases')
+      from = behindLease(ids)
     }
   }
 }

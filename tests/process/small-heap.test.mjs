@@ -1,0 +1,112 @@
+// @ts-check
+/** The largest legal request of each kind, on a member with a 256 MB heap. */
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { NodeHttp2Dialer } from '../../packages/balsa/dist/http2-dialer.js'
+import { connect } from '../../packages/balsa/dist/index.js'
+import { EtcdClient } from '../../packages/client/dist/index.js'
+import { NodeClock, NodeRandom } from '../../packages/host/dist/index.js'
+import { LARGE_REQUEST_BYTES, MAX_DELETED_KEYS, MAX_KEY_BYTES } from '../../packages/kv/dist/index.js'
+import { etcdserverpb } from '../../packages/proto/dist/index.js'
+import { LocalCluster } from '../../scripts/local-cluster.mjs'
+
+const { DeleteRange, Put, Range, Txn } = etcdserverpb.KVService.methods
+const { LeaseGrant, LeaseRevoke, LeaseTimeToLive } = etcdserverpb.LeaseService.methods
+const TIMEOUT_MS = 600_000
+
+Object.assign(process.env, { NODE_OPTIONS: '--max-old-space-size=256' })
+const directory = mkdtempSync(join(tmpdir(), 'balsa-small-heap-'))
+const cluster = await LocalCluster.start({
+  directory,
+  size: 1,
+  flags: ['--max-txn-ops=16384', `--max-request-bytes=${LARGE_REQUEST_BYTES}`],
+})
+const member = cluster.member('n1')
+const ports = { clock: new NodeClock(), random: new NodeRandom(), dialer: new NodeHttp2Dialer() }
+const client = EtcdClient.open({ endpoints: cluster.endpoints, ...ports, deadlineMs: TIMEOUT_MS, maxMessageBytes: 2 ** 29 })
+const all = { key: Buffer.from('k'), rangeEnd: Buffer.from('l') }
+const keyOf = (/** @type {number} */ at, bytes = 50) => Buffer.from(`k${String(at).padStart(7, '0')}`.padEnd(bytes, '.'))
+
+after(async () => {
+  await client.close()
+  await cluster.close()
+  rmSync(directory, { recursive: true, force: true })
+})
+
+/** Fails at once if the member dies. @template T @param {Promise<T>} work */
+const alive = (work) => Promise.race([work, member.exited.then(async () => assert.fail(await cluster.lastWords(member)))])
+
+/** @param {number} count @param {number} perTxn @param {number} keyBytes */
+async function fill(count, perTxn, keyBytes, lease = 0n) {
+  const value = new Uint8Array(100)
+  for (let first = 0; first < count; first += perTxn) {
+    const put = (/** @type {number} */ at) => ({
+      case: /** @type {const} */ ('requestPut'),
+      value: { key: keyOf(first + at, keyBytes), value, lease },
+    })
+    await alive(client.call(Txn, { success: Array.from({ length: perTxn }, (_, at) => ({ request: put(at) })) }, { repeatable: true }))
+  }
+}
+
+/** The command may outlast the member's request timeout, and still completes. @param {() => Promise<unknown>} send */
+async function emptiesInOneRevision(send) {
+  const look = () => alive(client.call(Range, { ...all, countOnly: true }))
+  const before = (await look()).header?.revision ?? 0
+  await alive(send().catch((error) => assert.equal(error.code, 'OUTCOME_UNKNOWN')))
+  const { count, header } = await look()
+  assert.deepEqual([count, header?.revision], [0, before + 1])
+}
+
+/** A write waits until the large command before it is on disk. */
+const flushed = () => alive(client.call(Put, { key: Buffer.from('after') }, { repeatable: true }))
+
+test('a value of the largest size is written, watched and read, also by the native client', async () => {
+  const store = await connect({ endpoints: cluster.endpoints, deadlineMs: TIMEOUT_MS })
+  try {
+    const request = { key: Buffer.from('large'), value: new Uint8Array(LARGE_REQUEST_BYTES - 100), prevKv: true }
+    await client.call(Put, request)
+    assert.equal((await client.call(Put, request)).prevKv?.value.length, request.value.length)
+    assert.equal((await store.range({ prefix: 'large' })).entries[0]?.value.length, request.value.length)
+    for await (const event of store.watch('large', { fromRevision: 3, previous: true })) {
+      assert.equal(event.previous?.value.length, request.value.length)
+      break
+    }
+  } finally {
+    await store.close()
+  }
+})
+
+test('a million keys of one lease are read or refused, then revoked', async () => {
+  const { ID } = await client.call(LeaseGrant, { TTL: 100_000 })
+  await fill(MAX_DELETED_KEYS, 8000, 50, ID)
+  assert.equal((await alive(client.call(Range, all))).kvs.length, MAX_DELETED_KEYS)
+  assert.equal((await alive(client.call(LeaseTimeToLive, { ID, keys: true }))).keys.length, MAX_DELETED_KEYS)
+  const sorted = { ...all, sortOrder: 2, sortTarget: 3, limit: MAX_DELETED_KEYS }
+  const read = (/** @type {object} */ value) => ({ request: { case: /** @type {const} */ ('requestRange'), value } })
+  const write = { request: { case: /** @type {const} */ ('requestPut'), value: { key: Buffer.from('other') } } }
+  await assert.rejects(alive(client.call(Range, sorted)), { code: 'TOO_LARGE' })
+  for (const success of [[read(all)], [write, read(all)], [write, read(sorted)]])
+    await assert.rejects(alive(client.call(Txn, { success }, { repeatable: true })), { code: 'TOO_LARGE' })
+  await assert.rejects(alive(client.call(DeleteRange, { ...all, prevKv: true }, { repeatable: true })), { code: 'TOO_LARGE' })
+  assert.ok((await alive(client.call(Txn, { success: [write, read({ ...all, limit: 40_000 })] }, { repeatable: true }))).succeeded)
+  await emptiesInOneRevision(() => client.call(LeaseRevoke, { ID }))
+  await flushed()
+})
+
+test('a million keys are deleted by prefix, and again when the member replays its log', async () => {
+  await fill(MAX_DELETED_KEYS, 10_000, 50)
+  await emptiesInOneRevision(() => client.call(DeleteRange, all))
+  await cluster.kill(member)
+  await cluster.start(member)
+  await flushed()
+  assert.equal((await client.call(Range, { ...all, countOnly: true })).count, 0)
+})
+
+test('keys of the largest size are deleted, 160 MB at once', async () => {
+  await fill(20_000, 500, MAX_KEY_BYTES)
+  await emptiesInOneRevision(() => client.call(DeleteRange, all))
+  await flushed()
+})
