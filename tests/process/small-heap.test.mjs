@@ -71,7 +71,7 @@ test('a value of the largest size is written, watched and read, also by the nati
     assert.equal((await client.call(Put, request)).prevKv?.value.length, request.value.length)
     assert.equal((await store.range({ prefix: 'large' })).entries[0]?.value.length, request.value.length)
     for await (const event of store.watch('large', { fromRevision: 3, previous: true })) {
-      assert.equal(event.previous?.value.length, request.value.length)
+      assert.equal(event.type === 'put' && event.previous?.value.length, request.value.length)
       break
     }
   } finally {

@@ -73,3 +73,17 @@ it('refuses a read that would hold too much heap, and releases what it held', as
     (await machine.query({ type: 'txn', txn: txn(Array.from({ length }, () => range)).txn }).answer).refusal
   expect([await read(50), await read(30), await read(30)]).toEqual(['TOO_LARGE', null, null])
 })
+
+it('compacts a history with more blocks than it keeps notes of, as a member without notes does', async () => {
+  const machine = machineAfter(epoch(1))
+  for (let at = 0; at < 17_000; at++) machine.run(value(2100))
+  const copy = await machine.copy()
+  for (const revision of [300, 16_900]) {
+    for (const side of [machine, copy]) {
+      side.run({ type: 'compact', stamp: null, revision })
+      while (side.advanceAtMs === 0) side.run({ type: 'advance' })
+    }
+    expect(machine.query({ type: 'stats' })).toEqual(copy.query({ type: 'stats' }))
+  }
+  expect(machine.query({ type: 'stats' }).historyBytes).toBeLessThan(250_000)
+})

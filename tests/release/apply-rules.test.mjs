@@ -1,0 +1,60 @@
+// @ts-check
+/** At cluster version 1, this build and release 0.1.0 turn the same log into the same results, hash and state stream. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import * as current from '../../packages/kv/dist/index.js'
+import { asIndex, asTerm, SeededRandom } from '../../packages/raft/dist/index.js'
+import { releasedBuild } from './released-build.mjs'
+
+/** @type {typeof current} */
+const released = await import(pathToFileURL(join((await releasedBuild()).root, 'packages/kv/dist/index.js')).href)
+
+/** @param {(limit: number) => number} below @param {number} index @returns {current.Command} */
+function commandOf(below, index) {
+  const key = (/** @type {number} */ at = below(900)) => Buffer.from(`k${at}`)
+  const [lease, value] = [BigInt(below(4) === 0 ? below(40) : below(4)), new Uint8Array(below(20))]
+  const stamp = below(4) === 0 ? { session: index - ((index - 1) % 50), sequence: 1 + below(20), firstUnanswered: 1 } : null
+  /** @type {(key: Uint8Array) => current.TxnOperation} */
+  const put = (name) => ({ type: 'put', key: name, value, lease, previous: true })
+  /** @type {(success: current.TxnOperation[]) => current.Command} */
+  const txn = (success) => ({ type: 'txn', stamp, txn: { compares: [], success, failure: [] } })
+  const range = { key: key(), rangeEnd: key() }
+  if (index % 50 === 1) return { type: 'openSession', ttlMs: 3000, clientNonce: new Uint8Array(16).map(() => below(256)) }
+  if (index % 25 === 0) return txn(Array.from({ length: 300 + below(800) }, (_, at) => put(key(at))))
+  /** @type {current.Command[]} */
+  const commands = [
+    { type: 'append', stamp, key: key(), value },
+    { type: 'leaseGrant', stamp, lease, ttlMs: below(3000) },
+    { type: 'leaseGrant', stamp, lease, ttlMs: 2000 },
+    { type: 'leaseKeepAlive', stamp, lease },
+    { type: 'leaseRevoke', stamp, lease },
+    { type: 'compact', stamp, revision: below(index / 4) },
+    txn([put(key()), { type: 'delete', ...range, previous: false }]),
+    txn([put(key()), { type: 'range', request: { ...current.PLAIN_RANGE, ...range, sortTarget: 'version', limit: 3 } }]),
+  ]
+  return commands[below(commands.length + 1)] ?? { type: 'advance' }
+}
+
+/** @param {current.KvStateMachine} machine */
+async function streamOf(machine) {
+  const chunks = []
+  for await (const chunk of machine.snapshot()) chunks.push(chunk)
+  return Buffer.concat(chunks)
+}
+
+test('random commands (seed 1)', async () => {
+  const random = new SeededRandom(1)
+  const below = (/** @type {number} */ limit) => Math.floor(random.next() * limit)
+  const [ours, theirs] = [new current.KvStateMachine(), new released.KvStateMachine()]
+  for (let index = 1, timeMs = 0; index <= 5000; index++, timeMs += below(80) === 0 ? 3000 : below(10)) {
+    const command = commandOf(below, index)
+    const entry = { index: asIndex(index), term: asTerm(1 + (index >> 9)), timeMs, command: current.encodeCommand(command) }
+    assert.deepEqual(entry.command, released.encodeCommand(command))
+    for (const machine of [ours, theirs]) machine.applyAtOnce([entry])
+    assert.equal(ours.stateHash, theirs.stateHash, `at index ${index}`)
+    if (index % 500 === 0) assert.ok((await streamOf(ours)).equals(await streamOf(theirs)), `state at index ${index}`)
+  }
+  assert.ok(ours.revision > 1000)
+})
