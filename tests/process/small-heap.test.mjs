@@ -105,8 +105,8 @@ test('a million keys are deleted by prefix, and again when the member replays it
   assert.equal((await client.call(Range, { ...all, countOnly: true })).count, 0)
 })
 
-test('keys of the largest size are deleted, 160 MB at once', async () => {
-  await fill(20_000, 500, MAX_KEY_BYTES)
+test('keys of the largest size are deleted by prefix', async () => {
+  await fill(1000, 500, MAX_KEY_BYTES)
   await emptiesInOneRevision(() => client.call(DeleteRange, all))
   await flushed()
 })

@@ -9,7 +9,7 @@ import { asIndex, asTerm, SeededRandom } from '../../packages/raft/dist/index.js
 import { releasedBuild } from './released-build.mjs'
 
 /** @type {typeof current} */
-const released = await import(pathToFileURL(join((await releasedBuild()).root, 'packages/kv/dist/index.js')).href)
+const released = await import(pathToFileURL(join(releasedBuild().root, 'packages/kv/dist/index.js')).href)
 
 /** @param {(limit: number) => number} below @param {number} index @returns {current.Command} */
 function commandOf(below, index) {

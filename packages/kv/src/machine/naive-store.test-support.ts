@@ -64,6 +64,7 @@ export class NaiveStore {
     if (command.type === 'openSession') return this.#open(index, command.ttlMs, command.clientNonce.join())
     if (command.type === 'advance' || command.type === 'space' || command.type === 'alarm' || command.type === 'auth')
       return { type: 'advanced' }
+    if (command.type === 'epoch') throw new Error('the model covers cluster version 1')
     if (!isWrite(command)) {
       const session = this.#touch(command.session)
       if (session === null) return refused('SESSION_EXPIRED')
@@ -170,6 +171,9 @@ export class NaiveStore {
         if (lease !== undefined) this.#setLease(lease.id, lease.ttlMs)
         return { type: 'leaseKept', lease: command.lease, ttlMs: lease?.ttlMs ?? 0, revision: this.revision }
       }
+      case 'increment':
+      case 'bumpRevision':
+        return refused('FEATURE_UNAVAILABLE')
       default:
         return this.#keyWrite(command)
     }

@@ -8,8 +8,9 @@
  * ends in the first command whose cluster time is greater than the deadline, whatever that command is; while nothing is written the leader
  * proposes empty ones. From then on it cannot be renewed or used.
  *
- * From cluster version 2, all keys of a lease are deleted in one revision, and no result reports the lease as gone before that. After a
- * restart of the whole cluster, leases get a grace period. At version 1, a large lease loses a fixed number of keys with each command.
+ * From cluster version 2, all keys of a lease are deleted in one revision (up to MAX_DELETED_KEYS and MAX_DELETED_BYTES), and no result
+ * reports the lease as gone before that. After a restart of the whole cluster, leases get a grace period.
+ * At version 1, a large lease loses a fixed number of keys with each command.
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
