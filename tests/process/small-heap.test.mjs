@@ -16,6 +16,10 @@ import { LocalCluster } from '../../scripts/local-cluster.mjs'
 const { DeleteRange, Put, Range, Txn } = etcdserverpb.KVService.methods
 const { LeaseGrant, LeaseRevoke, LeaseTimeToLive } = etcdserverpb.LeaseService.methods
 const TIMEOUT_MS = 600_000
+/** BALSA_TEST_LARGE=1 goes to the limits, and replays the deletion after a kill. It takes several minutes longer. */
+const IS_LARGE = 'BALSA_TEST_LARGE' in process.env
+/** The smaller number still exceeds the read and sort budgets. */
+const LEASED_KEYS = IS_LARGE ? MAX_DELETED_KEYS : 240_000
 
 Object.assign(process.env, { NODE_OPTIONS: '--max-old-space-size=256' })
 const directory = mkdtempSync(join(tmpdir(), 'balsa-small-heap-'))
@@ -79,12 +83,12 @@ test('a value of the largest size is written, watched and read, also by the nati
   }
 })
 
-test('a million keys of one lease are read or refused, then revoked', async () => {
+test('the keys of a large lease are read or refused, then revoked', async () => {
   const { ID } = await client.call(LeaseGrant, { TTL: 100_000 })
-  await fill(MAX_DELETED_KEYS, 8000, 50, ID)
-  assert.equal((await alive(client.call(Range, all))).kvs.length, MAX_DELETED_KEYS)
-  assert.equal((await alive(client.call(LeaseTimeToLive, { ID, keys: true }))).keys.length, MAX_DELETED_KEYS)
-  const sorted = { ...all, sortOrder: 2, sortTarget: 3, limit: MAX_DELETED_KEYS }
+  await fill(LEASED_KEYS, 8000, 50, ID)
+  assert.equal((await alive(client.call(Range, all))).kvs.length, LEASED_KEYS)
+  assert.equal((await alive(client.call(LeaseTimeToLive, { ID, keys: true }))).keys.length, LEASED_KEYS)
+  const sorted = { ...all, sortOrder: 2, sortTarget: 3, limit: LEASED_KEYS }
   const read = (/** @type {object} */ value) => ({ request: { case: /** @type {const} */ ('requestRange'), value } })
   const write = { request: { case: /** @type {const} */ ('requestPut'), value: { key: Buffer.from('other') } } }
   await assert.rejects(alive(client.call(Range, sorted)), { code: 'TOO_LARGE' })
@@ -96,17 +100,19 @@ test('a million keys of one lease are read or refused, then revoked', async () =
   await flushed()
 })
 
-test('a million keys are deleted by prefix, and again when the member replays its log', async () => {
-  await fill(MAX_DELETED_KEYS, 10_000, 50)
+test('keys of the largest size are deleted by prefix', async () => {
+  await fill(IS_LARGE ? 20_000 : 500, 500, MAX_KEY_BYTES)
   await emptiesInOneRevision(() => client.call(DeleteRange, all))
-  await cluster.kill(member)
-  await cluster.start(member)
   await flushed()
-  assert.equal((await client.call(Range, { ...all, countOnly: true })).count, 0)
 })
 
-test('keys of the largest size are deleted by prefix', async () => {
-  await fill(1000, 500, MAX_KEY_BYTES)
+test('900,000 keys or more are deleted by prefix', async () => {
+  await fill(IS_LARGE ? MAX_DELETED_KEYS : 900_000, 10_000, 50)
   await emptiesInOneRevision(() => client.call(DeleteRange, all))
+  if (IS_LARGE) {
+    await cluster.kill(member)
+    await cluster.start(member)
+  }
   await flushed()
+  assert.equal((await client.call(Range, { ...all, countOnly: true })).count, 0)
 })
