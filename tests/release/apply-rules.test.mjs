@@ -5,8 +5,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import * as current from '../../packages/kv/dist/index.js'
-import { asIndex, asTerm, SeededRandom } from '../../packages/raft/dist/index.js'
+import { SeededRandom } from '../../packages/raft/dist/index.js'
 import { releasedBuild } from './released-build.mjs'
+
+/** @typedef {Parameters<current.KvStateMachine['applyAtOnce']>[0][number]} Entry */
 
 /** @type {typeof current} */
 const released = await import(pathToFileURL(join(releasedBuild().root, 'packages/kv/dist/index.js')).href)
@@ -50,7 +52,7 @@ test('random commands (seed 1)', async () => {
   const [ours, theirs] = [new current.KvStateMachine(), new released.KvStateMachine()]
   for (let index = 1, timeMs = 0; index <= 5000; index++, timeMs += below(80) === 0 ? 3000 : below(10)) {
     const command = commandOf(below, index)
-    const entry = { index: asIndex(index), term: asTerm(1 + (index >> 9)), timeMs, command: current.encodeCommand(command) }
+    const entry = /** @type {Entry} */ ({ index, term: 1 + (index >> 9), timeMs, command: current.encodeCommand(command) })
     assert.deepEqual(entry.command, released.encodeCommand(command))
     for (const machine of [ours, theirs]) machine.applyAtOnce([entry])
     assert.equal(ours.stateHash, theirs.stateHash, `at index ${index}`)
