@@ -28,7 +28,7 @@ it('leases are listed with their keys and what is left of them, and end with the
   expect(await gateway.call('v3/kv/range', { key: toBase64(fromText('lock/a')) })).not.toHaveProperty('kvs')
 })
 
-it('a lease whose keys are not for everybody hides no other', async () => {
+it('listing leases needs permission to read all their keys', async () => {
   const { gateway } = started
   const { ID } = await gateway.call<{ ID: string }>('v3/lease/grant', { TTL: 60 })
   await gateway.call('v3/kv/put', { key: toBase64(fromText('secret')), value: '', lease: ID })
@@ -40,10 +40,12 @@ it('a lease whose keys are not for everybody hides no other', async () => {
   ] as const)
     await gateway.call(`v3/auth/${path}`, message)
   await gateway.logIn('guest', 'guest')
+  await expect(readLeases(gateway, 10)).rejects.toThrow('permission denied')
+  await gateway.logIn('root', 'root')
   const { leases } = await readLeases(gateway, 10)
   expect(new Map(leases.map(({ grantedSeconds, keys }) => [grantedSeconds, keys]))).toEqual(
     new Map([
-      [60, null],
+      [60, [fromText('secret')]],
       [600, []],
     ]),
   )

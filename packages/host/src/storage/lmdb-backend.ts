@@ -191,8 +191,8 @@ export class LmdbBackend extends ReadThrough implements Backend {
   begin(appliedIndex: number): OpenBatch {
     this.#usable()
     this.#demandNext(appliedIndex)
-    // Somebody will want it in order: that must not be made of very many keys at once.
-    const memtable = new Memtable(null, { isOrdered: true })
+    // An open batch can hold millions of changes.
+    const memtable = new Memtable(null, { isPacked: true })
     memtable.begin(appliedIndex, Number.POSITIVE_INFINITY)
     const open = { memtable, reader: this.#layers(memtable) }
     this.#open = open

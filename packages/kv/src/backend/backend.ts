@@ -53,7 +53,7 @@ export function perTable<Value>(make: (table: Table) => Value): Readonly<Record<
 /** Longest key of a table: the longest key of the store, with every byte escaped, and a revision behind it. */
 export const MAX_TABLE_KEY_BYTES = 20 * 1024
 /** Longest value of a table: the longest value of the store, and room for what is known about it. */
-export const MAX_TABLE_VALUE_BYTES: number = 1536 * 1024 + 32 * 1024
+export const MAX_TABLE_VALUE_BYTES: number = 10 * 1024 * 1024 + 32 * 1024
 
 export interface TableEntry {
   readonly key: ByteString

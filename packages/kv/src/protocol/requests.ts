@@ -31,8 +31,8 @@ export const CLIENT_PROTOCOL: VersionRange = { min: 1, max: 2 }
 /** Largest frame that a client sends. A little above the limit of a request, so that a request over it is told which limit. */
 export const MAX_CLIENT_FRAME_BYTES: number = MAX_REQUEST_BYTES + 64 * 1024
 
-/** Largest frame that a member sends. */
-export const MAX_MEMBER_FRAME_BYTES: number = 4 * 1024 * 1024
+/** Holds a watch event with two values of LARGE_REQUEST_BYTES. Under the default limits, frames stay below the 4 MiB that 0.1.0 reads. */
+export const MAX_MEMBER_FRAME_BYTES: number = 24 * 1024 * 1024
 
 export const RequestType = {
   hello: 1,

@@ -1,5 +1,5 @@
 import { type Listener, parseAddress } from '@balsa/host'
-import { MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS } from '@balsa/kv'
+import { LARGE_REQUEST_BYTES, LARGE_TXN_OPERATIONS } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import type { AutoCompactionSetting, ClientLimits } from '@balsa/service'
 import type { JwtSetting } from '../auth/jwt-tokens.js'
@@ -144,8 +144,8 @@ function readLimits(settings: Settings): Pick<ServerConfig, 'maxRequestBytes' | 
   }
   const [keepAliveMs, keepAliveTimeoutMs] = [settings.integer('grpc-keepalive-interval'), settings.integer('grpc-keepalive-timeout')]
   return {
-    maxRequestBytes: atMost('max-request-bytes', MAX_REQUEST_BYTES),
-    maxTxnOperations: atMost('max-txn-ops', MAX_TXN_OPERATIONS),
+    maxRequestBytes: atMost('max-request-bytes', LARGE_REQUEST_BYTES),
+    maxTxnOperations: atMost('max-txn-ops', LARGE_TXN_OPERATIONS),
     clientLimits: {
       maxConnections: settings.integer('max-connections'),
       maxConnectionsPerAddress: settings.integer('max-connections-per-address'),

@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8'
 import { resolve } from 'node:path'
 import {
   crc32,
@@ -135,7 +136,15 @@ async function openConsensus(host: MemberHost, metrics: MemberMetrics, directory
   const identity = { clusterId: options.clusterId, memberId: options.memberId }
   // Before the log is opened, because it refuses the state of a newer release.
   const { maxClusterVersion = MAX_CLUSTER_VERSION } = options
-  const machine = options.stateMachine ?? new KvStateMachine({ clock, maxClusterVersion, ...(backend === undefined ? {} : { backend }) })
+  const heapBytes = getHeapStatistics().heap_size_limit
+  if (heapBytes < 256 * 1024 * 1024)
+    logger.warn(
+      { heapBytes },
+      'the heap limit is below 256 MB, which large commands can exhaust; set --max-old-space-size=256 or more in NODE_OPTIONS',
+    )
+  const machine =
+    options.stateMachine ??
+    new KvStateMachine({ clock, maxClusterVersion, maxReadHeapBytes: heapBytes / 4, ...(backend === undefined ? {} : { backend }) })
   let opened: KvReplica | null = null
   // A leader goes on with its peers while its own disk works, and does not need it for a quorum.
   const mayWait = (): boolean => opened !== null && opened.role !== 'leader'

@@ -1,4 +1,4 @@
-import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/kv'
 import { type Clock, type DurableStorage, type MemberId, type Random, Replica, type Transport } from '@balsa/raft'
 import type { KvReplica, MemberService } from '@balsa/service'
 import type { MemberSettings } from './member-options.js'
@@ -73,7 +73,7 @@ export async function openReplica(
       snapshotWindowBytes: SNAPSHOT_WINDOW_BYTES,
     },
     limits: {
-      maxCommandBytes: MAX_REQUEST_BYTES + COMMAND_OVERHEAD_BYTES,
+      maxCommandBytes: LARGE_REQUEST_BYTES + COMMAND_OVERHEAD_BYTES,
       maxApplyEntries: MAX_APPLY_ENTRIES,
       snapshotBytesPerSecond: options.snapshotBytesPerSecond,
     },

@@ -203,7 +203,7 @@ function withinFrame(query: ClientQuery): ClientQuery {
   if (query.type === 'range') return { ...query, maxBytes: Math.min(query.maxBytes, MAX_PAGE_BYTES) }
   if (query.type !== 'txn') return query
   let all = 0
-  return { ...query, found: (bytes) => requireSendable((all += bytes)) }
+  return { ...query, found: (bytes) => requireSendable((all += bytes), MAX_TXN_READ_BYTES) }
 }
 
 /** The most bytes that an entry takes besides its key and value. */
@@ -215,8 +215,11 @@ function sendable(answer: ClientQueryAnswer): ClientQueryAnswer {
   return answer
 }
 
-function requireSendable(bytes: number): void {
-  if (bytes < MAX_MEMBER_FRAME_BYTES - ENTRY_BYTES) return
+/** Only single large values need the full frame size. */
+const MAX_TXN_READ_BYTES = 4 * 1024 * 1024
+
+function requireSendable(bytes: number, maxBytes = MAX_MEMBER_FRAME_BYTES): void {
+  if (bytes < maxBytes - ENTRY_BYTES) return
   throw new BalsaError('TOO_LARGE', `the response has at least ${bytes} bytes (limit ${MAX_MEMBER_FRAME_BYTES}) and cannot be paged`, {
     hint: 'Set a limit, or read in the order of the keys.',
   })

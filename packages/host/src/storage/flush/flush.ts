@@ -77,7 +77,7 @@ export class Flush {
         await limit.reach(unit.appliedIndex, isWanted)
       }
       if (unit.appliedIndex > limit.index) break
-      if (unit.keys.length > thresholds.largeUnitChanges || (this.#hasManyBytes(unit) && !canPack(unit))) {
+      if (unit.length > Math.min(unit.keys.length, thresholds.largeUnitChanges) || (this.#hasManyBytes(unit) && !canPack(unit))) {
         await this.#emptyBuffer()
         if (!(await this.#file.appendLarge(unit, unit.appliedIndex, isLive))) break
       } else await this.#add(unit)

@@ -20,6 +20,8 @@ export interface Changes {
   readonly keys: readonly ByteString[]
   /** Of the values in the slab, or REMOVED, or NO_MARKER. */
   readonly places: readonly number[]
+  /** All changes, where these arrays hold only the first of them. */
+  parts?(): Iterable<Changes>
 }
 
 const Kind = { value: 0, removed: 1, noMarker: 2 } as const
@@ -38,6 +40,16 @@ export function endOfPiece({ keys, places, slab }: Changes, from: number): numbe
     bytes += (keys[to] as ByteString).length + (isValue(place) ? slab.lengthAt(place) : 0)
   }
   return to
+}
+
+/** Yields the same pieces each time. */
+export function* piecesOf(all: Changes): Generator<readonly [changes: Changes, from: number, to: number]> {
+  for (const changes of all.parts?.() ?? [all]) {
+    for (let from = 0, to = 0; from < changes.keys.length; from = to) {
+      to = endOfPiece(changes, from)
+      yield [changes, from, to]
+    }
+  }
 }
 
 const isValue = (place: number): boolean => place !== REMOVED && place !== NO_MARKER
@@ -89,7 +101,7 @@ export function joined(parts: readonly Uint8Array[]): Uint8Array {
   return new Uint8Array(Buffer.concat(parts))
 }
 
-function keyOfPart(piece: number, part: number): string {
+export function keyOfPart(piece: number, part: number): string {
   const bytes = Buffer.alloc(KEY_BYTES)
   bytes.writeBigUInt64BE(BigInt(piece))
   bytes.writeUInt32BE(part, PIECE_NUMBER_BYTES)

@@ -25,7 +25,7 @@ import { Outcomes } from '../flush/outcomes.js'
 import { NO_MARKER } from '../memtable/slab.js'
 import { SinglePages } from './single-pages.js'
 import { Slice } from '../slice.js'
-import { type Changes, decodeChanges, encodeChanges, endOfPiece, joined, partsOf, pieceOf } from '../flush/staged-changes.js'
+import { type Changes, decodeChanges, encodeChanges, joined, keyOfPart, partsOf, pieceOf, piecesOf } from '../flush/staged-changes.js'
 import { type EngineOptions, WriterThread } from '../flush/writer-thread.js'
 import type { Job } from '../flush/thread-job.js'
 import { freeDiskBytes } from '../../fs/disk-space.js'
@@ -298,21 +298,22 @@ export class LmdbFile {
   async appendLarge(changes: Changes, appliedIndex: number, goOn: () => boolean): Promise<boolean> {
     const work = new Steps(goOn)
     const before = this.#newestIndex
-    const pieces: { readonly from: number; readonly to: number; readonly keys: readonly string[] }[] = []
-    for (let from = 0; from < changes.keys.length; ) {
-      const to = endOfPiece(changes, from)
-      const parts = partsOf(pieces.length, encodeChanges(changes, from, to))
+    const partCounts: number[] = []
+    for (const piece of piecesOf(changes)) {
+      const parts = partsOf(partCounts.length, encodeChanges(...piece))
       const putAside = parts.map(({ key, value }) => ({ database: this.staged, key, stored: withChecksum(key, value) }))
       if (!(await work.next(() => this.#step(before, false, putAside)))) return false
-      pieces.push({ from, to, keys: parts.map(({ key }) => key) })
-      from = to
+      partCounts.push(parts.length)
     }
     if (!(await work.next(() => this.#step(appliedIndex, true, [])))) return false
     // What is large must not come and go in one transaction: see flush.ts.
     await work.end()
-    for (const [at, { from, to, keys }] of pieces.entries()) {
-      const carryOut = [...this.#operations(changes, from, to), ...this.#unstage(keys)]
-      if (!(await work.next(() => this.#step(appliedIndex, at < pieces.length - 1, carryOut)))) return false
+    let at = -1
+    for (const piece of piecesOf(changes)) {
+      const number = ++at
+      const keys = Array.from({ length: partCounts[number] ?? 0 }, (_, part) => keyOfPart(number, part))
+      const carryOut = [...this.#operations(...piece), ...this.#unstage(keys)]
+      if (!(await work.next(() => this.#step(appliedIndex, number < partCounts.length - 1, carryOut)))) return false
     }
     await work.end()
     return true

@@ -2,6 +2,8 @@ import { type ByteString, OrderedMap, type OrderedMapEntry, type OrderedMapReade
 import { type RangeTombstone, RangeTombstones } from './range-tombstones.js'
 import { PlaceMap } from './place-map.js'
 import { REMOVED, Slab, type SlabMark } from './slab.js'
+import type { Changes } from '../flush/staged-changes.js'
+import { KeyArena, PackedChangeList, PackedMap } from './packed-keys.js'
 
 /** Places of values, by table and key. */
 type Places = Readonly<Record<Table, OrderedMapReader<number>>>
@@ -16,6 +18,9 @@ export interface Overlay {
 
 /** What a change costs beside its bytes, roughly. */
 const CHANGE_OVERHEAD_BYTES = 128
+/** A unit with an arena keeps further changes off the heap. */
+const MAX_HEAP_CHANGES = 16_384
+const MAX_HEAP_KEY_BYTES = 8 * 1024 * 1024
 
 /** Changes in the order in which they were made, of one or more batches: wholly in the file or not at all. */
 export class Unit {
@@ -29,16 +34,31 @@ export class Unit {
   /** Of keys and values, and what a change costs beside them, roughly. */
   bytes = 0
   readonly #begin: SlabMark
+  readonly #arena: KeyArena | null
+  #keyBytes = 0
+  /** The changes after those in the three arrays. */
+  #overflow: PackedChangeList | null = null
 
-  constructor(appliedIndex: number, slab: Slab = new Slab()) {
+  constructor(appliedIndex: number, slab: Slab = new Slab(), arena: KeyArena | null = null) {
+    this.#arena = arena
     this.appliedIndex = appliedIndex
     this.slab = slab
     this.#begin = slab.mark
   }
 
+  /** The number of changes. If it exceeds `keys.length`, only `parts` lists all of them. */
+  get length(): number {
+    return this.keys.length + (this.#overflow?.length ?? 0)
+  }
+
+  *parts(): Generator<Changes> {
+    yield this
+    for (const group of this.#overflow?.groups() ?? []) yield { slab: this.slab, ...group }
+  }
+
   /** Answers the place of the value; null = the key is gone. It has no value yet in this unit. */
   add(table: Table, key: ByteString, value: Uint8Array | null): number {
-    const place = value === null ? REMOVED : this.slab.add(value, this.keys.length)
+    const place = value === null ? REMOVED : this.slab.add(value, this.length)
     this.note(table, key, place)
     this.bytes += key.length + (value?.length ?? 0) + CHANGE_OVERHEAD_BYTES
     return place
@@ -55,13 +75,19 @@ export class Unit {
     const at = slab.noteAt(old)
     const oldBytes = slab.lengthAt(old)
     const place = value === null ? REMOVED : slab.replace(old, value, at)
-    this.places[at] = place
+    if (at < this.places.length) this.places[at] = place
+    else this.#overflow?.setPlace(at - this.places.length, place)
     // What is not needed any more takes room nevertheless, unless the new one has its place.
     if (value !== null) this.bytes += value.length - (place === old ? oldBytes : 0)
     return place
   }
 
   note(table: Table, key: ByteString, place: number): void {
+    if (this.#arena !== null) {
+      this.#keyBytes += key.length
+      if (this.keys.length >= MAX_HEAP_CHANGES || this.#keyBytes > MAX_HEAP_KEY_BYTES) this.#overflow ??= new PackedChangeList(this.#arena)
+      if (this.#overflow !== null) return this.#overflow.push(table, key, place)
+    }
     this.tables.push(table)
     this.keys.push(key)
     this.places.push(place)
@@ -152,7 +178,7 @@ const REMEMBERED_MEMTABLES = 3
  */
 export class Memtable implements Overlay {
   readonly slab: Slab = new Slab()
-  readonly places: Readonly<Record<Table, OverlayMap>>
+  readonly places: Readonly<Record<Table, OverlayMap | PackedMap>>
   readonly tombstones: Readonly<Record<Table, RangeTombstones>> = perTable(() => new RangeTombstones())
   readonly units: Unit[] = []
   changes = 0
@@ -160,11 +186,18 @@ export class Memtable implements Overlay {
   /** Of the last ones before it, the newest first. */
   readonly changesBefore: readonly number[]
   #unit: Unit | null = null
+  readonly #arena: KeyArena | null
 
-  /** `before`: what was asked of the last one is likely to be asked of this one. */
-  constructor(before: Memtable | null = null, { isOrdered = false }: { readonly isOrdered?: boolean } = {}) {
+  /** `before`: what was asked of the last one is likely to be asked of this one. `isPacked`: keys are kept off the heap, in order. */
+  constructor(before: Memtable | null = null, { isPacked = false }: { readonly isPacked?: boolean } = {}) {
     this.changesBefore = before === null ? [] : [before.changes, ...before.changesBefore].slice(0, REMEMBERED_MEMTABLES)
-    this.places = perTable((table) => new OverlayMap(isOrdered || before?.places[table].wasAsked === true, before?.places[table].size ?? 0))
+    const arena = isPacked ? new KeyArena() : null
+    this.#arena = arena
+    this.places = perTable((table) => {
+      if (arena !== null) return new PackedMap(arena)
+      const last = before?.places[table]
+      return last instanceof OverlayMap ? new OverlayMap(last.wasAsked, last.size) : new OverlayMap(last !== undefined, 0)
+    })
   }
 
   get isEmpty(): boolean {
@@ -179,7 +212,7 @@ export class Memtable implements Overlay {
       open.appliedIndex = appliedIndex
       return
     }
-    this.#unit = new Unit(appliedIndex, this.slab)
+    this.#unit = new Unit(appliedIndex, this.slab, this.#arena)
     this.units.push(this.#unit)
   }
 
@@ -194,11 +227,11 @@ export class Memtable implements Overlay {
     const unit = this.#unit as Unit
     const places = this.places[table]
     const { bytes } = unit
-    const changes = unit.keys.length
+    const changes = unit.length
     const before = places.get(key)
     const isAgain = before !== undefined && unit.has(before)
     places.set(key, isAgain ? unit.again(before, value) : unit.add(table, key, value))
-    this.changes += unit.keys.length - changes
+    this.changes += unit.length - changes
     this.bytes += unit.bytes - bytes
   }
 

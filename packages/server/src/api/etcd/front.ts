@@ -1,7 +1,7 @@
 /** What stands before a member for clients of etcd: gRPC, and JSON over HTTP/1.1. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Principal } from '@balsa/kv'
+import { MAX_REQUEST_BYTES, type Principal } from '@balsa/kv'
 import type { MemberStore } from '@balsa/service'
 import { createGrpcServer, type GrpcServer, type GrpcServerOptions } from '../../transport/grpc/grpc-server.js'
 import { balsaEndpoints } from '../balsa-v1/services.js'
@@ -60,7 +60,12 @@ export class EtcdFront implements HttpFront {
       serveHttp: options.serveHttp,
       clock: options.clock,
       // Whoever may have that many may also give them all up at once, and keep his watches.
-      limits: { maxConcurrentStreams: MAX_CONCURRENT_STREAMS, resetBurst: MAX_CONCURRENT_STREAMS, ...options.grpcLimits },
+      limits: {
+        maxMessageBytes: Math.max(MAX_REQUEST_BYTES, options.requestLimits.maxRequestBytes) + 512 * 1024,
+        maxConcurrentStreams: MAX_CONCURRENT_STREAMS,
+        resetBurst: MAX_CONCURRENT_STREAMS,
+        ...options.grpcLimits,
+      },
       onError: (error, path) => {
         logger.error({ path, ...errorFields(error) }, 'request failed with an internal error')
         return statusOfError(error)

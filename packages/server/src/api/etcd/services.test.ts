@@ -2,7 +2,13 @@ import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { type BackendDisk, KvStateMachine } from '@balsa/kv'
 import { asMemberId, BalsaError, SeededRandom, ManualClock } from '@balsa/raft'
 import type { Divergence, Suspect } from '@balsa/service'
-import { AlarmRequest_AlarmAction, AlarmType, DowngradeRequest_DowngradeAction, newPutRequest } from '@balsa/proto/etcdserverpb'
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  decodeLeaseTimeToLiveResponse,
+  DowngradeRequest_DowngradeAction,
+  newPutRequest,
+} from '@balsa/proto/etcdserverpb'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { ClusterService } from './cluster-service.js'
 import { ETCD_ERRORS } from './errors.js'
@@ -265,13 +271,13 @@ describe('leases', () => {
     expect(await service().timeToLive({ ID: 1n, keys: false })).toMatchObject({ TTL: 6 })
     expect(store.machine.appliedIndex).toBe(2)
     expect(await service().timeToLive({ ID: 2n, keys: false })).toMatchObject({ TTL: -1 })
-    expect((await service().leases()).leases).toEqual([{ ID: 1n }])
+    expect(await service().leases()).toMatchObject({ leases: [{ ID: 1n }] })
     await service().revoke({ ID: 1n })
     await expect(service().revoke({ ID: 1n })).rejects.toThrow(ETCD_ERRORS.leaseNotFound[1])
     expect(store.revision()).toBe(3)
   })
 
-  it('tell all of their keys, or that they are too many for one answer', async () => {
+  it('tell all of their keys, also beyond 4 MiB', async () => {
     await service().grant({ TTL: 10, ID: 1n })
     const attach = (from: number, to: number, bytes: number): Promise<unknown> => {
       const keyOf = (at: number): Uint8Array => Buffer.from(String(from + at).padStart(bytes, '0'))
@@ -284,11 +290,10 @@ describe('leases', () => {
       }))
       return store.execute({ type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } })
     }
-    // Of more than one page.
-    for (let at = 0; at < 300; at += 100) await attach(at, at + 100, 8000)
-    expect((await service().timeToLive({ ID: 1n, keys: true })).keys?.length).toBe(300)
-    for (let at = 300; at < 700; at += 100) await attach(at, at + 100, 8000)
-    await expect(service().timeToLive({ ID: 1n, keys: true })).rejects.toThrow(ETCD_ERRORS.tooManyLeaseKeys[1])
+    for (let at = 0; at < 700; at += 100) await attach(at, at + 100, 8000)
+    const answer = await service().timeToLive({ ID: 1n, keys: true })
+    const { TTL, keys } = decodeLeaseTimeToLiveResponse(Buffer.concat('parts' in answer ? answer.parts : []))
+    expect([TTL, keys.length]).toEqual([10, 700])
     expect(await service().timeToLive({ ID: 1n, keys: false })).toMatchObject({ TTL: 10, keys: [] })
   })
 
