@@ -28,7 +28,7 @@ const MAX_RENEWALS = 256
 /** Of the keys or ids in one response, which is built in memory. */
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 
-/** Joins the other fields, the encoded pages of a list, and its last page. As objects, a million keys or ids would take most of a small heap. */
+/** Joins the other fields, the encoded pages of a list, and its last page. As objects, a million keys or ids would fill a small heap. */
 function joined<Init extends object>(
   type: MessageType<object, Init>,
   head: Init,
