@@ -44,7 +44,7 @@ describe('which survivor to keep', () => {
 
   it('says what may be lost, and when nothing can be', () => {
     expect(planRecovery([survivor(1, 3, 90), survivor(2, 3, 80)], false).loss).toMatch(
-      /^writes that were acknowledged behind term 3, index 90, by members that are not here \(n3, n4, n5\)\.$/,
+      /^writes that were acknowledged after term 3, index 90, by members that are missing or damaged \(n3, n4, n5\)\.$/,
     )
     // Of four, three must have a write: two that are left cannot both lack it.
     const four = { configuration: of(1, 2, 3, 4) }
@@ -59,9 +59,16 @@ describe('which survivor to keep', () => {
     ]
     expect(planRecovery(withWitnessAt(91), false)).toMatchObject({
       reason: expect.stringMatching(/^no voter with data has a log that goes further/),
-      loss: expect.stringMatching(/index 91: what lies between is lost/),
+      loss: expect.stringMatching(/index 91: the entries in between are lost/),
     })
     expect(() => planRecovery(withWitnessAt(90), false)).toThrow(/nothing is lost/)
+  })
+
+  it('does not count a rolled-back member towards a majority', () => {
+    const configuration = of(1, 2, 3)
+    const identity = { ...survivor(2, 1, 5).survey.identity, repair: { stage: 'lost' as const } }
+    const plan = planRecovery([survivor(1, 3, 90, { configuration }), survivor(2, 1, 5, { configuration, identity })], false)
+    expect(plan).toMatchObject({ kept: { directory: '/d1' }, loss: expect.stringContaining('(n2, n3)') })
   })
 
   it('counts a witness, and believes what it has seen', () => {
@@ -69,7 +76,7 @@ describe('which survivor to keep', () => {
     const plan = planRecovery([survivor(1, 3, 90, { configuration }), survivor(5, 4, 95, { configuration, holdsData: false })], false)
     expect(plan.kept.directory).toBe('/d1')
     expect(plan.quorum).toMatch(/3 of them are needed, 2 are here/)
-    expect(plan.loss).toMatch(/\/d5 \(witness\) has seen term 4, index 95: what lies between is lost/)
+    expect(plan.loss).toMatch(/\/d5 \(witness\) has seen term 4, index 95: the entries in between are lost/)
   })
 })
 
@@ -91,7 +98,7 @@ describe('what is refused', () => {
     })
     expect(refusal([survivor(1, 1, 1), { ...survivor(1, 1, 2), directory: '/copy' }])).toMatchObject({
       code: 'IDENTITY_MISMATCH',
-      message: expect.stringMatching(/^\/d1 and \/copy are both of member/),
+      message: expect.stringMatching(/^\/d1 and \/copy both belong to member/),
     })
   })
 
@@ -117,10 +124,10 @@ describe('what is refused', () => {
     expect([witness, learner, gone].map(({ survey }) => roleOf(survey))).toEqual(['witness', 'learner', 'removed'])
     expect(refusal([witness])).toMatchObject({
       code: 'NOT_RECOVERABLE',
-      message: '/d3 is of a witness',
+      message: '/d3 belongs to a witness',
       hint: expect.stringMatching(/voter/),
     })
-    expect(refusal([gone])).toMatchObject({ code: 'NOT_RECOVERABLE', message: '/d6 is of a member that was removed' })
+    expect(refusal([gone])).toMatchObject({ code: 'NOT_RECOVERABLE', message: '/d6 belongs to a member that was removed' })
     expect(refusal([learner])).toMatchObject({ code: 'NOT_RECOVERABLE', hint: expect.stringMatching(/--force keeps the learner/) })
     expect(planRecovery([learner, witness], true)).toMatchObject({ kept: learner })
     // What goes furthest holds all that the others hold.

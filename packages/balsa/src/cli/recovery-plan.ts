@@ -43,6 +43,10 @@ export function nameOf(configuration: Configuration, id: MemberId): string {
 /** Raft's own order (paper, section 5.4.1): the later term of the newest entry, then the longer log. */
 const compare = (a: StoreSurvey, b: StoreSurvey): number => a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex
 
+/** A rolled-back member votes for nobody, and one that was reset only for logs that reach its vote floor. */
+const mayVoteFor = ({ identity: { repair } }: StoreSurvey, candidate: StoreSurvey): boolean =>
+  repair === undefined || (repair.stage === 'catchUp' && candidate.lastTerm >= repair.term)
+
 const notRecoverable = (message: string, hint: string): BalsaError => new BalsaError('NOT_RECOVERABLE', message, { hint })
 
 /**
@@ -54,7 +58,7 @@ export function planRecovery(survivors: readonly Survivor[], force: boolean): Re
   const kept = choose(survivors, force)
   const { configuration, identity } = kept.survey
   // A witness whose log goes further votes for none of those with data.
-  const electors = survivors.filter(({ survey }) => compare(survey, kept.survey) <= 0)
+  const electors = survivors.filter(({ survey }) => compare(survey, kept.survey) <= 0 && mayVoteFor(survey, kept.survey))
   requireLostQuorum(electors, configuration, force)
   const own = configuration.members.find(({ id }) => id === identity.memberId)
   const others = configuration.members.map(({ id }) => id).filter((id) => id !== identity.memberId)
@@ -62,7 +66,10 @@ export function planRecovery(survivors: readonly Survivor[], force: boolean): Re
     clusterId: identity.clusterId,
     kept,
     reason: reasonFor(kept, survivors),
-    quorum: quorumText(survivors, configuration),
+    quorum: quorumText(
+      survivors.filter(({ survey }) => mayVoteFor(survey, kept.survey)),
+      configuration,
+    ),
     loss: lossText(kept, survivors),
     configuration: {
       members: [own ?? { id: identity.memberId, address: '', clientAddress: '', name: '' }],
@@ -85,7 +92,7 @@ function requireOneCluster(survivors: readonly Survivor[]): void {
     if (a === b) continue
     throw new BalsaError(
       'IDENTITY_MISMATCH',
-      `${first.directory} is of cluster ${formatId(a)}, ${other.directory} of cluster ${formatId(b)}`,
+      `${first.directory} belongs to cluster ${formatId(a)}, ${other.directory} to cluster ${formatId(b)}`,
       { hint: 'Give the directories of one cluster only.' },
     )
   }
@@ -94,7 +101,7 @@ function requireOneCluster(survivors: readonly Survivor[]): void {
     if (twin === undefined) continue
     throw new BalsaError(
       'IDENTITY_MISMATCH',
-      `${twin.directory} and ${survivor.directory} are both of member ${formatId(idOf(survivor))}`,
+      `${twin.directory} and ${survivor.directory} both belong to member ${formatId(idOf(survivor))}`,
       {
         hint: 'One of them is a copy: give only the one that the member used last.',
       },
@@ -106,14 +113,14 @@ function choose(survivors: readonly Survivor[], force: boolean): Survivor {
   const usable = survivors.filter(({ survey }) => roleOf(survey) === 'voter' || (force && roleOf(survey) === 'learner' && survey.holdsData))
   const [best] = usable.sort((a, b) => compare(b.survey, a.survey))
   if (best !== undefined) return best
-  const roles = survivors.map(({ directory, survey }) => `${directory} is of a ${ROLE_NAMES[roleOf(survey)]}`).join(', ')
+  const roles = survivors.map(({ directory, survey }) => `${directory} belongs to a ${ROLE_NAMES[roleOf(survey)]}`).join(', ')
   if (survivors.some(({ survey }) => roleOf(survey) === 'learner')) {
     throw notRecoverable(
       `${roles}: a learner may be far behind what the voters acknowledged`,
-      'Give the directory of a voter. If every voter is gone for good, --force keeps the learner.',
+      'Give the directory of a voter. If every voter is permanently lost, --force keeps the learner.',
     )
   }
-  throw notRecoverable(roles, 'A witness holds no data, and a removed member none that counts. Give the directory of a voter.')
+  throw notRecoverable(roles, 'A witness holds no data, and a removed member may be out of date. Give the directory of a voter.')
 }
 
 const ROLE_NAMES = { voter: 'voter', learner: 'learner', witness: 'witness', removed: 'member that was removed' } as const
@@ -129,7 +136,7 @@ function requireLostQuorum(survivors: readonly Survivor[], { voters, votersOutgo
   const alone = voters.length === 1 ? 'its only voter is' : `${present(voters, survivors)} of ${voters.length} voters are`
   throw notRecoverable(
     `nothing is lost: ${alone} here`,
-    'Start them with balsad as they are: they are a majority. --force makes a new cluster of one of them all the same.',
+    'Start them with balsad as they are: they are a majority. --force creates a new cluster anyway.',
   )
 }
 
@@ -137,7 +144,7 @@ function quorumText(survivors: readonly Survivor[], configuration: Configuration
   const { voters, votersOutgoing } = configuration
   const words = (ids: readonly MemberId[]): string =>
     `${ids.map((id) => `${nameOf(configuration, id)} (${formatId(id)})`).join(', ')}; ${majority(ids)} of them are needed, ${present(ids, survivors)} ${present(ids, survivors) === 1 ? 'is' : 'are'} here`
-  const joint = votersOutgoing.length === 0 ? '' : ` It was in the middle of a change; before it: ${words(votersOutgoing)}.`
+  const joint = votersOutgoing.length === 0 ? '' : ` A membership change was in progress; previous voters: ${words(votersOutgoing)}.`
   return `voters ${words(voters)}.${joint}`
 }
 
@@ -146,7 +153,7 @@ function reasonFor({ survey, directory }: Survivor, survivors: readonly Survivor
     survey.snapshotIndex === 0
       ? ''
       : `; up to index ${survey.snapshotIndex}, where its snapshot ends, it is certain that the cluster committed it`
-  const log = `its newest entry is of term ${survey.lastTerm} at index ${survey.lastIndex}${sure}`
+  const log = `its last entry has term ${survey.lastTerm} at index ${survey.lastIndex}${sure}`
   if (survivors.length === 1) return log
   if (survivors.some((other) => compare(other.survey, survey) > 0)) return `no voter with data has a log that goes further: ${log}`
   const data = survivors.filter((other) => other.directory !== directory && other.survey.holdsData)
@@ -160,15 +167,16 @@ function lossText({ survey, directory }: Survivor, survivors: readonly Survivor[
   const further = survivors.filter((other) => other.directory !== directory && compare(other.survey, survey) > 0)
   const known = further.map(
     (other) =>
-      `${other.directory} (${roleOf(other.survey)}) has seen term ${other.survey.lastTerm}, index ${other.survey.lastIndex}: what lies between is lost.`,
+      `${other.directory} (${roleOf(other.survey)}) has seen term ${other.survey.lastTerm}, index ${other.survey.lastIndex}: the entries in between are lost.`,
   )
   // Whoever acknowledges stands in every majority: with so few missing, one of these has each acknowledged write, and so has the furthest
   // log.
-  const covered = votersOutgoing.length === 0 && further.length === 0 && voters.length - present(voters, survivors) < majority(voters)
-  if (covered) return 'no acknowledged write: the missing voters alone are no majority.'
-  const gone = voters.filter((id) => !survivors.some((survivor) => idOf(survivor) === id)).map((id) => nameOf(configuration, id))
+  const complete = survivors.filter((other) => mayVoteFor(other.survey, survey))
+  const covered = votersOutgoing.length === 0 && further.length === 0 && voters.length - present(voters, complete) < majority(voters)
+  if (covered) return 'no acknowledged write: the missing voters are not a majority.'
+  const gone = voters.filter((id) => !complete.some((survivor) => idOf(survivor) === id)).map((id) => nameOf(configuration, id))
   return [
-    `writes that were acknowledged behind term ${lastTerm}, index ${lastIndex}, by members that are not here (${gone.join(', ')}).`,
+    `writes that were acknowledged after term ${lastTerm}, index ${lastIndex}, by members that are missing or damaged (${gone.join(', ')}).`,
     ...known,
   ].join(' ')
 }

@@ -56,7 +56,7 @@ export async function refoundStore(options: RefoundOptions): Promise<void> {
 
 function requireData({ snapshot, log }: ReadStore, directory: string): void {
   if (log.strippedFrom === null && (snapshot === null || !isStateless(snapshot.meta))) return
-  throw new BalsaError('NOT_RECOVERABLE', `${directory} is of a witness: it holds no data`, {
+  throw new BalsaError('NOT_RECOVERABLE', `${directory} belongs to a witness: it holds no data`, {
     hint: 'Recover from the data directory of a member that holds data.',
   })
 }

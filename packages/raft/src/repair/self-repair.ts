@@ -139,7 +139,7 @@ export class SelfRepair {
       await session.close()
     }
     const hint = 'Stop all members and run balsactl recover with one --data-dir for each of them.'
-    throw unrepairable(damage, 'the healthy members are no majority', hint)
+    throw unrepairable(damage, 'the healthy members are not a majority', hint)
   }
 
   async #fromPeers(

@@ -55,7 +55,7 @@ describe('balsactl recover', () => {
     )
     expect(dry.out).toContain(`Cluster ${clusterText}: voters n1 (`)
     expect(dry.out).toMatch(
-      /2 of them are needed, 1 is here\.\nKeep .*shown \(n1\): its newest entry is of term \d+ at index \d+\.\nMay be lost: .*n2, n3/,
+      /2 of them are needed, 1 is here\.\nKeep .*shown \(n1\): its last entry has term \d+ at index \d+\.\nMay be lost: .*n2, n3/,
     )
     const asked = await recover(['--data-dir', path], 'yes\n')
     expect(asked).toMatchObject({ code: 1, err: `Type ${clusterText} to go on: Not confirmed: nothing was changed.\n` })
@@ -161,7 +161,7 @@ describe('balsactl recover', () => {
     await file.close()
     expect(await recover(['--data-dir', path])).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/CORRUPT: .*wal-.*\nNext: .*leave the directory out/),
+      err: expect.stringMatching(/CORRUPT: .*wal-.*\nNext: .*snapshot restore/),
     })
     const running = await startOn(
       await copyOf(1, 'running').then(async (at) => {

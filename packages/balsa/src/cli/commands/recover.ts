@@ -1,13 +1,14 @@
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { crc32, type DataDirectory, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
-import { BalsaError, findIdentity, type Identity, refoundStore, surveyStore } from '@balsa/raft'
+import { BalsaError, type Identity, refoundStore } from '@balsa/raft'
 import { drawId, escapeControl, formatId } from '@balsa/server'
 import { EXIT, type ExitCode, firstLine, type Io } from '../io.js'
 import { startCommand } from '../membership.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { json, table } from '../output.js'
 import { nameOf, planRecovery, type RecoveryPlan, roleOf, type Survivor } from '../recovery-plan.js'
+import { findSurvivors } from '../recovery-survivors.js'
 import { UsageError } from '../text.js'
 import { bumpCommands, type BumpFlags } from '../revision-bump.js'
 
@@ -25,24 +26,21 @@ export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
   const directories = flags.dataDir ?? []
   if (directories.length === 0)
-    throw new UsageError('--data-dir is needed: the data directory of a stopped member, once for each that is left')
+    throw new UsageError('--data-dir is needed: the data directory of a stopped member, once for each surviving member')
   const paths = directories.map((directory) => resolve(directory))
   const twice = directories.find((_, at) => paths.indexOf(paths[at] ?? '') !== at)
   if (twice !== undefined) throw new UsageError(`--data-dir ${twice} is given twice`)
   const locks: DataDirectory[] = []
   try {
-    const survivors: Survivor[] = []
-    for (const directory of directories) {
-      const lock = await open(directory)
-      locks.push(lock)
-      survivors.push({ directory, survey: await survey(directory, lock.path) })
-    }
+    for (const directory of directories) locks.push(await open(directory))
+    const { survivors, damaged } = await findSurvivors(directories, flags.force === true)
+    for (const { directory, reason } of damaged) io.err(`${escapeControl(`Leaving out ${directory}, which is damaged: ${reason}`)}\n`)
     const plan = planRecovery(survivors, flags.force === true)
     const commands = bumpCommands(flags, plan.kept.directory)
     if (output !== 'json') await io.out(explain(plan, survivors))
     const confirmed = flags.dryRun !== true && (await confirm(plan, flags, output === 'json', io))
-    const identity = confirmed ? await make(plan, locks[survivors.indexOf(plan.kept)]?.path ?? '', commands) : null
-    if (output === 'json') await io.out(json(report(plan, survivors, identity)))
+    const identity = confirmed ? await make(plan, locks[directories.indexOf(plan.kept.directory)]?.path ?? '', commands) : null
+    if (output === 'json') await io.out(json({ ...report(plan, survivors, identity), damaged }))
     else if (identity !== null) await io.out(done(plan, identity))
     return identity !== null || flags.dryRun === true || output === 'json' ? EXIT.ok : EXIT.failed
   } finally {
@@ -55,7 +53,7 @@ async function open(directory: string): Promise<DataDirectory> {
   const found = await stat(directory).catch(() => null)
   if (found === null) {
     throw new BalsaError('DATA_DIRECTORY', `${directory} does not exist`, {
-      hint: "Give a member's data directory, as --data-dir of balsad had it.",
+      hint: 'Give the path that the member had as --data-dir.',
     })
   }
   try {
@@ -64,24 +62,6 @@ async function open(directory: string): Promise<DataDirectory> {
     if (!(error instanceof BalsaError) || error.code !== 'LOCKED') throw error
     throw new BalsaError('LOCKED', error.message, {
       hint: 'The member is running. Stop it first; a member that serves needs no recovery.',
-      cause: error,
-    })
-  }
-}
-
-async function survey(directory: string, path: string): Promise<Survivor['survey']> {
-  const options = { fileSystem, directory: path, crc32 }
-  try {
-    if ((await findIdentity(fileSystem, path, crc32)) === null) {
-      throw new BalsaError('DATA_DIRECTORY', `${directory} is of no member: it holds no identity file`, {
-        hint: "Give a member's data directory, as --data-dir of balsad had it.",
-      })
-    }
-    return await surveyStore(options)
-  } catch (error) {
-    if (!(error instanceof BalsaError) || (error.code !== 'CORRUPT' && error.code !== 'MISSING_SEGMENT')) throw error
-    throw new BalsaError(error.code, error.message, {
-      hint: 'Restore it from a backup of this member, or leave the directory out: then the member counts as lost.',
       cause: error,
     })
   }
@@ -114,8 +94,8 @@ function explain(plan: RecoveryPlan, survivors: readonly Survivor[]): string {
   return `${table(COLUMNS, rows)}
 Cluster ${formatId(plan.clusterId)}: ${plan.quorum}
 Keep ${escapeControl(kept.directory)} (${name}): ${plan.reason}.
-May be lost: ${plan.loss} Writes whose outcome no client ever learned may show up.
-What will happen: ${escapeControl(kept.directory)} becomes a cluster of its own with a new cluster id, and ${name} its only member. ${others.length === 0 ? '' : `${others.join(', ')} can never join it with the data that they have, only as new members. `}There is no way back: copy the directory first if you want one.
+May be lost: ${plan.loss} Writes with an unknown outcome may take effect.
+What will happen: ${escapeControl(kept.directory)} becomes a new cluster with a new id and ${name} as its only member. ${others.length === 0 ? '' : `${others.join(', ')} can join it only as new members with empty directories. `}This cannot be undone, so copy the directory first.
 `
 }
 
@@ -123,7 +103,7 @@ async function confirm(plan: RecoveryPlan, { yes }: RecoverFlags, isJson: boolea
   const wanted = formatId(plan.clusterId)
   if (yes !== undefined) {
     if (yes === wanted) return true
-    throw new UsageError(`--yes must be the id of the cluster that is given up, ${wanted}; nothing was changed`)
+    throw new UsageError(`--yes must be the id of the old cluster, ${wanted}; nothing was changed`)
   }
   if (isJson) return false
   io.err(`Type ${wanted} to go on: `)
@@ -162,9 +142,9 @@ function done(plan: RecoveryPlan, { clusterId, memberId }: Identity): string {
   return `${escapeControl(plan.kept.directory)} is cluster ${formatId(clusterId)} now, with ${nameOf(plan.configuration, memberId)} as its only member.
 Start it as before, but without --join:
   ${startLine(plan)}
-or, when it had certificates:
+or, if it used TLS:
   ${startLine(plan, true)}
-Then bring in new members, each with an empty data directory; never start the old ones again:
+Then add new members, each with an empty data directory; never start the old ones again:
   balsactl member add NAME PEER_ADDRESS
 `
 }

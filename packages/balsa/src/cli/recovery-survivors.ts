@@ -1,0 +1,65 @@
+/** Sorts the directories given to `recover` into intact and damaged ones. Changes nothing. */
+import { crc32, NodeFileSystem, verifyTables } from '@balsa/host'
+import { BalsaError, diagnoseStore, IDENTITY_NAME } from '@balsa/raft'
+import type { Survivor } from './recovery-plan.js'
+
+export interface DamagedDirectory {
+  readonly directory: string
+  readonly reason: string
+}
+
+export interface Findings {
+  readonly survivors: readonly Survivor[]
+  readonly damaged: readonly DamagedDirectory[]
+}
+
+const fileSystem = new NodeFileSystem()
+
+/**
+ * Throws NOT_RECOVERABLE if starting the members repairs some of them, unless `force` is set and another one is intact. Throws the
+ * damage if no directory is usable.
+ */
+export async function findSurvivors(directories: readonly string[], force: boolean): Promise<Findings> {
+  for (const directory of directories) await requireMember(directory)
+  const stores = directories.map((directory) => ({ fileSystem, directory, crc32 }))
+  const survivors: Survivor[] = []
+  const broken: { directory: string; damage: BalsaError; isRepairable: boolean }[] = []
+  for (const store of stores) {
+    const { directory } = store
+    const others = stores.filter((other) => other !== store)
+    const found = await diagnoseStore(store, others, (index) => verifyState(directory, index))
+    if (found.damage === null) survivors.push({ directory, survey: found.survey })
+    else broken.push({ directory, ...found })
+  }
+  const repairable = broken.filter(({ isRepairable }) => isRepairable)
+  if (repairable.length > 0 && !(force && survivors.length > 0)) {
+    throw new BalsaError('NOT_RECOVERABLE', `the members can repair this damage themselves: ${describe(repairable)}`, {
+      hint: 'Start all of them as they are. Run recover again only if they do not become ready.',
+    })
+  }
+  const [first] = broken
+  if (first !== undefined && survivors.length === 0) {
+    throw new BalsaError(first.damage.code, `no intact directory: ${describe(broken)}`, {
+      hint: 'Add the directories of the other members with --data-dir. If there are none, restore a backup with balsactl snapshot restore.',
+    })
+  }
+  return { survivors, damaged: broken.map(({ directory, damage }) => ({ directory, reason: damage.message })) }
+}
+
+const describe = (broken: readonly { readonly damage: BalsaError }[]): string => broken.map(({ damage }) => damage.message).join('; ')
+
+async function requireMember(directory: string): Promise<void> {
+  if (await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) return
+  throw new BalsaError('DATA_DIRECTORY', `${directory} is not a data directory: it has no identity file`, {
+    hint: 'Give the path that the member had as --data-dir.',
+  })
+}
+
+async function verifyState(directory: string, referredIndex: number): Promise<number | null> {
+  // A replica with its own state machine has no data file.
+  if (!(await fileSystem.exists(`${directory}/tables`))) return null
+  const applied = (await verifyTables(directory))?.appliedIndex ?? 0
+  // A state received from the leader is adopted at the next start.
+  if (applied >= referredIndex || (await fileSystem.exists(`${directory}/tables/STAGED`))) return applied
+  throw new BalsaError('CORRUPT', `${directory}: the data file ends at index ${applied}, but the snapshot needs index ${referredIndex}`)
+}
