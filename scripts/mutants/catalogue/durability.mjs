@@ -149,15 +149,9 @@ export const durability = [
   {
     key: 'F12',
     title: 'a full disk is ignored, and what did not fit is acknowledged',
-    patches: [
-      [
-        'raft/log/segment-writer',
-        'active.handle.write(active.offset, batch);\n        return',
-        "try {\n            active.handle.write(active.offset, batch);\n        }\n        catch (error) {\n            if (error?.code !== 'DISK_FULL')\n                throw error;\n        }\n        return",
-      ],
-    ],
+    patches: [['raft/repair/waiting-file-system', 'await this.#space.retry(() => this.#inner.write(position, copy));', 'await null;']],
     swarm: ['disk'],
-    tests: ['packages/raft/src/log/wal.test.ts'],
+    tests: ['packages/raft/src/repair/waiting-file-system.test.ts'],
   },
   {
     key: 'F13',
@@ -194,5 +188,64 @@ export const durability = [
       ],
     ],
     swarm: ['default'],
+  },
+  {
+    key: 'F5b',
+    title: 'after a reset a member votes for candidates below its vote floor',
+    patches: [['raft/core/election', 'if (message.lastLogTerm < state.voteFloor)', 'if (false)']],
+    swarm: ['disk'],
+    tests: ['packages/raft/src/repair/fence.test.ts'],
+  },
+  {
+    key: 'F5c',
+    title: 'after a reset a member campaigns with an incomplete log',
+    patches: [['raft/core/state', 'if (this.log.lastTerm < this.voteFloor)', 'if (false)']],
+    swarm: ['disk'],
+    tests: ['packages/raft/src/repair/fence.test.ts'],
+  },
+  {
+    key: 'F5d',
+    title: 'a member resets its log without a new election',
+    patches: [['raft/repair/fence', 'if (term > this.#confirmed)', 'if (true)']],
+    swarm: ['disk'],
+    tests: ['packages/raft/src/repair/fence.test.ts'],
+  },
+  {
+    key: 'F5e',
+    title: 'a rolled-back directory is accepted',
+    patches: [['raft/repair/guarded-transport', 'if (isBeyond(remembered, this.#startedAt))', 'if (false)']],
+    swarm: ['disk'],
+  },
+  {
+    key: 'F5f',
+    title: 'a damaged member serves no entries to other damaged members',
+    patches: [['raft/repair/session', "if (message?.kind === 'fetch')", 'if (false)']],
+    swarm: ['disk'],
+  },
+  {
+    key: 'F5g',
+    title: 'a patch is not verified against the stored checksum',
+    patches: [['raft/repair/patch', 'CHECKSUMS_AT.some(', 'true || CHECKSUMS_AT.some(']],
+    swarm: ['disk'],
+    tests: ['packages/raft/src/repair/patch.test.ts'],
+  },
+  {
+    key: 'F12b',
+    title: 'a sync overtakes writes that wait for disk space',
+    patches: [
+      [
+        'raft/repair/waiting-file-system',
+        'return this.#queue.then(() => this.#inner.datasync() ?? undefined);',
+        'return this.#inner.datasync();',
+      ],
+    ],
+    swarm: ['disk'],
+    tests: ['packages/raft/src/repair/waiting-file-system.test.ts'],
+  },
+  {
+    key: 'F12c',
+    title: 'a full disk stops the member',
+    patches: [['raft/repair/guarded-transport', 'this.#parts.space.start();', '']],
+    swarm: ['disk'],
   },
 ]

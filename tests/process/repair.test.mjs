@@ -1,0 +1,158 @@
+// @ts-check
+/** Real members repair damaged and rolled-back data directories without an operator. */
+import assert from 'node:assert/strict'
+import { closeSync, cpSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { connect } from '../../packages/balsa/dist/index.js'
+import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+
+/** @typedef {import('../../scripts/local-cluster.mjs').LocalMember} LocalMember */
+
+const KEYS = 12
+const PATIENCE_MS = 90_000
+const SMALL_LOG = ['--max-log-bytes', '1000000']
+/** @param {number} at */
+const valueOf = (at) => `<the value of key ${at}>`
+
+/** @param {import('node:test').TestContext} context @param {string[]} flags */
+async function started(context, flags = []) {
+  const directory = mkdtempSync(join(tmpdir(), 'balsa-repair-'))
+  const cluster = await LocalCluster.start({ directory, flags })
+  const store = await connect({ endpoints: cluster.endpoints, deadlineMs: PATIENCE_MS })
+  context.after(async () => {
+    await store.close()
+    await cluster.close()
+    rmSync(directory, { recursive: true, force: true })
+  })
+  const write = async () => {
+    for (let at = 0; at < KEYS; at++) await store.put(`key${at}`, valueOf(at))
+  }
+  /** Makes the members drop their first log segment. */
+  const churn = async () => {
+    for (let at = 0; at < 56; at++) await store.put('large', Buffer.alloc(512 * 1024, at))
+  }
+  return { cluster, store, write, churn }
+}
+
+/** Flips one bit in every occurrence of `text`, in place. @param {string} directory @param {string} ending @param {string} text */
+function damage(directory, ending, text) {
+  let flips = 0
+  for (const name of readdirSync(directory).filter((each) => each.endsWith(ending))) {
+    const file = openSync(join(directory, name), 'r+')
+    const bytes = readFileSync(file)
+    for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1)) flips += writeSync(file, '=', at)
+    closeSync(file)
+  }
+  assert.ok(flips > 0, `${text} is in ${directory}`)
+}
+
+/** Each member serves every key from its own state. @param {LocalCluster} cluster */
+async function checkAll(cluster) {
+  for (const member of cluster.members) {
+    await cluster.ready(member, PATIENCE_MS)
+    for (let at = 0; at < KEYS; at++) {
+      const request = { method: 'POST', body: JSON.stringify({ key: btoa(`key${at}`) }) }
+      const read = () =>
+        fetch(`http://${member.endpoint}/v3/kv/range`, request).then(
+          (answer) => answer.ok && answer.text(),
+          () => null,
+        )
+      assert.ok((await until(read, { what: `a read at ${member.name}` })).includes(btoa(valueOf(at))), `key${at} at ${member.name}`)
+    }
+  }
+}
+
+/** @param {LocalCluster} cluster @param {LocalMember} member @param {string} method */
+async function checkRepaired(cluster, member, method) {
+  const metrics = () => fetch(`http://${member.endpoint}/metrics`).then((answer) => answer.text(), String)
+  const wait = { what: `a ${method} of ${member.name}`, timeoutMs: PATIENCE_MS, intervalMs: 200 }
+  await until(async () => (await metrics()).includes(`balsa_repairs_total{method="${method}"} 1`), wait)
+  assert.match(JSON.stringify(await until(() => cluster.status(member), wait)), /"corruptions":1,"lastCorruption":"/)
+  assert.match(readFileSync(member.logFile, 'utf8'), /storage is corrupt[^]*repair: /)
+  // Release 0.1.0 opens the directory again once the repair record is gone.
+  await until(() => statSync(join(member.dataDir, 'identity')).size === 40, wait)
+}
+
+/** @param {LocalCluster} cluster */
+const stopAll = (cluster) => Promise.all(cluster.members.map((member) => cluster.stop(member, PATIENCE_MS)))
+
+for (const { what, folder, ending, method } of [
+  { what: 'log entry', folder: '', ending: '.log', method: 'patch' },
+  { what: 'value', folder: 'tables', ending: '.mdb', method: 'rebuild' },
+]) {
+  test(`a different ${what} is damaged on each of three members`, async (context) => {
+    const { cluster, write } = await started(context)
+    await write()
+    await checkAll(cluster)
+    await stopAll(cluster)
+    for (const [at, member] of cluster.members.entries()) damage(join(member.dataDir, folder), ending, valueOf(3 * at))
+    const advice = await cluster.balsactl(['recover', '--dry-run', ...cluster.members.flatMap(({ dataDir }) => ['--data-dir', dataDir])])
+    assert.match(advice.err, /can repair[^]*Start/)
+    for (const member of cluster.members) await cluster.start(member)
+    await checkAll(cluster)
+    for (const member of cluster.members) {
+      await checkRepaired(cluster, member, method)
+      assert.ok(readdirSync(join(member.dataDir, folder)).some((name) => name.endsWith(`${ending}.damaged`)))
+    }
+  })
+}
+
+test('a value is damaged on the running leader while a follower needs the whole state', async (context) => {
+  const { cluster, write, churn } = await started(context, [...SMALL_LOG, '--election-timeout', '1500'])
+  const lagging = cluster.member('n3')
+  await cluster.stop(lagging)
+  await write()
+  await churn()
+  const leader = await until(() => cluster.leader(), { what: 'a leader' })
+  damage(join(leader.dataDir, 'tables'), '.mdb', valueOf(5))
+  await cluster.start(lagging)
+  await checkRepaired(cluster, leader, 'reset')
+  await checkAll(cluster)
+  assert.doesNotMatch(readFileSync(lagging.logFile, 'utf8'), /storage is corrupt/)
+})
+
+test('an older copy of a directory is detected after all members have restarted', async (context) => {
+  const { cluster, write } = await started(context)
+  const member = cluster.member('n3')
+  const copy = `${member.dataDir}.copy`
+  await cluster.stop(member, PATIENCE_MS)
+  cpSync(member.dataDir, copy, { recursive: true })
+  await cluster.start(member)
+  await cluster.ready(member)
+  await write()
+  await checkAll(cluster)
+  await cluster.stop(member, PATIENCE_MS)
+  await stopAll(cluster)
+  rmSync(member.dataDir, { recursive: true })
+  cpSync(copy, member.dataDir, { recursive: true })
+  for (const name of ['n2', 'n3']) await cluster.start(cluster.member(name))
+  await until(() => readFileSync(member.logFile, 'utf8').includes('is an older copy'), { what: 'the detection' })
+  assert.equal(await cluster.leader(), null)
+  await cluster.start(cluster.member('n1'))
+  await checkRepaired(cluster, member, 'reset')
+  await checkAll(cluster)
+})
+
+test('two of three members are beyond repair: they stop, and recover keeps the third', async (context) => {
+  const { cluster, write } = await started(context)
+  await write()
+  await checkAll(cluster)
+  await stopAll(cluster)
+  const lost = cluster.members.slice(0, 2)
+  for (const { dataDir } of lost) damage(dataDir, '.log', 'BALW')
+  for (const member of cluster.members) await cluster.start(member)
+  for (const member of lost) {
+    await until(() => member.child === null, { what: `${member.name} to stop`, timeoutMs: PATIENCE_MS })
+    await until(async () => /CORRUPT.*balsactl recover/.test(await cluster.lastWords(member, 1)), { what: 'its advice' })
+  }
+  await stopAll(cluster)
+  const recover = ['recover', '--output', 'json', ...cluster.members.flatMap(({ dataDir }) => ['--data-dir', dataDir])]
+  const { clusterId, keep } = JSON.parse((await cluster.balsactl(recover)).out)
+  assert.equal(keep, cluster.member('n3').dataDir)
+  assert.equal((await cluster.balsactl([...recover, '--yes', clusterId])).code, 0)
+  for (const member of lost) cluster.forget(member)
+  await cluster.start(cluster.member('n3'))
+  await checkAll(cluster)
+})
