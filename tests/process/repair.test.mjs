@@ -31,7 +31,9 @@ async function started(context, flags = []) {
   }
   /** Makes the members drop their first log segment. */
   const churn = async () => {
-    for (let at = 0; at < 56; at++) await store.put('large', Buffer.alloc(512 * 1024, at))
+    const isCompacted = () =>
+      cluster.members.every(({ child, dataDir }) => child === null || !readdirSync(dataDir).includes('wal-0000000000000001.log'))
+    await until(() => store.put('large', Buffer.alloc(512 * 1024)).then(isCompacted), { what: 'log compaction', timeoutMs: PATIENCE_MS })
   }
   return { cluster, store, write, churn }
 }
@@ -68,7 +70,7 @@ async function checkAll(cluster) {
 async function checkRepaired(cluster, member, method) {
   const metrics = () => fetch(`http://${member.endpoint}/metrics`).then((answer) => answer.text(), String)
   const wait = { what: `a ${method} of ${member.name}`, timeoutMs: PATIENCE_MS, intervalMs: 200 }
-  await until(async () => (await metrics()).includes(`balsa_repairs_total{method="${method}"} 1`), wait)
+  await until(async () => (await metrics()).match(`balsa_repairs_total{method="${method}"} 1`), wait)
   assert.match(JSON.stringify(await until(() => cluster.status(member), wait)), /"corruptions":1,"lastCorruption":"/)
   assert.match(readFileSync(member.logFile, 'utf8'), /storage is corrupt[^]*repair: /)
   // Release 0.1.0 opens the directory again once the repair record is gone.
@@ -78,13 +80,15 @@ async function checkRepaired(cluster, member, method) {
 /** @param {LocalCluster} cluster */
 const stopAll = (cluster) => Promise.all(cluster.members.map((member) => cluster.stop(member, PATIENCE_MS)))
 
-for (const { what, folder, ending, method } of [
+for (const { what, folder, ending, method, isCompacted = false } of [
   { what: 'log entry', folder: '', ending: '.log', method: 'patch' },
   { what: 'value', folder: 'tables', ending: '.mdb', method: 'rebuild' },
+  { what: 'value that the log no longer holds', folder: 'tables', ending: '.mdb', method: 'patch', isCompacted: true },
 ]) {
   test(`a different ${what} is damaged on each of three members`, async (context) => {
-    const { cluster, write } = await started(context)
+    const { cluster, write, churn } = await started(context, isCompacted ? SMALL_LOG : [])
     await write()
+    if (isCompacted) await churn()
     await checkAll(cluster)
     await stopAll(cluster)
     for (const [at, member] of cluster.members.entries()) damage(join(member.dataDir, folder), ending, valueOf(3 * at))
@@ -93,8 +97,9 @@ for (const { what, folder, ending, method } of [
     for (const member of cluster.members) await cluster.start(member)
     await checkAll(cluster)
     for (const member of cluster.members) {
-      await checkRepaired(cluster, member, method)
-      assert.ok(readdirSync(join(member.dataDir, folder)).some((name) => name.endsWith(`${ending}.damaged`)))
+      // Once two members are repaired they are a majority, and the third may reset instead.
+      await checkRepaired(cluster, member, isCompacted ? '(patch|reset)' : method)
+      if (!isCompacted) assert.ok(readdirSync(join(member.dataDir, folder)).some((name) => name.endsWith(`${ending}.damaged`)))
     }
   })
 }

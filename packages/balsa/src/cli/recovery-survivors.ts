@@ -1,5 +1,5 @@
 /** Sorts the directories given to `recover` into intact and damaged ones. Changes nothing. */
-import { crc32, NodeFileSystem, verifyTables } from '@balsa/host'
+import { crc32, NodeFileSystem, ValuePatcher, verifyTables } from '@balsa/host'
 import { BalsaError, diagnoseStore, IDENTITY_NAME } from '@balsa/raft'
 import type { Survivor } from './recovery-plan.js'
 
@@ -29,7 +29,7 @@ export async function findSurvivors(directories: readonly string[], force: boole
     const others = stores.filter((other) => other !== store)
     const found = await diagnoseStore(store, others, (index) => verifyState(directory, index))
     if (found.damage === null) survivors.push({ directory, survey: found.survey })
-    else broken.push({ directory, ...found })
+    else broken.push({ directory, ...found, isRepairable: found.isRepairable || (await hasCopies(directory, directories)) })
   }
   const repairable = broken.filter(({ isRepairable }) => isRepairable)
   if (repairable.length > 0 && !(force && survivors.length > 0)) {
@@ -48,17 +48,27 @@ export async function findSurvivors(directories: readonly string[], force: boole
 
 const describe = (broken: readonly { readonly damage: BalsaError }[]): string => broken.map(({ damage }) => damage.message).join('; ')
 
-async function requireMember(directory: string): Promise<void> {
+/** Whether another directory has an intact copy of a damaged value. */
+async function hasCopies(directory: string, directories: readonly string[]): Promise<boolean> {
+  const damage = await new ValuePatcher(directory).findDamage()
+  return damage?.canPatch(await Promise.all(directories.map((other) => new ValuePatcher(other).copiesFor(damage.request)))) ?? false
+}
+
+export async function requireMember(directory: string): Promise<void> {
   if (await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) return
   throw new BalsaError('DATA_DIRECTORY', `${directory} is not a data directory: it has no identity file`, {
     hint: 'Give the path that the member had as --data-dir.',
   })
 }
 
-async function verifyState(directory: string, referredIndex: number): Promise<number | null> {
+export async function verifyState(
+  directory: string,
+  referredIndex: number,
+  options?: Parameters<typeof verifyTables>[1],
+): Promise<number | null> {
   // A replica with its own state machine has no data file.
   if (!(await fileSystem.exists(`${directory}/tables`))) return null
-  const applied = (await verifyTables(directory))?.appliedIndex ?? 0
+  const applied = (await verifyTables(directory, options))?.appliedIndex ?? 0
   // A state received from the leader is adopted at the next start.
   if (applied >= referredIndex || (await fileSystem.exists(`${directory}/tables/STAGED`))) return applied
   throw new BalsaError('CORRUPT', `${directory}: the data file ends at index ${applied}, but the snapshot needs index ${referredIndex}`)

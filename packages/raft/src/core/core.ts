@@ -221,9 +221,20 @@ function receive(state: CoreState, message: Message): void {
     answerOldTerm(state, message)
     return
   }
+  if (term > state.term && state.role === 'leader' && isResetRequest(message)) {
+    becomeFollower(state, term, null, `${message.from} needs a new term for its repair`)
+    campaign(state, 'it led the previous term')
+    return
+  }
   if (term > state.term && !isPreVoteTraffic(message)) becomeFollower(state, term, null, `${message.from} is in term ${term}`)
   dispatchMessage(state, type, message)
 }
+
+/**
+ * A damaged member asks for a new term (repair/fence.ts); ordinary answers to an outdated leader report no health. There is no rival, so
+ * the leader campaigns at once instead of leaving the cluster idle for an election timeout. A campaign is safe at any time.
+ */
+const isResetRequest = (message: Message): boolean => message.type === 'heartbeatResponse' && message.health === 'slow'
 
 /** A pre-vote and its grant carry a term that nobody is in yet: they move nobody. */
 function isPreVoteTraffic(message: Message): boolean {

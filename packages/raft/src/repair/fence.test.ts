@@ -36,6 +36,15 @@ describe('Fence', () => {
   })
 })
 
+it('a leader that a fence deposes campaigns at once', () => {
+  const lone = new LoneCore().lead()
+  const fence = new Fence(asMemberId(3), NONCE)
+  fence.receive(heartbeatFrom(1, 1))
+  fence.receive(answer(1))
+  lone.receive(fence.next(true) as Message)
+  expect([lone.core.role, lone.core.term]).toEqual(['preCandidate', 2])
+})
+
 describe('a member with a vote floor', () => {
   function afterReset(): LoneCore {
     const lone = new LoneCore({ term: 6, votedFor: 2 })

@@ -3,7 +3,7 @@
  *
  *  1. X sends the leader a ReadIndex request with a fresh nonce. An answer in term T proves that a majority without X was still in T
  *     after X stopped. So every leader of a later term is elected after that, and has never heard from X's old log.
- *  2. X answers a heartbeat with term T + 1. The leader steps down and the others hold an election.
+ *  2. X answers a heartbeat with term T + 1. The leader steps down and the others hold an election (see `isResetRequest`).
  *  3. X repeats the request. An answer in a term F > T proves that a majority without X has committed an entry of term F.
  *
  * X then starts in term F with its vote given to F's leader, and with F as its vote floor. That covers all of its old promises:
@@ -58,6 +58,6 @@ export class Fence {
     const { term, leader: to } = this.#heard
     const from = this.#id
     if (this.#confirmed === null || term > this.#confirmed) return { type: 'readIndexRequest', from, to, term, request: this.#nonce }
-    return mayDepose ? { type: 'heartbeatResponse', from, to, term: asTerm(term + 1), round: 0, stamp: 0, health: 'unknown' } : null
+    return mayDepose ? { type: 'heartbeatResponse', from, to, term: asTerm(term + 1), round: 0, stamp: 0, health: 'slow' } : null
   }
 }

@@ -4,6 +4,7 @@ import { homeOf, readIdentity, type StoredIdentity } from '../log/identity-file.
 import type { StoreOptions } from '../log/survey.js'
 import { findLogDirectory } from '../log/wal-directory.js'
 import type { FileSystem } from '../ports/file-system.js'
+import type { StatePatcher } from './state-patcher.js'
 
 export const QUARANTINE_SUFFIX = '.damaged'
 
@@ -12,12 +13,18 @@ export interface MemberFiles extends StoreOptions {
   /** Holds the snapshots. */
   readonly home: string
   readonly logDirectory: string
+  readonly statePatcher?: StatePatcher | undefined
 }
 
-export async function locateFiles({ fileSystem, directory, crc32 }: StoreOptions): Promise<MemberFiles> {
+export async function locateFiles({
+  fileSystem,
+  directory,
+  crc32,
+  statePatcher,
+}: StoreOptions & Pick<MemberFiles, 'statePatcher'>): Promise<MemberFiles> {
   const identity = await readIdentity(fileSystem, directory, crc32)
   const home = homeOf(directory, identity.home)
-  return { fileSystem, directory, crc32, identity, home, logDirectory: await findLogDirectory(fileSystem, home, identity) }
+  return { fileSystem, directory, crc32, statePatcher, identity, home, logDirectory: await findLogDirectory(fileSystem, home, identity) }
 }
 
 /** Whether a repair can help with this error. Data of a newer version is not damage. */

@@ -33,6 +33,8 @@ export interface Fetch {
   readonly kind: 'fetch'
   readonly from: number
   readonly count: number
+  /** A request for the receiver's StatePatcher; zero bytes on the wire if there is none. */
+  readonly values?: Uint8Array
 }
 
 export interface Fetched {
@@ -43,6 +45,7 @@ export interface Fetched {
   /** The configuration below the sender's log. */
   readonly base: Configuration | null
   readonly entries: readonly Entry[]
+  readonly values: Uint8Array
 }
 
 export const isRepairMessage = (bytes: Uint8Array): boolean => bytes[0] === TYPE
@@ -58,6 +61,7 @@ export function sendRepairMessage(transport: Pick<Transport, 'send'>, to: Member
   if ('from' in message) writer.varint(message.from)
   if (message.kind === 'fetch') writer.varint(message.count)
   if (message.kind === 'fetched') writeFetched(writer, message)
+  if ('from' in message) writer.bytes(message.values ?? new Uint8Array(0))
   transport.send(to, message.kind === 'fetched' ? 'append' : 'control', writer.take(), REPAIR_VERSION)
 }
 
@@ -101,7 +105,7 @@ export function decodeRepairMessage(bytes: Uint8Array): RepairMessage {
     case 'recalled':
       return { kind, nonce: reader.varint('nonce'), position: readPosition(reader) }
     case 'fetch':
-      return { kind, from: reader.varint('from'), count: reader.varint('count') }
+      return { kind, from: reader.varint('from'), count: reader.varint('count'), values: reader.bytes('values') }
     case 'fetched':
       return readFetched(reader)
   }
@@ -119,5 +123,12 @@ function readFetched(reader: ByteReader): Fetched {
     type: reader.u8('type') as EntryType,
     payload: reader.bytes('payload'),
   }))
-  return { kind: 'fetched', from, isDamaged, base: base.length === 0 ? null : decodeConfiguration(base), entries }
+  return {
+    kind: 'fetched',
+    from,
+    isDamaged,
+    base: base.length === 0 ? null : decodeConfiguration(base),
+    entries,
+    values: reader.bytes('values'),
+  }
 }

@@ -128,14 +128,18 @@ export class FetchServer {
 
   serve(peer: MemberId, request: Fetch): void {
     if (this.#serving.has(peer)) return
-    const served = salvageEntries(this.#files, request)
-      .then((found) =>
-        sendRepairMessage(this.#transport, peer, { kind: 'fetched', from: request.from, isDamaged: this.#isDamaged, ...found }),
-      )
+    const served = this.#answer(peer, request)
       // Compaction may remove a segment during the scan. The peer asks again.
       .catch(() => undefined)
       .finally(() => this.#serving.delete(peer))
     this.#serving.set(peer, served)
+  }
+
+  async #answer(peer: MemberId, request: Fetch): Promise<void> {
+    const found = await salvageEntries(this.#files, request)
+    const copies = request.values?.length ? await this.#files.statePatcher?.copiesFor(request.values) : undefined
+    const values = copies ?? new Uint8Array(0)
+    sendRepairMessage(this.#transport, peer, { kind: 'fetched', from: request.from, isDamaged: this.#isDamaged, ...found, values })
   }
 
   async idle(): Promise<void> {

@@ -2,7 +2,7 @@
  * Opens a member and repairs its storage when that fails. A repair runs only while no replica is open, so a damaged member neither leads,
  * votes nor serves. The methods, from the cheapest, each with its safety argument:
  *
- *  - `patch` (patch.ts) restores damaged log entries from any peer.
+ *  - `patch` (patch.ts, state-patcher.ts) restores damaged log entries or values from any peer.
  *  - `rebuild` (rebuild.ts) computes the state again from the local log or snapshot.
  *  - `reset` (fence.ts) starts over with an empty log. Files are set aside only after a majority has proved that it works without them.
  */
@@ -24,7 +24,8 @@ import { type DamagedBatch, nextPatch, patchBatch } from './patch.js'
 import { loadPositions } from './peer-positions.js'
 import { type RebuildOptions, rebuildState, resetLog } from './rebuild.js'
 import { salvageMembership } from './salvage.js'
-import { RepairSession } from './session.js'
+import { NO_ENTRIES, RepairSession } from './session.js'
+import type { StateDamage, StatePatcher } from './state-patcher.js'
 
 export type RepairMethod = 'patch' | 'rebuild' | 'reset'
 
@@ -37,6 +38,7 @@ export type RepairEvent =
 export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly clock: Clock
   readonly random: Random
+  readonly statePatcher?: StatePatcher
   readonly maxClusterVersion?: number | undefined
   /** A new transport for this member, not yet started. Null for a member without a network. */
   readonly createTransport: ((identity: StoredIdentity, peers: IncarnationTable) => Transport) | null
@@ -149,10 +151,14 @@ export class SelfRepair {
     signal?: AbortSignalLike,
   ): Promise<RepairMethod | null> {
     let next = first
+    // Looked for at most once, because that reads the whole state.
+    let values: StateDamage | null | undefined
     for (let round = 1; !session.isHopeless; round++) {
       const batch = next
-      session.round(batch?.request)
+      if (values === undefined && batch === null && session.isStuck) values = await files.statePatcher?.findDamage()
+      session.round(values ? { ...NO_ENTRIES, values: values.request } : batch?.request)
       await this.#pause(round, 'peers', signal)
+      if (await values?.patch(session.values)) return 'patch'
       const point = session.resetPoint
       if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, session.entries), signal))) {
         session.progressed()

@@ -17,7 +17,7 @@ const REFRESH_ROUNDS = 8
 const PATCH_ROUNDS = 8
 /** Rounds that the other damaged members get to repair themselves. */
 const HOPELESS_ROUNDS = 60
-const NO_ENTRIES: Fetch = { kind: 'fetch', from: 0, count: 0 }
+export const NO_ENTRIES: Fetch = { kind: 'fetch', from: 0, count: 0 }
 
 export class RepairSession {
   readonly #id: MemberId
@@ -83,7 +83,7 @@ export class RepairSession {
     }
     if (this.#fence.hasMajority) this.#majorityRounds++
     this.#hopelessRounds = this.#lacksMajority() ? this.#hopelessRounds + 1 : 0
-    const message = this.#fence.next(request === NO_ENTRIES || this.#majorityRounds > PATCH_ROUNDS)
+    const message = this.#fence.next(request.count === 0 || this.#majorityRounds > PATCH_ROUNDS)
     if (message !== null) this.#transport.send(message.to, 'control', encodeMessage(message))
   }
 
@@ -106,6 +106,15 @@ export class RepairSession {
 
   get isHopeless(): boolean {
     return this.#hopelessRounds > HOPELESS_ROUNDS
+  }
+
+  /** The others have had some time to show a majority, and have not. */
+  get isStuck(): boolean {
+    return !this.#fence.hasMajority && this.#rounds >= REFRESH_ROUNDS - 1
+  }
+
+  get values(): Uint8Array[] {
+    return [...this.#peers.values()].flatMap((answer) => (answer === null ? [] : [answer.values]))
   }
 
   get entries(): (readonly Entry[])[] {

@@ -1,5 +1,5 @@
 /** Connects self-repair and full-disk handling to a member's files, log messages, status page and metrics. */
-import { crc32, NodeFileSystem } from '@balsa/host'
+import { crc32, NodeFileSystem, ValuePatcher } from '@balsa/host'
 import {
   type BalsaError,
   DiskSpace,
@@ -17,7 +17,7 @@ import type { MemberHost, OpenPartsOptions, Parts } from './member-parts.js'
 import { hasPeerPort } from './member-options.js'
 
 const REPAIRED: Readonly<Record<RepairMethod, string>> = {
-  patch: 'repair: restored the damaged log records; the damaged segment is kept as *.damaged',
+  patch: 'repair: restored the damaged log records or values in place',
   rebuild: 'repair: rebuilding the data file from the local log; the old files are kept as *.damaged',
   reset: 'repair: fetching the state from the leader; the old files are kept as *.damaged',
 }
@@ -59,6 +59,7 @@ export class StorageHealth {
       random,
       maxClusterVersion,
       createTransport: !hasPeerPort(settings) ? null : createTransport,
+      statePatcher: new ValuePatcher(lock.path),
       quarantineState: () => quarantineTables(fileSystem, `${lock.path}/tables`),
       onEvent: (event) => this.#record(event),
     })

@@ -7,6 +7,7 @@ import {
   type IncarnationTable,
   isDamage,
   SelfRepair,
+  type StatePatcher,
   type Transport,
   waitingFileSystem,
 } from '@balsa/raft'
@@ -70,6 +71,7 @@ export class SimRepair {
       random: random.fork(),
       segmentBytes: world.options.storage.segmentBytes,
       createTransport: ({ incarnation }, peers) => connect(incarnation, peers),
+      statePatcher: this.#statePatcher(life),
       quarantineState: () => life.port.call('rename', 'tables', () => this.#quarantineState()),
       onEvent: (event) => note(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`),
     })
@@ -89,6 +91,23 @@ export class SimRepair {
       return repair.attach(transport, storage, space)
     }
     return { fileSystem: waitingFileSystem(life.port, space), space, attach }
+  }
+
+  /** The simulated tables have no bytes, so the member's id stands for its damaged value and for the copies. */
+  #statePatcher({ port }: Life): StatePatcher {
+    const { tables, id, world } = this.#member
+    const restore = (): boolean => {
+      world.coverage.hit('repaired a value')
+      tables.isDamaged = false
+      return true
+    }
+    const patch = async (answers: readonly Uint8Array[]): Promise<boolean> =>
+      answers.some((answer) => answer[0] === id) && port.call('write', 'tables', restore)
+    return {
+      findDamage: () =>
+        port.call('read', 'tables', () => (tables.isDamaged && tables.isPatchable ? { request: Uint8Array.of(id), patch } : null)),
+      copiesFor: (request) => port.call('read', 'tables', () => request),
+    }
   }
 
   #quarantineState(): void {

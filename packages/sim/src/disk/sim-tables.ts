@@ -33,6 +33,8 @@ export class DurableTables {
   /** Another member's, received as a whole and not adopted yet. */
   staged: { readonly index: number; readonly bytes: Uint8Array } | null = null
   isDamaged = false
+  /** The damage is one value, of which every peer has an intact copy. */
+  isPatchable = false
 
   get appliedIndex(): number {
     return this.content?.appliedIndex ?? 0

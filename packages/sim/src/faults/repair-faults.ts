@@ -16,11 +16,16 @@ function note({ world }: Arena, victim: SimMember, fault: string): void {
   world.trace.add(world.nowMs, victim.id, `fault ${fault}`)
 }
 
-/** The next batch or the next start finds it. */
+/** Damages one data file, or a different value in each. The next batch or the next start finds it. */
 export function damageState(arena: Arena, victim: SimMember): boolean {
   if (!arena.plan.durableState) return false
-  victim.tables.isDamaged = true
-  note(arena, victim, 'damaged state')
+  const hitsAll = isPlainCluster(arena) && arena.random.bool()
+  arena.survival.isExhausted ||= hitsAll
+  for (const member of hitsAll ? arena.world.members : [victim]) {
+    member.tables.isDamaged = true
+    member.tables.isPatchable = hitsAll
+    note(arena, member, 'damaged state')
+  }
   return true
 }
 

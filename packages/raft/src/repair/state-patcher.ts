@@ -1,0 +1,19 @@
+/**
+ * Restores damaged values in the state machine's own files from the files of peers. It is the last resort when no majority is healthy.
+ *
+ * Safety: as for a log patch, a copy may be used only if it matches what this member stored (its checksum, or its value if the checksum
+ * is the damaged part). The state is then what it was, at its own applied index, however far the peer has advanced.
+ */
+export interface StatePatcher {
+  /** Null if no value is damaged, or if the damage is of another kind. Called only while the state is closed. */
+  findDamage(): Promise<StateDamage | null>
+  /** The intact copies that this member has for a peer's request. The state may be damaged, or open. */
+  copiesFor(request: Uint8Array): Promise<Uint8Array>
+}
+
+export interface StateDamage {
+  /** Not empty. */
+  readonly request: Uint8Array
+  /** Durably restores the values for which `answers` has a matching copy. Returns whether there were any. */
+  patch(answers: readonly Uint8Array[]): Promise<boolean>
+}
