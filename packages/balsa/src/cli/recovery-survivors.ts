@@ -1,6 +1,7 @@
 /** Sorts the directories given to `recover` into intact and damaged ones. Changes nothing. */
-import { crc32, NodeFileSystem, ValuePatcher, verifyTables } from '@balsa/host'
-import { BalsaError, diagnoseStore, IDENTITY_NAME } from '@balsa/raft'
+import { crc32, NodeFileSystem, ValuePatcher } from '@balsa/host'
+import { BalsaError, diagnoseStore } from '@balsa/raft'
+import { requireMember, verifyState } from './doctor/stopped-member.js'
 import type { Survivor } from './recovery-plan.js'
 
 export interface DamagedDirectory {
@@ -52,24 +53,4 @@ const describe = (broken: readonly { readonly damage: BalsaError }[]): string =>
 async function hasCopies(directory: string, directories: readonly string[]): Promise<boolean> {
   const damage = await new ValuePatcher(directory).findDamage()
   return damage?.canPatch(await Promise.all(directories.map((other) => new ValuePatcher(other).copiesFor(damage.request)))) ?? false
-}
-
-export async function requireMember(directory: string): Promise<void> {
-  if (await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) return
-  throw new BalsaError('DATA_DIRECTORY', `${directory} is not a data directory: it has no identity file`, {
-    hint: 'Give the path that the member had as --data-dir.',
-  })
-}
-
-export async function verifyState(
-  directory: string,
-  referredIndex: number,
-  options?: Parameters<typeof verifyTables>[1],
-): Promise<number | null> {
-  // A replica with its own state machine has no data file.
-  if (!(await fileSystem.exists(`${directory}/tables`))) return null
-  const applied = (await verifyTables(directory, options))?.appliedIndex ?? 0
-  // A state received from the leader is adopted at the next start.
-  if (applied >= referredIndex || (await fileSystem.exists(`${directory}/tables/STAGED`))) return applied
-  throw new BalsaError('CORRUPT', `${directory}: the data file ends at index ${applied}, but the snapshot needs index ${referredIndex}`)
 }

@@ -39,6 +39,8 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly clock: Clock
   readonly random: Random
   readonly statePatcher?: StatePatcher
+  /** Whether the member is configured as one of several. Counts only if the log no longer tells. */
+  readonly expectsPeers?: boolean
   readonly maxClusterVersion?: number | undefined
   /** A new transport for this member, not yet started. Null for a member without a network. */
   readonly createTransport: ((identity: StoredIdentity, peers: IncarnationTable) => Transport) | null
@@ -83,7 +85,7 @@ export class SelfRepair {
     }
   }
 
-  /** Wraps the transport of the replica. Writes wait for `space` from the transport's start until its close. Closes `storage` on failure. */
+  /** Wraps the replica's transport. Writes wait for `space` from the transport's start until its close. Closes `storage` on failure. */
   async attach(transport: Transport, storage: DurableStorage, space: DiskSpace): Promise<Transport> {
     const { clock, random } = this.#options
     try {
@@ -125,7 +127,8 @@ export class SelfRepair {
     const batch = isLost ? null : await nextPatch(files)
     if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, []), signal))) return 'patch'
     const { createTransport } = options
-    const isAlone = createTransport === null || ((membership.newest?.members.length ?? 1) === 1 && !peers.hasOthersThan([]))
+    const hasPeers = membership.newest === null ? options.expectsPeers === true : membership.newest.members.length !== 1
+    const isAlone = createTransport === null || (!hasPeers && !peers.hasOthersThan([]))
     const rebuilds = this.#recent.filter(({ method }) => method === 'rebuild').length
     if (!isLost && (isAlone || rebuilds < 2) && (await this.#withSpace(() => rebuildState(files, options), signal))) return 'rebuild'
     if (isAlone)

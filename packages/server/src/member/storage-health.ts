@@ -1,7 +1,7 @@
 /** Connects self-repair and full-disk handling to a member's files, log messages, status page and metrics. */
 import { crc32, NodeFileSystem, ValuePatcher } from '@balsa/host'
 import {
-  type BalsaError,
+  BalsaError,
   DiskSpace,
   type FileSystem,
   quarantine,
@@ -59,6 +59,7 @@ export class StorageHealth {
       random,
       maxClusterVersion,
       createTransport: !hasPeerPort(settings) ? null : createTransport,
+      expectsPeers: settings.members.length !== 1,
       statePatcher: new ValuePatcher(lock.path),
       quarantineState: () => quarantineTables(fileSystem, `${lock.path}/tables`),
       onEvent: (event) => this.#record(event),
@@ -80,7 +81,7 @@ export class StorageHealth {
       const parts = await openOnce()
       if (this.#isStateEmpty || parts.storage.recovered.voteFloor !== undefined) await this.#catchUp(parts, options)
       this.#export(parts.metrics)
-      return parts
+      return { ...parts, directory: { path: parts.directory.path, close: () => parts.directory.close().catch(ignoreDiskFull) } }
     }, options)
   }
 
@@ -119,6 +120,11 @@ export class StorageHealth {
     for (const method of ['patch', 'rebuild', 'reset'] as const) metrics.repairs.increment({ method }, this.#repairs[method])
     metrics.registry.collect(() => metrics.diskFull.set({}, Number(this.space.isFull)))
   }
+}
+
+/** Closing flushes the data file. If there is no space for that, the next start applies the same entries from the log. */
+function ignoreDiskFull(error: unknown): void {
+  if (!(error instanceof BalsaError && error.code === 'DISK_FULL')) throw error
 }
 
 function rethrow(error: BalsaError): never {

@@ -71,6 +71,7 @@ export class SimRepair {
       random: random.fork(),
       segmentBytes: world.options.storage.segmentBytes,
       createTransport: ({ incarnation }, peers) => connect(incarnation, peers),
+      expectsPeers: world.members.length > 1,
       statePatcher: this.#statePatcher(life),
       quarantineState: () => life.port.call('rename', 'tables', () => this.#quarantineState()),
       onEvent: (event) => note(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`),
