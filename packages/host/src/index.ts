@@ -32,3 +32,4 @@ export { certificateNameOf, createTlsServer, dialerFor, onHandshakeFailure, tlsP
 export { PeerPort } from './net/peer-port.js'
 export { normalizePem, pemFault, type PemKind, readPemFile, readTlsFile } from './tls/pem.js'
 export { ensureSelfSigned } from './tls/x509.js'
+export { ValuePatcher } from './storage/integrity/value-patcher.js'
