@@ -58,7 +58,7 @@ async function checkAll(cluster) {
       const request = { method: 'POST', body: JSON.stringify({ key: btoa(`key${at}`) }) }
       const read = () =>
         fetch(`http://${member.endpoint}/v3/kv/range`, request).then(
-          (answer) => answer.ok && answer.text(),
+          (answer) => (answer.ok ? answer.text() : null),
           () => null,
         )
       assert.ok((await until(read, { what: `a read at ${member.name}` })).includes(btoa(valueOf(at))), `key${at} at ${member.name}`)
