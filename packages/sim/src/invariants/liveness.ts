@@ -5,7 +5,7 @@
 import { encodeCommand } from '@balsa/kv'
 import type { SeededRandom } from '@balsa/raft'
 import type { Survival } from '../faults/survival.js'
-import { describeMembers } from '../swarm/convergence.js'
+import { converged, describeMembers } from '../swarm/convergence.js'
 import type { Plan } from '../swarm/plan.js'
 import type { AnyReplica, SimMember } from '../world/sim-member.js'
 import { holdsWithin, outcomeWithin, Tracked } from '../world/waiting.js'
@@ -72,6 +72,7 @@ class Drill {
     const all = [this.#leader, ...this.#followers]
     const isIdle = (): boolean => all.every(({ replica }) => replica.pendingProposals + replica.pendingReads === 0)
     await this.#require('queues-drain', 'no pending proposal or read', DRAIN_MS, isIdle)
+    await this.#converge()
     const { appendIntervalMs = 0, commitNotifyMs = 5, spareDelayMs = 0 } = this.#plan.core
     const boundMs = IO_MS + this.#plan.gatherMs + 2 * appendIntervalMs + 3 * commitNotifyMs + spareDelayMs
     const readers = all.filter(({ member }) => !member.isWitness)
@@ -79,8 +80,15 @@ class Drill {
     const { lastIndex } = this.#leader.replica.status()
     const written = new Tracked(write(this.#leader))
     const isCommitted = (): boolean => readers.every(({ member }) => (member.life?.core?.commitIndex ?? 0) > lastIndex)
-    await this.#require('prompt-commit', 'every member to learn of a commit', boundMs, isCommitted)
+    // If the leader compacts the entry at once, a follower needs a whole snapshot instead.
+    const isCompacted = (): boolean => (this.#leader.member.life?.core?.firstIndex ?? 0) > lastIndex + 1
+    await this.#require('prompt-commit', 'every member to learn of a commit', boundMs, () => isCommitted() || isCompacted())
     await this.#require('prompt-commit', 'the result of a write', DRAIN_MS, () => written.state === 'fulfilled')
+    await this.#converge()
+  }
+
+  #converge(): Promise<void> {
+    return this.#require('converges-after-healing', 'equal logs', DRAIN_MS, () => converged(this.#world))
   }
 
   /** The leader stays cut off for good. It must give up, release its callers, and be replaced. */

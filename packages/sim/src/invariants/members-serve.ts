@@ -1,4 +1,6 @@
 import { refusalError } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
+import { converged } from '../swarm/convergence.js'
 import type { KvMember, KvMembers } from '../world/kv-members.js'
 import { holdsWithin, outcomeWithin } from '../world/waiting.js'
 import type { World } from '../world/world.js'
@@ -21,7 +23,12 @@ export async function checkMembersServe(world: World, { serving }: KvMembers): P
   for (const member of serving) {
     const { replica, service, machine, life } = member
     if (life.member.isWitness || !listed.some(({ id }) => id === replica.id)) continue
+    await holdsWithin(world, DEADLINE_MS, () => converged(world))
+    const { snapshotIndex } = replica.status()
     const outcome = await outcomeWithin(world, DEADLINE_MS, writeAndList(member))
+    // With a tiny log the member may receive its own write inside a snapshot, which carries no result.
+    const isUnknown = outcome.error instanceof BalsaError && outcome.error.code === 'OUTCOME_UNKNOWN'
+    if (isUnknown && replica.status().snapshotIndex > snapshotIndex) continue
     if (outcome.state !== 'fulfilled') violate(world, 'every-member-serves', `member ${replica.id} does not serve: ${outcome.describe()}`)
     if (!(await holdsWithin(world, DEADLINE_MS, () => service.readiness.ready && service.divergence === null)))
       violate(world, 'every-member-serves', `member ${replica.id} reports ${JSON.stringify([service.readiness, service.divergence])}`)

@@ -38,12 +38,19 @@ export function withServiceLoad(drawn: Plan, random: SeededRandom): Plan {
   const minThinkMs = (workload.clients * workload.parallel * chaosMs) / (hasStore ? MAX_CALLS / 2 : MAX_CALLS)
   return {
     ...plan,
+    // These runs allow no unknown outcome, which a sessionless write has when its member skips ahead by a snapshot.
+    ...(plan.calm || service.recreation !== null ? { snapshots: withLongTail(plan.snapshots) } : {}),
     // An image holds files only, and the simulated tables are not files.
     durableState: plan.durableState && (service.recreation ?? 'empty') === 'empty',
     workload: { ...workload, thinkMs: Math.max(workload.thinkMs, minThinkMs) },
     ...(hasStore ? { storeThinkMs: profile === 'store' ? chaosMs / 50 : Math.max(400, chaosMs / 15) } : {}),
   }
 }
+
+const withLongTail = ({ maxLogBytes }: Plan['snapshots']): Plan['snapshots'] => ({
+  maxLogBytes: maxLogBytes < 0 ? maxLogBytes : Math.max(maxLogBytes, 20_000),
+  trailingEntries: 100,
+})
 
 function drawService({ profile, calm, rates }: Plan, random: SeededRandom): ServicePlan {
   const isMixed = !calm && profile !== 'recreated' && !TUNED.includes(profile)
