@@ -14,6 +14,7 @@ describe('readClusterOptions', () => {
     [{ secret: undefined }, /not loopback/],
     [{ secret: '', insecure: true }, /too short/],
     [{ secret, tls: {} as never }, /both set/],
+    [{ tls: { cert: 'a', key: 'b' } as never }, /needs ca, cert and key/],
     [{ members: { b: 7001 as never } }, /members.b must be/],
   ])('refuses %j', (options, message) => {
     expect(() => readClusterOptions({ ...remote, ...options })).toThrow(message)

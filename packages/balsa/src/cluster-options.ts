@@ -91,12 +91,18 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
   if (secret !== undefined && tls !== undefined)
     throw configError('secret and tls are both set', 'Use one of them, the same on every member.')
   if (secret !== undefined) requireSecret(secret)
-  else if (tls !== undefined) requireTls(tls, 'CONFIG')
+  else if (tls !== undefined) requireMutualTls('tls', tls)
   else if (options.insecure !== true && !isLocalHost(listen.host)) {
     const hint = 'Set secret or tls, listen on 127.0.0.1, or set insecure on a private network.'
     throw configError(`listen: ${formatAddress(listen)} is not loopback, and peers are not authenticated`, hint)
   }
   return { token, founding, own, joins, listen, secret, tls }
+}
+
+/** Without a CA of its own, a port would accept every publicly signed certificate. Throws CONFIG. */
+export function requireMutualTls(option: string, tls: TlsOptions): void {
+  if (!(tls.ca && tls.cert && tls.key)) throw configError(`${option} needs ca, cert and key`)
+  requireTls(tls, 'CONFIG')
 }
 
 export function peerSocketsOf({ secret, tls }: Pick<Cluster, 'secret' | 'tls'>): PeerSockets {

@@ -1,7 +1,14 @@
-import { formatAddress, type HostPort, isLocalHost, parseAddress, requireTls, type TlsOptions } from '@balsa/host'
+import { formatAddress, type HostPort, isLocalHost, parseAddress, type TlsOptions } from '@balsa/host'
 import { BalsaError, checkOptions, messageOf, type OptionKinds } from '@balsa/raft'
 import type { Logger, MemberOptions } from '@balsa/server'
-import { type Cluster, CLUSTER_OPTIONS, type ClusterOptions, configError, readClusterOptions } from '../cluster-options.js'
+import {
+  type Cluster,
+  CLUSTER_OPTIONS,
+  type ClusterOptions,
+  configError,
+  readClusterOptions,
+  requireMutualTls,
+} from '../cluster-options.js'
 
 export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'>> {
   /** Created if it is missing. One process at a time can use it. */
@@ -88,11 +95,6 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
   }
   if (logger !== undefined && LOG_METHODS.some((method) => typeof logger[method] !== 'function'))
     throw new BalsaError('INVALID', `openStore: logger must have the methods ${LOG_METHODS.join(', ')}`)
-  for (const name of ['tls', 'clientTls'] as const) {
-    const tls = options[name]
-    // Without an authority of its own, the port would accept every publicly signed certificate.
-    if (tls !== undefined && !(tls.ca && tls.cert && tls.key)) throw configError(`openStore: ${name} needs ca, cert and key`)
-  }
   const cluster = CLUSTER_ONLY.some((name) => options[name] !== undefined) ? readClusterOptions(options) : null
   return {
     dataDir,
@@ -117,7 +119,7 @@ function readClient({ clientAddress, clientListen, clientTls: tls, insecure }: O
   const address = formatAddress(readAddress('clientAddress', clientAddress))
   const listen = readAddress('clientListen', clientListen ?? address)
   if (tls !== undefined) {
-    requireTls(tls, 'CONFIG')
+    requireMutualTls('clientTls', tls)
   } else if (insecure !== true && !isLocalHost(listen.host)) {
     const hint = 'Set clientTls, use 127.0.0.1, or set insecure on a private network. secret protects only the peer port.'
     throw configError(`openStore: the client port ${formatAddress(listen)} is not loopback, and clients are not authenticated`, hint)
