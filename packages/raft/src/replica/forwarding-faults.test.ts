@@ -1,20 +1,19 @@
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../errors.js'
-import { type TestMember, TestReplicas } from './replicas.test-support.js'
+import type { BalsaError } from '../errors.js'
+import { TestReplicas } from './replicas.test-support.js'
 import { bytesOf } from './word-list.test-support.js'
 
 async function run(seed: number) {
-  const options = { forwarding: true, gatherMs: 1, snapshots: { maxLogBytes: 600, trailingEntries: 2 } }
+  const options = {
+    forwarding: true,
+    gatherMs: 1,
+    limits: { maxPendingProposals: 16 },
+    snapshots: { maxLogBytes: 600, trailingEntries: 2 },
+  }
   const cluster = await TestReplicas.open(3, options, { seed, diskMs: 2 })
   const { network, clock } = cluster
   const random = cluster.random.fork()
   const anyMember = () => cluster.member(1 + Math.floor(random.next() * 3))
-  const admitAtRandom = ({ replica }: TestMember) =>
-    replica.admitForwarded(() => {
-      if (random.next() < 0.1) throw new BalsaError('OVERLOADED', 'not now')
-      return random.next() < 0.8 ? undefined : new Promise((resolve) => clock.setTimer(random.next() * 600, () => resolve(undefined)))
-    })
-  cluster.members.forEach(admitAtRandom)
   await cluster.leader()
   network.conditions = { ...network.conditions, dropRate: 0.1, duplicateRate: 0.3, maxDelayMs: 60, ordered: false }
   const outcomes: Promise<number | BalsaError>[] = []
@@ -26,7 +25,6 @@ async function run(seed: number) {
     if (fault < 0.01) {
       await cluster.crash(victim)
       await cluster.restart(victim)
-      admitAtRandom(victim)
     } else if (fault < 0.02) network.isolate(victim.id)
     else if (fault < 0.04) network.cut(victim.id, anyMember().id)
     else if (fault < 0.07) victim.replica.transferLeadership().catch(() => undefined)

@@ -37,8 +37,6 @@ interface Forwarded {
   readonly term: Term
   /** Called once, with its index or with the reason why it has none. */
   readonly decided: (outcome: LogIndex | BalsaError) => void
-  /** Called once, when it was applied here or given up. */
-  readonly ended: (() => void) | null
 }
 
 /** queued -> handed (to the core) -> accepted (has an index) -> done. */
@@ -143,8 +141,7 @@ export class ProposalTable<Result> {
 
   /** Queues another member's command. The caller has checked `refusal`. */
   addForwarded(payload: Uint8Array, forwarded: Forwarded): void {
-    const ended = forwarded.ended ?? ignore
-    const proposal = new PendingProposal<Result>(this, payload, ended, ended, null)
+    const proposal = new PendingProposal<Result>(this, payload, ignore, ignore, null)
     proposal.forwarded = forwarded
     proposal.origin = forwarded.origin
     this.#queue.push(proposal)
@@ -168,8 +165,8 @@ export class ProposalTable<Result> {
     }
   }
 
-  /** Why a command cannot be taken now, or null. `elsewhere` counts commands that share the limit but wait outside this table. */
-  refusal(payload: Uint8Array, options: CallOptions | null, elsewhere = 0): BalsaError | null {
+  /** Why a command cannot be taken now, or null. */
+  refusal(payload: Uint8Array, options: CallOptions | null): BalsaError | null {
     const { maxCommandBytes, maxPendingProposals } = this.#limits
     if (!isBytes(payload)) {
       return new BalsaError('INVALID', 'a command must be a Uint8Array', { hint: 'Encode strings first: new TextEncoder().encode(text).' })
@@ -177,7 +174,7 @@ export class ProposalTable<Result> {
     if (payload.length > maxCommandBytes) {
       return new BalsaError('TOO_LARGE', `a command of ${payload.length} bytes exceeds the limit of ${maxCommandBytes}`)
     }
-    if (this.pending + this.#outbound() + elsewhere >= maxPendingProposals) return overloaded(`${maxPendingProposals} commands are pending`)
+    if (this.pending + this.#outbound() >= maxPendingProposals) return overloaded(`${maxPendingProposals} commands are pending`)
     return options === null ? null : this.#guards.refusal(options)
   }
 

@@ -18,7 +18,6 @@ import { malformedChanges, type MembershipChanged } from './changes.js'
 import type { ConsensusCore, PeerProgress } from './consensus-core.js'
 import { Driver } from './driver.js'
 import type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './events.js'
-import type { ForwardAdmission } from './forward-receiver.js'
 import type { ReplicaOptions, ResolvedReplicaOptions } from './options.js'
 import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
@@ -177,11 +176,6 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   /** True when another member leads, is connected and supports forwarding, and this member is not a witness. */
   get canForward(): boolean {
     return this.#driver.forwardSender.target !== null
-  }
-
-  /** Sets the hook that admits, delays or refuses forwarded commands while this member leads. Without one, all are admitted. */
-  admitForwarded(admission: ForwardAdmission): Disposable {
-    return this.#driver.forwardReceiver.setAdmission(admission)
   }
 
   /**
