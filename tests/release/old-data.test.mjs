@@ -83,6 +83,11 @@ async function verifyWithUsers(cluster, expected) {
   await startWith(cluster, BALSAD)
   await using(connect({ endpoints, login }), async (store) => {
     assert.deepEqual(await contents(store), expected)
+    // The 0.1.0 client connects by listing leases, which this user may no longer do.
+    const app = { endpoints, protocol: 'etcd', login: { user: 'app', password: 'other' } }
+    const { id } = await store.grantLease(60_000)
+    assert.deepEqual(await using(old.connect(app), (client) => client.leases()), [id])
+    await using(connect(app), (client) => assert.rejects(client.leases(), { code: 'PERMISSION_DENIED' }))
     await store.revokeLease(expected.leases[0])
     assert.equal(await store.get('leased'), null)
   })

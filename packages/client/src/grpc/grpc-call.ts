@@ -47,7 +47,8 @@ export class GrpcCall {
       ':authority': environment.authority,
       te: 'trailers',
       'content-type': 'application/grpc',
-      'user-agent': 'balsa',
+      // Members recognize release 0.1.0 by a plain 'balsa'.
+      'user-agent': 'balsa-client',
       ...options.metadata,
     }
   }

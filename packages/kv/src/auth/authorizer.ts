@@ -74,6 +74,12 @@ export class Authorizer {
     return this.#allowed(principal, ({ read }) => keys.every((key) => covers(read, only(key))))
   }
 
+  /** Those of the first page of leases whose keys the principal may all read. */
+  readableLeases(principal: Principal): readonly bigint[] {
+    const [rights, tables] = [this.#of(principal), this.#tables]
+    return rights === null || tables === null ? [] : pageOfLeases(tables, 0n).leases.filter(leaseCoverage(rights.read, tables))
+  }
+
   ofWatch(principal: Principal, range: KeyRange): RefusalCode | null {
     return this.#allowed(principal, ({ read }) => covers(read, boundsOf(range)))
   }

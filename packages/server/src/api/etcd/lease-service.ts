@@ -14,8 +14,9 @@ import {
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseInit,
 } from '@balsa/proto/etcdserverpb'
-import { bidi, EncodedAnswer, type Endpoint, type Sink, unary } from './endpoint.js'
-import { etcdError } from './errors.js'
+import { GrpcCode } from '../../transport/grpc/status.js'
+import { bidi, type Caller, EncodedAnswer, type Endpoint, type Sink, unary } from './endpoint.js'
+import { etcdError, statusOfError } from './errors.js'
 import { answerInOrder } from './in-order.js'
 import type { EtcdMember } from './member.js'
 import { keyBytes } from './range.js'
@@ -74,7 +75,7 @@ export class LeaseService {
       unary(methods.LeaseRevoke, (request) => this.revoke(request)),
       bidi(methods.LeaseKeepAlive, (requests, sink) => this.keepAlive(requests, sink)),
       unary(methods.LeaseTimeToLive, (request) => this.timeToLive(request)),
-      unary(methods.LeaseLeases, () => this.leases()),
+      unary(methods.LeaseLeases, (_, caller) => this.leases().catch((error: unknown) => this.#leasesForOldClient(error, caller))),
     ]
   }
 
@@ -124,6 +125,13 @@ export class LeaseService {
       if (bytes > MAX_ANSWER_BYTES) throw etcdError('tooManyLeaseKeys')
       keysFrom = behindKey(lease.keys)
     }
+  }
+
+  /** Balsa's 0.1.0 client lists leases in order to connect, so it gets those that its user may read instead of a denial. */
+  #leasesForOldClient(error: unknown, caller: Caller): LeaseLeasesResponseInit {
+    if (caller.header('user-agent') !== 'balsa' || statusOfError(error).code !== GrpcCode.PERMISSION_DENIED) throw error
+    const { guard, principal, store } = this.#member
+    return { header: this.#member.header(store.revision()), leases: guard.authorizer.readableLeases(principal).map((ID) => ({ ID })) }
   }
 
   async leases(): Promise<LeaseLeasesResponseInit | EncodedAnswer> {
