@@ -1,5 +1,5 @@
 // @ts-check
-/** The examples of the README: that they are what stands there, that they are short, and that they run. */
+/** The examples that the README shows or links to. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
@@ -38,13 +38,11 @@ function start(args) {
   return { ...state, read: () => state.output, exited }
 }
 
-for (const name of ['store.mjs', 'own-machine.mjs']) {
-  test(`the README shows examples/${name}, in at most 30 lines`, () => {
-    const source = readFileSync(join(root, 'examples', name), 'utf8')
-    assert.ok(readme.includes(`\`\`\`js\n${source}\`\`\``), `the README does not show examples/${name} as it is`)
-    assert.ok(source.trimEnd().split('\n').length <= 30)
-  })
-}
+test('the README shows the two examples that other tests run', () => {
+  const cluster = readFileSync(join(root, 'examples/cluster.mjs'), 'utf8')
+  const [replicated] = /```ts\n[^`]*```/.exec(readFileSync(join(root, 'docs/replicate.md'), 'utf8')) ?? []
+  assert.deepEqual(readme.match(/```[jt]s\n.*?```/gs), [`\`\`\`js\n${cluster}\`\`\``, replicated])
+})
 
 test('the store example works, also over data that is there already', async () => {
   for (let life = 0; life < 2; life++) {
