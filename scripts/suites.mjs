@@ -25,6 +25,9 @@ const minutes = 60_000
  */
 const BACKGROUND = { background: true, deadlineMs: 70 * minutes }
 
+/** The tests trust authorities of their own making. Where a machine names more, every Node.js reads them first: 80 ms each. */
+const NO_FURTHER_AUTHORITIES = { NODE_EXTRA_CA_CERTS: '' }
+
 const BUILD = { name: 'build', run: program([process.execPath, 'scripts/build.mjs']) }
 /** @param {string} path */
 const hasVirtualTime = (path) => /^packages\/(raft|sim)\//.test(path)
@@ -134,9 +137,6 @@ export function countVitest(report, exitCode, output, mayBeEmpty) {
   if (exitCode !== 0 && failed === 0) failed = 1
   return { passed, failed, skipped, output }
 }
-
-/** The tests trust authorities of their own making. Where a machine names more, every Node.js reads them first: 80 ms each. */
-const NO_FURTHER_AUTHORITIES = { NODE_EXTRA_CA_CERTS: '' }
 
 /**
  * The `*.test.mjs` of a folder under node:test, one file after the other: they start processes and would disturb each other.

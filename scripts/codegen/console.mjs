@@ -20,7 +20,9 @@ export async function consoleParts() {
   const { output } = await bundle.generate({ format: 'esm', codeSplitting: false, minify: true })
   await bundle.close()
   const script = output[0].code.trim()
-  const style = readFileSync(join(root, source, 'console.css'), 'utf8').replace(/\/\*.*?\*\/|\n\s*/gs, '')
+  const style = readFileSync(join(root, source, 'console.css'), 'utf8')
+    .replace(/\/\*.*?\*\/|\n\s*/gs, '')
+    .replace(/ ?([{};]) ?|([:,]) /g, '$1$2')
   // Either would end the element that it stands in.
   if (/<\/|<!--/.test(script + style)) throw new Error('the parts of the console must not hold markup')
   return [
