@@ -32,8 +32,8 @@ export async function refuseDataOfOthers(dataDir: string, fileSystem: FileSystem
       hint: 'Give another directory, and copy the keys while etcd runs: balsactl migrate --from ETCD --to BALSA.',
     })
   if (await fileSystem.exists(`${dataDir}/store-1`))
-    throw new BalsaError('DATA_DIRECTORY', `${dataDir} holds a snapshot that was not restored to its end`, {
-      hint: 'Run balsactl snapshot restore once more; or give an empty directory.',
+    throw new BalsaError('DATA_DIRECTORY', `${dataDir} holds an incomplete restore`, {
+      hint: 'Run balsactl snapshot restore again, or use an empty directory.',
     })
 }
 

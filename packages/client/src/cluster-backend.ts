@@ -266,7 +266,7 @@ export class ClusterBackend implements StoreBackend {
     if (isAnswering && connection.lastProgressMs > beganMs && !connection.closed)
       return connection.endpoint === this.#finder.target && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs ? null : 0
     const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / LEAST_BYTES_PER_MS
-    if (unheardMs >= deadAfterMs) connection.close('nothing was answered for too long')
+    if (unheardMs >= deadAfterMs) connection.close('requests on this connection timed out')
     return this.#finder.failed(connection.endpoint, undefined, nowMs)
   }
 }

@@ -383,7 +383,7 @@ export class ServerConnection {
     const watch = this.#watches.get(response.id)
     if (watch !== undefined) return this.#watched(watch, response)
     const pending = this.#pending.get(response.id)
-    if (pending === undefined) throw this.#malformed(`an answer to request ${response.id}, which is not under way`)
+    if (pending === undefined) throw this.#malformed(`a response to request ${response.id}, which is not in flight`)
     if (response.type === 'working') return this.#working(response.id, pending)
     if (
       response.type === 'events' ||

@@ -212,7 +212,7 @@ export class GrpcConnection {
   }
 
   #closeWhenIdle(): void {
-    if (this.#leaving && this.#calls.size === 0) this.close('the server takes no more calls here')
+    if (this.#leaving && this.#calls.size === 0) this.close('the server accepts no more calls on this connection')
   }
 
   #watchOver(): void {

@@ -42,7 +42,7 @@ describe('requireTls', () => {
     [{ cert, key: './client.key' }, 'tls: key holds no private key in PEM'],
     [{ ca: null }, 'tls: ca holds no certificate in PEM'],
     [{ ca: [ca] }, 'tls: ca holds no certificate in PEM'],
-    [{ cert }, 'tls: cert and key go together'],
+    [{ cert }, 'tls: cert and key must both be set'],
     [{ cert, key: pem('server.key') }, expect.stringMatching(/^tls: cannot be used: .*key values mismatch/)],
   ])('refuses %o', (tls, message) => {
     expect(() => requireTls(tls as unknown as TlsOptions, 'CONFIG')).toThrow(expect.objectContaining({ code: 'CONFIG', message }))

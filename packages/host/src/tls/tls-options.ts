@@ -42,7 +42,7 @@ export function requireTls(tls: TlsOptions, code: ErrorCode): void {
     if (fault !== null)
       throw refuse(`tls: ${name} ${fault}`, 'Pass the contents of a PEM file, for example from readFileSync, not its name.')
   }
-  if ((cert === undefined) !== (key === undefined)) throw refuse('tls: cert and key go together')
+  if ((cert === undefined) !== (key === undefined)) throw refuse('tls: cert and key must both be set')
   try {
     createSecureContext(secureContextOptions(tls))
   } catch (error) {

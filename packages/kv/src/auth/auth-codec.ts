@@ -38,7 +38,7 @@ export function writeAuthChange(writer: ByteWriter, change: AuthChange): void {
 export function readAuthChange(reader: ByteReader): AuthChange {
   const type = CHANGES[reader.u8('change') - 1]
   // Not skipped as broken bytes would be: members of a newer version apply it.
-  if (type === undefined) throw new BalsaError('VERSION_MISMATCH', 'a change of users and roles that is not known here')
+  if (type === undefined) throw new BalsaError('VERSION_MISMATCH', 'an unknown kind of user or role change')
   switch (type) {
     case 'addUser':
     case 'setPassword':
@@ -76,7 +76,7 @@ function writePermission(writer: ByteWriter, permission: Permission): void {
 
 function readPermission(reader: ByteReader): Permission {
   const access = ACCESSES[reader.u8('access') - 1]
-  if (access === undefined) throw new BalsaError('VERSION_MISMATCH', 'a right that is not known here')
+  if (access === undefined) throw new BalsaError('VERSION_MISMATCH', 'an unknown permission type')
   return { access, ...readRange(reader) }
 }
 

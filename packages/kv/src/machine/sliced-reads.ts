@@ -32,7 +32,7 @@ export async function readInSlices<Result>(
       const pausing = pause()
       if (pausing === null) continue
       await pausing
-      if (caller !== undefined && caller.cancelled !== null) throw new BalsaError('ABORTED', 'nobody waits for the answer any more')
+      if (caller !== undefined && caller.cancelled !== null) throw new BalsaError('ABORTED', 'the client cancelled the read')
       caller?.working?.()
     }
   } finally {

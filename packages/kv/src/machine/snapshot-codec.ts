@@ -275,7 +275,7 @@ class Restoring {
     if ((await transfer?.adopt(index)) === true) return loadMachine(this.#backend)
     throw new BalsaError(
       'CORRUPT',
-      `the log begins behind index ${index}, but the store on disk ends at index ${appliedIndex}: it was removed, or is an older copy`,
+      `the log begins after index ${index}, but the store on disk ends at index ${appliedIndex}: it was removed, or is an older copy`,
     )
   }
 }

@@ -32,7 +32,7 @@ function notNow(state: CoreState, leadership: Leadership): ChangeRefusal | null 
     return { refused: 'UNAVAILABLE', reason: 'the leader is new: it does not know yet what is committed' }
   }
   if (state.membership.activeIndex > state.commitIndex || isJoint(state.configuration)) {
-    return { refused: 'MEMBERSHIP_PENDING', reason: 'the change before this one is not finished' }
+    return { refused: 'MEMBERSHIP_PENDING', reason: 'the previous membership change is still in progress' }
   }
   return null
 }
@@ -54,7 +54,7 @@ function permitted(state: CoreState, leadership: Leadership, next: NextConfigura
     .join(', ')
   // Not yet heard is not the same as silent: the next answers may change everything.
   if (state.nowMs - leadership.electedAtMs < state.options.electionTimeoutMs) {
-    return { refused: 'UNAVAILABLE', reason: `the leader is new: it does not know yet whether ${missing} can be counted on` }
+    return { refused: 'UNAVAILABLE', reason: `the leader is new: it does not know yet whether ${missing} can be reached` }
   }
   return {
     refused: 'QUORUM_AT_RISK',

@@ -288,7 +288,7 @@ export function sendHeartbeat(state: CoreState, progress: Progress): void {
 /** The leader's clock work. */
 export function tickLeader(state: CoreState, leadership: Leadership): void {
   if (state.nowMs >= checkQuorumDeadlineMs(state, leadership)) {
-    becomeFollower(state, state.term, null, 'it has not heard a majority for an election time-out')
+    becomeFollower(state, state.term, null, 'no contact with a majority for an election timeout')
     return
   }
   if (leadership.retiresAtMs !== null && state.nowMs >= leadership.retiresAtMs) {

@@ -39,7 +39,7 @@ const refuse = (refused: ErrorCode, reason: string): ChangeRefusal => ({ refused
  * is one rule to get right. Knows nothing of who is alive or keeps up.
  */
 export function nextConfiguration(active: Configuration, changes: readonly MembershipChange[]): NextConfiguration {
-  if (isJoint(active)) return refuse('MEMBERSHIP_PENDING', 'the change before this one is not finished')
+  if (isJoint(active)) return refuse('MEMBERSHIP_PENDING', 'the previous membership change is still in progress')
   if (changes.length === 0) return refuse('INVALID', 'nothing is to be changed')
   const draft = new Draft(active)
   for (const change of changes) {
@@ -169,9 +169,9 @@ class Draft {
   }
 
   votersRefusal(): ChangeRefusal | null {
-    if (this.voters.size === 0) return refuse('INVALID', 'nobody would be left to vote')
+    if (this.voters.size === 0) return refuse('INVALID', 'no voter would remain')
     const witnesses = [...this.voters].filter((id) => this.witnesses.has(id)).length
-    if (witnesses === this.voters.size) return refuse('INVALID', 'only witnesses would vote: nobody would hold the data')
+    if (witnesses === this.voters.size) return refuse('INVALID', 'only witnesses would vote: no voter would hold the data')
     // More of them could commit what only one member holds, though most members with data are alive.
     if (witnesses > this.voters.size - witnesses) return refuse('INVALID', 'more witnesses than members with data would vote')
     return null

@@ -80,7 +80,7 @@ const refuseChange: InputHandler<'change'> = (state, { ref }) => {
 
 const refuseTransfer: InputHandler<'transfer'> = (state, { ref }) => state.transferOutcome({ ref, refused: 'NOT_LEADER' })
 
-const SILENCE = 'no leader was heard for an election time-out'
+const SILENCE = 'no contact with a leader for an election timeout'
 
 const tickFollower: InputHandler<'tick'> = (state) => {
   const isLeaderless = state.nowMs >= state.electionDeadlineMs

@@ -104,5 +104,5 @@ export function settleHandover(state: CoreState): void {
 export function handleTimeoutNow(state: CoreState, message: TimeoutNow): void {
   if (!state.promotable || state.leaderId !== message.from) return
   if (!permitsTransfer(state, message.term, message.untilRound)) return
-  campaignForReal(state, message.untilRound, `${message.from} hands over its leadership`)
+  campaignForReal(state, message.untilRound, `${message.from} transfers its leadership`)
 }

@@ -55,7 +55,7 @@ export const isStateless = (meta: SnapshotMeta): boolean => meta.sizeBytes === 0
 export function requireData(state: CoreState): void {
   const { configuration, id } = state
   if (state.holdsData || isWitness(configuration, id) || configuration.members.every((member) => member.id !== id)) return
-  throw new BalsaError('CORRUPT', 'this member was a witness and lacks data, but the configuration counts on it for them', {
+  throw new BalsaError('CORRUPT', 'this member was a witness and lacks data, but the configuration lists it as a member with data', {
     hint: 'Remove the member. Add it again under a new id, with an empty data directory.',
   })
 }

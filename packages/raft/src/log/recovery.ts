@@ -103,7 +103,7 @@ class Recovery {
   async #checkHeader(header: SegmentHeader, number: number, path: string, handle: FileHandle): Promise<void> {
     if (header.segment !== number) {
       throw new BalsaError('CORRUPT', `${path}: the file says that it is segment ${header.segment} (byte 32)`, {
-        hint: 'Give the file back the name it had.',
+        hint: 'Restore the original file name.',
       })
     }
     checkIdentity(this.#options.identity, header.identity, path)
@@ -161,7 +161,7 @@ class Recovery {
     if (later !== null) {
       throw new BalsaError(
         'CORRUPT',
-        `${handle.path}: damaged at byte ${offset}: batch ${scanner.nextBatch} cannot be read, but batch ${later.number} stands behind it at byte ${later.offset}`,
+        `${handle.path}: damaged at byte ${offset}: batch ${scanner.nextBatch} cannot be read, but batch ${later.number} follows it at byte ${later.offset}`,
       )
     }
     if (scanner.stoppedAt === 'invalid') this.#torn = { path: handle.path, offset }
@@ -274,7 +274,7 @@ class Recovery {
     }
     return new BalsaError(
       'MISSING_SEGMENT',
-      `${segmentName(segment - 1)} or a snapshot is missing: the log begins behind index ${head.lastIndex} in ${where}, ${have}`,
+      `${segmentName(segment - 1)} or a snapshot is missing: the log begins after index ${head.lastIndex} in ${where}, ${have}`,
     )
   }
 

@@ -188,7 +188,7 @@ async function readFooter(
   const view = viewOf(bytes)
   const valid =
     bytes.length === FOOTER_BYTES && view.getUint32(0, true) === crc32(bytes.subarray(4)) && view.getUint32(4, true) === FOOTER_LENGTH_MARK
-  if (!valid || getU64(view, 24) !== size) return corrupt(handle.path, at, 'the footer is damaged or the file was cut')
+  if (!valid || getU64(view, 24) !== size) return corrupt(handle.path, at, 'the footer is damaged or the file was truncated')
   return { footer: { chunks: view.getUint32(8, true), bodyCrc: view.getUint32(12, true), stateBytes: getU64(view, 16) }, bytes }
 }
 

@@ -69,7 +69,7 @@ export async function findNewestSnapshot(
     const meta = await readSnapshotMeta(handle, crc32, identity.clusterId)
     if (installedName(meta) !== name) {
       throw new BalsaError('CORRUPT', `${path}: the file says that it is ${installedName(meta)} (byte 24)`, {
-        hint: 'Give the file back the name it had.',
+        hint: 'Restore the original file name.',
       })
     }
     return { meta, path }

@@ -143,7 +143,7 @@ export function syncOrFail(handle: FileHandle, then: () => void = durable): Prom
     const reason = messageOf(cause)
     throw new BalsaError('SYNC_FAILED', `${handle.path}: sync failed: ${reason}`, {
       cause,
-      hint: 'Check the disk. After a restart the member goes on from what is really on it.',
+      hint: 'Check the disk. After a restart the member recovers from what is on the disk.',
     })
   }
   let synced: Promise<void> | null

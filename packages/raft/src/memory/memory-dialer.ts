@@ -28,7 +28,7 @@ export class MemoryStreams {
 
   /** Throws INVALID (refused) when somebody listens there already. */
   listen(endpoint: string, acceptor: Acceptor): MemoryListener {
-    if (this.#listeners.has(endpoint)) throw new BalsaError('INVALID', `somebody listens at ${endpoint} already`)
+    if (this.#listeners.has(endpoint)) throw new BalsaError('INVALID', `${endpoint} is already in use`)
     const listener = new MemoryListener(acceptor, () => this.#listeners.delete(endpoint))
     this.#listeners.set(endpoint, listener)
     return listener

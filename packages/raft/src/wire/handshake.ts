@@ -188,6 +188,6 @@ function readRefusal(reader: ByteReader): PeerRefusal {
 
 function readId(reader: ByteReader, field: string): number {
   const id = reader.varint(field)
-  if (id === 0) reader.fail(field, '0 is nobody')
+  if (id === 0) reader.fail(field, '0 is not a valid id')
   return id
 }

@@ -351,7 +351,7 @@ function requirePosition(reader: ByteReader, field: string, index: LogIndex, ter
 
 /** Terms begin with an election: nobody leads term 0. */
 function requireLeaderTerm(reader: ByteReader, term: Term): void {
-  if (term === 0) reader.fail('term', 'nobody leads term 0')
+  if (term === 0) reader.fail('term', 'term 0 has no leader')
 }
 
 function readRequestVote(reader: ByteReader, from: MemberId, to: MemberId, term: Term): RequestVote {

@@ -52,7 +52,7 @@ interface Difference {
 }
 
 const ADVICE: Readonly<Record<Suspect, string>> = {
-  this: 'this member is most likely the one that is wrong',
+  this: 'this member is most likely the one that diverged',
   other: 'most members agree with this one',
   unknown: 'there is no majority to tell which is wrong',
 }

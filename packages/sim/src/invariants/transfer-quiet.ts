@@ -33,7 +33,7 @@ export class TransferQuiet implements Observer {
     }
     for (const outcome of proposals) {
       if ('index' in outcome && running.mustRefuse.has(outcome.ref))
-        violate(life.member.world, this.name, `leader ${life.member.id} takes entry ${outcome.index} while it hands over its leadership`)
+        violate(life.member.world, this.name, `leader ${life.member.id} takes entry ${outcome.index} while it transfers its leadership`)
     }
     running.mustRefuse.clear()
   }

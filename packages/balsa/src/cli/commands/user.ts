@@ -130,7 +130,7 @@ function keysText(range: KeyRange): string {
   const { from, to } = boundsOf(range)
   const shown = (text: string): string => displayBytes(keyFromString(text), 'text')
   if (range.rangeEnd.length === 0) return shown(from)
-  return to === null ? `${shown(from)} and all keys behind it` : `${shown(from)} up to ${shown(to)}`
+  return to === null ? `${shown(from)} and all keys after it` : `${shown(from)} up to ${shown(to)}`
 }
 
 const WORDS: Readonly<Record<Permission_Type, string>> = {

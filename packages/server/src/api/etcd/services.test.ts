@@ -119,7 +119,7 @@ it('the status says what the store may take, and that it is not on its way to an
 })
 
 it('the last member that votes cannot be removed', async () => {
-  const admin = () => Promise.reject(new BalsaError('INVALID', 'nobody would be left to vote'))
+  const admin = () => Promise.reject(new BalsaError('INVALID', 'no voter would remain'))
   const service = new ClusterService(etcdMember(store, { admin }))
   await expect(service.remove({ ID: BigInt(MEMBER) })).rejects.toThrow(ETCD_ERRORS.notEnoughStarted[1])
 })
