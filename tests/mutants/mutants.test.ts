@@ -1,5 +1,42 @@
+import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { catalogue, ENTRIES, entryOf, FIRST, patchedFiles } from '../../scripts/mutants/catalogue.mjs'
+import { readRecord } from '../../scripts/mutants/ledger.mjs'
+import { PROOFS } from '../../scripts/mutants/proofs.mjs'
+
+const sources = new URL('../../packages/sim/src/', import.meta.url)
+/** A hyphenated literal where the simulator names a check: an observer's name, or an argument of a call that reports a violation. */
+const CHECK_NAME = /(?:\bname = |(?:violate|Violation|#require|#succeeds)\(\s*(?:[\w.#]+,\s*)?)'([a-z]+(?:-[a-z]+)+|linearizability)'/g
+
+function implementedChecks(): string[] {
+  const files = readdirSync(sources, { recursive: true, encoding: 'utf8' }).filter((file) =>
+    /^(?!lab|test-cluster|checker)[^.]+\.ts$/.test(file),
+  )
+  const names = files.flatMap((file) => [...readFileSync(new URL(file, sources), 'utf8').matchAll(CHECK_NAME)].map(([, name = '']) => name))
+  return [...new Set(names)].sort()
+}
+
+function documentedChecks(): string[] {
+  const page = readFileSync(new URL('../../docs/simulation.md', import.meta.url), 'utf8')
+  const section = page.split(/^## /m).find((text) => text.startsWith('Checks')) ?? ''
+  return [...section.matchAll(/^\| `([a-z-]+)`/gm)].map(([, name = '']) => name).sort()
+}
+
+describe('every check of the simulator', () => {
+  it('is documented', () => {
+    expect(documentedChecks()).toEqual(implementedChecks())
+  })
+
+  it('has a mutant of its own', () => {
+    expect(Object.keys(PROOFS).sort()).toEqual(implementedChecks())
+  })
+
+  it('has caught that mutant (record it with `npm run mutants -- --checks --stale`)', () => {
+    const record = readRecord()
+    const exists = (wanted: string): boolean => catalogue.some(({ key }) => key === wanted)
+    expect(Object.entries(PROOFS).filter(([check, key]) => !exists(key) || record.get(key)?.by !== check)).toEqual([])
+  })
+})
 
 describe('the planted bugs', () => {
   it('all fit the built code: each text to be replaced is there exactly once', () => {

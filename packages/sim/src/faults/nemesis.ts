@@ -1,6 +1,6 @@
 import type { SeededRandom } from '@balsa/raft'
 import { GOOD_DISK, type World } from '../world/world.js'
-import { CALM_NETWORK } from '../network/sim-network.js'
+import { CALM_NETWORK, type MessageFilter } from '../network/sim-network.js'
 import type { SimStreams } from '../network/sim-streams.js'
 import { FAULTS, type FaultName, type Plan } from '../swarm/plan.js'
 import type { SimMember } from '../world/sim-member.js'
@@ -97,8 +97,21 @@ export class Nemesis implements Arena {
       return
     }
     if (member.out) return
+    if (!this.#stopped && this.plan.profile === 'repair' && member.repair.generation > 0) return this.#restartUnfed(member)
     if (this.#stopped) this.world.scheduler.after(100, null, () => member.start())
     else this.restartLater(member, 50 + this.random.next() * 2000)
+  }
+
+  /** After a log reset: the member takes part in elections for a while before it hears from any leader. */
+  #restartUnfed(member: SimMember): void {
+    const { network } = this.world
+    const types = ['appendEntries', 'heartbeat', 'installSnapshot'] as const
+    const filters: MessageFilter[] = types.map((type) => ({ from: 0, to: member.id, type, rate: 1 }))
+    network.filters = [...network.filters, ...filters]
+    this.restartLater(member, 1)
+    this.later(10 * this.plan.core.electionTimeoutMs, () => {
+      network.filters = network.filters.filter((filter) => !filters.includes(filter))
+    })
   }
 
   /** Everything works again, and everybody who may runs. */
