@@ -52,7 +52,7 @@ const MEMORY = {
   MALLOC_TRIM_THRESHOLD_: '268435456',
 }
 /** A loop of promises never yields to the simulator, so only the parent can end it. */
-const SEED_LIMIT_MS = 600_000
+const SEED_LIMIT_SECONDS = 1800
 const env = { ...process.env, ...MEMORY }
 
 const values = readFlags(import.meta.url, {
@@ -126,10 +126,12 @@ async function replay(seed) {
 async function batch(from, count) {
   const startedMs = performance.now()
   const coverage = new Coverage()
-  const totals = { done: 0, failed: 0, virtualMs: 0, events: 0, ok: 0, fail: 0, unknown: 0 }
+  const totals = { done: 0, diskFaults: 0, store: 0, failed: 0, virtualMs: 0, events: 0, ok: 0, fail: 0, unknown: 0 }
   /** @param {SeedReport} report */
   const take = (report) => {
     totals.done++
+    if (Object.keys(report.coverage).some((mark) => mark.startsWith('disk '))) totals.diskFaults++
+    if ('store workload finished' in report.coverage) totals.store++
     totals.virtualMs += report.virtualMs
     totals.events += report.events
     totals.ok += report.operations.ok
@@ -151,6 +153,7 @@ async function batch(from, count) {
   console.log(
     `${totals.ok} calls of clients answered, ${totals.fail} refused, ${totals.unknown} of unknown outcome; elections won: ${coverage.count('elections won')}`,
   )
+  console.log(`${totals.diskFaults} seeds had disk errors or corruption; ${totals.store} checked watches, leases and locks`)
   console.log(totals.failed === 0 ? 'no violation' : `${totals.failed} of ${totals.done} seeds violated an invariant`)
   if (totals.failed > 0) process.exitCode = 1
   if (!values['demand-marks'] || missed === 0) return
@@ -177,9 +180,11 @@ async function spread(from, count, take) {
         new Promise((resolve, reject) => {
           const worker = fork(fileURLToPath(new URL('sim/worker.mjs', import.meta.url)), [whole], { ...placed(number), env })
           let seed = from
-          const watchdog = setTimeout(() => worker.kill('SIGKILL'), SEED_LIMIT_MS).unref()
+          // Counts ticks, so that suspending the batch does not look like a hang.
+          let seconds = 0
+          setInterval(() => ++seconds > SEED_LIMIT_SECONDS && worker.kill('SIGKILL'), 1000).unref()
           const more = () => {
-            watchdog.refresh()
+            seconds = 0
             seed = next++
             if (seed >= from + count) worker.disconnect()
             else worker.send({ seed, profile })

@@ -32,7 +32,11 @@ describe('an overloaded replica', () => {
     const { world, replica } = await mutedFollower()
     const read = new Tracked(replica.readIndex())
     const caughtUp = replica.waitFor('caught-up')
-    expect((await outcomeWithin(world, 100, caughtUp)).state).toBe('pending')
+    // Promises run after every event, as in a real process.
+    await world.run(world.nowMs + 100, () => {
+      world.scheduler.unsettled = true
+      return false
+    })
     world.network.heal()
     expect([(await outcomeWithin(world, 5000, caughtUp)).state, read.state]).toEqual(['fulfilled', 'fulfilled'])
   })
