@@ -1,5 +1,5 @@
 import { type AdminAnswer, type Principal, ROOT } from '@balsa/kv'
-import { asMemberId, type BalsaError, ManualClock, type ReplicaStatus } from '@balsa/raft'
+import { asMemberId, type BalsaError, ManualClock, type ReplicaStatus, ZERO_INDEX } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { SILENT_LOGGER } from '../ports/logger.js'
 import { DirectStore } from '../store/direct-store.test-support.js'
@@ -10,10 +10,18 @@ it('lets every user inspect the cluster, and only root and members change it', a
   for (const user of [ROOT, 'ann'])
     await store.execute({ type: 'auth', change: { type: 'addUser', user, passwordHash: new Uint8Array(0) } })
   await store.execute({ type: 'auth', change: { type: 'grantRole', user: ROOT, role: ROOT } })
-  await store.execute({ type: 'auth', change: { type: 'enable', secret: new Uint8Array(32) } })
+  // This leader learns that authentication is enabled only when it catches up.
+  const readIndex = () => store.execute({ type: 'auth', change: { type: 'enable', secret: new Uint8Array(32) } }).then(() => ZERO_INDEX)
   const handle = async (): Promise<AdminAnswer> => ({ type: 'transferred', leaderId: 1 })
   const router = new AdminRouter({
-    replica: { id: asMemberId(1), leaderId: asMemberId(1), closed: Promise.resolve(null), status: () => ({}) as ReplicaStatus },
+    replica: {
+      id: asMemberId(1),
+      leaderId: asMemberId(1),
+      closed: Promise.resolve(null),
+      status: () => ({}) as ReplicaStatus,
+      readIndex,
+      peerVersion: () => 2,
+    },
     clock: new ManualClock(),
     guard: store.machine.guard,
     logger: SILENT_LOGGER,
@@ -30,6 +38,7 @@ it('lets every user inspect the cluster, and only root and members change it', a
         ),
       ),
     )
+  await expect(router.call(requests[1], { untilMs: 1 }, null)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
   for (const principal of [ROOT, '']) expect(await outcomes(principal)).toEqual(['ok', 'ok'])
   expect(await outcomes('ann')).toEqual(['ok', 'PERMISSION_DENIED'])
   for (const principal of [null, 'gone']) expect(await outcomes(principal)).toEqual(['UNAUTHENTICATED', 'UNAUTHENTICATED'])

@@ -7,7 +7,7 @@ import { TRANSIENT } from '../store/replica-store.js'
 import { type AdminRequests, describeAdmin } from './admin-requests.js'
 
 export interface AdminRouterOptions {
-  readonly replica: Pick<Replica, 'id' | 'leaderId' | 'closed' | 'status'>
+  readonly replica: Pick<Replica, 'id' | 'leaderId' | 'closed' | 'status' | 'readIndex' | 'peerVersion'>
   readonly clock: Clock
   readonly guard: Guard
   readonly logger: Logger
@@ -44,12 +44,12 @@ export class AdminRouter {
   }
 
   async #route(request: AdminRequest, options: RoutedCallOptions, principal: Principal): Promise<AdminAnswer> {
-    const { replica, clock, local, peers } = this.#options
-    if (options.forward === false || request.type === 'stateHashes') return local.handle(request)
+    const { replica, clock, local } = this.#options
+    if (request.type === 'stateHashes') return local.handle(request)
+    if (options.forward === false) return this.#attempt(request, options, principal)
     for (;;) {
-      const { id, leaderId } = replica
       try {
-        return await (leaderId === null || leaderId === id ? local.handle(request) : peers.admin(leaderId, request, options, principal))
+        return await this.#attempt(request, options, principal)
       } catch (error) {
         if (await this.#removedItself(request, error, options.untilMs))
           return { type: 'changed', index: replica.status().lastIndex, ids: [] }
@@ -57,6 +57,23 @@ export class AdminRouter {
       }
       await new Promise<void>((resolve) => void clock.setTimer(RETRY_DELAY_MS, resolve))
     }
+  }
+
+  /**
+   * A change does not pass through the state machine, so it is authorized again on an up-to-date state: a member that has just
+   * restarted or been elected may not have applied the latest users yet. A 0.1.0 leader trusts the member that forwards to it.
+   */
+  async #attempt(request: AdminRequest, options: RoutedCallOptions, principal: Principal): Promise<AdminAnswer> {
+    const { replica, guard, local, peers } = this.#options
+    const { id, leaderId } = replica
+    const isLocal = options.forward === false || leaderId === null || leaderId === id
+    const decidesHere = isLocal ? leaderId === id : [id, leaderId].some((member) => (replica.peerVersion(member) ?? 1) < 2)
+    if (decidesHere && principal !== '' && describeAdmin(request) !== null) {
+      await replica.readIndex({ untilMs: options.untilMs })
+      const refusal = guard.authorizer.ofRoot(principal)
+      if (refusal !== null) throw refusalError(refusal)
+    }
+    return isLocal ? local.handle(request) : peers.admin(leaderId, request, options, principal)
   }
 
   /** The leader disconnects a removed member before it can respond. Peers report only a committed removal, so that proves success. */

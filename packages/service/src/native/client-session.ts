@@ -126,6 +126,8 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   /** The connection's credentials are no longer valid. */
   #dismissed = false
   #history: HistoryResponder | null = null
+  /** The client offered credentials while authentication was off here. The leader may know better; the client then logs in again. */
+  #loginWasIgnored = false
   #welcomed = false
   #closed = false
   #ending = false
@@ -289,6 +291,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
         this.#loggingIn = null
         this.#handler = handler
         this.#token = token
+        this.#loginWasIgnored = token === ''
         if (!this.#closed) this.#send({ type: 'login', id, token })
       },
       (error: unknown) => {
@@ -334,7 +337,9 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
       if (answered) return
       // The request was sent before authentication changed, so it deserves a retry.
       const response =
-        this.#dismissed && isUnauthenticated(given) ? ({ type: 'error', id: request.id, error: wireError(DISMISSED) } as const) : given
+        (this.#dismissed || this.#loginWasIgnored) && isUnauthenticated(given)
+          ? ({ type: 'error', id: request.id, error: wireError(DISMISSED) } as const)
+          : given
       answered = true
       if (request.type === 'query') this.#longQueries.delete(request.id)
       this.#inFlight--

@@ -9,7 +9,7 @@ import {
   type QueryCaller,
   type WriteRequest,
 } from '@balsa/kv'
-import { asMemberId, BalsaError, ManualClock, type ReadOptions, type ReplicaStatus } from '@balsa/raft'
+import { asMemberId, BalsaError, ManualClock, type ReadOptions, type ReplicaStatus, ZERO_INDEX } from '@balsa/raft'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { DEFAULT_REQUEST_LIMITS } from '../store/request-limits.js'
 import { MemberRequests, type MemberRequestsOptions, RELAY } from './request-handler.js'
@@ -72,6 +72,8 @@ beforeEach(() => {
   const replica = {
     id: asMemberId(2),
     closed: Promise.resolve(null),
+    readIndex: async () => ZERO_INDEX,
+    peerVersion: () => 2,
     status: () => ({}) as ReplicaStatus,
     get leaderId() {
       return asMemberId(status.leaderId ?? 0)
