@@ -49,6 +49,7 @@ export const clients = [
       ],
     ],
     swarm: ['sessions', 'default'],
+    tests: ['packages/kv/src/machine/sessions.test.ts'],
   },
   {
     key: 'G5',

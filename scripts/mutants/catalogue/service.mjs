@@ -13,6 +13,7 @@ export const service = [
     title: 'the leader accepts a forward of an earlier term',
     patches: [['raft/forwarding/inbox', 'if (message.term !== this.term)', 'if (false)']],
     swarm: ['deposed', 'churn'],
+    tests: ['packages/raft/src/forwarding/inbox.test.ts'],
   },
   {
     key: 'S3',
@@ -25,6 +26,7 @@ export const service = [
     title: 'a forward whose index was skipped by a snapshot is reported as refused',
     patches: [['raft/forwarding/outbox', 'resultMissed(command.index)', 'notInLog(this.options.term)']],
     swarm: ['late', 'snapshots'],
+    tests: ['packages/raft/src/forwarding/outbox.test.ts'],
   },
   {
     key: 'S5',
@@ -52,6 +54,7 @@ export const service = [
     title: 'a read is authorized only before the member has caught up',
     patches: [['service/store/guarded-store', 'this.#demand(rule);\n        const answer', 'const answer']],
     swarm: ['access'],
+    tests: ['packages/service/src/store/guarded-store.test.ts'],
   },
   {
     key: 'S9',
@@ -100,5 +103,12 @@ export const service = [
     title: 'a new epoch is not announced on open connections',
     patches: [['kv/protocol/history', 'this.#announced.epoch === this.#source.epoch', 'true']],
     swarm: ['elections'],
+  },
+  {
+    key: 'S17',
+    title: 'an admin change is authorized before the leader has caught up',
+    patches: [['service/admin/admin-router', 'if (decidesHere &&', 'if (false &&']],
+    swarm: [],
+    tests: ['packages/service/src/admin/admin-router.test.ts'],
   },
 ]

@@ -150,4 +150,11 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 112_309,
     reaches: ['state shared', 'snapshot installed'],
   },
+  {
+    name: 'a login from before authentication was enabled',
+    what: 'A follower that had not applied "auth enable" relayed the UNAUTHENTICATED of an old leader to a client with valid credentials.',
+    profile: 'swarm',
+    seed: 50_360,
+    reaches: ['auth enable', 'member upgraded', 'lock acquired'],
+  },
 ]
