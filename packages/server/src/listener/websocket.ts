@@ -13,8 +13,11 @@ const TAKES_MANY_REQUESTS = /\/(?:watch|lease\/keepalive)(?:\?|$)/
 const INTERNAL_ERROR = 1011
 
 /** Node.js hands over either all upgrades or none, and a client that offers h2c must get a plain response. So the first bytes decide. */
-export const isWebSocketRequest = (head: Buffer): boolean =>
-  /^GET \/v3.*\r\n(?:.+\r\n)*?upgrade: *websocket\r\n(?:.+\r\n)*\r\n/i.test(head.toString('latin1', 0, 16 * 1024))
+export function isWebSocketRequest(head: Buffer): boolean {
+  const text = head.toString('latin1', 0, 16 * 1024)
+  const end = text.indexOf('\r\n\r\n')
+  return end > 0 && text.startsWith('GET /v3') && /^upgrade: *websocket$/im.test(text.slice(0, end))
+}
 
 /** Never listens: give it connections with `emit('connection')`. */
 export function createWebSocketServer(http: Server): Server {
