@@ -9,7 +9,7 @@
  * machine: on Linux it is also told how long the loop would have been held up if its thread had never waited for a core. A follower has a
  * machine of its own; here it gets what the member leaves of the cores (SCHED_IDLE where there is `chrt`, nice 10 elsewhere), so its own
  * delays are mostly waiting. While it receives, the leader has the same callers as before. LMDB's package brings a library that was
- * compiled without optimisation; docs/performance.md tells how to make a quicker one, which is used from then on.
+ * compiled without optimisation; docs/storage.md tells how to make a quicker one, which is used from then on.
  */
 import { fork, spawnSync } from 'node:child_process'
 import {
@@ -452,7 +452,7 @@ async function place(kept) {
 }
 
 async function main() {
-  // First: a virtual disk may stall for a while after the gigabytes of the other parts (docs/performance.md, Watches).
+  // First: a virtual disk may stall for a while after the gigabytes of the other parts.
   if (parts.has('watchers')) await tellOf('watch-server')
   const { directory, ports, isLoaded, loaded } = await place(flags.directory)
   const options = memberOptions(directory, ports, 'leader', [`--initial-cluster=leader=${HOST}:${ports.peer}`])

@@ -48,7 +48,7 @@ describe('openStore', () => {
 
   it('does not begin anew in a directory in which a restore was broken off', async () => {
     await mkdir(join(dataDir, 'store-1'), { recursive: true, mode: 0o700 })
-    await expect(openStore({ dataDir })).rejects.toMatchObject({ code: 'DATA_DIRECTORY', hint: expect.stringContaining('once more') })
+    await expect(openStore({ dataDir })).rejects.toMatchObject({ code: 'DATA_DIRECTORY', hint: expect.stringContaining('restore again') })
   })
 
   it('compacts its log when told to', async () => {

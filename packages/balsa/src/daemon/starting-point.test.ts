@@ -36,7 +36,7 @@ describe('where a member starts', () => {
 
   it.each([
     ['the data of etcd', 'member/wal', 'balsactl migrate'],
-    ['a snapshot that was not restored to its end', 'store-1', 'balsactl snapshot restore once more'],
+    ['a snapshot that was not restored to its end', 'store-1', 'balsactl snapshot restore again'],
   ])('refuses %s instead of founding an empty cluster beside it', async (_what, folder, hint) => {
     const fileSystem = new MemoryFileSystem()
     await fileSystem.makeDirectory(`/data/${folder}`)

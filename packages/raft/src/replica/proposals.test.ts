@@ -28,6 +28,15 @@ describe('proposal table', () => {
     table.outcomes(outcomes, asTerm(term), addresses)
   }
 
+  it('does not append a forwarded command in a later term', () => {
+    const outcomes: unknown[] = []
+    table.addForwarded(Uint8Array.of(1), { origin: asMemberId(2), term: asTerm(1), decided: (outcome) => outcomes.push(outcome) })
+    table.refuseOtherTerms(asTerm(1))
+    expect([outcomes, table.pending]).toEqual([[], 1])
+    table.refuseOtherTerms(asTerm(3))
+    expect([outcomes, table.pending]).toMatchObject([[{ code: 'NO_LEADER' }], 0])
+  })
+
   it('answers each call with its own result', async () => {
     const calls = [add(), add()]
     accept(5)
