@@ -1,6 +1,6 @@
 import { type ClientRequest, decodeRequest, type ServerResponse, writeRequest, writeResponse } from '@balsa/kv'
-import { ByteWriter, FRAME_HEADER_BYTES, invariant } from '@balsa/raft'
-import { MemberService, type ServiceOptions } from '@balsa/service'
+import { ByteWriter, type Clock, FRAME_HEADER_BYTES, invariant } from '@balsa/raft'
+import { MemberService, type RequestHandler, type ServiceOptions } from '@balsa/service'
 import type { RpcServer } from './network.js'
 
 /**
@@ -32,7 +32,11 @@ export function kvServer(options: Pick<ServiceOptions, 'replica' | 'machine' | '
   // The course counts every RPC, so the service must send nothing on its own.
   const service = new MemberService({ ...options, crc32: noChecksum, clusterId: 1, background: false })
   void replica.closed.then(() => service.close())
-  const handler = service.handler({ forwarding: 'never' })
+  return rpcServer(clock, service.handler({ forwarding: 'never' }))
+}
+
+/** Decodes requests, passes them to `handler` one at a time, and encodes the responses. */
+export function rpcServer(clock: Clock, handler: Pick<RequestHandler, 'handle'>): RpcServer {
   let freeAtMs = 0
   return {
     handle(_caller, bytes, reply) {

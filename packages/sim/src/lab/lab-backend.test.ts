@@ -1,7 +1,7 @@
 import { BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
-import { decodeRequest, type StoreAnswer } from '@balsa/kv'
+import { decodeRequest, type StoreAnswer, wireError } from '@balsa/kv'
 import { describe, expect, it } from 'vitest'
-import { encodeClientRequest, KvClientServer } from './kv-server.js'
+import { encodeClientRequest, rpcServer } from './kv-server.js'
 import { LabBackend } from './lab-backend.js'
 import { LabNetwork, type RpcServer } from './network.js'
 
@@ -33,9 +33,15 @@ function lab(servers: readonly (RpcServer | null)[]) {
   return { clock, network, attempt }
 }
 
-/** A server over a replica that only knows how to answer a read. */
-function server(clock: ManualClock, read: () => Promise<unknown>): KvClientServer {
-  return new KvClientServer(clock, () => ({ read }) as unknown as ReturnType<ConstructorParameters<typeof KvClientServer>[1]>)
+/** A server whose every key is absent at the revision that `read` resolves to. */
+function server(clock: ManualClock, read: () => Promise<number>): RpcServer {
+  return rpcServer(clock, {
+    handle: ({ id }, answer) =>
+      void read().then(
+        (revision) => answer({ type: 'value', id, revision, ageMs: 0, record: null }),
+        (error: unknown) => answer({ type: 'error', id, error: wireError(error) }),
+      ),
+  })
 }
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
@@ -54,7 +60,7 @@ describe('the clerk of the lab', () => {
     }
     const leader = async () => {
       asked.push(3)
-      return { type: 'get', revision: 5, record: null }
+      return 5
     }
     network.setServer(1, server(clock, follower))
     network.setServer(3, server(clock, leader))
@@ -78,7 +84,7 @@ describe('the clerk of the lab', () => {
     const { clock, network, attempt } = lab([null])
     network.setServer(
       1,
-      server(clock, async () => ({ type: 'get', revision: 1, record: null })),
+      server(clock, async () => 1),
     )
     const outcomes = [attempt(), attempt(), attempt()]
     await clock.advanceAsync(1.3, settle)
