@@ -66,7 +66,15 @@ export class LockWorkload {
   async #compete(client: Client): Promise<void> {
     this.#contenders++
     while (this.#running) {
-      const held = await client.lock(LOCK, { ttlMs: MIN_TTL_MS + this.#random.int(2000) })
+      const held = await client.lock(LOCK, { ttlMs: MIN_TTL_MS + this.#random.int(2000) }).catch((error: unknown) => {
+        // The only refusal that `lock` reports under these faults instead of waiting on.
+        if (error instanceof BalsaError && error.code === 'NO_SPACE') return null
+        throw error
+      })
+      if (held === null) {
+        await sleep(this.#world, this.#thinkMs)
+        continue
+      }
       this.#acquired(held)
       const isCareless = this.#random.bool(0.5)
       for (
