@@ -50,7 +50,7 @@ export class ConfigurationRules implements Observer {
   stepped(life: Life, core: RaftCore, input: Exclude<Input, { type: 'message' }>): void {
     if (input.type !== 'snapshotTaken') return
     const { index, configuration } = input.meta
-    if (equal(encodeConfiguration(configuration), this.#truth(life.member, core, index))) return
+    if (this.#isRight(life.member, core, index, configuration)) return
     violate(life.member.world, this.name, `the snapshot of member ${life.member.id} at ${index} carries another configuration than its log`)
   }
 
@@ -86,8 +86,19 @@ export class ConfigurationRules implements Observer {
 
   #follows({ member }: Life, core: RaftCore): void {
     const { world, id } = member
-    if (equal(encodeConfiguration(core.configuration), this.#truth(member, core, core.lastIndex))) return
+    if (this.#isRight(member, core, core.lastIndex, core.configuration)) return
     violate(world, this.name, `member ${id} does not follow the newest configuration of its log, which ends at ${core.lastIndex}`)
+  }
+
+  #isRight(member: SimMember, core: RaftCore, index: number, configuration: Configuration): boolean {
+    const bytes = encodeConfiguration(configuration)
+    if (equal(bytes, this.#truth(member, core, index))) return true
+    // A reset log starts from some committed configuration, until its first change arrives. A snapshot of that log passes it on.
+    const { world } = member
+    const sources = core.snapshotMeta === null ? [member] : world.members
+    if (sources.every(({ repair }) => repair.generation === 0) || this.#newest(core, index) !== null) return false
+    const isCommitted = (change: Change): boolean => this.#ledger.committed[change.index] === change.term && equal(change.bytes, bytes)
+    return equal(bytes, this.#foundingOf(world.founding)) || this.#changes.some(isCommitted)
   }
 
   #foundingOf(configuration: Configuration): Uint8Array {
@@ -149,13 +160,18 @@ export class ConfigurationRules implements Observer {
   }
 
   /** The newest change up to `index` in the log of this member; what it no longer holds is committed. */
-  #truth(member: SimMember, core: RaftCore, index: number): Uint8Array {
+  #newest(core: RaftCore, index: number): Change | null {
     let newest: Change | null = null
     for (const change of this.#changes) {
       if (change.index > index || (newest !== null && change.index < newest.index)) continue
       const term = change.index < core.firstIndex ? this.#ledger.committed[change.index] : core.termAt(change.index as LogIndex)
       if (term === change.term) newest = change
     }
+    return newest
+  }
+
+  #truth(member: SimMember, core: RaftCore, index: number): Uint8Array {
+    const newest = this.#newest(core, index)
     if (newest !== null) return newest.bytes
     // A member that came later knows nothing of the founding, but a snapshot may tell it; one of another newcomer tells it nothing.
     const ofSnapshot = core.snapshotMeta?.configuration.members.length ?? 0
