@@ -20,7 +20,7 @@ async function work() {
     await workWithLease(stop.signal).catch((error) => {
       // A cluster outage outlasted a call. The claims end with the lease, so unfinished jobs run again.
       if (!['DEADLINE', 'OUTCOME_UNKNOWN', 'LEASE_NOT_FOUND', 'ABORTED'].includes(error.code)) throw error
-      if (error.code !== 'ABORTED') console.error(`once more: ${error.message}`)
+      if (error.code !== 'ABORTED') console.error(`retrying: ${error.message}`)
     })
   }
   await store.close()

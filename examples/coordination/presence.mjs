@@ -44,7 +44,7 @@ async function again(work) {
   while (!stop.signal.aborted) {
     await work().catch((error) => {
       if (!PASSING.includes(error.code)) throw error
-      if (error.code !== 'ABORTED') console.error(`once more: ${error.message}`)
+      if (error.code !== 'ABORTED') console.error(`retrying: ${error.message}`)
     })
   }
 }
