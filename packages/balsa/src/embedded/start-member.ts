@@ -68,6 +68,8 @@ function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { si
     ports: client === null ? withoutClients : withClients,
     listenPeer: cluster?.listen ?? UNUSED,
     listenClient: client?.listen ?? UNUSED,
+    // Polling would take CPU time from the application.
+    busyPolling: false,
     peerTls: cluster?.tls === undefined ? null : fixed(cluster.tls),
     clientTls: client?.tls === undefined ? null : { source: fixed(client.tls), demandCertificate: true },
     ...(cluster === null ? {} : { advertisePeer: cluster.own.address }),

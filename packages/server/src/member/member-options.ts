@@ -37,6 +37,8 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly advertisePeer?: string
   /** Which ports to open; the other listen address is ignored. Only a cluster of one works without a peer port. Default 'all'. */
   readonly ports?: 'all' | 'peer' | 'client' | 'none'
+  /** Polls instead of sleeping while a single read waits for peers. Default true. */
+  readonly busyPolling?: boolean
   readonly listenPeer: Listener
   readonly listenClient: ClientListener
   readonly morePeerListeners?: readonly Listener[]

@@ -79,6 +79,7 @@ export async function openReplica(
     },
     // Without a network all callers share the event loop, so their writes arrive together anyway.
     gatherMs: options.ports === 'none' ? 0 : GATHER_MS,
+    busyPolling: options.busyPolling ?? true,
     ...(options.automaticTransfer ? {} : { slowness: null }),
     ...(options.maxLogBytes === undefined ? {} : { snapshots: { maxLogBytes: options.maxLogBytes } }),
   })
