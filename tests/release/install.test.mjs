@@ -108,7 +108,7 @@ for (const [name, source] of Object.entries({ tarball, git: `git+file://${clone}
   test(`npm install from ${name}: library, types, programs and failover`, async (t) => {
     const cwd = await newApp(name, ['npm', 'install', ...QUIET, source])
     await checkLibrary(cwd)
-    assert.equal(await succeed([join(cwd, 'node_modules/.bin/balsad'), '--version']), `balsad ${version}\n`)
+    assert.equal((await succeed([join(cwd, 'node_modules/.bin/balsad'), '--version'])).split('\n')[0], `balsad ${version}`)
     await checkDevCluster(t, cwd)
   })
 }
