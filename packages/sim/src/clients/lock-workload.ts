@@ -13,7 +13,8 @@ const LOG = 'locked'
 const HOLD_MS = 4000
 const DEADLINE_MS = 3000
 const MIN_TTL_MS = 1000
-const FINAL_DEADLINE_MS = 30_000
+/** A waiter takes 35 s to give up on a silent watch. */
+const FINAL_DEADLINE_MS = 60_000
 
 /**
  * Clients that compete for one lock, with what must hold of it:

@@ -18,8 +18,8 @@ const GROUPS = 3
 const PARTS = ['a', 'b', 'c'] as const
 const DEADLINE_MS = 6000
 const MIN_TTL_MS = 1000
-/** For each step of the final checks. Many times the longest lease and the longest retry backoff. */
-const FINISH_MS = 30_000
+/** For each step of the final checks. A client takes 35 s to give up on a silent watch. */
+const FINISH_MS = 60_000
 
 interface Leased {
   readonly key: string
