@@ -20,7 +20,7 @@ export function ratioChart(rows) {
   })
   return `<svg xmlns="http://www.w3.org/2000/svg" width="630" height="${height}" font-family="sans-serif" font-size="13">
 <rect width="100%" height="100%" fill="#fff"/>
-<text x="${LEFT}" y="16">Balsa's rate divided by etcd's: median and range</text>
+<text x="${LEFT}" y="16">Balsa's rate divided by etcd's</text>
 ${bars.join('\n')}
 <path d="M${x(1)} ${ROW}V${height - ROW}" stroke="#222" stroke-dasharray="3"/>
 <text x="${x(1)}" y="${height - 8}" text-anchor="middle">etcd</text>
