@@ -6,4 +6,4 @@ const secret = process.env.BALSA_SECRET // optional on loopback
 const store = await openStore({ dataDir: `./data/store-${id}`, id, members, secret })
 
 console.log('start number', await store.increment('starts')) // replicated and durable
-process.once('SIGINT', () => store.close())
+process.once('SIGINT', () => void store.close())

@@ -3,7 +3,9 @@
 import { existsSync } from 'node:fs'
 import { root } from './processes.mjs'
 
-export const sources = ['packages', 'tests', 'scripts', 'bench'].filter((folder) => existsSync(root + folder))
+export const sources = ['packages', 'tests', 'scripts', 'bench', 'examples/fastify', 'examples/cluster.mjs'].filter((folder) =>
+  existsSync(root + folder),
+)
 
 export const configuration = [
   'vitest.config.ts',

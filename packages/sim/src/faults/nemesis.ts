@@ -10,12 +10,12 @@ import type { Arena, FaultTable } from './fault.js'
 import { handover } from './handover.js'
 import * as late from './late.js'
 import * as membership from './membership.js'
-import * as network from './network-faults.js'
+import * as networkFaults from './network-faults.js'
 import * as processes from './process-faults.js'
 import type { Survival } from './survival.js'
 import { usurp } from './usurp.js'
 
-const TABLE: FaultTable = { ...network, ...processes, ...disk, ...late, ...membership, handover, usurp }
+const TABLE: FaultTable = { ...networkFaults, ...processes, ...disk, ...late, ...membership, handover, usurp }
 
 /** A quarter of the slices of time is quiet: what broke must also mend (Jepsen). */
 const QUIET_SHARE = 0.25
