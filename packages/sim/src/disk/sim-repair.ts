@@ -68,6 +68,7 @@ export class SimRepair {
       directory: disk.home,
       crc32,
       clock: life.clock,
+      maxClusterVersion: life.service.replicaOptions?.maxClusterVersion,
       random: random.fork(),
       segmentBytes: world.options.storage.segmentBytes,
       createTransport: ({ incarnation }, peers) => connect(incarnation, peers),
