@@ -331,7 +331,9 @@ describe('starting', () => {
     const open = { listenClient: { host: '0.0.0.0', port: 0 }, autoCompaction: { mode: 'periodic', retentionMs: 3_600_000 } } as const
     await expect(Member.start({ ...own, ...open })).rejects.toMatchObject({ code: 'CONFIG' })
     // What others have left may still go meanwhile.
-    await vi.waitFor(() => expect(timers()).toBeLessThanOrEqual(before.timers))
+    // Not vi.waitFor, whose own two timers would be counted from its second attempt on.
+    for (let attempt = 0; attempt < 50 && timers() > before.timers; attempt++) await new Promise((resolve) => setTimeout(resolve, 20))
+    expect(timers()).toBeLessThanOrEqual(before.timers)
     await vi.waitFor(() => expect(files()).toBeLessThanOrEqual(before.files))
     await expect(Member.start({ ...own, dataDir: process.execPath })).rejects.toMatchObject({
       code: 'DATA_DIRECTORY',
