@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { root } from '../../scripts/processes.mjs'
 
 const COMMIT = 'c517e4ca'
@@ -45,3 +46,5 @@ function archive() {
     throw new Error(`cannot build release 0.1.0: commit ${COMMIT} is not in this clone. Run: git fetch --unshallow`, { cause })
   }
 }
+
+if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) releasedBuild()
