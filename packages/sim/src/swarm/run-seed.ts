@@ -278,7 +278,8 @@ class Run {
 
   async #converge(): Promise<void> {
     const { world } = this
-    await world.run(world.nowMs + RECOVERY_MS, () => converged(world))
+    // Healing does not speed up messages that are already queued on a slow link, and later ones wait behind them.
+    await world.run(Math.max(world.nowMs, world.network.latestArrivalMs) + RECOVERY_MS, () => converged(world))
     checkConverged(world)
   }
 
