@@ -24,6 +24,14 @@ beforeEach(async () => {
   await call(AuthMethods.methods.RoleAdd.path, { name: 'r' })
 })
 
+it.each(['UserList', 'RoleList'] as const)('authorizes %s on the state that it lists', async (method) => {
+  await call(AuthMethods.methods.UserAdd.path, { name: 'root', password: 'pass' })
+  await call(AuthMethods.methods.UserGrantRole.path, { user: 'root', role: 'root' })
+  await service.enable()
+  // An anonymous caller reaches the service when the member has not yet applied the command that enables authentication.
+  await expect(call(AuthMethods.methods[method].path, {})).rejects.toMatchObject({ code: 16 })
+})
+
 it('does not say that a name is missing to whoever logs in without one: clients would log in again', async () => {
   await call(AuthMethods.methods.UserAdd.path, { name: 'root', password: 'pass' })
   await call(AuthMethods.methods.UserGrantRole.path, { user: 'root', role: 'root' })

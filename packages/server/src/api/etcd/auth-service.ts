@@ -51,14 +51,20 @@ export class AuthService {
         this.#addUser(name, password, options?.noPassword === true, hashedPassword),
       ),
       unary(methods.UserGet, ({ name }) => this.user(name)),
-      unary(methods.UserList, async () => ({ ...(await this.#now()), users: [...this.#member.guard.state.users.keys()].sort(byText) })),
+      unary(methods.UserList, async () => ({
+        ...(await this.#nowAsRoot()),
+        users: [...this.#member.guard.state.users.keys()].sort(byText),
+      })),
       unary(methods.UserDelete, ({ name }) => this.#change({ type: 'deleteUser', user: name })),
       unary(methods.UserChangePassword, ({ name, password, hashedPassword }) => this.#setPassword(name, password, hashedPassword)),
       unary(methods.UserGrantRole, ({ user, role }) => this.#change({ type: 'grantRole', user, role })),
       unary(methods.UserRevokeRole, ({ name, role }) => this.#change({ type: 'revokeRole', user: name, role })),
       unary(methods.RoleAdd, ({ name }) => this.#addRole(name)),
       unary(methods.RoleGet, ({ role }) => this.role(role)),
-      unary(methods.RoleList, async () => ({ ...(await this.#now()), roles: [...this.#member.guard.state.roles.keys()].sort(byText) })),
+      unary(methods.RoleList, async () => ({
+        ...(await this.#nowAsRoot()),
+        roles: [...this.#member.guard.state.roles.keys()].sort(byText),
+      })),
       unary(methods.RoleDelete, ({ role }) => this.#change({ type: 'deleteRole', role })),
       unary(methods.RoleGrantPermission, ({ name, perm }) => this.#grant(name, perm)),
       unary(methods.RoleRevokePermission, ({ role, key, rangeEnd }) =>
@@ -163,6 +169,13 @@ export class AuthService {
     // Whoever asks this member next finds it done. It is so too when it ends what its caller may ask, such as his own new password.
     await this.#member.synchronise().catch(() => {})
     return { header: this.#member.header() }
+  }
+
+  /** The caller was authorized on the state before catching up, which may have lacked a revocation. */
+  async #nowAsRoot(): Answer {
+    const response = await this.#now()
+    this.#demandRoot()
+    return response
   }
 
   async #now(): Answer {
