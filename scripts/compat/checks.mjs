@@ -63,6 +63,16 @@ export function execute(program, args, { input = '', env = {}, cwd, timeoutMs = 
   })
 }
 
+/**
+ * Runs a command that must succeed, and returns its output.
+ * @param {readonly string[]} command @param {Parameters<typeof execute>[2]} [options]
+ */
+export async function succeed([program = '', ...args], options = {}) {
+  const { code, out, err } = await execute(program, args, { timeoutMs: 600_000, ...options })
+  if (code !== 0) throw new Error(`${program} ${args.join(' ')} exited with ${code}:\n${out}${err}`)
+  return out
+}
+
 /** Installs Debian packages unless their program is there. @param {string} program @param {readonly string[]} packages */
 export async function installed(program, packages) {
   if ((await execute('sh', ['-c', `command -v ${program}`])).code === 0) return

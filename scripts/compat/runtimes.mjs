@@ -4,37 +4,29 @@ import { join } from 'node:path'
 import { BALSACTL } from '../local-cluster.mjs'
 import { pickPort } from '../ports.mjs'
 import { root } from '../processes.mjs'
-import { equal, execute, includes, Running } from './checks.mjs'
+import { equal, includes, Running, succeed } from './checks.mjs'
 
 /** 22.12 is the oldest release of Node.js 22 that `engines` admits. */
 const NODE_VERSIONS = ['22.12', '24']
 const SMOKE = join(root, 'scripts/compat/runtime-smoke.mjs')
 
 /** @param {readonly string[]} command @param {string} cwd */
-async function succeed([program = '', ...args], cwd) {
-  const { code, out, err } = await execute(program, args, {
-    cwd,
-    timeoutMs: 600_000,
-    env: { DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' },
-  })
-  if (code !== 0) throw new Error(`${program} ${args.join(' ')} exited with ${code}:\n${out}${err}`)
-  return out.trim()
-}
+const outputOf = async (command, cwd) => (await succeed(command, { cwd, env: { DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' } })).trim()
 
 /** @param {string} directory */
 export async function prepare(directory) {
   for (const version of NODE_VERSIONS)
-    await succeed(['micromamba', 'create', '-y', '-p', join(directory, version), '-c', 'conda-forge', `nodejs=${version}`], directory)
-  await succeed(['npm', 'install', '--prefix', directory, '--no-audit', '--no-fund', 'bun@1.5.0', 'deno@2.9.6'], directory)
+    await outputOf(['micromamba', 'create', '-y', '-p', join(directory, version), '-c', 'conda-forge', `nodejs=${version}`], directory)
+  await outputOf(['npm', 'install', '--prefix', directory, '--no-audit', '--no-fund', 'bun@1.5.0', 'deno@2.9.6'], directory)
 }
 
 /** @param {import('./console.mjs').Context} context */
 export async function run({ cluster, checks, directory }) {
   const smoke = async (/** @type {string[]} */ runtime, /** @type {string} */ name, /** @type {string[]} */ endpoints) =>
-    equal(await succeed([...runtime, SMOKE, join(directory, `data-${name}`), ...endpoints], root), 'passed')
+    equal(await outputOf([...runtime, SMOKE, join(directory, `data-${name}`), ...endpoints], root), 'passed')
   for (const version of NODE_VERSIONS) {
     const node = join(directory, version, 'bin/node')
-    await checks.check(`Node.js ${await succeed([node, '--version'], root)}: balsad, balsactl, connect and openStore`, async () => {
+    await checks.check(`Node.js ${await outputOf([node, '--version'], root)}: balsad, balsactl, connect and openStore`, async () => {
       const dev = new Running(node, [BALSACTL, 'dev', '--port', String(await pickPort()), '-o', 'json'])
       try {
         await dev.until('\n', 60_000)

@@ -7,11 +7,10 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { execute } from '../../scripts/compat/checks.mjs'
+import { execute, succeed } from '../../scripts/compat/checks.mjs'
 import { until } from '../../scripts/local-cluster.mjs'
 import { pickPort } from '../../scripts/ports.mjs'
 import { root, signalGroup, tool } from '../../scripts/processes.mjs'
-import { succeed } from './support.mjs'
 
 // Under `npm test` these would point nested npm commands at this checkout.
 for (const name of Object.keys(process.env)) if (/^npm_(config_(local_)?prefix|package_|lifecycle_)/.test(name)) delete process.env[name]

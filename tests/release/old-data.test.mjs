@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { connect, openStore } from 'balsa'
+import { succeed } from '../../scripts/compat/checks.mjs'
 import { BALSAD } from '../../scripts/local-cluster.mjs'
 import { releasedBuild } from './released-build.mjs'
-import { startCluster, succeed } from './support.mjs'
+import { startCluster } from './support.mjs'
 
 const release = releasedBuild()
 const old = await import(release.index)
