@@ -54,11 +54,12 @@ export class SeedRunner {
         if (outcome.invariant === 'never-ends' || outcome.invariant === 'crash') this.stop()
         resolve(outcome)
       }
-      const startedMs = performance.now()
+      // Counts ticks, so that suspending the runner does not look like a hang.
+      let ticks = 0
       const before = computedMs(child.pid)
       const timer = setInterval(() => {
         const computed = before === null ? null : (computedMs(child.pid) ?? 0) - before
-        const tooLong = performance.now() - startedMs > RUN_LIMIT_MS || (computed !== null && computed > RUN_LIMIT_CPU_MS)
+        const tooLong = ++ticks * LOOK_EVERY_MS > RUN_LIMIT_MS || (computed !== null && computed > RUN_LIMIT_CPU_MS)
         if (tooLong) end({ invariant: 'never-ends', message: `the run computed for more than ${RUN_LIMIT_CPU_MS / 1000} s`, tail: [] })
       }, LOOK_EVERY_MS)
       child.once('message', (message) => end(/** @type {Outcome} */ (message)))
@@ -100,6 +101,9 @@ export class SeedRunner {
 export async function failingTest(mutant, files) {
   const folder = mkdtempSync(join(tmpdir(), 'balsa-mutant-'))
   const report = join(folder, 'report.json')
+  let wasSuspended = false
+  const onResume = () => (wasSuspended = true)
+  process.on('SIGCONT', onResume)
   try {
     const args = ['run', '--config', here('vitest.config.mjs'), '--bail=1', '--reporter=json', `--outputFile=${report}`, ...files]
     const code = await new Promise((resolve) => {
@@ -114,8 +118,11 @@ export async function failingTest(mutant, files) {
         resolve(status)
       })
     })
-    return code === 0 ? null : nameOfFailure(report, files)
+    if (code === 0) return null
+    // A test that timed out while it was suspended has caught nothing.
+    return wasSuspended ? await failingTest(mutant, files) : nameOfFailure(report, files)
   } finally {
+    process.off('SIGCONT', onResume)
     rmSync(folder, { recursive: true, force: true })
   }
 }
