@@ -90,6 +90,8 @@ describe('a command that takes every member seconds', () => {
     const [follower = 0] = [...cluster.members.keys()].filter((id) => id !== leader)
     const term = cluster.leader.core?.term
     const startMs = cluster.world.nowMs
+    // Turns are timed by the leader's clock, which drifts.
+    const leaderStartMs = cluster.leader.clock.now()
     const finished: string[] = []
     const deleting = cluster.storeOf(leader).delete({ prefix: 'k' }, { deadlineMs: 60_000 })
     await passTime(cluster.world, startMs + 500, 50)
@@ -108,7 +110,7 @@ describe('a command that takes every member seconds', () => {
       if (cluster.keysOf(leader) === KEYS && cluster.keysOf(follower) === KEYS) expect(finished).toEqual([])
     })
     expect(deleted).toBe(true)
-    expect(cluster.world.nowMs - startMs).toBeGreaterThan(TURN_MS * KEYS)
+    expect(cluster.leader.clock.now() - leaderStartMs).toBeGreaterThan(TURN_MS * KEYS)
     await passTime(cluster.world, cluster.world.nowMs + 2000, 100)
     expect(cluster.leader.core?.term).toBe(term)
     for (const id of cluster.members.keys()) expect(cluster.keysOf(id)).toBe(1)

@@ -12,18 +12,35 @@ async function meetings(): Promise<IncarnationTable> {
   return IncarnationTable.open({ fileSystem, directory: '/d', clusterId: 1, crc32 })
 }
 
-it('a stranger is met also where nothing else happens: promises must go on for that, and time waits for them', async () => {
+/** Two members that have never met. `heard` collects the first byte of each delivered message. */
+async function strangers(): Promise<{ scheduler: Scheduler; network: SimNetwork; heard: number[] }> {
   const scheduler = new Scheduler()
   const network = new SimNetwork(scheduler, new SeededRandom(1), new Coverage())
   const heard: number[] = []
   for (const id of [1, 2]) {
     const admission = { incarnation: 10 + id, meetings: await meetings(), accepted: () => undefined, refused: () => undefined }
     const transport = network.transport(id, OWNER, admission)
-    await transport.start({ onMessage: (from) => void heard.push(from) })
+    await transport.start({ onMessage: (_from, [first = -1]) => void heard.push(first) })
     transport.setPeers([1, 2].map((peer) => ({ id: asMemberId(peer), address: '', clientAddress: '', name: '' })))
   }
+  return { scheduler, network, heard }
+}
+
+it('a stranger is met also where nothing else happens: promises must go on for that, and time waits for them', async () => {
+  const { scheduler, network, heard } = await strangers()
   scheduler.unsettled = false
   network.send(1, 2, 'control', Uint8Array.of(0), 11)
   while (scheduler.step(1000)) continue
   expect([heard, scheduler.unsettled]).toEqual([[], true])
+})
+
+it.each([1, 3, 1000])('delivers messages sent during the first handshake in order (%i microtasks per message)', async (microtasks) => {
+  const { scheduler, network, heard } = await strangers()
+  const sent = Array.from({ length: 200 }, (_, at) => at)
+  for (const byte of sent) {
+    network.send(1, 2, 'control', Uint8Array.of(byte), 11)
+    while (scheduler.step(scheduler.nowMs + 1000)) continue
+    for (let turn = 0; turn < microtasks; turn++) await Promise.resolve()
+  }
+  expect(heard).toEqual(sent)
 })

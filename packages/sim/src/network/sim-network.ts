@@ -256,6 +256,11 @@ export class SimNetwork {
     this.#scheduler.give(timeMs, null, this.#arrive, { link, message, incarnation })
   }
 
+  /** Delivers the messages that waited for a handshake. `take` runs in the same event, so that no later message overtakes them. */
+  redeliver(take: () => readonly Parcel[]): void {
+    this.#scheduler.after(0, null, () => take().forEach(this.#arrive))
+  }
+
   readonly #arrive = (parcel: Parcel): void => {
     const { link, message, incarnation } = parcel
     const station = this.#stations.get(link.to)
@@ -266,13 +271,13 @@ export class SimNetwork {
     }
     // A message dies with its connection, so it never reaches a process that was started with an older release since.
     if (station.versions.max === 1 && (message[0] ?? 0) >= MESSAGE_TYPES.length) return
-    if (!station.admits(link.from, incarnation)) return
+    if (!station.admits(link.from, incarnation, parcel)) return
     // The caller judges whom it has reached, too.
     const caller = this.#stations.get(link.from)
     if (
       caller !== undefined &&
       caller.admission?.incarnation === incarnation &&
-      !caller.admits(link.to, station.admission?.incarnation ?? 0)
+      !caller.admits(link.to, station.admission?.incarnation ?? 0, parcel)
     )
       return
     this.delivered++
@@ -295,6 +300,8 @@ class SimTransport implements Transport {
   #removed: ReadonlySet<number> = new Set()
   /** With which disk each other member is listened to. */
   #admitted: number[] = []
+  /** By peer: the messages, in either direction, that wait until this member has recorded the peer on its disk. */
+  readonly #handshakes = new Map<number, Parcel[]>()
 
   constructor(network: SimNetwork, id: number, owner: EventOwner, admission: Admission | null) {
     this.#network = network
@@ -333,15 +340,20 @@ class SimTransport implements Transport {
 
   /**
    * What the handshake of a connection decides, at each message: is this the member with the disk that it was first met with? The answer to
-   * a stranger waits for the disk; what comes meanwhile is lost.
+   * a stranger waits for the disk; messages queue meanwhile, as they do in the TCP transport.
    */
-  admits(from: number, incarnation: number): boolean {
+  admits(from: number, incarnation: number, parcel: Parcel): boolean {
     if (this.#admitted[from] === incarnation) return true
+    const queue = this.#handshakes.get(from)
+    if (queue !== undefined) {
+      queue.push(parcel)
+      return false
+    }
     const { admission } = this
     if (this.#network.tellsRemoved && this.#removed.has(from)) return this.#refuse(from, incarnation, 'REMOVED')
     const known = admission === null ? incarnation : admission.meetings.meet(from as MemberId, incarnation)
     if (typeof known !== 'number') {
-      known.catch(() => undefined)
+      this.#awaitHandshake(from, known, [parcel])
       // It may get to the disk by promises alone, which go on only when somebody says so.
       this.#network.letPromisesGoOn()
       return false
@@ -351,6 +363,16 @@ class SimTransport implements Transport {
     admission?.accepted(from, incarnation)
     this.#callers.add(from)
     return true
+  }
+
+  /** A failed handshake drops its queue. */
+  #awaitHandshake(peer: number, recorded: Promise<number>, queue: Parcel[]): void {
+    this.#handshakes.set(peer, queue)
+    const end = (): Parcel[] => {
+      this.#handshakes.delete(peer)
+      return queue
+    }
+    recorded.then(() => this.#network.redeliver(end), end)
   }
 
   /** Has it met this member with this disk, and durably so? */

@@ -134,6 +134,7 @@ export const REGRESSIONS: readonly Regression[] = [
     what: 'What a failed sync had left visible of a snapshot was completed by the next process and installed, without being on the disk; a loss of power later it was empty: CORRUPT.',
     profile: 'swarm',
     seed: 66_849,
+    adjust: (plan) => (plan.calm ? plan : { ...plan, rates: { ...plan.rates, syncErrors: 0.6 } }),
     reaches: ['stopped SYNC_FAILED', 'snapshot installed', 'power lost with unsynced writes'],
   },
   {
