@@ -107,6 +107,12 @@ export function startCommand(
   ].join(' ')
 }
 
+/** Neither a backup nor the member list shows whether the cluster uses a peer secret, so a start command may lack it. */
+export const insecureWarning = (command: string): string | null =>
+  command.endsWith(' --insecure')
+    ? '--insecure opens both ports without authentication. If the cluster uses --peer-secret-file or TLS, pass those flags instead.'
+    : null
+
 /** Where a member that joins under this address can ask: members that say where clients reach them, else the ones that were asked here. */
 export function joinFlag({ members }: MembersView, asked: readonly string[], address: string): string {
   const known = members

@@ -8,6 +8,7 @@ import {
   describe,
   findMember,
   findReplaced,
+  insecureWarning,
   joinFlag,
   loopbackWarning,
   News,
@@ -428,5 +429,6 @@ async function tellCommand(change: Change, command: string, introduction: string
   change.say(introduction)
   if (change.options.output === 'json') change.say(command)
   else await change.io.out(`${command}\n`)
+  change.warn(insecureWarning(command))
   if (change.waitMs > 0) change.say('Waiting until it has caught up. Ctrl-C stops waiting but does not cancel the change.')
 }

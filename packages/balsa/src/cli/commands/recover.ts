@@ -4,7 +4,7 @@ import { crc32, type DataDirectory, NodeFileSystem, NodeRandom, openDataDirector
 import { BalsaError, type Identity, refoundStore } from '@balsa/raft'
 import { drawId, escapeControl, formatId } from '@balsa/server'
 import { EXIT, type ExitCode, firstLine, type Io } from '../io.js'
-import { startCommand } from '../membership.js'
+import { insecureWarning, startCommand } from '../membership.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { json, table } from '../output.js'
 import { nameOf, planRecovery, type RecoveryPlan, roleOf, type Survivor } from '../recovery-plan.js'
@@ -139,12 +139,13 @@ function startLine({ kept, configuration }: RecoveryPlan, secure = false): strin
 }
 
 function done(plan: RecoveryPlan, { clusterId, memberId }: Identity): string {
+  const warning = insecureWarning(startLine(plan))
   return `${escapeControl(plan.kept.directory)} is cluster ${formatId(clusterId)} now, with ${nameOf(plan.configuration, memberId)} as its only member.
 Start it as before, but without --join:
   ${startLine(plan)}
 or, if it used TLS:
   ${startLine(plan, true)}
-Then add new members, each with an empty data directory; never start the old ones again:
+${warning === null ? '' : `Warning: ${warning}\n`}Then add new members, each with an empty data directory; never start the old ones again:
   balsactl member add NAME PEER_ADDRESS
 `
 }

@@ -6,7 +6,7 @@ import { BalsaError, foundFromState, foundingConfiguration } from '@balsa/raft'
 import { drawId, escapeControl, formatId, parseConfig, type ServerConfig } from '@balsa/server'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
-import { startCommand } from '../membership.js'
+import { insecureWarning, startCommand } from '../membership.js'
 import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { json } from '../output.js'
 import { readSaved, type SavedSnapshot } from '../saved-snapshot.js'
@@ -194,11 +194,14 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
   const passed = Object.entries({ 'initial-cluster': initialCluster, 'max-cluster-version': flags.maxClusterVersion })
   const line = passed.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag} ${value}`])).join(' ')
   const others = line === '' ? {} : { others: line }
+  const command = startCommand(member, { secure, dataDir, ...others })
+  const warning = insecureWarning(command)
   return (
     `${escapeControl(dataDir)} is member ${name} of the new cluster ${formatId(clusterId)} (${members.map((one) => one.name).join(', ')}), with ${textOf(path, saved)}` +
     `${revisionNote(saved, flags)}\n` +
+    (warning === null ? '' : `Warning: ${warning}\n`) +
     `${members.length > 1 ? 'Restore the same file on the other members, with the same cluster and revision flags. ' : ''}Then start it with its addresses:\n` +
-    `  ${startCommand(member, { secure, dataDir, ...others })}\n`
+    `  ${command}\n`
   )
 }
 

@@ -1,0 +1,23 @@
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { temporaryDirectory } from '../local-cluster.test-support.js'
+import { openStore } from '../open-store.js'
+import { run } from './cli.test-support.js'
+
+// Both commands work offline: nothing connects to these addresses.
+it.each([
+  ['192.0.2.1', true],
+  ['127.0.0.1', false],
+])('restore and recover for %s warn about --insecure: %s', async (host, warns) => {
+  const directory = await temporaryDirectory()
+  onTestFinished(() => rm(directory, { recursive: true, force: true }))
+  const [file, target] = [join(directory, 'backup'), `--data-dir=${join(directory, 'n1')}`]
+  const store = await openStore({ dataDir: join(directory, 'source') })
+  await store.backup(file).finally(() => store.close())
+
+  const restored = await run(['snapshot', 'restore', file, target, '--name=n1', `--initial-cluster=n1=http://${host}:2380`])
+  const recovered = await run(['recover', target, '--force', `--yes=${/new cluster (\w+)/.exec(restored.out)?.[1]}`])
+  for (const { code, out, err } of [restored, recovered])
+    expect([code, /Warning: --insecure .* --peer-secret-file/.test(out)], out + err).toEqual([0, warns])
+})
