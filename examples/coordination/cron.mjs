@@ -12,14 +12,14 @@ await store.lead(
   'cron/report',
   async ({ signal, fence }) => {
     // Wait through a cluster outage for as long as this instance leads.
-    const patient = { signal, deadlineMs: Infinity }
+    const whileLeading = { signal, deadlineMs: Infinity }
     while (!signal.aborted) {
       // The start of the period, which stays comparable if the period is changed later.
       const tick = Math.floor(Date.now() / periodMs) * periodMs
-      const last = Number((await store.get('cron-done/report', patient))?.text() ?? 0)
+      const last = Number((await store.get('cron-done/report', whileLeading))?.text() ?? 0)
       if (tick > last) {
         // Recording the tick first gives at-most-once. Record it after the job for at-least-once.
-        await store.put('cron-done/report', String(tick), { fence, ...patient })
+        await store.put('cron-done/report', String(tick), { fence, ...whileLeading })
         await report(tick, signal)
       }
       // Sleep until the next period, but a day at most: timers overflow after 24 days.
