@@ -63,6 +63,7 @@ export const fullSuites = [
     run: vitest([...SLOW_TESTS.filter(hasVirtualTime), `--testTimeout=${10 * minutes}`], BACKGROUND),
   },
   { name: 'process', run: nodeTest('tests/process', { deadlineMs: 40 * minutes }) },
+  { name: 'docs', run: nodeTest('tests/docs', { deadlineMs: 15 * minutes, env: {} }) },
   { name: 'release', run: nodeTest('tests/release', { deadlineMs: 25 * minutes, env: {} }) },
 ]
 

@@ -9,13 +9,20 @@ import { gunzipSync } from 'node:zlib'
 import { connect } from '../../packages/balsa/dist/index.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
+import { codeOf } from '../docs/blocks.mjs'
 
 const directory = mkdtempSync(join(tmpdir(), 'balsa-backup-'))
 const cluster = await LocalCluster.start({ directory, size: 1, flags: ['--quota-backend-bytes', '8000000'] })
 const member = cluster.member('n1')
 const initialCluster = ['--initial-cluster', `n1=http://127.0.0.1:${member.peerPort}`]
 const lines =
-  readFileSync(join(root, 'docs/backup.md'), 'utf8')
+  [
+    codeOf('docs/backup.md#back-up', 'sh', 0),
+    codeOf('docs/backup.md#restore', 'sh', 0),
+    codeOf('docs/backup.md#recover-from-a-lost-quorum', 'sh', 0),
+    codeOf('docs/backup.md#restore-a-snapshot-of-etcd', 'sh', 0),
+  ]
+    .join('')
     .replaceAll('\\\n', '')
     .match(/^ *balsactl .*/gm) ?? []
 

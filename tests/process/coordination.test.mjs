@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { EventEmitter } from 'node:events'
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -15,6 +15,7 @@ import { runInNewContext } from 'node:vm'
 import { connect } from '../../packages/balsa/dist/index.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
+import { codeOf } from '../docs/blocks.mjs'
 
 const directory = mkdtempSync(join(tmpdir(), 'balsa-coordination-'))
 cpSync(join(root, 'examples'), directory, { recursive: true })
@@ -177,7 +178,7 @@ test('presence lists those behind the first page, too', async (context) => {
 test('the recipe for web servers keeps a user while one tab is open, and none who left before he was put', async (context) => {
   const store = await storeOf(context)
   const lease = await store.lease(60_000)
-  const [recipe = ''] = /^app\.get\(.*?^\}\)$/ms.exec(readFileSync(join(root, 'docs/recipes/presence.md'), 'utf8')) ?? []
+  const recipe = codeOf('docs/recipes/presence.md#express-and-fastify', 'js')
   const app = { get: (/** @type {string} */ _path, /** @type {unknown} */ handler) => handler }
   /** @type {(request: object, response: EventEmitter) => Promise<void>} */
   const handle = runInNewContext(recipe, { app, store, lease, randomUUID })

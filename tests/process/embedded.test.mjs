@@ -6,18 +6,18 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { rolldown } from 'rolldown'
 import { root } from '../../scripts/processes.mjs'
+import { codeOf } from '../docs/blocks.mjs'
 import { appDirectory } from './apps.mjs'
 
 const IDS = ['a', 'b', 'c']
 const SNIPPET = readFileSync(join(root, 'examples/cluster.mjs'), 'utf8')
-const MANUAL = readFileSync(join(root, 'docs/embedding.md'), 'utf8')
 const LIMIT = { timeout: 150_000 }
 
 /** The snippet on free ports. @param {Record<string, string>} members */
 const snippetFor = (members) => SNIPPET.replace(/(?<=const members = ).*/, JSON.stringify(members))
 
 test('the snippet runs as three instances, closes cleanly and keeps its data', LIMIT, async (context) => {
-  assert.ok(MANUAL.includes(SNIPPET), 'docs/embedding.md shows examples/cluster.mjs')
+  assert.equal(codeOf('README.md', 'js'), SNIPPET)
   const { members, write, start } = await appDirectory(context)
   write('app.js', snippetFor(members))
   for (const expected of ['123', '456']) {
@@ -31,8 +31,7 @@ test('the snippet runs as three instances, closes cleanly and keeps its data', L
 
 test('an application that blocks its event loop causes no election; the examples of the manual run', LIMIT, async (context) => {
   const { members, sparePorts, write, start } = await appDirectory(context)
-  const examples = [...MANUAL.matchAll(/```js\n([\s\S]*?)```/g)].slice(1).map(([, code]) => `{ ${code} }`)
-  assert.ok(examples.length > 0)
+  const examples = codeOf('docs/embedding.md#status-and-membership', 'js')
   // Two seconds are more than twice this timeout, which in turn is safe on a busy machine.
   const opening = snippetFor(members).replace('secret })', 'secret, electionTimeoutMs: 900 })')
   const blocker = `
@@ -42,7 +41,7 @@ test('an application that blocks its event loop causes no election; the examples
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000)
     const counts = [await pending, await store.increment('during')]
     const after = await store.status()
-    ${examples.join('\n').replaceAll('host4:7101', `127.0.0.1:${sparePorts[0]}`)}
+    ${examples.replaceAll('host4:7101', `127.0.0.1:${sparePorts[0]}`)}
     console.log('result', JSON.stringify([counts, after.leader, after.term - before.term]))`
   write('app.js', opening)
   write('blocker.js', opening + blocker)

@@ -2,13 +2,12 @@
 /** The examples that the README shows or links to. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { root } from '../../scripts/processes.mjs'
 
-const readme = readFileSync(join(root, 'README.md'), 'utf8')
 const directory = mkdtempSync(join(tmpdir(), 'balsa-examples-'))
 cpSync(join(root, 'examples'), directory, { recursive: true })
 symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'))
@@ -37,12 +36,6 @@ function start(args) {
   )
   return { ...state, read: () => state.output, exited }
 }
-
-test('the README shows the two examples that other tests run', () => {
-  const cluster = readFileSync(join(root, 'examples/cluster.mjs'), 'utf8')
-  const [replicated] = /```ts\n[^`]*```/.exec(readFileSync(join(root, 'docs/replicate.md'), 'utf8')) ?? []
-  assert.deepEqual(readme.match(/```[jt]s\n.*?```/gs), [`\`\`\`js\n${cluster}\`\`\``, replicated])
-})
 
 test('the store example works, also over data that is there already', async () => {
   for (let life = 0; life < 2; life++) {

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
@@ -35,9 +34,7 @@ async function open<Defined extends Commands<State>>(place: Place, commands: Def
 }
 
 describe('replicate', { timeout: 60_000 }, () => {
-  it('runs the example of docs/replicate.md on three members, and again after a restart', async () => {
-    const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8').replaceAll(/^ +/gm, '')
-    expect(read('replicate.test.ts')).toContain(/^const counter[^`]*/m.exec(read('../../../../docs/replicate.md'))?.[0])
+  it('runs a counter on three members, and again after a restart', async () => {
     const place = await placesFor('a', 'b', 'c')
     for (const total of [6, 12]) {
       const counters = await Promise.all(['a', 'b', 'c'].map((id) => example(place(id))))

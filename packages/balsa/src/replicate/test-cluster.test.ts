@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { testCluster } from './test-cluster.js'
 
@@ -9,11 +8,6 @@ describe('testCluster with commands', () => {
     cluster.crash(await cluster.leader())
     expect(await cluster.commands.add(3)).toBe(5)
     expect(await cluster.read((state) => state.n)).toBe(5)
-  })
-
-  it('is shown by docs/testing.md as in the test above', () => {
-    const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8').replaceAll(/^ +/gm, '')
-    expect(read('test-cluster.test.ts')).toContain(/^const cluster.*initial[^`]*/m.exec(read('../../../../docs/testing.md'))?.[0])
   })
 
   it.each([1, 2, 3])('applies each command once through loss, partitions, crashes and snapshots (seed %i)', async (seed) => {

@@ -1,0 +1,141 @@
+// @ts-check
+/** Runs the examples of the API pages, and every example in an API comment. */
+import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { hostname, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { succeed } from '../../scripts/compat/checks.mjs'
+import { until } from '../../scripts/local-cluster.mjs'
+import { root } from '../../scripts/processes.mjs'
+import { apiExamplesOf, codeOf } from './blocks.mjs'
+import { evaluate } from './evaluate.mjs'
+import { localAddresses } from './terminal.mjs'
+
+const balsa = await evaluate(`export * from 'balsa'
+  export { parseConfig } from 'balsa/server'
+  export { MaintenanceService } from 'balsa/proto/etcdserverpb'`)
+const { Counter } = await evaluate(`export ${/^class Counter.*?^}/ms.exec(codeOf('docs/testing.md#a-state-machine', 'ts'))?.[0]}`)
+const directory = mkdtempSync(join(tmpdir(), 'balsa-api-'))
+const newDirectory = () => mkdtempSync(join(directory, 'data-'))
+after(() => rmSync(directory, { recursive: true, force: true }))
+
+/** Balsa's exports on free ports. What they open is closed when the test ends. @param {import('node:test').TestContext} t */
+async function library(t) {
+  const local = await localAddresses()
+  /** @type {any[]} */
+  const opened = []
+  t.after(async () => {
+    for (const one of opened) await (one.close ?? one.stop).call(one)
+  })
+  const tracked = (/** @type {Function} */ open) => async (/** @type {object} */ options) => {
+    opened.unshift(await open(options))
+    return opened[0]
+  }
+  const urls = local('--listen-client-urls=http://127.0.0.1:2379 --listen-peer-urls=http://127.0.0.1:2380').split(' ')
+  const api = {
+    ...balsa,
+    openStore: tracked(balsa.openStore),
+    connect: tracked(balsa.connect),
+    replicate: tracked(balsa.replicate),
+    Replica: { open: tracked(balsa.Replica.open) },
+    Member: { start: tracked(balsa.Member.start.bind(balsa.Member)) },
+    parseConfig: (/** @type {string[]} */ flags, /** @type {object} */ env) => balsa.parseConfig([...flags, ...urls], env),
+  }
+  const place = () => ({ dataDir: newDirectory(), id: 'a', members: { a: local('127.0.0.1:7101') } })
+  /** Starts a member, and connects to it. @param {string} [protocol] */
+  const remote = async (protocol = 'balsa') => {
+    await api.openStore({ ...place(), clientAddress: local('127.0.0.1:2379'), worker: false })
+    return api.connect({ endpoints: [local('127.0.0.1:2379')], protocol })
+  }
+  /** Opens these instances of a cluster of three. @param {string[]} ids */
+  const instances = (...ids) => {
+    const members = { a: local('host1:7001'), b: local('host2:7001'), c: local('host3:7001') }
+    const clientAddress = (/** @type {string} */ id) => local(`host${' abc'.indexOf(id)}:2379`)
+    return Promise.all(
+      ids.map((id) => api.openStore({ dataDir: newDirectory(), id, members, clientAddress: clientAddress(id), worker: false })),
+    )
+  }
+  return { api, local, place, remote, instances }
+}
+
+for (const kind of ['embedded', 'balsa', 'etcd']) {
+  test(`store.md and keyv.md: ${kind}`, async (t) => {
+    const { api, remote } = await library(t)
+    const store = await (kind === 'embedded' ? api.openStore({ dataDir: newDirectory() }) : remote(kind))
+    await evaluate(codeOf('docs/store.md', 'js'), { store, equal: assert.deepEqual })
+    assert.deepEqual((await evaluate(codeOf('docs/keyv.md', 'js'), { store })).logged, [{ admin: true }])
+  })
+}
+
+test('etcd-client.md', async (t) => {
+  const { local, remote } = await library(t)
+  await remote()
+  assert.match((await evaluate(local(codeOf('docs/etcd-client.md', 'js')))).logged.join(' '), /^3\.\S+ \d+$/)
+})
+
+test('replicate.md and the README', async (t) => {
+  const { place } = await library(t)
+  for (const code of [codeOf('README.md', 'ts'), codeOf('docs/replicate.md', 'ts')]) {
+    const { n } = await evaluate(`${code}export const { n } = await counter.read((state) => state)\nawait counter.close()`, place())
+    assert.equal(n, 2)
+  }
+})
+
+/** The variables and servers that an example takes for granted. @param {string} code @param {Awaited<ReturnType<typeof library>>} given */
+async function contextOf(code, { api, local, place, remote, instances }) {
+  const own = { ...place(), Counter, stateMachine: new Counter(), command: Uint8Array.of(1), query: 'value' }
+  if (code.includes('connect(')) return { remote: await remote() }
+  if (code.includes('host2')) return { peers: instances('b', 'c') }
+  if (code.includes('store.client')) return { store: await remote('etcd') }
+  if (code.includes('addMember')) return { store: await api.openStore({ ...place(), worker: false }) }
+  if (code.includes('client.')) {
+    await instances('a', 'b', 'c')
+    const client = await api.connect({ endpoints: [local('host1:2379')] })
+    return { client, id: (await client.admin.members()).members.find((/** @type {any} */ { name }) => name === 'c').id }
+  }
+  if (/await (openStore|replicate|testCluster|Replica|Member)\b/.test(code)) return own
+  if (code.includes('replica.')) {
+    const replica = await api.Replica.open({ ...place(), stateMachine: new Counter() })
+    await replica.waitFor('caught-up')
+    return { ...own, replica }
+  }
+  const store = await api.openStore({ dataDir: newDirectory() })
+  const [{ id }, { revision }] = [await store.grantLease(60_000), await store.put('app/name', 'shop')]
+  const sendMails = (/** @type {AbortSignal} */ signal, /** @type {object} */ fence) => store.put('mail', 'sent', { signal, fence })
+  return { store, id, revision, sendMails, hostname, text: 'text', ip: '127.0.0.1' }
+}
+
+const files = await succeed(['git', 'grep', '-l', '--untracked', '@example', 'packages/*.ts'], { cwd: root })
+const examples = files
+  .trim()
+  .split('\n')
+  .flatMap((file) => apiExamplesOf(readFileSync(join(root, file), 'utf8')).map((code) => ({ file, code })))
+
+// Most of the time goes to waiting for elections.
+test('API comments', { concurrency: 6 }, async (parent) => {
+  assert.notDeepEqual(examples, [])
+  await Promise.all(
+    examples.map(({ file, code }) => parent.test(`${file}: ${code.split('\n')[0]}`, { timeout: 60_000 }, (t) => runExample(t, code))),
+  )
+})
+
+/** @param {import('node:test').TestContext} t @param {string} code */
+async function runExample(t, code) {
+  const given = await library(t)
+  const context = /** @type {any} */ (await contextOf(code, given))
+  const log = t.mock.fn()
+  const process = Object.assign(new EventEmitter(), { env: {} })
+  const scope = { ...given.api, ...context, process, console: { log } }
+  const running = evaluate(given.local(code).replaceAll('./', `${newDirectory()}/`), scope)
+  await Promise.all([running, context.peers, code.startsWith('for await') && feedLoop(context.store, () => log.mock.callCount() > 0)])
+  if (process.emit('SIGTERM')) assert.equal(await context.store.stopped, null)
+}
+
+/** Changes keys until an example's loop has printed something, then ends the loop. @param {any} store @param {() => boolean} printed */
+async function feedLoop(store, printed) {
+  const change = (/** @type {string} */ key) => store.put(key, '').then(() => store.delete(key))
+  await until(() => Promise.all(['app/1', 'jobs/1'].map(change)).then(printed), { what: 'output of the loop' })
+  await store.close()
+}

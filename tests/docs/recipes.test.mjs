@@ -1,0 +1,181 @@
+// @ts-check
+/** Runs the recipes' blocks with the real frameworks. They are installed here, so that an install from git does not fetch them. */
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { EventEmitter, once } from 'node:events'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { succeed } from '../../scripts/compat/checks.mjs'
+import { until } from '../../scripts/local-cluster.mjs'
+import { root } from '../../scripts/processes.mjs'
+import { codeOf } from './blocks.mjs'
+import { evaluate } from './evaluate.mjs'
+import { install, openTerminal } from './terminal.mjs'
+
+const FRAMEWORKS = [
+  'express@5.3.0',
+  'node-cron@4.6.2',
+  '@nestjs/common@12.6.3',
+  '@nestjs/core@12.6.3',
+  '@nestjs/schedule@12.0.4',
+  'tsx@4.23.16',
+]
+const project = mkdtempSync(join(tmpdir(), 'balsa-recipes-'))
+const load = createRequire(join(project, 'app.js'))
+before(async () => {
+  await install(project, ['--ignore-scripts', ...FRAMEWORKS])
+  for (const name of ['balsa', 'fastify']) symlinkSync(join(root, 'node_modules', name), join(project, 'node_modules', name))
+})
+after(() => rmSync(project, { recursive: true, force: true }))
+
+const eventually = (/** @type {() => unknown} */ probe) => until(probe, { what: String(probe) })
+
+/** @param {import('node:test').TestContext} t */
+async function application(t) {
+  const store = await load('balsa').openStore({ dataDir: mkdtempSync(join(project, 'data-')) })
+  t.after(() => store.close())
+  const [stop, report, express] = [new AbortController(), t.mock.fn(), load('express')]
+  const app = express()
+  const run = (/** @type {string} */ code, scope = {}) =>
+    evaluate(code, { store, stop, report, express, app, sleep, randomUUID, ...scope }, project)
+  return { store, stop, app, run, reports: () => report.mock.callCount() }
+}
+
+test('cron and leader', async (t) => {
+  const { store, stop, run, reports } = await application(t)
+  const cron = run(codeOf('docs/recipes/cron.md#plain-nodejs', 'js'), { periodMs: 20 })
+  await eventually(() => reports() >= 2)
+  const { logged } = await run(codeOf('docs/recipes/leader.md#plain-nodejs', 'js'), { name: 'a', sendOneMail: () => stop.abort() })
+  await cron
+  assert.match(logged.join(), /^I lead, with token \d+,I stop$/)
+  assert.equal((await store.get('cron-done/report')).json() % 20, 0)
+})
+
+test('config and presence', async (t) => {
+  const { store, run } = await application(t)
+  const [used, present] = [new Set(), new Set()]
+  await store.put('config/limits', '1')
+  const loops = [
+    run(codeOf('docs/recipes/config.md#plain-nodejs', 'js'), { use: (/** @type {any} */ entry) => used.add(entry.json()) }),
+    run(codeOf('docs/recipes/presence.md#plain-nodejs', 'js'), {
+      name: 'ann',
+      present,
+      nameOf: (/** @type {Uint8Array} */ key) => Buffer.from(key).toString(),
+    }),
+  ]
+  await eventually(() => used.has(1) && present.has('presence/ann'))
+  await Promise.all([store.put('config/limits', '2'), store.delete('presence/ann'), store.put('presence/bob', '')])
+  await eventually(() => used.has(2) && [...present].join() === 'presence/bob')
+  await Promise.all([store.close(), ...loops])
+})
+
+test('Express routes, and the job that one of them enqueues', async (t) => {
+  const { store, app, run } = await application(t)
+  const [lead, lease] = [await store.election('mailer').campaign('a'), await store.lease(60_000)]
+  await run(codeOf('docs/recipes/config.md#express-and-fastify', 'js'), { config: { rps: 5 } })
+  await run(codeOf('docs/recipes/jobs.md#express-and-fastify', 'js'))
+  await run(codeOf('docs/recipes/leader.md#express-and-fastify', 'js'), { lead })
+  await run(codeOf('docs/recipes/presence.md#express-and-fastify', 'js'), { lease })
+  await run("app.request.user = { id: 'ann' }; app.post('/limits', (request, response) => response.json(request.limits))")
+  const server = app.listen(0, '127.0.0.1')
+  t.after(() => server.close().closeAllConnections())
+  await once(server, 'listening')
+  const url = `http://127.0.0.1:${server.address().port}`
+  const post = (/** @type {string} */ path) =>
+    fetch(url + path, { method: 'POST', body: '{"id":7}', headers: { 'content-type': 'application/json' } })
+
+  assert.deepEqual(await (await post('/limits')).json(), { rps: 5 })
+  assert.equal((await post('/mails')).status, 202)
+  assert.equal((await store.get('mails/7')).text(), '{"id":7}')
+  await lead.resign()
+  assert.deepEqual(await (await post('/mails')).json(), { leader: null })
+
+  const tab = new AbortController()
+  const closed = assert.rejects(fetch(`${url}/events`, { signal: tab.signal }))
+  await eventually(async () => (await store.range({ prefix: 'presence/ann/' })).count === 1)
+  tab.abort()
+  await closed
+  await eventually(async () => (await store.range({ prefix: 'presence/' })).count === 0)
+
+  assert.equal((await post('/reports')).status, 202)
+  const [job] = (await store.range({ prefix: 'jobs/' })).entries
+  await run(codeOf('docs/recipes/jobs.md#plain-nodejs', 'js'), { job, lease, claimOf: () => 'claim', resultOf: () => 'result' })
+  const [queued, claim, result] = await store.getMany([job.key, 'claim', 'result'])
+  assert.deepEqual([queued, claim, result.text()], [null, null, '{"id":7}'])
+})
+
+for (const [name, code] of Object.entries({
+  Express: codeOf('docs/recipes/cron.md#express-and-fastify', 'js', 0).replace('3000', "0, '127.0.0.1'"),
+  Fastify: codeOf('docs/recipes/cron.md#express-and-fastify', 'js', 1),
+})) {
+  test(`${name} lets the job finish before it closes the store`, { timeout: 60_000 }, async (t) => {
+    const { store, run } = await application(t)
+    const [process, fastify] = [new EventEmitter(), load('fastify')()]
+    const body = t.mock.fn((/** @type {any} */ { signal }) => once(signal, 'abort').then(() => store.increment('finished')))
+    await run(code, { process, fastify, body })
+    await eventually(() => body.mock.callCount() === 1)
+    process.emit('SIGTERM')
+    await fastify.close()
+    assert.deepEqual([await body.mock.calls[0]?.result, await store.stopped], [1, null])
+  })
+}
+
+test('node-cron runs the job only on the leader', async (t) => {
+  const { store, stop, run, reports } = await application(t)
+  const other = await store.election('cron').campaign('other')
+  await run(codeOf('docs/recipes/cron.md#node-cron-node-schedule-and-others', 'js'))
+  const [task] = load('node-cron').getTasks().values()
+  t.after(() => task.destroy())
+  await task.execute()
+  assert.equal(reports(), 0)
+  await other.resign()
+  await eventually(() => task.execute().then(() => reports() > 0))
+  stop.abort()
+})
+
+test('NestJS runs the job and admits requests only on the leader', async (t) => {
+  const { store, run, reports } = await application(t)
+  const other = await store.election('cron').campaign('other')
+  const { Leadership, Reports } = await run(codeOf('docs/recipes/cron.md', 'ts'))
+  const { LeaderOnly } = await run(codeOf('docs/recipes/leader.md', 'ts'), { Leadership })
+  const { ScheduleModule, SchedulerRegistry } = load('@nestjs/schedule')
+  const providers = [Leadership, Reports, LeaderOnly, { provide: 'STORE', useFactory: () => store }]
+  const module = { module: function App() {}, imports: [ScheduleModule.forRoot()], providers }
+  const nest = await load('@nestjs/core').NestFactory.createApplicationContext(module, { logger: false, abortOnError: false })
+  try {
+    const [job] = nest.get(SchedulerRegistry).getCronJobs().values()
+    await job.fireOnTick()
+    assert.equal(reports(), 0)
+    assert.throws(() => nest.get(LeaderOnly).canActivate(), { status: 503 })
+    await other.resign()
+    await eventually(() => job.fireOnTick().then(() => reports() > 0))
+    assert.equal(nest.get(LeaderOnly).canActivate(), true)
+  } finally {
+    await nest.close()
+  }
+  assert.equal(await store.election('cron').leader(), null)
+})
+
+test('the SQL statement rejects an older fencing token', async () => {
+  const program = `import sqlite3, sys
+db = sqlite3.connect(':memory:')
+db.execute('CREATE TABLE mailer AS SELECT 0 AS token')
+print([db.execute(sys.argv[1], {'1': token}).rowcount for token in (5, 5, 4, 6)])`
+  assert.equal(await succeed(['python3', '-c', program, codeOf('docs/recipes/leader.md', 'sql')]), '[1, 1, 0, 1]\n')
+})
+
+test('the README of the Fastify example', async (t) => {
+  const { cwd, write, run, shows } = await openTerminal(t, project)
+  mkdirSync(join(cwd, 'examples/fastify'), { recursive: true })
+  write('package.json', '{"type":"module"}')
+  for (const file of ['examples/fastify/app.ts', 'examples/fastify/server.ts']) write(file, readFileSync(join(root, file), 'utf8'))
+  await run(codeOf('examples/fastify/README.md', 'sh', 0).replaceAll('\n', ' &\n'))
+  await shows(/(Server listening.*){3}/s)
+  await shows(/periodStartMs/)
+  await run(`{ ${codeOf('examples/fastify/README.md', 'sh', 1)} } >responses`)
+  assert.match(readFileSync(join(cwd, 'responses'), 'utf8'), /\{"message":"Hello, ann","number":1\}\{"error".*"instance":"[abc]"/)
+})

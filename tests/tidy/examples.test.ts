@@ -1,0 +1,55 @@
+/** A test runs every fenced block of the documentation, unless it is listed here. */
+import { expect, it } from 'vitest'
+import { apiExamplesOf, type Block, blocksOf, selectBlocks } from '../docs/blocks.mjs'
+import { hasTests, readRepository, type Source } from './source.js'
+
+const SUITE_COMMANDS = 'starts a test suite'
+
+/** Each entry excuses one block: the first of its language at that place, or the one with the index. */
+const NOT_RUN: readonly (readonly [place: string, language: string, reason: string, index?: number])[] = [
+  ['ARCHITECTURE.md', 'text', 'a diagram'],
+  ['README.md', 'sh', 'has a placeholder URL; tests/release/install.test.mjs takes the same steps'],
+  ['README.md', 'sh', SUITE_COMMANDS, 1],
+  ['CONTRIBUTING.md', 'sh', SUITE_COMMANDS],
+  ['docs/lab.md', 'sh', SUITE_COMMANDS],
+  ['docs/mutants.md', 'sh', SUITE_COMMANDS],
+  ['docs/simulation.md', 'sh', SUITE_COMMANDS],
+  ['docs/kubernetes.md', 'sh', 'needs Kubernetes and etcd'],
+  ['docs/deployment.md#systemd', 'sh', 'needs systemd'],
+  ['docs/deployment.md#docker-compose', 'sh', 'needs Docker'],
+  ['docs/deployment.md#kubernetes-statefulset', 'sh', 'needs Kubernetes'],
+  ['docs/storage.md', 'sh', 'downloads the Node.js headers and compiles LMDB', 1],
+]
+
+const sources = readRepository().filter(({ path }) => !path.startsWith('.'))
+const pages = sources.filter(({ path }) => path.endsWith('.md'))
+const nameOf = ({ page, line }: Block): string => `${page}:${line}`
+const listed = NOT_RUN.flatMap(([place, language, , index = 0]) => selectBlocks(place, language, index)).map(nameOf)
+const run = sources
+  .filter(({ path }) => hasTests(path))
+  .flatMap(({ text }) => [...text.matchAll(/codeOf\('(.+?)', '(\w+)'(?:, (\d+))?\)/g)])
+  .flatMap(([, place = '', language = '', index]) => selectBlocks(place, language, index === undefined ? undefined : Number(index)))
+  .map(nameOf)
+const untested = ({ path, text }: Source): string[] =>
+  blocksOf(path, text)
+    .map(nameOf)
+    .filter((name) => !run.includes(name) && !listed.includes(name))
+
+it('every block is either run or listed', () => {
+  expect(pages.flatMap(untested), 'run these in tests/docs, or list them in NOT_RUN').toEqual([])
+  expect(listed.filter((name) => run.includes(name))).toEqual([])
+})
+
+it('finds new blocks, also indented ones and those without a language', () => {
+  expect(untested({ path: 'new.md', text: '# A\n  ```sh\n  ls\n  ```\n~~~\n# comment\n~~~\n' })).toEqual(['new.md:2', 'new.md:5'])
+})
+
+it('extracts each example of an API comment', () => {
+  expect(apiExamplesOf('/**\n * @example\n * a()\n * b()\n * @throws X\n * @example c() */')).toEqual(['a()\nb()', 'c()'])
+})
+
+it('every npm script that a page names exists', () => {
+  const { scripts } = JSON.parse(sources.find(({ path }) => path === 'package.json')?.text ?? '') as { scripts: object }
+  const named = pages.flatMap(({ text }) => text.match(/(?<=npm run )[a-z][\w:]*/g) ?? [])
+  expect(named.filter((name) => !(name in scripts))).toEqual([])
+})
