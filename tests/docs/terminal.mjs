@@ -64,7 +64,7 @@ export async function openTerminal(t, project) {
   const write = (/** @type {string} */ name, /** @type {string} */ text) => writeFileSync(join(cwd, name), local(text))
   /** Waits for a match in the output since the last `run` began. @param {RegExp} pattern */
   const shows = (pattern) =>
-    until(() => pattern.exec(screen) ?? assert.equal(bash.exitCode ?? bash.signalCode, null), {
+    until(() => pattern.exec(screen) ?? ((bash.exitCode ?? bash.signalCode) === null ? null : assert.fail('a command failed')), {
       what: String(pattern),
       timeoutMs: 120_000,
     }).catch((cause) => Promise.reject(new Error(`${readFileSync(join(cwd, '.step'), 'utf8')}\n--- printed:\n${screen}`, { cause })))

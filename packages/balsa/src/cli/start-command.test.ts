@@ -14,7 +14,8 @@ it.each([
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
   const [file, target] = [join(directory, 'backup'), `--data-dir=${join(directory, 'n1')}`]
   const store = await openStore({ dataDir: join(directory, 'source') })
-  await store.backup(file).finally(() => store.close())
+  await store.backup(file)
+  await store.close()
 
   const restored = await run(['snapshot', 'restore', file, target, '--name=n1', `--initial-cluster=n1=http://${host}:2380`])
   const recovered = await run(['recover', target, '--force', `--yes=${/new cluster (\w+)/.exec(restored.out)?.[1]}`])
