@@ -56,6 +56,17 @@ describe('SelfRepair', () => {
     await expect(open()).rejects.toBeInstanceOf(LostLogError)
   })
 
+  it('sets nothing aside without an identity file, and says what to do', async () => {
+    const { fileSystem, repair, events, open } = await member(true)
+    for (const name of await fileSystem.list('/data')) await fileSystem.remove(`/data/${name}`)
+    await expect(repair.open(open, { damage: new BalsaError('CORRUPT', 'the data file is damaged') })).rejects.toMatchObject({
+      code: 'CORRUPT',
+      message: expect.stringMatching(/data file is damaged.*identity file is missing/),
+      hint: expect.stringContaining('move the directory away'),
+    })
+    expect(events).toEqual([])
+  })
+
   it('gives up on damage that keeps coming back', async () => {
     const { repair } = await member(false)
     await expect(repair.open(() => Promise.reject(new BalsaError('CORRUPT', 'again')))).rejects.toThrow(/came back after 5 repairs/)

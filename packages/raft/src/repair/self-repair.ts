@@ -101,7 +101,12 @@ export class SelfRepair {
   async #repair(damage: BalsaError, signal?: AbortSignalLike): Promise<void> {
     const options = this.#options
     const { fileSystem, directory, crc32, clock } = options
-    if ((await findIdentity(fileSystem, directory, crc32)) === null) throw damage
+    if ((await findIdentity(fileSystem, directory, crc32)) === null) {
+      // An interrupted first start looks like the last remains of a store, which must not be replaced by an empty one.
+      const hint =
+        'If this member has never finished starting, move the directory away and start it again. Otherwise run balsactl member replace, or restore a backup.'
+      throw unrepairable(damage, 'the identity file is missing', hint)
+    }
     options.onEvent({ type: 'damaged', error: damage })
     this.#recent = this.#recent.filter(({ atMs }) => clock.now() - atMs < WINDOW_MS)
     const method = await this.#attempt(await locateFiles(options), damage, signal)

@@ -43,6 +43,11 @@ export class SimRepair {
     this.#member = member
   }
 
+  /** The log is being replaced. What is left of the old one will never be opened again. */
+  get isResetting(): boolean {
+    return this.#member.disk.durableFile('identity')?.read(STAGE_AT, 1)[0] === RESET_STAGE
+  }
+
   /** A life has ended with `error`. Returns whether the next one will attempt a repair. */
   willRepair(error: BalsaError | null): boolean {
     const { world, id } = this.#member
@@ -50,9 +55,10 @@ export class SimRepair {
       world.fail(new Violation('survives-full-disk', `member ${id} stopped: ${error.message}`))
     }
     if (!isDamage(error)) return false
+    // A repair needs the identity file, which may be missing only before the first complete start.
+    const excuse = this.storage === null || this.#member.wiped ? /identity file is (damaged|missing)/ : /identity file is damaged/
     if (!this.#isRepairing) this.#damage = error
-    else if (!error.message.includes('identity file'))
-      world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
+    else if (!excuse.test(error.message)) world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
     return !this.#isRepairing
   }
 
@@ -113,9 +119,8 @@ export class SimRepair {
   }
 
   #quarantineState(): void {
-    const { disk, tables } = this.#member
-    tables.wipe()
-    if (disk.durableFile('identity')?.read(STAGE_AT, 1)[0] !== RESET_STAGE) return
+    this.#member.tables.wipe()
+    if (!this.isResetting) return
     this.generation++
     this.isRolledBack = false
   }

@@ -21,6 +21,8 @@ export class OneVotePerTerm implements Observer {
   }
 
   synced(member: SimMember): void {
+    // The old log stays on the disk during the first steps of a reset. Its vote belongs to the previous generation.
+    if (member.repair.generation > 0 && member.repair.isResetting) return
     const { term, votedFor } = member.disk.durableLog().hardState
     if (votedFor !== null) this.#vote(member, term, votedFor)
   }

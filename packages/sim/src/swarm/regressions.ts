@@ -158,4 +158,11 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 50_360,
     reaches: ['auth enable', 'member upgraded', 'lock acquired'],
   },
+  {
+    name: 'a log reset into a term in which the member had campaigned',
+    what: 'A false alarm: one-vote-per-term read the discarded log during the reset and took its vote for a vote of the new log.',
+    profile: 'repair',
+    seed: 302_152,
+    reaches: ['repaired by reset'],
+  },
 ]
