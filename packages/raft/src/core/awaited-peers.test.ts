@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { asMemberId, asTerm } from '../types.js'
+import { asMemberId, asTerm, EntryType } from '../types.js'
 import { ackFrom, LoneCore, refusalFrom } from './lone-core.test-support.js'
 import { configurationOf } from './test-cluster.test-support.js'
 
@@ -39,6 +39,15 @@ function hiccup(lone: LoneCore): void {
 }
 
 describe('entries leave at once for those whose answers commit them', () => {
+  it('a follower that forwards a write gets them at once until it knows that the write is committed', () => {
+    const lone = leading([1, 2, 3], [2])
+    lone.step({ type: 'propose', proposals: [{ ref: 99, type: EntryType.command, payload: Uint8Array.of(1), origin: asMemberId(3) }] })
+    expect(fed(lone)).toEqual({ 2: 1, 3: 1 })
+    for (const id of [2, 3]) lone.receive(ackFrom(id, 1, 2))
+    expect(lone.outbox()).toMatchObject([{ type: 'heartbeat', to: 3, commit: 2 }])
+    expect(commitBy(lone, [2])).toEqual({ 2: 1 })
+  })
+
   it('the others get them a moment later, together, with news of the commit', () => {
     const lone = leading([1, 2, 3], [2])
     for (let at = 0; at < 3; at++) {

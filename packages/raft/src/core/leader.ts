@@ -151,10 +151,7 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   let index: number = append(state, leadership, accepted)
   for (const { ref, origin = null } of accepted) {
     const forwarder = origin === null ? undefined : leadership.progress.get(origin)
-    if (forwarder !== undefined) {
-      forwarder.readsUntilMs = state.nowMs + state.options.heartbeatIntervalMs
-      forwarder.forwardedIndex = index
-    }
+    if (forwarder !== undefined) forwarder.neededIndex = index
     state.proposalOutcome({ ref, index: asIndex(index++), term: state.term })
   }
   broadcast(state, leadership, false)
@@ -253,11 +250,11 @@ export function notifyCommit(state: CoreState, leadership: Leadership): void {
   for (const progress of leadership.peers) {
     if (!lacksCommit(state, progress)) continue
     progress.notifyAtMs = Math.min(progress.notifyAtMs, state.nowMs + newsDelayMs(state, progress))
-    if (state.options.commitNotifyMs === 0 || progress.toldCommit < progress.forwardedIndex) sendHeartbeat(state, progress)
+    if (state.options.commitNotifyMs === 0 || progress.toldCommit < progress.neededIndex) sendHeartbeat(state, progress)
   }
 }
 
-const lacksCommit = (state: CoreState, progress: Progress): boolean =>
+export const lacksCommit = (state: CoreState, progress: Progress): boolean =>
   progress.toldCommit < Math.min(progress.matchIndex, state.commitIndex)
 
 export function sendHeartbeats(state: CoreState, leadership: Leadership): void {

@@ -105,8 +105,9 @@ describe('lease reads (thesis, section 6.4.1)', () => {
 describe('a follower’s question', () => {
   it('is answered by a lease, and its refusal says why: OVERLOADED is not NOT_LEADER', () => {
     const question = (request: number) =>
-      ({ type: 'readIndexRequest', from: asMemberId(2), to: asMemberId(1), term: asTerm(1), request }) as const
-    const lone = leader({ ...leases, maxPendingReads: 1 })
+      ({ type: 'readIndexRequest', from: asMemberId(4), to: asMemberId(1), term: asTerm(1), request }) as const
+    // From a learner, whose request confirms nothing.
+    const lone = leader({ ...leases, maxPendingReads: 1, configuration: configurationOf([1, 2, 3], [4]) })
     lone.receive(question(1))
     lone.receive(question(2))
     expect(lone.last('readIndexResponse')).toMatchObject({ request: 2, index: 'OVERLOADED' })

@@ -118,6 +118,9 @@ export interface TimeoutNow extends Envelope {
   readonly untilRound: number
 }
 
+/** A ReadIndex request with this number or a higher one does not count towards the quorum that confirms it: see repair/fence.ts. */
+export const FIRST_UNCOUNTED_REQUEST: number = 2 ** 52
+
 /** A follower asks the leader for a read index on behalf of its clients. `request` is the follower's own counter. */
 export interface ReadIndexRequest extends Envelope {
   readonly type: 'readIndexRequest'

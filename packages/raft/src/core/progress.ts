@@ -60,8 +60,8 @@ export class Progress {
   #ahead = 0
   /** It has asked for a read index lately, and is taken to go on with it until then. */
   readsUntilMs = -Infinity
-  /** The newest entry that this peer forwarded. The leader reports commits up to there without delay. */
-  forwardedIndex = 0
+  /** A client of this peer waits for this entry: a forwarded write or a read index. Entries and commits up to it are never delayed. */
+  neededIndex = 0
   /** A probe is under way: nothing more until it, or a heart-beat, is answered. */
   probeSent = false
   /** Storage is reading entries from here for this peer. */

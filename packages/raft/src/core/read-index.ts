@@ -1,9 +1,10 @@
 import type { LogIndex } from '../types.js'
 import type { CoreState, Leadership } from './state.js'
-import { sendHeartbeats } from './leader.js'
+import { lacksCommit, sendHeartbeat, sendHeartbeats } from './leader.js'
 import { confirmedRound, learnFromRounds, leaseHolds, noteRound } from './lease.js'
-import type { ReadIndexRequest, ReadIndexResponse } from './messages.js'
+import { FIRST_UNCOUNTED_REQUEST, type ReadIndexRequest, type ReadIndexResponse } from './messages.js'
 import type { Progress } from './progress.js'
+import { quorumValue } from './quorum.js'
 import type { ReadOrigin } from './reads.js'
 import { feed } from './replication.js'
 
@@ -109,9 +110,23 @@ export function handleReadIndexRequest(state: CoreState, leadership: Leadership,
   if (progress !== undefined) {
     // Its clients wait for what it lacks, and whoever asks once asks again.
     progress.readsUntilMs = state.nowMs + state.options.heartbeatIntervalMs
+    progress.neededIndex = Math.max(progress.neededIndex, state.commitIndex)
     feed(state, progress, false)
   }
-  readOnLeader(state, leadership, { kind: 'remote', from: message.from, request: message.request })
+  const origin = { kind: 'remote', from: message.from, request: message.request } as const
+  if (confirmsLeadership(state, message)) answer(state, origin, state.commitIndex)
+  else readOnLeader(state, leadership, origin)
+  if (progress !== undefined && lacksCommit(state, progress)) sendHeartbeat(state, progress)
+}
+
+/**
+ * A request in the leader's term shows that its sender was still in that term after its reads began, just as a heartbeat response would.
+ * If the sender and the leader are a quorum, those reads need no round. It proves nothing for any other read.
+ */
+function confirmsLeadership(state: CoreState, { from, request }: ReadIndexRequest): boolean {
+  const hasCommittedInTerm = state.log.termAt(state.commitIndex) === state.term
+  const isQuorum = quorumValue(state.configuration, (id) => (id === state.id || id === from ? 1 : 0)) === 1
+  return hasCommittedInTerm && isQuorum && request < FIRST_UNCOUNTED_REQUEST
 }
 
 /** Counts only from the leader of the current term, and only for the question that is open. */

@@ -53,7 +53,8 @@ function mayGoLater(state: CoreState, progress: Progress): boolean {
 }
 
 /** No commit waits for its answers, and nobody for what it applies. */
-const isSpare = ({ nowMs }: CoreState, { isAwaited, readsUntilMs }: Progress): boolean => !isAwaited && nowMs >= readsUntilMs
+const isSpare = ({ nowMs }: CoreState, { isAwaited, readsUntilMs, toldCommit, neededIndex }: Progress): boolean =>
+  !isAwaited && nowMs >= readsUntilMs && toldCommit >= neededIndex
 
 /** How long news of a commit may wait for company on its way to this peer. */
 export const newsDelayMs = (state: CoreState, progress: Progress): number =>

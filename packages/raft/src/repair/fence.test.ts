@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
 import { RaftCore } from '../core/core.js'
-import { appendFrom, heartbeatFrom, LoneCore, voteRequest } from '../core/lone-core.test-support.js'
-import type { Message } from '../core/messages.js'
+import { ackFrom, appendFrom, heartbeatFrom, LoneCore, voteRequest } from '../core/lone-core.test-support.js'
+import { FIRST_UNCOUNTED_REQUEST, type Message } from '../core/messages.js'
 import { asIndex, asMemberId, asTerm } from '../types.js'
 import { Fence } from './fence.js'
 
 const SELF = asMemberId(1)
-const NONCE = 77
+const NONCE = FIRST_UNCOUNTED_REQUEST + 77
 const answer = (term: number, request = NONCE, index: number | 'NOT_LEADER' = 9): Message => ({
   type: 'readIndexResponse',
   from: asMemberId(2),
@@ -43,6 +43,16 @@ it('a leader that a fence deposes campaigns at once', () => {
   fence.receive(answer(1))
   lone.receive(fence.next(true) as Message)
   expect([lone.core.role, lone.core.term]).toEqual(['preCandidate', 2])
+})
+
+it('the leader does not count the fenced member in the majority', () => {
+  const lone = new LoneCore().lead()
+  lone.receive(ackFrom(2, 1, 1))
+  lone.outbox()
+  const fence = new Fence(asMemberId(3), 77)
+  fence.receive(heartbeatFrom(1, 1))
+  lone.receive(fence.next(true) as Message)
+  expect(lone.outbox().map(({ type }) => type)).toEqual(['heartbeat', 'heartbeat'])
 })
 
 describe('a member with a vote floor', () => {

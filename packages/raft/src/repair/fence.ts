@@ -15,9 +15,9 @@
  *    and refuses them, so they cannot win whatever X does.
  *  - No leader of term F or later has a match index for the old log, and all of them ignore delayed acknowledgements of older terms.
  *
- * Only messages that release 0.1.0 knows are used.
+ * Only messages that release 0.1.0 knows are used. The nonce is in the range that keeps the leader from counting X in the majority.
  */
-import type { Message } from '../core/messages.js'
+import { FIRST_UNCOUNTED_REQUEST, type Message } from '../core/messages.js'
 import { asTerm, type MemberId, type Term } from '../types.js'
 
 interface Reign {
@@ -35,7 +35,7 @@ export class Fence {
 
   constructor(id: MemberId, nonce: number) {
     this.#id = id
-    this.#nonce = nonce
+    this.#nonce = FIRST_UNCOUNTED_REQUEST + (nonce % FIRST_UNCOUNTED_REQUEST)
   }
 
   /** Step 1 is done: the cluster works without this member. */

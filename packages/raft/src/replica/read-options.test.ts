@@ -156,14 +156,14 @@ describe('linearizable reads', () => {
     await cluster.close()
   })
 
-  it('10,000 at once cost one question and one round on a follower', async () => {
+  it('10,000 at once cost one request and no round on a follower', async () => {
     const cluster = await TestReplicas.open(3, { core: { heartbeatIntervalMs: 1000, electionTimeoutMs: 5000 } })
     const { followers } = await ready(cluster)
     await cluster.clock.advanceAsync(100)
     const counts = sniff(cluster)
     await cluster.run(Promise.all(Array.from({ length: 10_000 }, () => followers[0]?.replica.read('length'))))
     await cluster.clock.advanceAsync(20)
-    expect(Object.fromEntries(counts)).toEqual({ readIndexRequest: 1, readIndexResponse: 1, heartbeat: 2, heartbeatResponse: 2 })
+    expect(Object.fromEntries(counts)).toEqual({ readIndexRequest: 1, readIndexResponse: 1 })
     await cluster.close()
   })
 

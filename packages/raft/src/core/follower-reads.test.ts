@@ -1,0 +1,61 @@
+import { describe, expect, it } from 'vitest'
+import { asMemberId, asTerm, type Configuration } from '../types.js'
+import { ackFrom, LoneCore } from './lone-core.test-support.js'
+import { configurationOf } from './test-cluster.test-support.js'
+
+/** Member 1 leads, and every peer has acknowledged and committed its first entry. */
+function leader(configuration: Configuration = configurationOf([1, 2, 3]), term = 1): LoneCore {
+  const lone = new LoneCore({ configuration, term: term - 1, commitNotifyMs: 5 }).lead()
+  for (const { id } of configuration.members.slice(1)) lone.receive(ackFrom(id, term, 1))
+  lone.tick(5)
+  return lone
+}
+
+/** The messages that the leader sends because of a ReadIndex request. */
+function ask(lone: LoneCore, from: number, term = 1) {
+  lone.outbox()
+  lone.receive({ type: 'readIndexRequest', from: asMemberId(from), to: asMemberId(1), term: asTerm(term), request: 7 })
+  return lone.outbox()
+}
+
+describe('a ReadIndex request', () => {
+  it('is answered without a round if its sender and the leader are a quorum', () => {
+    expect(ask(leader(), 3)).toMatchObject([{ type: 'readIndexResponse', to: 3, request: 7, index: 1 }])
+  })
+
+  it.each([
+    ['one of four voters', configurationOf([1, 2, 3, 4])],
+    ['a learner', configurationOf([1, 2, 3], [4])],
+  ])('from %s needs a round', (_, configuration) => {
+    expect(ask(leader(configuration), 4).map(({ type }) => type)).toEqual(['heartbeat', 'heartbeat', 'heartbeat'])
+  })
+
+  it('waits until the leader has committed an entry of its term', () => {
+    const lone = new LoneCore().lead()
+    expect(ask(lone, 3)).toEqual([])
+  })
+
+  it('from an earlier term is refused', () => {
+    expect(ask(leader(undefined, 2), 3, 1)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
+  })
+
+  it('does not confirm the reads of others', () => {
+    const lone = leader(configurationOf([1, 2, 3], [4]))
+    ask(lone, 4)
+    expect(ask(lone, 3)).toMatchObject([{ type: 'readIndexResponse', to: 3 }])
+  })
+
+  it('brings the commit index that the read waits for', () => {
+    const lone = leader()
+    lone.propose('x')
+    lone.receive(ackFrom(2, 1, 2))
+    expect(ask(lone, 2)).toMatchObject([
+      { type: 'readIndexResponse', index: 2 },
+      { type: 'heartbeat', to: 2, commit: 2 },
+    ])
+    expect(ask(lone, 3)).toMatchObject([
+      { type: 'appendEntries', to: 3, leaderCommit: 2 },
+      { type: 'readIndexResponse', index: 2 },
+    ])
+  })
+})
