@@ -46,7 +46,7 @@ export async function deployCluster({ name, command: [program = '', ...args], di
   const children = members.map(({ id, client, peer }) => {
     const urls = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`]
     const flags = [`--name=${id}`, `--data-dir=${id}`, ...urls, `--initial-advertise-peer-urls=${peer}`, ...common]
-    return spawn(program, [...args, ...flags], { cwd, stdio: 'ignore', env: { PATH: process.env['PATH'] } })
+    return spawn(program, [...args, ...flags], { cwd, stdio: ['ignore', 'ignore', 'inherit'], env: { PATH: process.env['PATH'] } })
   })
   const exited = Promise.all(children.map((child) => once(child, 'close')))
   const pids = children.map(({ pid }) => pid ?? 0)
