@@ -16,6 +16,8 @@ const CONNECT_TIMEOUT_MS = 2000
 /** A former leader that is alive learns of its successor within this time, and reports the outcome of its pending requests. */
 const FORMER_LEADER_GRACE_MS = 1000
 const MAX_BUFFERED_BYTES = 64 * 1024 * 1024
+/** Per address. Keeps timeouts at a slow member from opening ever more connections. */
+const MAX_RETIRED = 8
 
 interface Link {
   readonly connection: ServerConnection
@@ -46,6 +48,8 @@ export class LegacyLink {
       const sent = link.connection.request(request, { onAnswer: resolve, onError: (error) => reject(asRetryable(error)) })
       timer = clock.setTimer(untilMs - clock.now(), () => {
         const code = sent.cancel() ? 'DEADLINE' : 'OUTCOME_UNKNOWN'
+        // A half-open connection, or one with a corrupt frame length, stays silent without closing.
+        if (code === 'OUTCOME_UNKNOWN' && this.#retiredTo(address) < MAX_RETIRED) link.retired = true
         reject(new BalsaError(code, `${request.type} request to the member at ${address} timed out`))
       })
     }).finally(() => {
@@ -78,6 +82,10 @@ export class LegacyLink {
     this.#closed = true
     this.#graceTimer?.cancel()
     for (const { connection } of [...this.#links]) connection.close('this member is stopping')
+  }
+
+  #retiredTo(address: string): number {
+    return [...this.#links].filter(({ retired, connection }) => retired && connection.endpoint === address).length
   }
 
   #linkTo(address: string): Link {
