@@ -15,7 +15,7 @@ import { valueCodec } from './replicate/values.js'
 export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOptions {
   /** Created when it is missing. Belongs to one process at a time. */
   readonly dataDir: string
-  /** What is replicated. */
+  /** The state machine to replicate. */
   readonly stateMachine: StateMachine<Result, Query, Answer>
   /** Lets `propose` work on followers and learners, which forward commands to the leader. Default false. */
   readonly forwarding?: boolean
@@ -45,7 +45,7 @@ const OPTIONS: OptionKinds<OpenReplicaOptions<unknown, unknown, unknown>> = {
   limits: 'object',
 }
 
-/** One member of a replicated state machine; see the class of the same name in @balsa/raft for its methods. */
+/** One member of a replicated state machine. Create one with `Replica.open`. */
 export type Replica<Result = unknown, Query = unknown, Answer = unknown> = RaftReplica<Result, Query, Answer>
 
 /** What the compiler demands of those who use it. */

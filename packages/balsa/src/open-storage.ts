@@ -58,7 +58,7 @@ export async function openStorage(
 ): Promise<OpenedStorage> {
   // Without types nobody is told before; an empty path would be the working directory.
   if (typeof dataDir !== 'string' || dataDir === '') {
-    const hint = "Say where the data belongs, for example dataDir: './data'."
+    const hint = "Set a data directory, for example dataDir: './data'."
     throw new BalsaError('DATA_DIRECTORY', 'no data directory is given', { hint })
   }
   const fileSystem = new NodeFileSystem()

@@ -374,7 +374,7 @@ export class ServerConnection {
   #response(response: ServerResponse): void {
     if (response.type === 'error' && response.id === 0) throw errorFromWire(response.error)
     if (response.type === 'welcome') return this.#welcomed(response.welcome)
-    if (this.#welcome === null) throw this.#malformed('an answer before the welcome')
+    if (this.#welcome === null) throw this.#malformed('a response before the handshake')
     if (response.type === 'cluster') {
       this.#cluster = response.cluster
       return
@@ -406,7 +406,7 @@ export class ServerConnection {
   }
 
   #working(id: number, pending: Pending): void {
-    if (pending.request.type !== 'query') throw this.#malformed(`a working as the answer to a ${pending.request.type}`)
+    if (pending.request.type !== 'query') throw this.#malformed(`a progress report in response to a ${pending.request.type}`)
     this.#lastProgressMs = pending.workingMs = this.#options.clock.now()
     // Who asks again after his deadline would else share the member with all that he has given up.
     if (pending.cancelled) this.#sendNow({ type: 'cancel', id })

@@ -218,7 +218,7 @@ function readValue(field: FieldType, json: unknown, path: string, depth: number)
 function readEnum(field: FieldType, json: unknown, path: string): number {
   if (typeof json === 'number' && (json | 0) === json) return json
   const value = typeof json === 'string' && field.values !== undefined && Object.hasOwn(field.values, json) ? field.values[json] : undefined
-  return value ?? malformed(path, `${JSON.stringify(json)} is none of ${Object.keys(field.values ?? {}).join(', ')}`)
+  return value ?? malformed(path, `${JSON.stringify(json)} is not one of ${Object.keys(field.values ?? {}).join(', ')}`)
 }
 
 const LIMITS = {

@@ -7,7 +7,7 @@ declare const brand: unique symbol
 export type Term = number & { readonly [brand]: 'Term' }
 /** Position of an entry in the log. The first entry has index 1; 0 means "before the log". A safe integer. */
 export type LogIndex = number & { readonly [brand]: 'LogIndex' }
-/** Identity of a member, for ever: an id is never given to another member. A safe integer > 0. */
+/** A member's permanent id, which is never reused. A safe integer > 0. */
 export type MemberId = number & { readonly [brand]: 'MemberId' }
 
 export const asTerm = (value: number): Term => value as Term

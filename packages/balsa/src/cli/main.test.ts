@@ -418,7 +418,10 @@ describe('check-history', () => {
 
   it('names the line of a malformed history, and a file that is not there', async () => {
     expect(await check(`${put('a')}nonsense\n`)).toMatchObject({ code: 2, out: '', err: expect.stringMatching(/line 3: not JSON/) })
-    expect(await check(event('ok', 'a'))).toMatchObject({ code: 2, err: expect.stringMatching(/line 1: process 0 has nothing under way/) })
+    expect(await check(event('ok', 'a'))).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/line 1: process 0 has no pending operation/),
+    })
     expect(await run(['check-history', './no-such-file'])).toMatchObject({ code: 2, err: expect.stringMatching(/cannot be read/) })
     expect(await check('', '--max-steps', 'many')).toMatchObject({ code: 2, err: expect.stringMatching(/--max-steps/) })
   })

@@ -59,7 +59,7 @@ export class EtcdClient implements AsyncDisposable {
     this.#deadlineMs = deadlineMs
   }
 
-  /** Connects when it is first asked for something. INVALID (refused) without an endpoint. */
+  /** Creates a client that connects on its first call. Throws INVALID without an endpoint. */
   static open(options: EtcdClientOptions): EtcdClient {
     return new EtcdClient(new GrpcChannel(options), options.clock, options.deadlineMs ?? DEFAULT_DEADLINE_MS)
   }

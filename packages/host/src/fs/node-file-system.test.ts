@@ -46,7 +46,7 @@ describe('NodeFileSystem', () => {
   })
 
   it('gives up where no directory can be made', async ({ skip }) => {
-    if (process.platform !== 'linux') skip()
+    if (process.platform !== 'linux') skip('needs Linux')
     await expect(new NodeFileSystem().makeDirectory('/proc/none/of/these')).rejects.toMatchObject({
       code: 'IO_ERROR',
       message: expect.stringContaining('ENOENT'),
@@ -70,7 +70,7 @@ describe('NodeFileSystem', () => {
   })
 
   it('reports a full disk as DISK_FULL', async ({ skip }) => {
-    if (!mountTiny()) skip()
+    if (!mountTiny()) skip('mounting a tmpfs needs root')
     const handle = await new NodeFileSystem().open(join(directory, 'tiny/full'), 'create')
     const fill = (): void => {
       for (let position = 0; position < 2 ** 20; position += 4096) handle.write(position, new Uint8Array(4096))
@@ -190,7 +190,7 @@ describe('DurableStorage on a real disk', () => {
   })
 
   it('stops with DISK_FULL and loses nothing acknowledged', async ({ skip }) => {
-    if (!mountTiny()) skip()
+    if (!mountTiny()) skip('mounting a tmpfs needs root')
     const path = join(directory, 'tiny/data')
     const storage = await DurableStorage.open(optionsIn(path))
     let acknowledged = 0
@@ -206,7 +206,7 @@ describe('DurableStorage on a real disk', () => {
   })
 
   it('says that a file system is read-only', async ({ skip }) => {
-    if (!mountTiny()) skip()
+    if (!mountTiny()) skip('mounting a tmpfs needs root')
     const path = join(directory, 'tiny/data')
     await (await DurableStorage.open({ ...optionsIn(path), segmentBytes: 4096 })).close()
     execFileSync(MOUNT, ['-o', 'remount,ro', join(directory, 'tiny')])

@@ -126,7 +126,7 @@ function readSessions(tables: TableReader): PlacedSession[] {
   for (const { key, value } of allOf(tables, 'answers', PAGE_ENTRIES)) {
     const reader = new ByteReader(value, 'answer')
     const session = found.get(u64At(key, 0))
-    if (session === undefined) return reader.fail('session', 'an answer of no session')
+    if (session === undefined) return reader.fail('session', 'a stored result has no session')
     session.results.set(u64At(key, NUMBER_BYTES), readResult(reader))
     reader.end()
   }

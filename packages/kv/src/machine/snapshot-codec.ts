@@ -231,7 +231,7 @@ class Restoring {
   }
 
   block(bytes: Uint8Array): void {
-    if (this.#referred !== null) throw corrupt('something behind a reference')
+    if (this.#referred !== null) throw corrupt('unexpected data after a reference')
     if (this.#state === null && bytes[0] === Kind.reference) this.#reference(bytes)
     else this.#begin().decoder.block(bytes)
   }

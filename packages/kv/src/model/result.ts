@@ -5,7 +5,7 @@ import type { OperationOutcome } from '../mvcc/execute-txn.js'
 import { readLease, readOutcome, readSigned, writeLease, writeOutcome, writeSigned } from '../mvcc/txn-codec.js'
 import type { StateHash } from '../machine/state-hash.js'
 
-/** What is known about a key beside its value. */
+/** A key's revisions and version. */
 export interface KeyMetadata {
   /** Revision of the write that created this generation of the key. */
   readonly createRevision: number
@@ -97,7 +97,7 @@ export function readMetadata(reader: ByteReader): KeyMetadata {
   const createRevision = reader.varint('createRevision')
   const modRevision = reader.varint('modRevision')
   const version = reader.varint('version')
-  if (createRevision === 0 || modRevision < createRevision || version === 0) reader.fail('metadata', 'revisions of no possible key')
+  if (createRevision === 0 || modRevision < createRevision || version === 0) reader.fail('metadata', 'invalid revisions or version')
   return { createRevision, modRevision, version }
 }
 

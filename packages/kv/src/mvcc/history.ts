@@ -232,6 +232,6 @@ export function checkBlock(key: ByteString, reader: ByteReader, newest: number):
     if (length === 0 || length > MAX_KEY_BYTES) reader.fail('key', `${length} bytes`)
     if ((flags & EventFlag.superseding) !== 0) checkRecord(reader.bytes('record'), true, nextRevision - 1)
     else if ((flags & EventFlag.inChains) !== 0 || ((flags & EventFlag.deletion) !== 0 && (flags & EventFlag.forgotten) === 0))
-      reader.fail('flags', 'the end of nothing')
+      reader.fail('flags', 'an invalid combination of flags')
   }
 }

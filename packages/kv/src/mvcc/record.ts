@@ -180,13 +180,13 @@ export function checkRecord(bytes: Uint8Array, isSuperseded: boolean, newest: nu
   const modRevision = reader.varint('modRevision')
   const version = reader.varint('version')
   if (createRevision === 0 || modRevision < createRevision || version === 0 || modRevision > newest) {
-    reader.fail('record', 'revisions of no possible key')
+    reader.fail('record', 'invalid revisions or version')
   }
   if ((flags & Flag.lease) !== 0) reader.raw('lease', LEASE_BYTES)
   if ((flags & Flag.chain) !== 0) reader.varint('chain')
   if ((flags & Flag.place) !== 0) reader.varint('place')
   if ((flags & Flag.prefix) === 0) return
-  if (!isSuperseded || (flags & Flag.chain) === 0) reader.fail('flags', 'a prefix of nothing')
+  if (!isSuperseded || (flags & Flag.chain) === 0) reader.fail('flags', 'a prefix record without a base value')
   reader.varint('length')
   reader.end()
 }

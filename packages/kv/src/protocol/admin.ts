@@ -54,17 +54,17 @@ export interface MemberDetail {
   readonly clientAddress: string
   readonly role: MembershipRole
   readonly stage: MembershipStage
-  /** The member that goes when this one comes in. */
+  /** The member that this one replaces. */
   readonly replaces: number | null
-  /** Rounds of catching up that it has ended; 0 unless it is joining. */
+  /** Completed catch-up rounds; 0 unless the member is joining. */
   readonly rounds: number
   /** Entries that it is not known to have on disk. */
   readonly lag: number
-  /** Heard by the leader within two election time-outs. */
+  /** The leader has heard from it within two election timeouts. */
   readonly healthy: boolean
   /** Time since the leader last heard it. */
   readonly heardMsAgo: number
-  /** How the leader feeds it: `probe` looks for the point where the logs agree, `snapshot` sends the whole state. */
+  /** The replication mode: `probe` finds the index where the logs match, and `snapshot` sends the whole state. */
   readonly sending: 'self' | 'probe' | 'replicate' | 'snapshot'
 }
 
@@ -79,14 +79,14 @@ export interface MembersView {
 
 /** An alarm, and the member that it is about. */
 export interface AlarmDetail extends RaisedAlarm {
-  /** An operator raised it, and can clear it. Others last as long as what they tell of. */
+  /** An operator raised it and can clear it. Other alarms last as long as their cause. */
   readonly byHand: boolean
 }
 
 export interface AlarmsView {
-  /** Those that are raised now. */
+  /** The active alarms. */
   readonly alarms: readonly AlarmDetail[]
-  /** Those that this request has cleared. */
+  /** The alarms that this request cleared. */
   readonly cleared: readonly AlarmDetail[]
 }
 

@@ -85,7 +85,7 @@ export function readQuery(reader: ByteReader): ClientQuery {
 
 function readReadingTxn(reader: ByteReader): Txn {
   const txn = readTxn(reader)
-  return canWrite(txn) ? reader.fail('txn', 'writes, and is no query') : txn
+  return canWrite(txn) ? reader.fail('txn', 'a query must not write') : txn
 }
 
 export function writeQueryAnswer(writer: ByteWriter, answer: ClientQueryAnswer): void {

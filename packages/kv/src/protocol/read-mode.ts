@@ -5,8 +5,8 @@
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 
 /**
- * - `linearizable`: sees every write that was answered before the read began.
- * - `lease`: the same, and demands that the members answer it by a lease of the leader; refused (LEASES_OFF) where leases are off.
+ * - `linearizable`: sees every write that was acknowledged before the read began.
+ * - `lease`: the same, served from the leader's lease; refused (LEASES_OFF) where leases are off.
  * - `stale`: whatever the asked member has applied, of any age or at most `maxStaleMs` old.
  */
 export type Consistency = 'linearizable' | 'lease' | 'stale'

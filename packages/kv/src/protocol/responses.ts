@@ -242,7 +242,7 @@ function readAnswer(reader: ByteReader, type: number): ServerResponse {
 function readKeyRecord(reader: ByteReader): Omit<KeyRecord, 'value'> {
   const record = readRecord(reader)
   const { createRevision, modRevision, version } = record
-  if (createRevision === 0 || modRevision < createRevision || version === 0) reader.fail('record', 'revisions of no possible key')
+  if (createRevision === 0 || modRevision < createRevision || version === 0) reader.fail('record', 'invalid revisions or version')
   return record
 }
 

@@ -2,7 +2,7 @@ import type { ErrorCode } from '../errors.js'
 import { type Configuration, formatId, type Member, type MemberId } from '../types.js'
 import { isJoint } from './membership.js'
 
-/** What can be asked of a cluster's membership. Several at once become one step, and hold together or not at all. */
+/** A membership change. Several changes in one call are applied atomically. */
 export type MembershipChange =
   /**
    * A new member, always as a learner first. With `promote` it becomes a voter by itself once it keeps up. A witness votes and holds no
@@ -40,7 +40,7 @@ const refuse = (refused: ErrorCode, reason: string): ChangeRefusal => ({ refused
  */
 export function nextConfiguration(active: Configuration, changes: readonly MembershipChange[]): NextConfiguration {
   if (isJoint(active)) return refuse('MEMBERSHIP_PENDING', 'the previous membership change is still in progress')
-  if (changes.length === 0) return refuse('INVALID', 'nothing is to be changed')
+  if (changes.length === 0) return refuse('INVALID', 'the list of membership changes is empty')
   const draft = new Draft(active)
   for (const change of changes) {
     const refusal = make(draft, change)

@@ -12,8 +12,8 @@ export interface AppliedCommand {
 }
 
 /**
- * What is replicated. `apply` must be deterministic: no clock, no random, no order of unsorted maps; equal commands in equal order
- * give equal state and equal results on every member.
+ * The replicated state machine. `apply` must be deterministic (no clock, random numbers or unspecified iteration order): the
+ * same commands in the same order give the same state and results on every member.
  */
 export interface StateMachine<Result = unknown, Query = unknown, Answer = unknown> {
   /**

@@ -4,7 +4,7 @@ import type { Clock } from '../ports/clock.js'
 import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { type AbortSignalLike, offAbort, onAbort } from '../abort-listeners.js'
 
-/** What happened, for people and metrics. Nothing may depend on hearing of it. */
+/** An event for logs and metrics. Correctness must not depend on receiving it. */
 export type ReplicaEvent =
   | { readonly type: 'role'; readonly role: Role; readonly term: Term; readonly leaderId: MemberId | null; readonly reason: string }
   /** At most one per turn, with the newest commit index. */

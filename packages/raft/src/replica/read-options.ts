@@ -21,7 +21,7 @@ export interface AgedAnswer<Answer> {
 /** Why a read must not even begin, or null. */
 export function requireReadOptions({ consistency = 'linearizable', maxStaleMs }: ReadOptions, leaseReads: boolean): BalsaError | null {
   if (maxStaleMs !== undefined && (consistency !== 'stale' || !(maxStaleMs >= 0))) {
-    return new BalsaError('INVALID', `maxStaleMs must be at least 0 and goes with stale reads, not ${maxStaleMs} with ${consistency} ones`)
+    return new BalsaError('INVALID', `maxStaleMs must be at least 0 and requires a stale read; got ${maxStaleMs}, ${consistency}`)
   }
   if (consistency === 'lease' && !leaseReads) {
     return new BalsaError('LEASES_OFF', 'lease reads are not enabled', {
@@ -34,6 +34,6 @@ export function requireReadOptions({ consistency = 'linearizable', maxStaleMs }:
 export function tooStale(ageMs: number, maxStaleMs: number): BalsaError {
   const known = ageMs === Infinity ? 'is of unknown age' : `may be ${Math.ceil(ageMs)} ms old`
   return new BalsaError('TOO_STALE', `the state of this member ${known}, the read allows ${maxStaleMs} ms`, {
-    hint: 'Ask another member, allow more, or read linearizably.',
+    hint: 'Ask another member, raise maxStaleMs, or read linearizably.',
   })
 }

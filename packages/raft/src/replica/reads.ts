@@ -116,7 +116,7 @@ export class ReadTable {
   #admit<T>(options: CallOptions, ready: (index: LogIndex) => T, line: { push(read: PendingRead): unknown }): Promise<T> {
     if (this.#pending >= this.#maxPending) {
       return Promise.reject(
-        new BalsaError('OVERLOADED', `${this.#maxPending} reads wait already`, { hint: 'Wait a little, then try again.' }),
+        new BalsaError('OVERLOADED', `${this.#maxPending} reads are already pending`, { hint: 'Wait a little, then try again.' }),
       )
     }
     const refusal = this.#guards.refusal(options)

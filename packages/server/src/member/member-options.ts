@@ -14,7 +14,7 @@ import type { GrpcLimits } from '../transport/grpc/limits.js'
 import type { ClientListener, ClientTls } from '../listener/client-port.js'
 import { type Logger, SILENT_LOGGER } from '../base/logger.js'
 
-/** What a member needs to run; a `ServerConfig` has all of it. Times in ms, sizes in bytes. */
+/** The options of `Member.start`; a `ServerConfig` satisfies them. Times are in ms and sizes in bytes. */
 export interface MemberOptions extends Partial<RequestLimits> {
   readonly name: string
   readonly dataDir: string
@@ -29,11 +29,11 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly clusterId: number
   readonly memberId: MemberId
   /**
-   * What a new data directory begins with: the founding members, this one among them; none for a member that waits to be told by the
-   * cluster that it joins. A data directory that is not new knows better; then these addresses are only further places to look for members.
+   * The initial members, including this one; empty for a member that joins a cluster. An existing data directory has its own
+   * membership, and these addresses are then only additional ones to try.
    */
   readonly members: readonly ConfiguredMember[]
-  /** `host:port` under which the other members reach this one. Default: what `members` says of it, else where it listens. */
+  /** The advertised peer `host:port`. Default: this member's entry in `members`, or the listen address. */
   readonly advertisePeer?: string
   /** Which ports to open; the other listen address is ignored. Only a cluster of one works without a peer port. Default 'all'. */
   readonly ports?: 'all' | 'peer' | 'client' | 'none'
@@ -57,42 +57,42 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly tokenTtlMs?: number
   /** Issue and accept JWTs. */
   readonly jwtTokens?: JwtTokens
-  /** `host:port` under which clients reach this member. Default: where it listens. */
+  /** The advertised client `host:port`. Default: the listen address. */
   readonly advertiseClient?: string
   /**
-   * TLS for clients: `https://` is in front of `advertiseClient` then, and the members are clients of each other, with the same
-   * certificates. Default: in the clear (null).
+   * TLS for the client port, which is then advertised as `https://`. Members that connect to each other's client port use the
+   * same certificates. Default: no TLS (null).
    */
   readonly clientTls?: ClientTls | null
-  /** TLS between members, who prove to each other who they are. The same on every member. Default: in the clear (null). */
+  /** Mutual TLS between members. The same on every member. Default: no TLS (null). */
   readonly peerTls?: TlsSource | null
-  /** Allows listening beyond loopback where nobody has to prove who they are. Default false. */
+  /** Allows unauthenticated listeners beyond loopback. Default false. */
   readonly insecure?: boolean
   readonly heartbeatIntervalMs?: number
   readonly electionTimeoutMs?: number
   /** Lease reads; the same on every member. Default: off (null). */
   readonly leaseReads?: { readonly maxClockDrift: number } | null
-  /** A leader whose disk or event loop is slow for long hands its leadership to a member that is not. Default: true. */
+  /** Transfers leadership when the leader's disk or event loop stays slow. Default true. */
   readonly automaticTransfer?: boolean
   /** Log size that triggers a snapshot; -1 = never. */
   readonly maxLogBytes?: number
-  /** How fast the whole state is sent, to all members together that need it. Default 120 MiB. */
+  /** Rate limit of all state transfers together, per second. Default 120 MiB. */
   readonly snapshotBytesPerSecond?: number
-  /** What the state may take on disk; above it writes that add are refused with NO_SPACE, on all members. Default: no limit. */
+  /** The storage quota. Above it, all members refuse writes that add data with NO_SPACE. Default: no limit. */
   readonly quotaBackendBytes?: number
-  /** A client request that is not answered by then ends. Default 5000. */
+  /** Time limit of a client request. Default 5000. */
   readonly requestTimeoutMs?: number
-  /** What of the past goes by itself. Default: what is beyond the limits of the store (null). */
+  /** Automatic compaction of the history. Default (null): only the store's history limits apply. */
   readonly autoCompaction?: AutoCompactionSetting | null
-  /** How often a watch of etcd's API that asked for it hears that nothing has happened. Default ten minutes. */
+  /** Interval of progress notifications, for etcd watches that request them. Default ten minutes. */
   readonly watchProgressIntervalMs?: number
-  /** Origins of web pages that browsers may let in to etcd's JSON gateway; `*` = all. Default: none. */
+  /** CORS origins that may call the JSON gateway; `*` allows all. Default: none. */
   readonly corsOrigins?: readonly string[]
   readonly clientLimits?: Partial<ClientLimits>
   readonly logger?: Logger
   /** How often the state is compared with that of the other members. Default 5000. */
   readonly divergenceCheckMs?: number
-  /** Nobody else uses it. Default: a new one. For tests that break one. */
+  /** For fault injection in tests; must not be shared. Default: a new instance. */
   readonly stateMachine?: KvStateMachine
   /** Default: the real one. */
   readonly fileSystem?: FileSystem

@@ -85,7 +85,7 @@ function explain<State, Input, Output>(key: string, stuck: Stuck<State, Input, O
     `key ${JSON.stringify(key)} is not linearizable as a ${model.name}. The longest order that works has ${order.length} operations:`,
     ...(hidden > 0 ? [`  ... ${hidden} earlier operations`] : []),
     ...order.slice(-SHOWN).map(line),
-    `then the state is ${model.describeState(state)}, and none of these, all under way then, can come next:`,
+    `then the state is ${model.describeState(state)}, and none of these pending operations can come next:`,
     ...impossible.map(line),
   ].join('\n')
 }

@@ -182,7 +182,7 @@ describe('JSON lines', () => {
 
   it.each([
     ['not json', 'line 1: not JSON'],
-    ['{"process":0,"type":"ok","f":"get","key":"k"}', 'line 1: process 0 has nothing under way'],
+    ['{"process":0,"type":"ok","f":"get","key":"k"}', 'line 1: process 0 has no pending operation'],
     ['{"process":0,"type":"invoke","f":"steal","key":"k"}', 'line 1: f is not one of'],
     ['{"process":0,"type":"invoke","f":"cas","key":"k","value":"x"}', 'line 1: the value of a cas'],
   ])('refuses %s', (text, message) => {

@@ -56,7 +56,7 @@ export function parseHistory(text: string): Operation<RegisterInput, RegisterOut
       underWay.set(event.process, { line, event, input: inputOf(event, line) })
       continue
     }
-    if (started === undefined) fail(line, `process ${event.process} has nothing under way`)
+    if (started === undefined) fail(line, `process ${event.process} has no pending operation`)
     if (started.event.f !== event.f || started.event.key !== event.key)
       fail(line, `does not belong to the operation of line ${started.line}`)
     underWay.delete(event.process)

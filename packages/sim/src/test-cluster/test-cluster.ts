@@ -165,7 +165,7 @@ export class TestCluster<Result, Query, Answer> {
     return this.#world.trace.tail(lines)
   }
 
-  /** What a running member says about itself. UNAVAILABLE (refused) while it is down. */
+  /** Returns a member's status. Throws UNAVAILABLE while it is down. */
   status(member: number): ReplicaStatus {
     return this.#replica(member).status()
   }
@@ -205,7 +205,7 @@ export class TestCluster<Result, Query, Answer> {
     return (await this.call(options, 'UNAVAILABLE', (replica, call) => replica.read(query, call))) as Answer
   }
 
-  /** What one member has applied, at once; may be behind. */
+  /** Queries one member's applied state at once; the result may be stale. */
   query(member: number, query: Query): Answer {
     return this.#replica(member).query(query) as Answer
   }
@@ -220,7 +220,7 @@ export class TestCluster<Result, Query, Answer> {
     this.#world.member(member).start()
   }
 
-  /** Time passes for the member, and none of its code runs; when it resumes, everything that waited happens at once. */
+  /** Freezes a member while its clock advances. Pending timers and messages are handled when it resumes. */
   pause(member: number): void {
     this.#world.pause(this.#world.member(member))
   }
@@ -229,7 +229,7 @@ export class TestCluster<Result, Query, Answer> {
     this.#world.resume(this.#world.member(member))
   }
 
-  /** Members hear only members of their own group; those in no group hear nobody. Replaces earlier partitions. */
+  /** Partitions the network into groups, and isolates members that are in none. Replaces earlier partitions. */
   partition(...groups: readonly (readonly number[])[]): void {
     this.heal()
     for (const from of this.members) {
@@ -240,7 +240,7 @@ export class TestCluster<Result, Query, Answer> {
     }
   }
 
-  /** Loses everything from `from` to `to`, one way. */
+  /** Drops all messages from `from` to `to`, in that direction only. */
   cut(from: number, to: number): void {
     this.#world.network.link(from, to).cuts.add('test')
   }
@@ -250,18 +250,18 @@ export class TestCluster<Result, Query, Answer> {
     this.#world.network.heal()
   }
 
-  /** Lets time pass. */
+  /** Advances virtual time. */
   async advance(ms: number): Promise<void> {
     await this.#guarded(() => this.#time.run(this.#world.nowMs + ms))
   }
 
-  /** Lets time pass until `condition` holds, asked after every event. DEADLINE (refused) when it never does. */
+  /** Advances time until `condition`, which is checked after every event, holds. Otherwise rejects with DEADLINE. */
   async until(condition: () => boolean, limitMs: number = DEFAULT_LIMIT_MS, what = 'the condition'): Promise<void> {
     await this.#guarded(() => this.#time.run(this.#world.nowMs + limitMs, condition))
     if (!condition()) throw this.#error(`timed out after ${limitMs} ms of virtual time waiting for ${what}`)
   }
 
-  /** Lets time pass until all running members have one leader and equal logs, everything committed and applied. */
+  /** Advances time until all running members have one leader and equal logs, fully committed and applied. */
   async converge(limitMs: number = DEFAULT_LIMIT_MS): Promise<void> {
     await this.until(() => converged(this.#world, true), limitMs, 'agreement of all running members')
   }

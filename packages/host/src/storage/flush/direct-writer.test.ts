@@ -31,7 +31,7 @@ async function opened(): Promise<DirectWriter | null> {
 describe('What is written past the page cache', () => {
   it('is found in the file, also where it is larger than what is written at a time', async ({ skip }) => {
     const writer = await opened()
-    if (writer === null) return skip()
+    if (writer === null) return skip('the file system has no direct I/O')
     const first = new Uint8Array(MIB).map((_, at) => at % 251)
     const second = new Uint8Array(2 * MIB + 3 * PAGE).map((_, at) => at % 241)
     expect(await writer.write(0, first)).toBe(true)
@@ -42,7 +42,7 @@ describe('What is written past the page cache', () => {
 
   it('is whole pages only: all else is left to others', async ({ skip }) => {
     const writer = await opened()
-    if (writer === null) return skip()
+    if (writer === null) return skip('the file system has no direct I/O')
     expect(await writer.write(PAGE, new Uint8Array(PAGE + 1))).toBe(false)
     expect(await writer.write(PAGE + 512, new Uint8Array(PAGE))).toBe(false)
     expect((await readFile(path)).length).toBe(PAGE)

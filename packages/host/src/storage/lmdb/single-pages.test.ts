@@ -20,7 +20,7 @@ afterEach(async () => {
 
 const sizeNow = async (): Promise<number> => (await stat(path)).size / MIB
 
-describe.runIf(process.platform === 'linux')('Room behind a data file', () => {
+describe.runIf(process.platform === 'linux')('Room behind a data file (needs Linux)', () => {
   it('is made when little is left, is a hole, and changes nothing of what is there', async () => {
     const content = Buffer.alloc(5 * MIB, 7)
     await writeFile(path, content)

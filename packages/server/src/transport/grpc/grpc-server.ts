@@ -210,7 +210,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
       const isOneAnswer = connection.openStreams === 1 && queued - this.#weightOf(connection) < this.#littleBytes
       if (queued <= this.#limits.maxAllQueuedBytes || isOneAnswer) return
       queued -= this.#weightOf(connection)
-      connection.close(Http2Code.ENHANCE_YOUR_CALM, 'too many answers wait to be read')
+      connection.close(Http2Code.ENHANCE_YOUR_CALM, 'too many unread responses')
       transport.touch()
     }
   }
