@@ -3,6 +3,7 @@
  *
  * DISK_JOURNAL names a file that receives one record per call: u64 kind | u64 file number | u64 offset | u64 length | bytes.
  * While the file named by DISK_FAIL_WRITE or DISK_FAIL_SYNC exists, those calls fail with ENOSPC.
+ * With DISK_EIO set, LMDB reports EIO for both: syncs fail with it, writes are short, and the disk has no free space.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -11,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -28,7 +30,7 @@ static int file_number(int fd) {
 static int fails(int fd, const char *variable) {
   const char *flag = getenv(variable);
   if (!flag || !file_number(fd) || access(flag, F_OK) != 0) return 0;
-  errno = ENOSPC;
+  errno = getenv("DISK_EIO") ? EIO : ENOSPC;
   return 1;
 }
 
@@ -44,7 +46,7 @@ static void record(int fd, int kind, off_t offset, const void *bytes, size_t len
 }
 
 ssize_t pwrite(int fd, const void *bytes, size_t length, off_t offset) {
-  if (fails(fd, "DISK_FAIL_WRITE")) return -1;
+  if (fails(fd, "DISK_FAIL_WRITE")) return errno == EIO ? 0 : -1;
   ssize_t written = syscall(SYS_pwrite64, fd, bytes, length, offset);
   if (written > 0) record(fd, WRITE, offset, bytes, written);
   return written;
@@ -63,7 +65,8 @@ ssize_t writev(int fd, const struct iovec *parts, int count) {
   if (!file_number(fd)) return syscall(SYS_writev, fd, parts, count);
   ssize_t total = 0;
   for (int at = 0; at < count; at++) {
-    if (write(fd, parts[at].iov_base, parts[at].iov_len) < 0) return -1;
+    ssize_t written = write(fd, parts[at].iov_base, parts[at].iov_len);
+    if (written <= 0) return written;
     total += parts[at].iov_len;
   }
   return total;
@@ -73,4 +76,10 @@ int fdatasync(int fd) {
   if (fails(fd, "DISK_FAIL_SYNC")) return -1;
   record(fd, SYNC, 0, "", 0);
   return syscall(SYS_fdatasync, fd);
+}
+
+int statfs64(const char *path, struct statfs64 *stats) {
+  int result = syscall(SYS_statfs, path, stats);
+  if (getenv("DISK_EIO")) stats->f_bavail = 0;
+  return result;
 }

@@ -165,7 +165,7 @@ else {
 
   /** Returns the directory that the scenario has written. @param {string} name @param {string} [setup] a shell command */
   const run = (name, setup = ':') => {
-    const directory = join(root, name)
+    const directory = join(mkdtempSync(join(root, 'run-')), name)
     const files = {
       DISK_JOURNAL: `${directory}.journal`,
       DISK_FAIL_WRITE: `${directory}.fail-write`,
@@ -204,13 +204,15 @@ else {
     context.diagnostic(`${lossy} images lost unsynced sectors`)
   })
 
-  test('on a full disk every write path keeps serving reads and resumes', { skip }, async () => {
-    assert.equal(await check(run('full')), BATCH_SIZES.length)
-  })
+  for (const [code, setup] of [['ENOSPC'], ['EIO', 'export DISK_EIO=1']]) {
+    test(`on a full disk every write path keeps serving reads and resumes after ${code}`, { skip }, async () => {
+      assert.equal(await check(run('full', setup)), BATCH_SIZES.length)
+    })
 
-  test('a failed fsync is fatal even if it reports ENOSPC', { skip }, async () => {
-    assert.equal(await check(run('fsync')), 1)
-  })
+    test(`a failed fsync is fatal even on a full disk, with ${code}`, { skip }, async () => {
+      assert.equal(await check(run('fsync', setup)), 1)
+    })
+  }
 
   test('a store opens, defragments and grows in 16 GiB of address space', { skip }, async () => {
     assert.equal(await check(run('limited', `ulimit -v ${16 * 1024 * 1024}`)), BATCH_SIZES.length)

@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { commitFailure, lmdbFailure, numberOf, type RetryWhenFull } from '../lmdb/lmdb-errors.js'
+import { lmdbFailure, numberOf, type RetryWhenFull } from '../lmdb/lmdb-errors.js'
 import { GIVEN_UP } from '../lmdb/schema.js'
 
 /** Once for those before it, once for itself; it may be the same again when it comes alone. */
@@ -16,9 +16,11 @@ const MOST_TIMES = 4
 export class Outcomes {
   readonly #path: string
   readonly #retryWhenFull: RetryWhenFull | undefined
+  readonly #classify: (error: BalsaError) => BalsaError
   #last: Promise<void> = Promise.resolve()
 
-  constructor(path: string, retryWhenFull?: RetryWhenFull) {
+  constructor(path: string, retryWhenFull?: RetryWhenFull, classify = (error: BalsaError): BalsaError => error) {
+    this.#classify = classify
     this.#retryWhenFull = retryWhenFull
     this.#path = path
   }
@@ -32,6 +34,7 @@ export class Outcomes {
     const attempt = (): Promise<void> => this.#outcome(write, times, before)
     this.#last = attempt().catch(async (error: unknown) => {
       if (this.#retryWhenFull === undefined || !(error instanceof BalsaError) || error.code !== 'DISK_FULL') throw error
+      // If the error is that of an earlier write, this one is not repeated.
       await before
       await this.#retryWhenFull(attempt)
     })
@@ -46,8 +49,12 @@ export class Outcomes {
         failure = new BalsaError('IO_ERROR', `write ${this.#path}: an earlier write failed`)
       } catch (error) {
         failure = await causeOf(error)
-        if (numberOf(failure) !== GIVEN_UP)
-          throw this.#retryWhenFull === undefined ? lmdbFailure('write', this.#path, failure) : commitFailure(this.#path, failure)
+        if (numberOf(failure) !== GIVEN_UP) {
+          // Looks at the free space now, and at LMDB's counters once earlier writes have ended.
+          const reported = lmdbFailure('write', this.#path, failure)
+          await before
+          throw this.#classify(reported)
+        }
       }
       // The reason of a failure comes later than the mere no of the writes behind it.
       await before

@@ -2,6 +2,7 @@ import { dirname } from 'node:path'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { codeOf } from '../../runtime/code-of.js'
 import { freeDiskBytes } from '../../fs/disk-space.js'
+import type { CommitCounters } from './engine.js'
 
 /**
  * What LMDB calls its own findings about a file that is not as it was written (lmdb.h). MDB_PANIC (-30795) is none: the disk has failed
@@ -58,13 +59,42 @@ export const newerFormat = (path: string, found: string): BalsaError =>
 export type RetryWhenFull = <Result>(attempt: () => Promise<Result>) => Promise<Result>
 
 /**
- * As `lmdbFailure`, for a commit that will be repeated after DISK_FULL. A failed fsync must stay fatal even if it reports ENOSPC, and only
- * LMDB's message tells it from a failed write.
+ * Tells a failed write, which may be repeated, from a failed fsync, which is fatal. LMDB reports both as ENOSPC or EIO.
+ *
+ * A commit writes its pages, increments `pageFlushes`, fsyncs, and increments `lastTxnId`. If the two counters have advanced equally, no
+ * commit has failed after its writes. A transaction that spills pages early also counts a flush, which errs on the fatal side.
  */
-export function commitFailure(path: string, cause: unknown): BalsaError {
-  if (!NO_SPACE.has(numberOf(cause)) || messageOf(cause).includes('Attempting to write page')) return lmdbFailure('write', path, cause)
-  return new BalsaError('IO_ERROR', `fsync ${path}: ${messageOf(cause)}`, {
-    cause,
-    hint: 'Free space on this disk, then restart the member.',
-  })
+export class FsyncCheck {
+  readonly #path: string
+  readonly #root: { getStats(): CommitCounters }
+  #baseline: number
+
+  constructor(path: string, root: { getStats(): CommitCounters }) {
+    this.#path = path
+    this.#root = root
+    this.#baseline = this.#difference()
+  }
+
+  /** Forgets earlier spills. Every write so far must have succeeded. */
+  reset(): void {
+    this.#baseline = this.#difference()
+  }
+
+  /** Turns DISK_FULL into IO_ERROR unless a failed fsync is ruled out. No other commit may be in progress. */
+  readonly classify = (error: BalsaError): BalsaError => {
+    if (error.code !== 'DISK_FULL' || this.#difference() === this.#baseline) return error
+    const { cause } = error
+    const hint = 'Check the disk and its free space, then restart the member.'
+    return new BalsaError('IO_ERROR', `fsync ${this.#path}: ${messageOf(cause)}`, { cause, hint })
+  }
+
+  #difference(): number {
+    try {
+      const { pageFlushes, lastTxnId } = this.#root.getStats()
+      return pageFlushes - lastTxnId
+    } catch {
+      // LMDB refuses every call after the synchronous write of a meta page has failed.
+      return Number.NaN
+    }
+  }
 }

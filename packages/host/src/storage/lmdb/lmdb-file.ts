@@ -18,7 +18,7 @@ import { checkedValue, withChecksum } from './checksum.js'
 import { cutShort } from './cut-short.js'
 import { type EngineRoot, type EngineTable, openEngine } from './engine.js'
 import { readKey, writeKey } from './key-encoder.js'
-import { commitFailure, damageIn, lmdbFailure, type RetryWhenFull } from './lmdb-errors.js'
+import { damageIn, FsyncCheck, lmdbFailure, type RetryWhenFull } from './lmdb-errors.js'
 import { LmdbView, valueEncoder } from './lmdb-view.js'
 import { type KeyPlace, type KeySpace, markerOf, placesOf, WHOLE_KEY_BYTES } from './long-keys.js'
 import { Outcomes } from '../flush/outcomes.js'
@@ -86,6 +86,7 @@ export class LmdbFile {
   readonly staged: EngineTable
   readonly #options: EngineOptions
   readonly #outcomes: Outcomes
+  readonly #fsync: FsyncCheck
   readonly #pages: SinglePages
   #writer: WriterThread | null = null
   /** That the thread has not ended. */
@@ -106,11 +107,12 @@ export class LmdbFile {
   #untouched: Set<Table> = new Set()
   #closed: Promise<void> | null = null
 
-  private constructor(root: EngineRoot, options: EngineOptions, retryWhenFull: RetryWhenFull | undefined) {
+  private constructor(root: EngineRoot, options: EngineOptions, fsync: FsyncCheck, retryWhenFull: RetryWhenFull | undefined) {
     const inTables = { ...DATABASE_OPTIONS, keyEncoder, encoder: valueEncoder }
     this.path = options.path
     this.#options = options
-    this.#outcomes = new Outcomes(options.path, retryWhenFull)
+    this.#outcomes = new Outcomes(options.path, retryWhenFull, fsync.classify)
+    this.#fsync = fsync
     this.#retryWhenFull = retryWhenFull
     this.#pages = new SinglePages(options.path)
     this.#root = root
@@ -137,15 +139,19 @@ export class LmdbFile {
   /** Makes the file when it is missing. Throws IO_ERROR, DISK_FULL, CORRUPT (fatal). */
   static open({ path, noSync = false, mapBytes, retryWhenFull }: LmdbFileOptions): LmdbFile {
     let root: EngineRoot | undefined
+    let fsync: FsyncCheck | undefined
     try {
       allocateLockFile(path)
       const options = engineOptions(path, noSync, mapBytes)
       root = openEngine({ ...options, keyEncoder })
-      return new LmdbFile(root, options, retryWhenFull)
+      fsync = new FsyncCheck(path, root)
+      return new LmdbFile(root, options, fsync, retryWhenFull)
     } catch (error) {
+      const reported = lmdbFailure('open', path, error)
+      const failure = fsync?.classify(reported) ?? reported
       // Why it cannot be opened says more than why it cannot be closed.
       root?.close().catch(() => undefined)
-      throw lmdbFailure('open', path, error)
+      throw failure
     }
   }
 
@@ -215,6 +221,7 @@ export class LmdbFile {
 
   /** For what is written next. Nothing may be written before it resolves. */
   makeRoom({ changes, bytes }: { readonly changes: number; readonly bytes: number }): Promise<void> {
+    this.#fsync.reset()
     const { mapSize, pageSize } = this.#root.getStats()
     requireAddressSpace(this.path, this.sizeBytes + 2 * bytes + Math.min(this.sizeBytes, 2 * changes * pageSize), mapSize)
     return this.#pages.extend(this.sizeBytes)
@@ -270,7 +277,7 @@ export class LmdbFile {
     let attempts = 0
     return this.#retryWhenFull(() =>
       writer.write(attempts++ === 0 ? job : 'resume', onCommit).catch((error: unknown) => {
-        throw commitFailure(this.path, error)
+        throw this.#fsync.classify(lmdbFailure('write', this.path, error))
       }),
     )
   }
