@@ -2,11 +2,13 @@
 /** A member on a full disk stays up, refuses writes, serves reads and resumes by itself. The disk is a small tmpfs. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connect, openStore } from '../../packages/balsa/dist/index.js'
+import { LmdbBackend, NodeClock, NodeFileSystem } from '../../packages/host/dist/index.js'
+import { DiskSpace, waitingFileSystem } from '../../packages/raft/dist/index.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 
 /** Programs of the system, not of a package. */
@@ -104,5 +106,54 @@ test('an embedded store refuses writes, serves reads, resumes, and closes while 
     await check(store, count)
   } finally {
     await store.close()
+  }
+})
+
+test('creating a data file, installing a streamed snapshot and receiving a file wait for space at every step', { skip }, async () => {
+  const disk = join(root, 'install')
+  const ballast = join(disk, 'ballast')
+  mount(disk)
+  // Each wait frees one page, so that the disk is full at every point of every step.
+  let waits = 0
+  const clock = new NodeClock()
+  const setTimer = clock.setTimer.bind(clock)
+  clock.setTimer = (_, wake) => {
+    waits++
+    truncateSync(ballast, statSync(ballast).size - 4096)
+    return setTimer(0, wake)
+  }
+  /** @template T @param {() => Promise<T>} step */
+  const starved = async (step) => {
+    fill(disk)
+    waits = 0
+    const result = await step()
+    assert.ok(waits > 100, `${waits} waits`)
+    return result
+  }
+  const space = new DiskSpace(clock, () => undefined)
+  space.start()
+  const options = { fileSystem: waitingFileSystem(new NodeFileSystem(), space), retryWhenFull: space.retry }
+  const open = (/** @type {string} */ name) => starved(() => LmdbBackend.open({ ...options, directory: join(disk, name) }))
+  const [first, second] = [await open('first'), await open('second')]
+  const keys = Array.from({ length: 3000 }, (_, at) => `key${1000 + at}`)
+  await starved(async () => {
+    const replacement = first.replace()
+    for (const key of keys) {
+      replacement.put('current', key, Buffer.from(key))
+      await replacement.ready()
+    }
+    await replacement.commit(7)
+  })
+  const shared = await first.transfer.share()
+  await starved(async () => {
+    const incoming = await second.transfer.receive(7)
+    await incoming.write(await shared.read(0, shared.sizeBytes))
+    assert.ok((await incoming.finish()) && (await second.transfer.adopt(7)))
+  })
+  for (const backend of [first, second]) {
+    await backend.verify()
+    const values = backend.page('current', { from: '', to: null }, 4000).map(({ value }) => Buffer.from(value).toString())
+    assert.deepEqual([backend.durableIndex, values], [7, keys])
+    await backend.close()
   }
 })

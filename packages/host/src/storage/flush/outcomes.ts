@@ -26,12 +26,12 @@ export class Outcomes {
   }
 
   /**
-   * `write` hands over the next write and answers with the library's promise. It is called again when it can succeed then, at most `times`
-   * in all. Throws what lmdbFailure makes of the reason (fatal).
+   * `write` hands over the next write and answers with the library's promise. It is called again when it can succeed then.
+   * Throws what lmdbFailure makes of the reason (fatal).
    */
-  add(write: () => Promise<boolean>, times: number = MOST_TIMES): Promise<void> {
+  add(write: () => Promise<boolean>): Promise<void> {
     const before = this.#last
-    const attempt = (): Promise<void> => this.#outcome(write, times, before)
+    const attempt = (): Promise<void> => this.#outcome(write, before)
     this.#last = attempt().catch(async (error: unknown) => {
       if (this.#retryWhenFull === undefined || !(error instanceof BalsaError) || error.code !== 'DISK_FULL') throw error
       // If the error is that of an earlier write, this one is not repeated.
@@ -41,8 +41,8 @@ export class Outcomes {
     return this.#last
   }
 
-  async #outcome(write: () => Promise<boolean>, times: number, before: Promise<void>): Promise<void> {
-    for (let left = times - 1; ; left--) {
+  async #outcome(write: () => Promise<boolean>, before: Promise<void>): Promise<void> {
+    for (let left = MOST_TIMES - 1; ; left--) {
       let failure: unknown
       try {
         if (await write()) return

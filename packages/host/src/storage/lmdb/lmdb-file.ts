@@ -369,19 +369,19 @@ export class LmdbFile {
     return keys.map((key) => ({ database: this.staged, key, stored: null }))
   }
 
-  async #step(appliedIndex: number, isStaged: boolean, operations: readonly Operation[]): Promise<void> {
+  async #step(appliedIndex: number, isStaged: boolean, operations: readonly Operation[], ascending = false): Promise<void> {
     const before = this.#unit
     const number = before + 1
     this.#unit = number
     this.#newestIndex = appliedIndex
     try {
-      this.#digests.add(operations)
+      this.#digests.add(operations, ascending)
     } catch (error) {
       throw this.readFailure(error)
     }
     const digests = this.#digests.encode(number)
     const run = (): void => {
-      this.#queue(operations, false)
+      this.#queue(operations, ascending)
       this.#state.put(DIGESTS_KEY, digests, number)
       this.#state.put(STATE_KEY, encodeState(appliedIndex, number, isStaged), number)
     }
@@ -393,13 +393,9 @@ export class LmdbFile {
     this.#digests.committed(operations)
   }
 
-  /**
-   * Adds keys in ascending order to a file that is being built. They may go into any transaction; after a failure the file is discarded.
-   */
+  /** Adds keys in ascending order to a file that is being built. Each call is a unit, so the order survives a retry on a full disk. */
   load(changes: Changes): Promise<void> {
-    const operations = this.#operations(changes)
-    this.#digests.add(operations, true)
-    return this.#outcomes.add(() => this.#state.batch(() => this.#queue(operations, true)), 1)
+    return this.#step(0, false, this.#operations(changes), true)
   }
 
   #operations({ slab, tables, keys, places }: Changes, from = 0, to = keys.length): Operation[] {

@@ -1,6 +1,7 @@
 import { type BackendReplacement, type ByteString, demandEntry, type Table } from '@balsa/kv'
 import { BalsaError, invariant } from '@balsa/raft'
 import type { CurrentFile } from '../current-file.js'
+import { createFile } from '../integrity/open-verified.js'
 import { Unit } from '../memtable/memtable.js'
 import { type FileSettings, LmdbFile } from '../lmdb/lmdb-file.js'
 import { Slice } from '../slice.js'
@@ -28,7 +29,7 @@ export interface LmdbReplacementOptions {
 export class LmdbReplacement implements BackendReplacement {
   readonly #options: LmdbReplacementOptions
   readonly #path: string
-  readonly #file: LmdbFile
+  readonly #file: Promise<LmdbFile>
   readonly #last = new Map<Table, ByteString>()
   readonly #slice = new Slice()
   #piece = new Unit(0)
@@ -41,7 +42,9 @@ export class LmdbReplacement implements BackendReplacement {
   constructor(options: LmdbReplacementOptions) {
     this.#options = options
     this.#path = options.current.path(options.name)
-    this.#file = LmdbFile.open({ path: this.#path, noSync: true, mapBytes: options.settings.mapBytes })
+    this.#file = createFile(options.current, options.name, { ...options.settings, noSync: true })
+    // `ready` or `commit` reports a failure.
+    this.#file.catch(() => undefined)
   }
 
   put(table: Table, key: ByteString, value: Uint8Array): void {
@@ -70,8 +73,8 @@ export class LmdbReplacement implements BackendReplacement {
       this.#handOver()
       await Promise.all(this.#handedOver)
       if (this.#failure !== null) throw this.#failure
-      await this.#file.append(new Unit(appliedIndex), appliedIndex)
-      await this.#file.close()
+      await (await this.#file).append(new Unit(appliedIndex), appliedIndex)
+      await this.#close()
       await current.sync(name)
       opened = LmdbFile.open({ path: this.#path, ...settings })
       invariant(opened.appliedIndex === appliedIndex, 'a replacement is found as it was written', { appliedIndex })
@@ -79,7 +82,7 @@ export class LmdbReplacement implements BackendReplacement {
     } catch (error) {
       // What CURRENT names now is not certain any more: nobody may go on with the old content, and nothing is removed.
       this.#ended = 'yes'
-      await Promise.allSettled([this.#file.close(), opened?.close()])
+      await Promise.allSettled([this.#close(), opened?.close()])
       this.#options.onFail(error)
       throw error
     }
@@ -91,9 +94,15 @@ export class LmdbReplacement implements BackendReplacement {
     if (this.#ended !== 'no') return
     this.#ended = 'yes'
     const { current, name, onEnd } = this.#options
-    await this.#file.close()
+    await this.#close()
     await current.remove(name)
     await onEnd(null, name)
+  }
+
+  /** A write that waits for space must not find the file closed. */
+  async #close(): Promise<void> {
+    await Promise.all(this.#handedOver)
+    await (await this.#file.catch(() => null))?.close()
   }
 
   #requireOpen(): void {
@@ -107,17 +116,19 @@ export class LmdbReplacement implements BackendReplacement {
     this.#piece = new Unit(0)
     this.#pieceBytes = 0
     this.#waitingBytes += bytes
-    const done = this.#file.load(piece).then(
-      () => {
-        this.#waitingBytes -= bytes
-        this.#handedOver.delete(done)
-      },
-      (error: unknown) => {
-        this.#failure ??= error instanceof BalsaError ? error : new BalsaError('IO_ERROR', String(error), { cause: error })
-        this.#waitingBytes -= bytes
-        this.#handedOver.delete(done)
-      },
-    )
+    const done = this.#file
+      .then((file) => file.load(piece))
+      .then(
+        () => {
+          this.#waitingBytes -= bytes
+          this.#handedOver.delete(done)
+        },
+        (error: unknown) => {
+          this.#failure ??= error instanceof BalsaError ? error : new BalsaError('IO_ERROR', String(error), { cause: error })
+          this.#waitingBytes -= bytes
+          this.#handedOver.delete(done)
+        },
+      )
     this.#handedOver.add(done)
   }
 }
