@@ -38,7 +38,8 @@ function systemCode(error: unknown): string {
 /** The port's error for one of Node's: DISK_FULL or IO_ERROR (both fatal) with operation, path and system code in the text. */
 export function fileError(operation: string, path: string, cause: unknown): BalsaError {
   const code = systemCode(cause)
-  if (NO_SPACE.has(code)) {
+  // Callers retry after DISK_FULL, and a failed fsync must never be retried.
+  if (NO_SPACE.has(code) && !operation.includes('sync')) {
     return new BalsaError('DISK_FULL', `${operation} ${path}: no space left (${code})`, {
       cause,
       hint: 'Free space on this disk, then start the member again.',

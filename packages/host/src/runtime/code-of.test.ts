@@ -12,3 +12,7 @@ it('errors of another context are known by their codes', () => {
   expect(fileError('write', 'file', foreign('ENOSPC')).code).toBe('DISK_FULL')
   expect(numberOf(foreign(28))).toBe(28)
 })
+
+it.each(['datasync', 'sync directory'])('ENOSPC from %s is not reported as a full disk, which would be retried', (operation) => {
+  expect(fileError(operation, 'file', { code: 'ENOSPC' })).toMatchObject({ code: 'IO_ERROR', message: `${operation} file: ENOSPC` })
+})
