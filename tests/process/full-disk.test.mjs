@@ -157,3 +157,57 @@ test('creating a data file, installing a streamed snapshot and receiving a file 
     await backend.close()
   }
 })
+
+test('openStore rejects on a full disk and loses nothing', { skip }, async () => {
+  const dataDir = join(root, 'embedded-start')
+  mount(dataDir)
+  for (const expected of [1, 2]) {
+    // An existing directory needs space only if LMDB's lock file is missing.
+    rmSync(join(dataDir, 'tables/state-00000001.mdb-lock'), { force: true })
+    const free = fill(dataDir)
+    await assert.rejects(openStore({ dataDir }), { code: 'DISK_FULL', hint: /^Free space/ })
+    free()
+    const store = await openStore({ dataDir })
+    const starts = await store.increment('starts')
+    await store.close()
+    assert.equal(starts, expected)
+  }
+})
+
+test('balsad waits for space at start, live but not ready, and stops cleanly while full', { skip }, async (context) => {
+  const cluster = await LocalCluster.start({ directory: join(root, 'start'), size: 1 })
+  context.after(() => cluster.close())
+  const member = cluster.member('n1')
+  const disk = member.dataDir
+  /** @param {string} path @param {RequestInit} [init] */
+  const page = (path, init) =>
+    fetch(`http://${member.endpoint}${path}`, init).then(async (response) => `${response.status} ${await response.text()}`, String)
+  /** @param {string} file */
+  const waitsAt = async (file) => {
+    await until(() => readFileSync(member.logFile, 'utf8').includes(`${file}: no space left`), { what: `the log to name ${file}` })
+    await until(async () => (await page('/readyz')) === '503 not ready: waiting for free disk space\n', { what: 'the reason' })
+    assert.equal(await page('/livez'), '200 ok\n')
+    assert.match(await page('/metrics'), /^balsa_disk_full 1$/m)
+  }
+  await cluster.stop(member)
+  mount(disk)
+  const free = fill(disk)
+  execFileSync(MOUNT, ['-o', 'remount,nr_inodes=2', disk])
+  await cluster.start(member)
+  await waitsAt(`lock ${disk}`)
+  execFileSync(MOUNT, ['-o', 'remount,nr_inodes=100', disk])
+  await waitsAt('.mdb-lock')
+  assert.match(JSON.stringify(await cluster.balsactl(['status'])), /waiting for free disk space/)
+  free()
+  await cluster.ready(member)
+  fill(disk)
+  const body = JSON.stringify({ key: btoa('k'), value: btoa(valueOf(1)) })
+  assert.match(await page('/v3/kv/put', { method: 'POST', body }), /^200 /)
+  await until(async () => (await cluster.status(member))?.storage.diskFull, { what: 'the flush to wait', intervalMs: 200 })
+  const { child } = member
+  await cluster.stop(member, 60_000)
+  assert.equal(child?.exitCode, 0)
+  await cluster.start(member)
+  await cluster.ready(member)
+  assert.ok((await page('/v3/kv/range', { method: 'POST', body: '{"key":"aw=="}' })).includes(btoa(valueOf(1))))
+})

@@ -118,7 +118,7 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
     tls: certificates === undefined ? null : { ...certificates, ...certificates.outgoing },
     getMembers: (address, timeoutMs) => peerPort.getMembers(address, timeoutMs),
   })
-  const member = await Member.start({ ...config, ...start, ...tls, logger })
+  const member = await Member.start({ ...config, ...start, ...tls, logger, waitForSpace: true })
   logger.info(
     {
       memberId: formatId(start.memberId),

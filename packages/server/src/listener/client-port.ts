@@ -40,11 +40,13 @@ export interface ClientPortOptions {
   readonly tls?: ClientTls | null
   /** Allows an address beyond loopback although anybody who reaches it gets in. */
   readonly insecure: boolean
+  /** Offer only HTTP/1.1 in the TLS handshake. */
+  readonly http1Only?: boolean
   readonly clock: Clock
   readonly metrics: MemberMetrics
   readonly logger: Logger
   /** Gets every connection of the native protocol, and has the limits. Closed with the port. */
-  readonly native: NativeServer
+  readonly native: Pick<NativeServer, 'limits' | 'inFlight' | 'accept' | 'drain' | 'close'>
   /** Gets every connection that begins as HTTP/2 does. Closed with the port. */
   readonly grpc: Pick<GrpcServer, 'attach' | 'drain' | 'close'>
   /** Gets every connection that is neither that nor begins with the letters of the Balsa protocol. Closed with the port. */
@@ -124,7 +126,7 @@ export class ClientPort {
   #tlsServer({ source, demandCertificate }: ClientTls, listener: ClientListener): Server {
     const { handshakeTimeoutMs } = this.limits
     // A proxy offers both protocols, and can carry gRPC only if it gets h2.
-    const protocols = listener.serves === undefined ? ['h2', 'http/1.1'] : ['http/1.1']
+    const protocols = listener.serves === undefined && this.#options.http1Only !== true ? ['h2', 'http/1.1'] : ['http/1.1']
     const options = { demandCertificate, allowHalfOpen: true, handshakeTimeoutMs, protocols }
     const server = createTlsServer(source, options, (socket) => this.#accept(socket, listener))
     onHandshakeFailure(server, (detail, socket, connection) => {

@@ -43,7 +43,8 @@ import {
 } from './member-options.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 import { aloneAfterMs, checkName } from './own-directory.js'
-import { StorageHealth } from './storage-health.js'
+import { type StartOptions, withProbes, withSpace } from './slow-start.js'
+import { ACTIVITY, loggedDiskSpace, StorageHealth } from './storage-health.js'
 import { peerNetwork, type PeerObserver } from './peer-network.js'
 
 /** The components below the service: data directory, log, state machine, peer transport and replica. */
@@ -75,34 +76,42 @@ export interface MemberHost {
   readonly random: Random
 }
 
-export interface OpenPartsOptions {
+export interface OpenPartsOptions extends StartOptions {
   /** The corruption that ended the previous parts. */
   readonly damage?: BalsaError
-  /** Aborted when the member is closed. */
-  readonly signal?: AbortSignal
 }
 
 /** Locks the data directory and checks that the ports are free. */
-export async function openHost(options: MemberOptions): Promise<MemberHost> {
+export async function openHost(options: MemberOptions & StartOptions): Promise<MemberHost> {
   const settings = withDefaults(options)
   if (settings.ports !== 'none') demandOpenFiles(openFileLimit())
-  const lock = await openDataDirectory(
-    options.dataDir,
-    options.logger === undefined ? {} : { onWarning: (text) => settings.logger.warn({}, text) },
+  const clock = new NodeClock()
+  const space = loggedDiskSpace(clock, settings.logger)
+  const warnings = options.logger === undefined ? {} : { onWarning: (text: string) => settings.logger.warn({}, text) }
+  const locking = {
+    get activity() {
+      return ACTIVITY[space.isFull ? 'space' : 'open']
+    },
+    exportTo: ({ diskFull }: MemberMetrics) => diskFull.set({}, Number(space.isFull)),
+  }
+  const lock = await withProbes({ settings, clock }, locking, () =>
+    withSpace(space, options, () => space.retry(() => openDataDirectory(options.dataDir, warnings))),
   )
+  space.close()
   const clients = hasClientPort(settings) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
   if (hasPeerPort(settings)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
-  const base = { settings, lock, clock: new NodeClock(), random: new NodeRandom() }
+  const base = { settings, lock, clock, random: new NodeRandom() }
   const host: MemberHost = {
     ...base,
-    health: new StorageHealth(base, ({ incarnation }, peers) => createTransport(host, incarnation, peers)),
+    health: new StorageHealth(base, ({ incarnation }, peers) => createTransport(host, incarnation, peers), space),
   }
   return host
 }
 
 /** Opens tables and log, and starts consensus. If it fails, only the host's lock remains. */
 export function openParts(host: MemberHost, options: OpenPartsOptions = {}): Promise<Parts> {
-  return host.health.open(() => openOnce(host), options)
+  const { health } = host
+  return withProbes(host, health, () => health.open(() => withSpace(health.space, options, () => openOnce(host)), options))
 }
 
 async function openOnce(host: MemberHost): Promise<Parts> {
@@ -122,6 +131,8 @@ async function openOnce(host: MemberHost): Promise<Parts> {
   try {
     return await openConsensus(host, metrics, directory, backend)
   } catch (error) {
+    // Closing must not wait for space.
+    space.close()
     await directory.close()
     throw error
   }
@@ -168,6 +179,7 @@ async function openConsensus(host: MemberHost, metrics: MemberMetrics, directory
     checkName(storage, options)
     memory = await IncarnationTable.open({ ...files, clusterId: options.clusterId })
   } catch (error) {
+    health.space.close()
     await storage.close()
     throw error
   }

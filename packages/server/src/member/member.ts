@@ -5,6 +5,7 @@ import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import type { MemberOptions } from './member-options.js'
 import type { MemberHost, OpenPartsOptions } from './member-parts.js'
 import type { RunningMember } from './running-member.js'
+import type { StartOptions } from './slow-start.js'
 
 /** The implementation is loaded on first use, so that importing this class costs an application almost nothing. */
 async function run(host: MemberHost, options: OpenPartsOptions): Promise<RunningMember> {
@@ -41,7 +42,7 @@ export class Member implements AsyncDisposable {
 
   /**
    * Starts a member. It takes part in consensus and listens at once, and is ready when it knows a leader and has caught up.
-   * `signal` cancels a repair that is waiting for peers. Nothing stays open if the start fails.
+   * Nothing stays open if the start fails.
    *
    * @throws BalsaError CONFIG (an address is unusable, or the open file limit is too low), DATA_DIRECTORY, LOCKED,
    * IDENTITY_MISMATCH, NEWER_VERSION, CORRUPT, MISSING_SEGMENT, DISK_FULL or IO_ERROR.
@@ -49,11 +50,11 @@ export class Member implements AsyncDisposable {
    * const member = await Member.start(parseConfig(['--data-dir=./data'], {})) // parseConfig is in 'balsa/server'
    * await member.whenReady()
    */
-  static async start(options: MemberOptions & { readonly signal?: AbortSignal }): Promise<Member> {
+  static async start(options: MemberOptions & StartOptions): Promise<Member> {
     const { openHost } = await import('./member-parts.js')
     const host = await openHost(options)
     try {
-      return new Member(host, await run(host, options.signal === undefined ? {} : { signal: options.signal }))
+      return new Member(host, await run(host, options))
     } catch (error) {
       await host.lock.close()
       throw error
@@ -157,7 +158,7 @@ export class Member implements AsyncDisposable {
     await this.#running.close().catch(() => undefined)
     try {
       signal.throwIfAborted()
-      this.#running = await run(this.#host, { damage, signal })
+      this.#running = await run(this.#host, { damage, signal, waitForSpace: true })
       if (signal.aborted) await this.#running.close()
       return 'reopened'
     } catch (cause) {

@@ -1,5 +1,5 @@
 import { crc32, dialerFor, NodeFileSystem } from '@balsa/host'
-import type { BalsaError, Timer } from '@balsa/raft'
+import { type BalsaError, isDamage, type Timer } from '@balsa/raft'
 import { DEFAULT_CLIENT_LIMITS, MemberService, type Readiness } from '@balsa/service'
 import { Doorkeeper } from '../auth/doorkeeper.js'
 import { formatId } from '../base/ids.js'
@@ -68,7 +68,9 @@ export class RunningMember {
 
   async #end(reason: BalsaError | null): Promise<BalsaError | null> {
     const { options, directory, replica } = this.parts
-    const error = reason === null ? null : explained(reason, options.name, options.memberId, directory.path)
+    // Closing ends the wait for space. The next start repeats that write from the log.
+    const isAbandonedWrite = this.#closing !== null && reason?.code === 'DISK_FULL'
+    const error = reason === null || isAbandonedWrite ? null : explained(reason, options.name, options.memberId, directory.path)
     this.#fatal = error
     this.service.beginShutdown()
     this.#directoryWatch.cancel()
@@ -102,7 +104,12 @@ export class RunningMember {
   async #listen(): Promise<void> {
     // Most of the server's code, which an embedded member without a client port never needs.
     const { ClientEndpoint } = await import('./client-endpoint.js')
-    const health = { readiness: () => this.readiness, fatal: () => this.#fatal?.code ?? null }
+    // Corruption starts a repair, which a restart would only interrupt.
+    const fatal = (): string | null => {
+      const code = this.#fatal?.code ?? null
+      return isDamage(this.#fatal) ? null : code
+    }
+    const health = { readiness: () => this.readiness, fatal }
     this.#endpoint = new ClientEndpoint(this.parts, this.service, this.doorkeeper, health)
     await this.#endpoint.listen()
   }

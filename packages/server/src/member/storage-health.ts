@@ -2,6 +2,7 @@
 import { crc32, NodeFileSystem, ValuePatcher } from '@balsa/host'
 import {
   BalsaError,
+  type Clock,
   DiskSpace,
   type FileSystem,
   quarantine,
@@ -35,6 +36,18 @@ export interface StorageStatus {
   readonly repairs: Readonly<Record<RepairMethod, number>>
 }
 
+export const loggedDiskSpace = (clock: Clock, logger: Logger): DiskSpace =>
+  new DiskSpace(clock, (error) => {
+    if (error === null) logger.info({}, 'disk space is available again: writes resume')
+    else logger.error({ code: error.code, error: error.message }, 'the disk is full: writes are refused until there is free space')
+  })
+
+export const ACTIVITY = {
+  open: 'verifying and opening the data directory',
+  repair: 'repairing corrupt storage',
+  space: 'waiting for free disk space',
+} as const
+
 export class StorageHealth {
   readonly repair: SelfRepair
   readonly space: DiskSpace
@@ -43,14 +56,16 @@ export class StorageHealth {
   #corruptions = 0
   #lastCorruption: string | null = null
   #isStateEmpty = false
+  #activity: keyof typeof ACTIVITY = 'open'
 
-  constructor({ settings, lock, clock, random }: Omit<MemberHost, 'health'>, createTransport: SelfRepairOptions['createTransport']) {
+  constructor(
+    { settings, lock, clock, random }: Omit<MemberHost, 'health'>,
+    createTransport: SelfRepairOptions['createTransport'],
+    space: DiskSpace,
+  ) {
     const { logger, maxClusterVersion, fileSystem = new NodeFileSystem() } = settings
     this.#logger = logger
-    this.space = new DiskSpace(clock, (error) => {
-      if (error === null) logger.info({}, 'disk space is available again: writes resume')
-      else logger.error({ code: error.code, error: error.message }, 'the disk is full: writes are refused until there is free space')
-    })
+    this.space = space
     this.repair = new SelfRepair({
       fileSystem,
       directory: lock.path,
@@ -66,9 +81,18 @@ export class StorageHealth {
     })
   }
 
+  /** What keeps `open` from returning. */
+  get activity(): string {
+    return ACTIVITY[this.#isFull ? 'space' : this.#activity]
+  }
+
+  get #isFull(): boolean {
+    return this.space.isFull || this.#activity === 'space'
+  }
+
   get status(): StorageStatus {
     return {
-      diskFull: this.space.isFull,
+      diskFull: this.#isFull,
       corruptions: this.#corruptions,
       lastCorruption: this.#lastCorruption,
       repairs: { ...this.#repairs },
@@ -80,7 +104,7 @@ export class StorageHealth {
     return this.repair.open(async () => {
       const parts = await openOnce()
       if (this.#isStateEmpty || parts.storage.recovered.voteFloor !== undefined) await this.#catchUp(parts, options)
-      this.#export(parts.metrics)
+      this.exportTo(parts.metrics)
       return { ...parts, directory: { path: parts.directory.path, close: () => parts.directory.close().catch(ignoreDiskFull) } }
     }, options)
   }
@@ -89,6 +113,7 @@ export class StorageHealth {
   async #catchUp({ replica, directory, fate, options }: Parts, { signal }: OpenPartsOptions): Promise<void> {
     // Such a store can never get a quorum, which the caller reports.
     if (!hasPeerPort(options) && replica.status().configuration.voters.length > 1) return
+    this.#activity = 'repair'
     try {
       await Promise.race([replica.waitFor('caught-up', signal === undefined ? {} : { signal }), fate.sealed.then(rethrow)])
     } catch (error) {
@@ -102,6 +127,7 @@ export class StorageHealth {
   }
 
   #record(event: RepairEvent): void {
+    this.#activity = event.type === 'waiting' && event.for === 'space' ? 'space' : 'repair'
     if (event.type === 'waiting') return this.#logger.warn({}, WAITING[event.for])
     if (event.type === 'damaged') {
       const { code, message } = event.error
@@ -115,10 +141,10 @@ export class StorageHealth {
   }
 
   /** Each set of parts has new metrics. */
-  #export(metrics: MemberMetrics): void {
+  exportTo(metrics: MemberMetrics): void {
     metrics.corruptions.increment({}, this.#corruptions)
     for (const method of ['patch', 'rebuild', 'reset'] as const) metrics.repairs.increment({ method }, this.#repairs[method])
-    metrics.registry.collect(() => metrics.diskFull.set({}, Number(this.space.isFull)))
+    metrics.registry.collect(() => metrics.diskFull.set({}, Number(this.#isFull)))
   }
 }
 

@@ -62,7 +62,11 @@ function isReport(value: unknown): value is MemberReport {
 export async function askStatus(endpoint: string, timeoutMs: number, tls: TlsOptions | null = null): Promise<EndpointReport> {
   try {
     const { code, body } = await httpGet(endpoint, '/status', timeoutMs, tls)
-    if (code !== 200) return { endpoint, name: '', status: null, error: `HTTP ${code}` }
+    if (code !== 200) {
+      // A member that is starting or under repair gives the reason.
+      const reason = /"reason":"([\w ]{1,100})"/.exec(body)?.[1]
+      return { endpoint, name: '', status: null, error: `HTTP ${code}${reason === undefined ? '' : `: ${reason}`}` }
+    }
     const status: unknown = JSON.parse(body)
     if (!isReport(status)) return { endpoint, name: '', status: null, error: 'the response is not a status: is this a Balsa member?' }
     return { endpoint, name: status.name, status, error: null }

@@ -1,0 +1,55 @@
+/** What a member does during a start that takes long: it answers probes and waits for disk space. */
+import type { Clock, DiskSpace } from '@balsa/raft'
+import { errorFields } from '../base/logger.js'
+import type { ClientPort } from '../listener/client-port.js'
+import { hasClientPort, type MemberSettings } from './member-options.js'
+import type { ProbeSource } from './probe-port.js'
+
+export interface StartOptions {
+  /** Cancels a wait for peers or for disk space. */
+  readonly signal?: AbortSignal
+  /** Wait for free space instead of failing with DISK_FULL. Default false. */
+  readonly waitForSpace?: boolean
+}
+
+/** An ordinary start is over by then, and its port serves clients from the moment it opens. */
+const PROBE_DELAY_MS = 1000
+
+/** Answers probes until `work` ends. The client listeners are free again afterwards. */
+export async function withProbes<Result>(
+  { settings, clock }: { readonly settings: MemberSettings; readonly clock: Clock },
+  source: ProbeSource,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  if (!hasClientPort(settings)) return work()
+  let port: ClientPort | undefined
+  let listening: Promise<void> | undefined
+  const timer = clock.setTimer(PROBE_DELAY_MS, () => {
+    listening = import('./probe-port.js')
+      .then(({ createProbePort }) => (port = createProbePort(settings, clock, source)).listen())
+      .catch((error: unknown) => settings.logger.warn(errorFields(error), 'cannot answer health probes while the member starts'))
+  })
+  try {
+    return await work()
+  } finally {
+    timer.cancel()
+    await listening
+    await port?.close()
+  }
+}
+
+/** Makes writes wait for space from now on, instead of from the start of the replica. */
+export async function withSpace<Result>(
+  space: DiskSpace,
+  { signal, waitForSpace }: StartOptions,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const giveUp = (): void => space.close()
+  if (waitForSpace === true && signal?.aborted !== true) space.start()
+  signal?.addEventListener('abort', giveUp)
+  try {
+    return await work()
+  } finally {
+    signal?.removeEventListener('abort', giveUp)
+  }
+}
