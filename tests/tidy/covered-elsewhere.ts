@@ -12,6 +12,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/raft/src/core/state.ts', 'a room of the core: paper-replication.test.ts beside it, through RaftCore'],
   ['packages/raft/src/core/tables.ts', 'a room of the core: core-fuzz.test.ts beside it, through RaftCore'],
   ['packages/balsa/src/cli/recovery-survivors.ts', 'tests/process/repair.test.mjs'],
+  ['packages/balsa/src/replicate/repairing-replica.ts', 'replicate.test.ts'],
   ['packages/raft/src/repair/diagnosis.ts', 'tests/process/repair.test.mjs'],
   ['packages/server/src/member/probe-port.ts', 'slow-start.test.ts'],
   ['packages/server/src/member/storage-health.ts', 'member-takeover.test.ts and tests/process/repair.test.mjs'],

@@ -1,15 +1,30 @@
-import { crc32, DEFAULT_LIMITS, NodeClock, NodeRandom, TcpTransport, withFreePorts } from '@balsa/host'
+import { crc32, type DataDirectory, DEFAULT_LIMITS, NodeClock, NodeRandom, TcpTransport, withFreePorts } from '@balsa/host'
 import {
   checkOptions,
+  type Clock,
+  type DurableStorage,
+  type Identity,
+  type IncarnationTable,
   type MemberId,
   type OptionKinds,
+  type Random,
   Replica as RaftReplica,
   type ReplicaOptions as RaftReplicaOptions,
   type StateMachine,
+  type Transport,
 } from '@balsa/raft'
 import { ABSENCE_MS, aloneAfterMs, DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
-import { CLUSTER_OPTIONS, clusterIdentity, type ClusterOptions, configError, peerSocketsOf, readClusterOptions } from './cluster-options.js'
-import { openStorage } from './open-storage.js'
+import {
+  CLUSTER_OPTIONS,
+  type Cluster,
+  clusterIdentity,
+  type ClusterOptions,
+  configError,
+  peerSocketsOf,
+  readClusterOptions,
+} from './cluster-options.js'
+import { lockOwn, openStorage } from './open-storage.js'
+import { OwnedStorage } from './owned-storage.js'
 import { valueCodec } from './replicate/values.js'
 
 export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOptions {
@@ -72,6 +87,69 @@ function requireSendable({ core, limits }: Pick<OpenReplicaOptions<unknown, unkn
   }
 }
 
+/** What stays the same when a replica is reopened. */
+export interface ReplicaHost {
+  readonly cluster: Cluster
+  readonly identity: Identity
+  readonly directory: DataDirectory
+  readonly clock: Clock
+  readonly random: Random
+  createTransport(incarnation: number, memory: IncarnationTable): Transport
+}
+
+/** Checks the options and the port, and locks the data directory. */
+export async function openHost<Result, Query, Answer>(options: OpenReplicaOptions<Result, Query, Answer>): Promise<ReplicaHost> {
+  checkOptions('Replica.open', options, OPTIONS, 'CONFIG')
+  const cluster = readClusterOptions(options)
+  requireGiven(options)
+  requireSendable(options)
+  const { own, listen } = cluster
+  const identity = await clusterIdentity(options.dataDir, cluster)
+  const clock = new NodeClock()
+  const random = new NodeRandom()
+  const directory = await withFreePorts(await lockOwn(options.dataDir), listen)
+  const createTransport: ReplicaHost['createTransport'] = (incarnation, memory) =>
+    new TcpTransport({
+      identity,
+      incarnation,
+      memory,
+      listen,
+      peerAddress: () => own.address,
+      clock,
+      random,
+      crc32,
+      sockets: peerSocketsOf(cluster),
+    })
+  return { cluster, identity, directory, clock, random, createTransport }
+}
+
+/** The replica takes over the host's directory. */
+export async function startReplica<Result, Query, Answer>(
+  host: ReplicaHost,
+  options: OpenReplicaOptions<Result, Query, Answer>,
+  wrap: (transport: Transport, storage: DurableStorage) => Promise<Transport> = async (transport) => transport,
+): Promise<Replica<Result, Query, Answer>> {
+  const { cluster, identity, directory, clock, random } = host
+  const { own } = cluster
+  const { storage, memory } = await openStorage(directory, identity, cluster.joins ? [] : cluster.founding, random)
+  return RaftReplica.open<Result, Query, Answer>({
+    id: own.id,
+    identity,
+    clock,
+    random,
+    transport: await wrap(host.createTransport(storage.incarnation, memory), storage),
+    storage: new OwnedStorage(storage, directory),
+    stateMachine: options.stateMachine,
+    exactlyOnce: options.exactlyOnce === true ? valueCodec() : (options.exactlyOnce ?? false),
+    busyPolling: options.busyPolling ?? true,
+    addressOf: ({ clientAddress, address }) => clientAddress || address,
+    ...(options.forwarding === undefined ? {} : { forwarding: options.forwarding }),
+    core: { absenceMs: ABSENCE_MS, aloneAfterMs: aloneAfterMs(storage, memory, own.address), ...options.core },
+    ...(options.snapshots === undefined ? {} : { snapshots: options.snapshots }),
+    ...(options.limits === undefined ? {} : { limits: options.limits }),
+  })
+}
+
 /** Opens replicas on Node.js, with files for storage and TCP between members. */
 export const Replica = {
   /** The id of the member with this name, for `changeMembership`. */
@@ -86,46 +164,6 @@ export const Replica = {
    * @throws CONFIG, DATA_DIRECTORY, LOCKED, IDENTITY_MISMATCH, CORRUPT, MISSING_SEGMENT, DISK_FULL, IO_ERROR, STATE_MACHINE_FAILED.
    */
   async open<Result, Query, Answer>(options: OpenReplicaOptions<Result, Query, Answer>): Promise<Replica<Result, Query, Answer>> {
-    checkOptions('Replica.open', options, OPTIONS, 'CONFIG')
-    const cluster = readClusterOptions(options)
-    requireGiven(options)
-    requireSendable(options)
-    const { own, listen } = cluster
-    const identity = await clusterIdentity(options.dataDir, cluster)
-    const clock = new NodeClock()
-    const random = new NodeRandom()
-    const { storage, incarnation, memory } = await openStorage(
-      options.dataDir,
-      identity,
-      cluster.joins ? [] : cluster.founding,
-      random,
-      (directory) => withFreePorts(directory, listen),
-    )
-    return RaftReplica.open<Result, Query, Answer>({
-      id: own.id,
-      identity,
-      clock,
-      random,
-      transport: new TcpTransport({
-        identity,
-        incarnation,
-        memory,
-        listen,
-        peerAddress: () => own.address,
-        clock,
-        random,
-        crc32,
-        sockets: peerSocketsOf(cluster),
-      }),
-      storage,
-      stateMachine: options.stateMachine,
-      exactlyOnce: options.exactlyOnce === true ? valueCodec() : (options.exactlyOnce ?? false),
-      busyPolling: options.busyPolling ?? true,
-      addressOf: ({ clientAddress, address }) => clientAddress || address,
-      ...(options.forwarding === undefined ? {} : { forwarding: options.forwarding }),
-      core: { absenceMs: ABSENCE_MS, aloneAfterMs: aloneAfterMs(storage, memory, own.address), ...options.core },
-      ...(options.snapshots === undefined ? {} : { snapshots: options.snapshots }),
-      ...(options.limits === undefined ? {} : { limits: options.limits }),
-    })
+    return startReplica(await openHost(options), options)
   },
 }

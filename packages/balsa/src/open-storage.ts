@@ -10,20 +10,14 @@ import {
   type Member,
   type Random,
 } from '@balsa/raft'
-import { OwnedStorage } from './owned-storage.js'
 
 /** What members know each other's disks by: without it a restarted member would look like one whose disk was exchanged. */
 export interface OpenedStorage {
-  readonly storage: OwnedStorage
-  readonly incarnation: number
+  readonly storage: DurableStorage
   readonly memory: IncarnationTable
 }
 
 const LARGEST_INCARNATION = 2 ** 48
-
-/** Puts more into the directory; it is closed with it. */
-type Extend = (directory: DataDirectory) => Promise<DataDirectory>
-const nothingElse: Extend = async (directory) => directory
 
 /** Nobody's directory, but not empty: who expects his data there must not find an empty store, and take it for his. */
 export async function refuseDataOfOthers(dataDir: string, fileSystem: FileSystem): Promise<void> {
@@ -37,7 +31,13 @@ export async function refuseDataOfOthers(dataDir: string, fileSystem: FileSystem
     })
 }
 
-async function lockOwn(dataDir: string, fileSystem: FileSystem): Promise<DataDirectory> {
+export async function lockOwn(dataDir: string): Promise<DataDirectory> {
+  // Without types nobody is told before; an empty path would be the working directory.
+  if (typeof dataDir !== 'string' || dataDir === '') {
+    const hint = "Set a data directory, for example dataDir: './data'."
+    throw new BalsaError('DATA_DIRECTORY', 'no data directory is given', { hint })
+  }
+  const fileSystem = new NodeFileSystem()
   const directory = await openDataDirectory(dataDir)
   try {
     if ((await findIdentity(fileSystem, directory.path, crc32)) === null) await refuseDataOfOthers(directory.path, fileSystem)
@@ -48,21 +48,14 @@ async function lockOwn(dataDir: string, fileSystem: FileSystem): Promise<DataDir
   }
 }
 
-/** Locks the directory and recovers what is in it, or founds it with these members as voters. Nothing stays locked when it fails. */
+/** Recovers what is in a locked directory, or founds it with these members as voters. Nothing stays locked when it fails. */
 export async function openStorage(
-  dataDir: string,
+  directory: DataDirectory,
   identity: Identity,
   members: readonly Member[],
   random: Random,
-  extend: Extend = nothingElse,
 ): Promise<OpenedStorage> {
-  // Without types nobody is told before; an empty path would be the working directory.
-  if (typeof dataDir !== 'string' || dataDir === '') {
-    const hint = "Set a data directory, for example dataDir: './data'."
-    throw new BalsaError('DATA_DIRECTORY', 'no data directory is given', { hint })
-  }
   const fileSystem = new NodeFileSystem()
-  const directory = await extend(await lockOwn(dataDir, fileSystem))
   try {
     const files = { fileSystem, directory: directory.path, crc32 }
     // First, as it holds no file: when the other fails, there is nothing to close but the directory.
@@ -73,7 +66,7 @@ export async function openStorage(
       incarnation: 1 + Math.floor(random.next() * (LARGEST_INCARNATION - 1)),
       initialConfiguration: foundingConfiguration(members),
     })
-    return { storage: new OwnedStorage(storage, directory), incarnation: storage.incarnation, memory }
+    return { storage, memory }
   } catch (error) {
     await directory.close()
     throw error

@@ -36,7 +36,10 @@ export type CommandCalls<Defined> = {
     : never
 }
 
-export type InstanceReplica = Replica<SessionOutcome<CommandResult>, Reader, Uint8Array>
+export type InstanceReplica = Pick<
+  Replica<SessionOutcome<CommandResult>, Reader, Uint8Array>,
+  'propose' | 'read' | 'status' | 'on' | 'peerVersion'
+>
 
 /** A checked definition. */
 export interface Program {

@@ -1,6 +1,6 @@
-import { cp, rm } from 'node:fs/promises'
+import { cp, readdir, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
+import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
 import { freePorts, temporaryDirectory } from '../local-cluster.test-support.js'
 import type { Commands } from './command-machine.js'
 import { replicate } from './replicate.js'
@@ -73,5 +73,65 @@ describe('replicate', { timeout: 60_000 }, () => {
     await expect(counter.read(({ n }) => n, { signal: AbortSignal.timeout(5) })).rejects.toMatchObject({ code: 'ABORTED' })
     expect(await counter.read(({ n }) => n, { consistency: 'stale' })).toBe(0)
     await Promise.all([expect(counter.commands.add(1)).rejects.toMatchObject({ code: 'STOPPED' }), counter.close()])
+  })
+})
+
+describe('self-repair', { timeout: 60_000 }, () => {
+  const cutShort = async ({ dataDir }: Place, ending: string) => {
+    for (const name of await readdir(dataDir)) if (name.endsWith(ending)) await truncate(join(dataDir, name), 20)
+  }
+  const warnings = () => {
+    const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+    onTestFinished(() => spy.mockRestore())
+    return () => spy.mock.calls.map(([warning]) => String(warning)).join()
+  }
+
+  it('rebuilds a damaged snapshot from the log, and refuses a damaged log without peers', async () => {
+    const warned = warnings()
+    const place = (await placesFor('a'))('a')
+    for (const total of [1, 2]) {
+      const counter = await open(place, { add })
+      expect(await counter.commands.add(1)).toBe(total)
+      await counter.close()
+      await cutShort(place, '.snap')
+    }
+    expect(warned()).toMatch(/storage is corrupt.*repaired by a rebuild/)
+    await cutShort(place, '.log')
+    // The second attempt finds the directory unlocked.
+    for (let attempt = 0; attempt < 2; attempt++) await expect(open(place, { add })).rejects.toThrow('there is no other member')
+  })
+
+  it('repairs a rolled-back directory while calls wait, and a damaged log at start', async () => {
+    const warned = warnings()
+    const place = await placesFor('a', 'b', 'c')
+    const start = (id: string) => open(place(id), { add })
+    const { dataDir } = place('c')
+    await (await start('c')).close()
+    await cp(dataDir, `${dataDir}.copy`, { recursive: true })
+    const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
+    // Without b, member a is sure to learn how far the log of c goes.
+    await b.close()
+    await c.commands.add(1)
+    await c.close()
+    await rm(dataDir, { recursive: true })
+    await cp(`${dataDir}.copy`, dataDir, { recursive: true })
+
+    const older = await start('c')
+    const added = older.commands.add(1)
+    await expect.poll(warned, { timeout: 30_000 }).toContain('older copy')
+    const onPeer = vi.fn<() => void>()
+    older.on('peer', onPeer)
+    const stale = { consistency: 'stale', timeoutMs: 20 } as const
+    await expect(older.read(({ n }) => n, stale)).rejects.toMatchObject({ code: 'DEADLINE', message: expect.stringContaining('repairing') })
+    await start('b')
+    expect(await added).toBe(2)
+    expect(onPeer).toHaveBeenCalled()
+    await older.close()
+    expect(await older.closed).toBeNull()
+
+    await cutShort(place('c'), '.log')
+    expect(await (await start('c')).commands.add(1)).toBe(3)
+    expect(await a.read(({ n }) => n)).toBe(3)
+    expect(warned().match(/repaired by a reset/g)).toHaveLength(2)
   })
 })

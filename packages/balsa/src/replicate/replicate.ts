@@ -1,9 +1,10 @@
 import { NodeClock, NodeRandom } from '@balsa/host'
 import { type CallOptions, checkOptions, type OptionKinds, type ReadOptions } from '@balsa/raft'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
-import { type OpenReplicaOptions, Replica } from '../node-replica.js'
+import type { OpenReplicaOptions, Replica } from '../node-replica.js'
 import type { Commands, Definition } from './command-machine.js'
 import { type CommandCalls, commandCalls, Instance, machineOf, readProgram } from './instance.js'
+import { RepairingReplica } from './repairing-replica.js'
 
 type Tuning = Pick<OpenReplicaOptions<unknown, unknown, unknown>, 'dataDir' | 'core' | 'snapshots' | 'limits'>
 
@@ -48,7 +49,7 @@ const MAX_LOG_BYTES = 8 * 1024 * 1024
 
 /**
  * Keeps a JavaScript value durable and identical on several processes. Resolves as soon as this member runs; commands and reads wait for a
- * majority.
+ * majority. A corrupt log or snapshot is repaired first, which may wait for the peers.
  * @example
  * const counter = await replicate({ dataDir, id, members, initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
  * await counter.commands.add(2)
@@ -62,20 +63,16 @@ export async function replicate<State extends object, Defined extends Commands<S
   const { initial, commands, timeoutMs = DEFAULT_TIMEOUT_MS, ...rest } = options
   if (timeoutMs <= 0) throw configError(`timeoutMs must be greater than 0, not ${timeoutMs}`)
   const program = readProgram({ initial, commands }, options.limits?.maxCommandBytes)
-  const replica = await Replica.open({
+  const replica = await RepairingReplica.open(() => ({
     ...rest,
     busyPolling: false,
     snapshots: { maxLogBytes: MAX_LOG_BYTES, ...rest.snapshots },
     stateMachine: machineOf(program),
-  })
+  }))
   const instance = new Instance(program, replica, { clock: new NodeClock(), random: new NodeRandom() })
   const commandsWith = (call: CallOptions) =>
     commandCalls<Defined>(program, (name, args) => instance.call(name, args, { timeoutMs, ...call }))
-  const close = async (): Promise<void> => {
-    // Only shortens the next start: the log has everything, and a disk error shows in `closed`.
-    await replica.takeSnapshot().catch(() => undefined)
-    await replica.close({ transferLeadership: true })
-  }
+  const { close } = replica
   return {
     commands: commandsWith({}),
     commandsWith,
