@@ -1,8 +1,9 @@
 import { rm } from 'node:fs/promises'
+import { Socket } from 'node:net'
 import { join } from 'node:path'
 import type { MembersView } from '@balsa/kv'
 import { Member, parseConfig } from '@balsa/server'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { startingPoint } from '../../daemon/starting-point.js'
 import { freePorts, LocalCluster, temporaryDirectory } from '../../local-cluster.test-support.js'
 import { run } from '../cli.test-support.js'
@@ -47,6 +48,15 @@ async function addresses(): Promise<{ readonly peer: string; readonly client: st
   return { peer: `127.0.0.1:${peer}`, client: `127.0.0.1:${client}` }
 }
 
+/** Until the test ends, connections to this host hang without leaving the machine. */
+function blackhole(host: string): void {
+  const connect = Reflect.get(Socket.prototype, 'connect')
+  const spy = vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket, ...args: unknown[]) {
+    return (args.flat()[0] as { host?: string }).host === host ? this : (Reflect.apply(connect, this, args) as Socket)
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
 describe('member commands', () => {
   it('add prints the command that starts the member, waits until it votes; remove ends its process', async () => {
     const { peer, client } = await addresses()
@@ -73,6 +83,7 @@ describe('member commands', () => {
   })
 
   it('says what a member on another machine could not reach, and does not send it to loopback when it knows better', async () => {
+    blackhole('10.0.0.4')
     const added = await balsactl('member', 'add', 'far', 'http://10.0.0.4:2380', '--no-wait')
     expect(added).toMatchObject({ code: 0, err: expect.stringMatching(/Warning: other machines cannot reach n1 \(127\.0\.0\.1:\d+\), n2/) })
     expect(added.out).toBe(
