@@ -10,7 +10,10 @@ export interface Thresholds {
   readonly largeUnitChanges: number
   /** So is one of more bytes; they are packed for the thread piece by piece. */
   readonly largeUnitBytes: number
-  /** A memtable of so many changes is written by a thread of its own. */
+  /**
+   * The writer thread flushes a memtable of this many changes, or of 2 KiB for each. It needs one transaction. LMDB's own writer uses many,
+   * and each of them loads the free list again.
+   */
   readonly threadChanges: number
   /** A larger data file goes to another member without its free pages if they are more than the others. */
   readonly smallFileBytes: number
@@ -22,7 +25,7 @@ export interface Thresholds {
 export const THRESHOLDS: Thresholds = {
   largeUnitChanges: 16_384,
   largeUnitBytes: 4 * 1024 * 1024,
-  threadChanges: 4096,
+  threadChanges: 512,
   smallFileBytes: 256 * 1024 * 1024,
   needlessBytes: 1024 * 1024 * 1024,
   buffer: BUFFER_LIMITS,

@@ -16,6 +16,8 @@ const MOST_TRANSACTION_CHANGES = 65_536
 
 /** A key and its value. LMDB may give a larger value pages of its own, if its pages are the smallest that there are (4 KiB). */
 const LARGE_BYTES = 1024
+/** See `Thresholds.threadChanges`. */
+const BYTES_PER_CHANGE = 2048
 
 export interface FlushOptions {
   readonly file: LmdbFile
@@ -54,13 +56,14 @@ export class Flush {
   /** Keys with large values that are on their way to LMDB's writer. */
   #large: Readonly<Record<Table, Set<ByteString>>> | null = null
 
-  constructor({ units, changes, changesBefore }: Memtable, options: FlushOptions) {
+  constructor({ units, changes, bytes, changesBefore }: Memtable, options: FlushOptions) {
     const { file, thresholds } = options
     this.#units = units
     this.#options = options
     this.#file = file
     this.#bufferedBefore = file.view.bufferedChanges
-    this.#usesThread = changes >= thresholds.threadChanges || this.#bufferedBefore > 0 || units.some((unit) => this.#hasManyBytes(unit))
+    const isLarge = Math.max(changes, bytes / BYTES_PER_CHANGE) >= thresholds.threadChanges
+    this.#usesThread = isLarge || this.#bufferedBefore > 0 || units.some((unit) => this.#hasManyBytes(unit))
     this.#course = Math.max(changes, ...changesBefore) >= thresholds.buffer.heavyChanges ? 'grow' : 'shrink'
   }
 
