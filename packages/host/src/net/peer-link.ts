@@ -30,8 +30,6 @@ const MAX_ANSWER_BYTES = 2048
 /** Messages up to this size are copied into one buffer, because several cost more to send; larger ones leave as they are. */
 const COPY_LIMIT_BYTES = 32 * 1024
 const MAX_BATCH_BYTES = 256 * 1024
-/** The buffer of a batch grows beyond this only with small messages that really come. */
-const MAX_FIRST_BUFFER_BYTES = 32 * 1024
 const PING_INTERVAL_MS = 1000
 /** A connection that lived this long was a success: the next attempt after it comes soon. */
 const STABLE_MS = 1000
@@ -46,6 +44,17 @@ type Retry = 'soon' | 'late'
 
 /** So many answers in a row that are no answers: whoever listens there is no member, and asking on does not make it one. */
 const MALFORMED_BEFORE_LATE = 3
+
+/** Shared by all links, because a batch is encoded synchronously. */
+const writer = new ByteWriter()
+
+/** Empties the writer. A small copy comes from Node's buffer pool, so a heartbeat allocates no buffer. */
+function takeFrames(): Buffer {
+  const frames = Buffer.allocUnsafe(writer.length)
+  frames.set(writer.view())
+  writer.reset()
+  return frames
+}
 
 /** The way to one peer in one lane: a queue, and at most one connection that this side dialled. */
 export class PeerLink {
@@ -369,7 +378,7 @@ export class PeerLink {
 
   #writeBatch(socket: Socket): void {
     const { crc32, statistics } = this.#context
-    const writer = new ByteWriter(Math.min(this.#queue.bytes, MAX_FIRST_BUFFER_BYTES) + FRAME_OVERHEAD_BYTES)
+    writer.reset()
     const pieces: Uint8Array[] = []
     let bytes = 0
     while (bytes < MAX_BATCH_BYTES) {
@@ -380,17 +389,18 @@ export class PeerLink {
       if (message.length <= COPY_LIMIT_BYTES) {
         writeFrame(writer, PeerFrame.message, message, crc32)
       } else {
-        if (writer.length > 0) pieces.push(writer.detach())
+        if (writer.length > 0) pieces.push(takeFrames())
         pieces.push(frameHead(PeerFrame.message, message, crc32), message)
       }
     }
     if (this.#pingIsDue()) writeFrame(writer, PeerFrame.ping, NOTHING, crc32)
-    if (writer.length > 0) pieces.push(writer.detach())
+    if (writer.length > 0) pieces.push(takeFrames())
     statistics.sentBytes += bytes
     statistics.writes += 1
     if (pieces.length > 1) socket.cork()
     for (const piece of pieces) {
-      if (this.#lane === 'snapshot') socket.write(piece, (error) => error ?? reuseMessage(piece))
+      // A Buffer may be part of Node's pool, and must not be reused.
+      if (this.#lane === 'snapshot' && !Buffer.isBuffer(piece)) socket.write(piece, (error) => error ?? reuseMessage(piece))
       else socket.write(piece)
     }
     if (pieces.length > 1) socket.uncork()

@@ -4,11 +4,7 @@ import type { Memtable } from './memtable/memtable.js'
 import type { LayeredReader } from './memtable/layered-reader.js'
 import { acquire } from './flush/buffer-pool.js'
 import { prefixesOf, WHOLE_KEY_BYTES } from './lmdb/long-keys.js'
-import { LARGE_VALUE_BYTES, NO_MARKER } from './memtable/slab.js'
-
-/** Views of the same memory, by length: only for values that a slab copies. */
-const scratches = new Array<Uint8Array | undefined>(LARGE_VALUE_BYTES + 1).fill(undefined)
-const scratchMemory = new ArrayBuffer(LARGE_VALUE_BYTES)
+import { NO_MARKER, scratch } from './memtable/slab.js'
 
 /** Changes that go to a memtable, seen through everything that is there so far. */
 export class LmdbBatch extends ReadThrough implements WriteBatch {
@@ -36,7 +32,7 @@ export class LmdbBatch extends ReadThrough implements WriteBatch {
   }
 
   scratch(bytes: number): Uint8Array | undefined {
-    return bytes > LARGE_VALUE_BYTES ? undefined : (scratches[bytes] ??= new Uint8Array(scratchMemory, 0, bytes))
+    return scratch(bytes)
   }
 
   memory(bytes: number, old: Uint8Array): Uint8Array {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { REMOVED, Slab } from './slab.js'
+import { REMOVED, scratch, Slab } from './slab.js'
 
 const valueOf = (length: number): Uint8Array => new Uint8Array(length).map((_, at) => (at + length) & 0xff)
 
@@ -24,6 +24,15 @@ describe('Slab', () => {
     const third = slab.replace(second, valueOf(4000))
     expect([third === second, slab.read(second)?.length, slab.read(third)?.length]).toEqual([false, 3000, 4000])
     expect([slab.read(slab.replace(third, valueOf(10)))?.length, slab.read(third)?.length]).toEqual([10, 4000])
+  })
+
+  it.each([10, 1025, 16_384])('copies a value of %i bytes out of scratch memory, also in place of a large one', (length) => {
+    const slab = new Slab()
+    const memory = scratch(length) as Uint8Array
+    memory.set(valueOf(length))
+    const places = [slab.add(memory), slab.replace(slab.add(valueOf(20_000)), memory)]
+    memory.fill(0)
+    for (const place of places) expect(Buffer.compare(slab.read(place) as Uint8Array, valueOf(length))).toBe(0)
   })
 
   it('keeps a number with every value, and knows what was added since a moment', () => {

@@ -3,8 +3,19 @@ import { trimPool, hold, isPooled, acquire, release } from '../flush/buffer-pool
 
 const FIRST_CHUNK_BYTES = 64 * 1024
 const CHUNK_BYTES = 1024 * 1024
-/** A larger value is kept as it is. */
+/** A larger value is kept as it is, unless it is in scratch memory. */
 export const LARGE_VALUE_BYTES = 1024
+const SCRATCH_BYTES = 16 * 1024
+
+const scratchMemory = new ArrayBuffer(SCRATCH_BYTES)
+/** Views of it, by length. */
+const scratches = new Array<Uint8Array | undefined>(SCRATCH_BYTES + 1).fill(undefined)
+
+/** Shared memory for a value that is added before the next call. Copying it is cheaper than a buffer for each value. */
+export const scratch = (bytes: number): Uint8Array | undefined =>
+  bytes > SCRATCH_BYTES ? undefined : (scratches[bytes] ??= new Uint8Array(scratchMemory, 0, bytes))
+
+const isCopied = (value: Uint8Array): boolean => value.length <= LARGE_VALUE_BYTES || value.buffer === scratchMemory
 
 /** Places are numbers: of a chunk and where in it, or below zero. */
 const CHUNK_PLACES: number = CHUNK_BYTES
@@ -47,7 +58,7 @@ export class Slab {
   /** Copies the value, unless it is large. Answers its place. `note`: a number of 32 bits to find there. */
   add(value: Uint8Array, note = 0): number {
     const { length } = value
-    if (length > LARGE_VALUE_BYTES) {
+    if (!isCopied(value)) {
       this.#hold(value)
       this.#largeNotes.push(note)
       return FIRST_LARGE + 1 - this.#large.push(value)
@@ -105,7 +116,7 @@ export class Slab {
 
   /** As `add`, when the owner asks no more for what is at the place `old`. */
   replace(old: number, value: Uint8Array, note = 0): number {
-    if (old > FIRST_LARGE - this.#kept || value.length <= LARGE_VALUE_BYTES) return this.add(value, note)
+    if (old > FIRST_LARGE - this.#kept || isCopied(value)) return this.add(value, note)
     this.#hold(value)
     this.#large[FIRST_LARGE - old] = value
     this.#largeNotes[FIRST_LARGE - old] = note

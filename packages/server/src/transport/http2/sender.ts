@@ -206,6 +206,9 @@ export class Sender {
     const { out } = this
     const queue = stream.queue as Fifo<Uint8Array>
     const length = Math.min(stream.queuedBytes, stream.sendWindow, this.window, this.peer.maxFrameBytes)
+    // Grows once for the frames that follow too, instead of doubling again and again.
+    if (out.length + FRAME_HEADER_BYTES + length > out.bytes.length)
+      out.reserve(length + Math.min(stream.queuedBytes, stream.sendWindow, this.window, this.#maxOutputBytes))
     writeFrameHeader(out, length, FrameType.DATA, 0, stream.id)
     for (let left = length; left > 0; ) {
       const chunk = queue.first as Uint8Array
