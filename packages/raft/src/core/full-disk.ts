@@ -1,5 +1,6 @@
-/** A leader whose disk is full. Safety is not involved: it only refuses proposals and starts ordinary leadership transfers. */
+/** A leader when disks are full. Safety is not involved: it only refuses proposals and starts ordinary leadership transfers. */
 import type { Progress } from './progress.js'
+import { isVoter, quorumValue } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
 import { mayLead, startTransfer } from './transfer.js'
 
@@ -10,9 +11,17 @@ const NO_CALLER = 0
 const canTakeOver = (state: CoreState, { id, health, lastContactMs }: Progress): boolean =>
   mayLead(state, id) && health !== 'slow' && state.nowMs - lastContactMs < state.options.electionTimeoutMs
 
+/** Whether a reachable voter is full, and the reachable voters with space are no quorum. */
+function quorumNeedsSpace(state: CoreState, { peers, progress }: Leadership): boolean {
+  const isReachable = (peer: Progress): boolean => state.nowMs - peer.lastContactMs < state.options.electionTimeoutMs
+  if (!peers.some((peer) => peer.isDiskFull && isReachable(peer) && isVoter(state.configuration, peer.id))) return false
+  const canWrite = (peer?: Progress): boolean => peer !== undefined && !peer.isDiskFull && isReachable(peer)
+  return quorumValue(state.configuration, (id) => Number(id === state.id || canWrite(progress.get(id)))) === 0
+}
+
 /** Why proposals are refused now. While a successor is in sight, clients get a code that they retry. */
 export function fullDiskRefusal(state: CoreState, leadership: Leadership): 'NO_SPACE' | 'TRANSFER_IN_PROGRESS' | null {
-  if (!state.isDiskFull) return null
+  if (!state.isDiskFull) return quorumNeedsSpace(state, leadership) ? 'NO_SPACE' : null
   return leadership.peers.some((peer) => canTakeOver(state, peer)) ? 'TRANSFER_IN_PROGRESS' : 'NO_SPACE'
 }
 

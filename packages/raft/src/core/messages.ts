@@ -91,6 +91,8 @@ export interface HeartbeatResponse extends Envelope {
   /** As in AppendEntriesResponse. */
   readonly stamp: number
   readonly health: Health
+  /** Why `health` is slow. Needs cluster version 2. */
+  readonly diskFull?: boolean
 }
 
 /** Paper, figure 13: one chunk of the snapshot file at `offset`. */

@@ -81,6 +81,7 @@ export class Progress {
   confirmedRound = 0
   /** What it said last of its own disk and event loop. */
   health: Health = 'unknown'
+  isDiskFull = false
   /** Its newest mark of time; 0 when it has sent none. */
   stamp = 0
   /** What is proved about one of its marks. */

@@ -248,6 +248,7 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
   answerCame(state, progress)
   confirmRound(state, leadership, progress, message)
   progress.health = message.health
+  progress.isDiskFull = message.diskFull === true
   handOverIfFull(state, leadership, progress)
   if (progress.state === 'snapshot') {
     continueSnapshot(state, progress)

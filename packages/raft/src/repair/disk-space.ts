@@ -13,8 +13,8 @@ export const isDiskFull = (error: unknown): error is BalsaError => error instanc
 
 /** What a client is told while the disk is full. */
 export const diskFullRefusal = (): BalsaError =>
-  new BalsaError('NO_SPACE', 'write refused: the disk of the data directory is full', {
-    hint: 'Free space on that disk. Writes resume automatically.',
+  new BalsaError('NO_SPACE', 'write refused: the disk of the data directory is full, on this member or on one that the quorum needs', {
+    hint: 'Free space on that disk; balsactl doctor names the member. Writes resume automatically.',
   })
 
 export class DiskSpace {

@@ -19,6 +19,7 @@ import { ForwardSender } from './forward-sender.js'
 import { Gather } from './gather.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
+import { forPeer } from './peer-versions.js'
 import { type DescribeMember, ProposalTable } from './proposals.js'
 import { ReadTable } from './reads.js'
 import { SnapshotTaker } from './snapshot-taking.js'
@@ -382,7 +383,7 @@ export class Driver<Result> {
     this.forwardReceiver.flush()
     // Messages that may leave at once leave before the disk is asked: the leader replicates while its own disk works.
     for (const message of effects.messages) {
-      this.#transport.send(message.to, laneOf(message), encodeMessage(message))
+      this.#transport.send(message.to, laneOf(message), encodeMessage(forPeer(message, this.#transport, this.#options.versions.max)))
       if (message.type === 'installSnapshot') this.#sender.sent(message)
     }
     const persisted = effects.persist === null ? null : this.#persist(effects.persist)

@@ -1,3 +1,4 @@
+import type { Message } from '../core/messages.js'
 import { BalsaError } from '../errors.js'
 import type { Transport, VersionRange } from '../ports/transport.js'
 import type { MemberId } from '../types.js'
@@ -51,6 +52,12 @@ export class PeerVersions {
 /** The version to assume when sending. Peers behind a transport without announcements are taken to run this release. */
 export const assumedVersion = (transport: Transport, peer: MemberId): number | null =>
   transport.peerVersion === undefined ? PEER_PROTOCOL.max : transport.peerVersion(peer)
+
+/** Leaves out what cluster version 1 cannot express, if either side is limited to it. */
+export function forPeer(message: Message, transport: Transport, ownVersion: number): Message {
+  if (message.type !== 'heartbeatResponse' || message.diskFull !== true) return message
+  return Math.min(ownVersion, assumedVersion(transport, message.to) ?? 1) > 1 ? message : { ...message, diskFull: false }
+}
 
 export const versionTooHigh = (version: number, max: number): BalsaError =>
   new BalsaError('VERSION_MISMATCH', `the cluster is at version ${version}, but this member supports at most version ${max}`, {

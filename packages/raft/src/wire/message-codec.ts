@@ -48,6 +48,8 @@ const FLAG_TRANSFER = 2
 const READ_REFUSALS = ['NOT_LEADER', 'OVERLOADED'] as const
 /** The code on the wire is the position here. */
 const HEALTH: readonly Health[] = ['unknown', 'healthy', 'slow']
+/** Slow because the disk is full. Needs cluster version 2. */
+const HEALTH_DISK_FULL = 3
 /** Type, term difference, time difference, length of the payload. */
 const SMALLEST_ENTRY_BYTES = 4
 /** Beside its payload an entry needs at most this: type, two varints of 8 bytes, a length of 5. */
@@ -132,7 +134,7 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
     case 'heartbeatResponse':
       writer.varint(message.round)
       writer.varint(message.stamp)
-      return writer.u8(HEALTH.indexOf(message.health))
+      return writer.u8(message.diskFull === true ? HEALTH_DISK_FULL : HEALTH.indexOf(message.health))
     case 'requestVote':
       return writeRequestVote(writer, message)
     case 'requestVoteResponse':
@@ -303,7 +305,7 @@ function readFields(reader: ByteReader, type: MessageType, from: MemberId, to: M
         keepFrom: readIndex(reader, 'keepFrom'),
       }
     case 'heartbeatResponse':
-      return { type, from, to, term, round: reader.varint('round'), stamp: reader.varint('stamp'), health: readHealth(reader) }
+      return { type, from, to, term, round: reader.varint('round'), stamp: reader.varint('stamp'), ...readHealth(reader) }
     case 'requestVote':
       return readRequestVote(reader, from, to, term)
     case 'requestVoteResponse':
@@ -371,8 +373,9 @@ function readReadIndex(reader: ByteReader): ReadIndexResponse['index'] {
   return READ_REFUSALS[code - 1] ?? reader.fail('result', `${code} is unknown`)
 }
 
-function readHealth(reader: ByteReader): Health {
-  return HEALTH[reader.u8('health')] ?? reader.fail('health', 'unknown')
+function readHealth(reader: ByteReader): { readonly health: Health; readonly diskFull?: boolean } {
+  const code = reader.u8('health')
+  return code === HEALTH_DISK_FULL ? { health: 'slow', diskFull: true } : { health: HEALTH[code] ?? reader.fail('health', 'unknown') }
 }
 
 function readFreshness(reader: ByteReader): Freshness | null {
