@@ -2,7 +2,7 @@
  * LD_PRELOAD library for tables-disk.test.mjs. It sees the writes and syncs that the real LMDB makes to *.mdb files.
  *
  * DISK_JOURNAL names a file that receives one record per call: u64 kind | u64 file number | u64 offset | u64 length | bytes.
- * While the file named by DISK_FAIL_WRITE or DISK_FAIL_SYNC exists, those calls fail with ENOSPC.
+ * While the file named by DISK_FAIL_WRITE or DISK_FAIL_SYNC exists, those calls fail with ENOSPC. Each byte in it lets one call pass.
  * With DISK_EIO set, LMDB reports EIO for both: syncs fail with it, writes are short, and the disk has no free space.
  */
 #define _GNU_SOURCE
@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -29,7 +30,11 @@ static int file_number(int fd) {
 
 static int fails(int fd, const char *variable) {
   const char *flag = getenv(variable);
-  if (!flag || !file_number(fd) || access(flag, F_OK) != 0) return 0;
+  struct stat passes;
+  if (!flag || !file_number(fd) || stat(flag, &passes) != 0) return 0;
+  /* A meta page is overwritten in place, and needs no space. */
+  if (fcntl(fd, F_GETFL) & O_DSYNC) return 0;
+  if (passes.st_size > 0 && truncate(flag, passes.st_size - 1) == 0) return 0;
   errno = getenv("DISK_EIO") ? EIO : ENOSPC;
   return 1;
 }

@@ -98,6 +98,30 @@ const SCENARIOS = {
     await backend.close()
   },
 
+  async filling(directory) {
+    const flag = `${directory}.fail-write`
+    let failures = 0
+    for (const passes of [1, 3, 5, 8, 10, 13, 21, 34]) {
+      for (const path of [flag, directory]) rmSync(path, { recursive: true, force: true })
+      const backend = await open(directory, {
+        retryWhenFull: (attempt) =>
+          attempt().catch((error) => {
+            assert.equal(error.code, 'DISK_FULL', String(error))
+            failures++
+            rmSync(flag)
+            return attempt()
+          }),
+      })
+      for (let index = 1; index <= BATCH_SIZES.length; index++) {
+        writeFileSync(flag, Buffer.alloc(passes))
+        await write(backend, index)
+      }
+      await backend.verify()
+      await backend.close()
+    }
+    assert.ok(failures > 20, `only ${failures} commits failed`)
+  },
+
   async fsync(directory) {
     for (const threadChanges of [1, 50]) {
       const backend = await open(directory, { threadChanges, retryWhenFull: (attempt) => attempt() })
@@ -207,6 +231,10 @@ else {
   for (const [code, setup] of [['ENOSPC'], ['EIO', 'export DISK_EIO=1']]) {
     test(`on a full disk every write path keeps serving reads and resumes after ${code}`, { skip }, async () => {
       assert.equal(await check(run('full', setup)), BATCH_SIZES.length)
+    })
+
+    test(`a disk that fills in the middle of a flush is survived, with ${code}`, { skip }, async () => {
+      assert.equal(await check(run('filling', setup)), BATCH_SIZES.length)
     })
 
     test(`a failed fsync is fatal even on a full disk, with ${code}`, { skip }, async () => {

@@ -55,6 +55,13 @@ it('what LMDB gave up without a reason is written again, and what came behind it
   expect(written).toEqual(['a', 'b', 'c'])
 })
 
+it.each([-30798, -30788, -30782, -30781, -30779])('shifts the free list before it repeats a write that failed with %i', async (code) => {
+  let shifts = 0
+  const outcomes = new Outcomes('state.mdb', { shiftFreeList: async () => shifts++ })
+  await outcomes.add(() => (shifts < 2 ? Promise.reject(Object.assign(new Error('abandoned'), { code })) : Promise.resolve(true)))
+  expect(shifts).toBe(2)
+})
+
 it('what LMDB gives up again and again is an error', async () => {
   const outcomes = new Outcomes('state.mdb')
   const givenUp = Object.assign(new Error('MDB_BAD_TXN'), { code: -30782 })

@@ -1,27 +1,26 @@
 import { BalsaError } from '@balsa/raft'
-import { lmdbFailure, numberOf, type RetryWhenFull } from '../lmdb/lmdb-errors.js'
-import { GIVEN_UP } from '../lmdb/schema.js'
+import { isAbandoned, MAX_ATTEMPTS } from '../lmdb/abandoned.js'
+import { lmdbFailure, type RetryWhenFull } from '../lmdb/lmdb-errors.js'
 
-/** Once for those before it, once for itself; it may be the same again when it comes alone. */
-const MOST_TIMES = 4
+interface Recovery {
+  readonly retryWhenFull?: RetryWhenFull | undefined
+  /** See fsync-check.ts. */
+  readonly classify?: (error: BalsaError) => Promise<BalsaError>
+  /** Commits the transaction of that name in abandoned.ts. */
+  readonly shiftFreeList?: () => Promise<unknown>
+}
 
 /**
  * Tells how writes to a file have ended that are handed over one after the other, and of which each does nothing when the one before it has
- * failed.
- *
- * LMDB (3.5.9) may give up a transaction in which nothing is wrong, when pages come free in the transaction that has taken them: its list
- * of free pages is not what it takes it for then. Large values do not lead there (see flush.ts), but records of that list itself can.
- * The next transaction reads the list anew and succeeds: such writes are handed over again, in their order.
+ * failed. Writes that LMDB abandons (see abandoned.ts) are repeated in their order.
  */
 export class Outcomes {
   readonly #path: string
-  readonly #retryWhenFull: RetryWhenFull | undefined
-  readonly #classify: (error: BalsaError) => BalsaError
+  readonly #recovery: Recovery
   #last: Promise<void> = Promise.resolve()
 
-  constructor(path: string, retryWhenFull?: RetryWhenFull, classify = (error: BalsaError): BalsaError => error) {
-    this.#classify = classify
-    this.#retryWhenFull = retryWhenFull
+  constructor(path: string, recovery: Recovery = {}) {
+    this.#recovery = recovery
     this.#path = path
   }
 
@@ -31,29 +30,31 @@ export class Outcomes {
    */
   add(write: () => Promise<boolean>): Promise<void> {
     const before = this.#last
+    const { retryWhenFull } = this.#recovery
     const attempt = (): Promise<void> => this.#outcome(write, before)
     this.#last = attempt().catch(async (error: unknown) => {
-      if (this.#retryWhenFull === undefined || !(error instanceof BalsaError) || error.code !== 'DISK_FULL') throw error
+      if (retryWhenFull === undefined || !(error instanceof BalsaError) || error.code !== 'DISK_FULL') throw error
       // If the error is that of an earlier write, this one is not repeated.
       await before
-      await this.#retryWhenFull(attempt)
+      await retryWhenFull(attempt)
     })
     return this.#last
   }
 
   async #outcome(write: () => Promise<boolean>, before: Promise<void>): Promise<void> {
-    for (let left = MOST_TIMES - 1; ; left--) {
-      let failure: unknown
+    let failure: unknown
+    for (let left = MAX_ATTEMPTS - 1; ; left--) {
       try {
+        if (isAbandoned(failure)) await this.#recovery.shiftFreeList?.()
         if (await write()) return
         failure = new BalsaError('IO_ERROR', `write ${this.#path}: an earlier write failed`)
       } catch (error) {
         failure = await causeOf(error)
-        if (numberOf(failure) !== GIVEN_UP) {
-          // Looks at the free space now, and at LMDB's counters once earlier writes have ended.
+        if (!isAbandoned(failure)) {
+          // Looks at the free space now, not after earlier writes have waited for it.
           const reported = lmdbFailure('write', this.#path, failure)
           await before
-          throw this.#classify(reported)
+          throw (await this.#recovery.classify?.(reported)) ?? reported
         }
       }
       // The reason of a failure comes later than the mere no of the writes behind it.

@@ -7,6 +7,7 @@ import { bufferPlan, type PlannedTable } from '../change-buffer/plan.js'
 import { sortedChanges } from '../change-buffer/sorted-changes.js'
 import { type BufferRecords, type BufferWriter, bufferWriter } from '../change-buffer/writer.js'
 import { addTo, checksumOf, DIGESTS_KEY, encodeDigests, readDigests } from '../integrity/digests.js'
+import { shiftFreeList } from '../lmdb/abandoned.js'
 import { CHANGE_BUFFER, DATABASE_OPTIONS, DATABASES, STATE, STATE_KEY } from '../lmdb/schema.js'
 import { completeChecksums, inOrder, type PackedTable, type Place, pointTo, unpackChanges } from './packed-changes.js'
 
@@ -136,6 +137,8 @@ export class JobWriter {
       }),
     ]
   }
+
+  readonly shiftFreeList = (): void => shiftFreeList(this.#state)
 
   /** Starts from the stored digests every time, so a failed transaction can be repeated. */
   #withDigests(unit: number, work: Work): Work {

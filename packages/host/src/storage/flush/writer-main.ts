@@ -4,7 +4,7 @@ import { setPriority } from 'node:os'
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { codeOf } from '../../runtime/code-of.js'
 import { readKey, writeKey } from '../lmdb/key-encoder.js'
-import { GIVEN_UP } from '../lmdb/schema.js'
+import { isAbandoned, MAX_ATTEMPTS } from '../lmdb/abandoned.js'
 import type { Place } from './packed-changes.js'
 import { type Job, JobWriter, type ThreadRoot, type Work } from './thread-job.js'
 import { inTurn } from './thread-turn.js'
@@ -36,13 +36,15 @@ const writer = new JobWriter(root, keyEncoder)
 /** Uncommitted transactions of the current job, kept after a failure so that the job can resume. */
 let remaining: Work[] = []
 
-/** LMDB abandons some valid transactions (see outcomes.ts and `Work`); they succeed when repeated without nesting. */
+/** Repeats a transaction that LMDB abandons, without nesting: see abandoned.ts and `Work`. */
 function commit(work: Work): void {
-  try {
-    root.transactionSync(() => work(true))
-  } catch (error) {
-    if (codeOf(error) !== GIVEN_UP) throw error
-    root.transactionSync(() => work(false))
+  for (let attempt = 1; ; attempt++) {
+    try {
+      if (attempt > 1) root.transactionSync(writer.shiftFreeList)
+      return root.transactionSync(() => work(attempt === 1))
+    } catch (error) {
+      if (!isAbandoned(error) || attempt === MAX_ATTEMPTS) throw error
+    }
   }
 }
 

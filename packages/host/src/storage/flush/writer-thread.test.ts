@@ -158,7 +158,7 @@ describe('the thread that writes', () => {
     await file.close()
   })
 
-  it('writes again what LMDB gave up without a reason', async () => {
+  it.each([-30782, -30781])('repeats a transaction that LMDB abandons with %i until another one has committed', async (code) => {
     const path = await newPath()
     const engine = `${path}.cjs`
     await writeFile(
@@ -166,15 +166,14 @@ describe('the thread that writes', () => {
       `exports.open = (options) => {
         const root = require(${JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))}).open(options)
         const run = root.transactionSync
-        let calls = 0
-        root.transactionSync = (work) => {
-          // The first one only reads.
-          if (++calls !== 2) return run.call(root, work)
+        const current = root.openDB({ name: 'current', encoding: 'binary', keyEncoding: 'binary' })
+        let badId
+        root.transactionSync = (work) =>
           run.call(root, () => {
             work()
-            throw Object.assign(new Error('MDB_BAD_TXN'), { code: -30782 })
+            if (current.getBinary(Buffer.from('k')) && root.getWriteTxnId() === (badId ??= root.getWriteTxnId()))
+              throw Object.assign(new Error('abandoned'), { code: ${code} })
           })
-        }
         return root
       }`,
     )

@@ -48,17 +48,12 @@ export interface EngineTable {
   }
 }
 
-export interface CommitCounters {
-  readonly pageFlushes: number
-  readonly lastTxnId: number
-}
-
 export interface EngineRoot extends EngineTable {
   openDB(options: object): EngineTable
   useReadTransaction(): Transaction
   resetReadTxn(): void
   backup(path: string, withoutGaps: boolean): Promise<void>
-  getStats(): ReturnType<EngineTable['getStats']> & CommitCounters & { readonly lastPageNumber: number; readonly mapSize: number }
+  getStats(): ReturnType<EngineTable['getStats']> & { readonly lastPageNumber: number; readonly mapSize: number }
   close(): Promise<void>
 }
 

@@ -79,8 +79,6 @@ export function engineOptions(path: string, noSync: boolean, mapBytes: number = 
     // `useWritemap` must stay off too: with it, a full disk kills the process.
     overlappingSync: false,
     noSync,
-    // FsyncCheck needs the counters.
-    trackMetrics: true,
     // A random read needs one page; reading ahead only pushes others out.
     noReadAhead: true,
     maxFreeSpaceToLoad: MOST_FREE_TO_LOAD,

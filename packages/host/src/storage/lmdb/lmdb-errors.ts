@@ -2,7 +2,6 @@ import { dirname } from 'node:path'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { codeOf } from '../../runtime/code-of.js'
 import { freeDiskBytes } from '../../fs/disk-space.js'
-import type { CommitCounters } from './engine.js'
 
 /**
  * What LMDB calls its own findings about a file that is not as it was written (lmdb.h). MDB_PANIC (-30795) is none: the disk has failed
@@ -57,44 +56,3 @@ export const newerFormat = (path: string, found: string): BalsaError =>
 
 /** Repeats `attempt` while it rejects with DISK_FULL. */
 export type RetryWhenFull = <Result>(attempt: () => Promise<Result>) => Promise<Result>
-
-/**
- * Tells a failed write, which may be repeated, from a failed fsync, which is fatal. LMDB reports both as ENOSPC or EIO.
- *
- * A commit writes its pages, increments `pageFlushes`, fsyncs, and increments `lastTxnId`. If the two counters have advanced equally, no
- * commit has failed after its writes. A transaction that spills pages early also counts a flush, which errs on the fatal side.
- */
-export class FsyncCheck {
-  readonly #path: string
-  readonly #root: { getStats(): CommitCounters }
-  #baseline: number
-
-  constructor(path: string, root: { getStats(): CommitCounters }) {
-    this.#path = path
-    this.#root = root
-    this.#baseline = this.#difference()
-  }
-
-  /** Forgets earlier spills. Every write so far must have succeeded. */
-  reset(): void {
-    this.#baseline = this.#difference()
-  }
-
-  /** Turns DISK_FULL into IO_ERROR unless a failed fsync is ruled out. No other commit may be in progress. */
-  readonly classify = (error: BalsaError): BalsaError => {
-    if (error.code !== 'DISK_FULL' || this.#difference() === this.#baseline) return error
-    const { cause } = error
-    const hint = 'Check the disk and its free space, then restart the member.'
-    return new BalsaError('IO_ERROR', `fsync ${this.#path}: ${messageOf(cause)}`, { cause, hint })
-  }
-
-  #difference(): number {
-    try {
-      const { pageFlushes, lastTxnId } = this.#root.getStats()
-      return pageFlushes - lastTxnId
-    } catch {
-      // LMDB refuses every call after the synchronous write of a meta page has failed.
-      return Number.NaN
-    }
-  }
-}

@@ -18,7 +18,9 @@ import { checkedValue, withChecksum } from './checksum.js'
 import { cutShort } from './cut-short.js'
 import { type EngineRoot, type EngineTable, openEngine } from './engine.js'
 import { readKey, writeKey } from './key-encoder.js'
-import { damageIn, FsyncCheck, lmdbFailure, type RetryWhenFull } from './lmdb-errors.js'
+import { shiftFreeList } from './abandoned.js'
+import { FsyncCheck } from './fsync-check.js'
+import { damageIn, lmdbFailure, type RetryWhenFull } from './lmdb-errors.js'
 import { LmdbView, valueEncoder } from './lmdb-view.js'
 import { type KeyPlace, type KeySpace, markerOf, placesOf, WHOLE_KEY_BYTES } from './long-keys.js'
 import { Outcomes } from '../flush/outcomes.js'
@@ -107,12 +109,15 @@ export class LmdbFile {
   #untouched: Set<Table> = new Set()
   #closed: Promise<void> | null = null
 
-  private constructor(root: EngineRoot, options: EngineOptions, fsync: FsyncCheck, retryWhenFull: RetryWhenFull | undefined) {
+  private constructor(root: EngineRoot, options: EngineOptions, retryWhenFull: RetryWhenFull | undefined) {
     const inTables = { ...DATABASE_OPTIONS, keyEncoder, encoder: valueEncoder }
     this.path = options.path
     this.#options = options
-    this.#outcomes = new Outcomes(options.path, retryWhenFull, fsync.classify)
-    this.#fsync = fsync
+    this.#outcomes = new Outcomes(options.path, {
+      retryWhenFull,
+      classify: (error) => this.#fsync.classify(error),
+      shiftFreeList: () => this.#state.batch(() => shiftFreeList(this.#state)),
+    })
     this.#retryWhenFull = retryWhenFull
     this.#pages = new SinglePages(options.path)
     this.#root = root
@@ -134,24 +139,21 @@ export class LmdbFile {
     this.#newestIndex = numbers.appliedIndex
     this.#unit = numbers.unit
     this.#isStaged = numbers.isStaged
+    this.#fsync = new FsyncCheck(options.path)
   }
 
   /** Makes the file when it is missing. Throws IO_ERROR, DISK_FULL, CORRUPT (fatal). */
   static open({ path, noSync = false, mapBytes, retryWhenFull }: LmdbFileOptions): LmdbFile {
     let root: EngineRoot | undefined
-    let fsync: FsyncCheck | undefined
     try {
       allocateLockFile(path)
       const options = engineOptions(path, noSync, mapBytes)
       root = openEngine({ ...options, keyEncoder })
-      fsync = new FsyncCheck(path, root)
-      return new LmdbFile(root, options, fsync, retryWhenFull)
+      return new LmdbFile(root, options, retryWhenFull)
     } catch (error) {
-      const reported = lmdbFailure('open', path, error)
-      const failure = fsync?.classify(reported) ?? reported
       // Why it cannot be opened says more than why it cannot be closed.
       root?.close().catch(() => undefined)
-      throw failure
+      throw lmdbFailure('open', path, error)
     }
   }
 
@@ -221,7 +223,6 @@ export class LmdbFile {
 
   /** For what is written next. Nothing may be written before it resolves. */
   makeRoom({ changes, bytes }: { readonly changes: number; readonly bytes: number }): Promise<void> {
-    this.#fsync.reset()
     const { mapSize, pageSize } = this.#root.getStats()
     requireAddressSpace(this.path, this.sizeBytes + 2 * bytes + Math.min(this.sizeBytes, 2 * changes * pageSize), mapSize)
     return this.#pages.extend(this.sizeBytes)
@@ -276,8 +277,8 @@ export class LmdbFile {
     if (this.#retryWhenFull === undefined) return writer.write(job, onCommit)
     let attempts = 0
     return this.#retryWhenFull(() =>
-      writer.write(attempts++ === 0 ? job : 'resume', onCommit).catch((error: unknown) => {
-        throw this.#fsync.classify(lmdbFailure('write', this.path, error))
+      writer.write(attempts++ === 0 ? job : 'resume', onCommit).catch(async (error: unknown) => {
+        throw await this.#fsync.classify(lmdbFailure('write', this.path, error))
       }),
     )
   }
@@ -484,6 +485,7 @@ export class LmdbFile {
     await Promise.allSettled([...this.#verifications, this.#lastJob])
     await this.#pages.close()
     await this.#writer?.close()
+    await this.#fsync.close()
     this.view.close()
     const isAnswering = this.#isAnswering()
     await empty?.()

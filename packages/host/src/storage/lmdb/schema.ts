@@ -14,8 +14,6 @@ export const STATE_KEY = 'applied'
 /** Every database but `state`. The order is part of the digest record's format. */
 export const DATABASES: readonly string[] = [...TABLES, LONG_KEYS, STAGED, CHANGE_BUFFER]
 export const DATABASE_OPTIONS = { encoding: 'binary', cache: false } as const
-/** MDB_BAD_TXN: LMDB abandoned the transaction and left the file unchanged. */
-export const GIVEN_UP = -30782
 
 const NUMBER_BYTES = 8
 
