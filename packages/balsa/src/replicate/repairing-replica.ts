@@ -83,7 +83,11 @@ export class RepairingReplica<Result, Query, Answer> {
     this.#end.abort()
     // Only shortens the next start: the log has everything, and a disk error shows in `closed`.
     await this.#current.takeSnapshot().catch(() => undefined)
-    await this.#current.close({ transferLeadership: true }).finally(() => this.closed)
+    try {
+      await this.#current.close({ transferLeadership: true })
+    } finally {
+      await this.closed
+    }
   }
 
   #guard<Value>(call: Promise<Value>, options?: CallOptions): Promise<Value> {

@@ -17,7 +17,8 @@ async function connect() {
       onClose: (reason) => handlers.onClose(reason),
     }
   })
-  const link = new LegacyLink({ dialer: streams.dialer(), clock, crc32, clusterId: 7, authenticator: { memberCredentials: () => null } })
+  const authenticator = { memberCredentials: () => ({ user: '', password: '', token: '' }) }
+  const link = new LegacyLink({ dialer: streams.dialer(), clock, crc32, clusterId: 7, authenticator })
   const status = (ms: number) => link.request('member', { type: 'status' }, clock.now() + ms)
   return { cluster, listener, status, stall: () => stalls++ }
 }
