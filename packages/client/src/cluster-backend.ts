@@ -12,6 +12,7 @@ import type {
   WatchRequest,
   Welcome,
 } from '@balsa/kv'
+import { AbandonedCalls } from './abandoned-calls.js'
 import { changes } from './admin.js'
 import { ConnectionPool, type PooledConnection } from './connection-pool.js'
 import { commandBytes, ServerConnection, type Unnumbered } from './connection.js'
@@ -76,6 +77,7 @@ interface GuardedConnection extends PooledConnection {
 export class ClusterBackend implements StoreBackend {
   readonly #options: ClusterBackendOptions
   readonly #finder: LeaderFinder
+  readonly #abandoned: AbandonedCalls
   readonly #connections: ConnectionPool<GuardedConnection>
   readonly #history: ClientHistory = { seen: new SeenHistory(), legacySession: null, lostSessions: new Set() }
   readonly #detector: ReplacementDetector
@@ -92,6 +94,7 @@ export class ClusterBackend implements StoreBackend {
     this.#learnedMs = options.clock.now()
     this.#connections = new ConnectionPool((endpoint, onClosed) => this.#open(endpoint, onClosed))
     this.#finder = new LeaderFinder(options.endpoints, options.random)
+    this.#abandoned = new AbandonedCalls(options.attemptTimeoutMs)
     this.#detector = new ReplacementDetector({
       clock: options.clock,
       endpoints: () => this.endpoints,
@@ -121,6 +124,7 @@ export class ClusterBackend implements StoreBackend {
     const isChange = request.type === 'admin' && changes(request.admin)
     const sent = connection.request(unnumbered(request), {
       onAnswer: (answer) => {
+        this.#abandoned.answered(endpoint)
         if (provesLeader) this.#finder.succeeded(endpoint)
         guard.noteAnswer(request, answer)
         if (guard.isVerified) this.#learn(answer)
@@ -132,12 +136,25 @@ export class ClusterBackend implements StoreBackend {
     // Not before the request was handed over: that itself counts as progress when nothing else was under way.
     const beganMs = this.#options.clock.now()
     const leaving = { own: commandBytes(request), all: connection.commandBytes }
+    let hasTimedOut = false
     const silent = (): number | null => {
+      hasTimedOut = true
       if (isChange) return NEVER_AGAIN_MS
       const isWorkedOn = this.#options.clock.now() - sent.workingMs() < this.#options.attemptTimeoutMs
       return isWorkedOn ? null : this.#silent(connection, Math.max(beganMs, sent.workingMs()), leaving)
     }
-    return { cancel: () => sent.cancel(), silent }
+    const cancel = (): boolean => {
+      const isUnsent = sent.cancel()
+      if (!isChange && !hasTimedOut) this.#abandon(connection, beganMs, leaving)
+      return isUnsent
+    }
+    return { cancel, silent }
+  }
+
+  /** Attempts that end before their timeout count together as one that timed out. */
+  #abandon(connection: ServerConnection, beganMs: number, leaving: { readonly own: number; readonly all: number }): void {
+    if (connection.lastProgressMs > beganMs) return
+    if (this.#abandoned.add(connection.endpoint, beganMs, this.#options.clock.now())) this.#silent(connection, beganMs, leaving)
   }
 
   /** What a member says of the others: a client outlives the members that it was told of. */

@@ -62,7 +62,11 @@ export function attemptUnary<Request extends object, Response extends object>(
     },
   })
   sent.call.send(request, true)
-  return { endpoint: sent.endpoint, cancel: () => sent.call.cancel(), silent: () => sent.silent(), probe: () => sent.probe() }
+  const cancel = (): boolean => {
+    sent.abandoned?.()
+    return sent.call.cancel()
+  }
+  return { endpoint: sent.endpoint, cancel, silent: () => sent.silent(), probe: () => sent.probe() }
 }
 
 /** Ms after which another attempt makes sense; null = never. */

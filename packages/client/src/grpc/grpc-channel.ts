@@ -1,5 +1,6 @@
 import type { Clock, Random } from '@balsa/raft'
 import { BalsaError } from '@balsa/raft'
+import { AbandonedCalls } from '../abandoned-calls.js'
 import { type Login, LoginMemory } from '../login.js'
 import { ConnectionPool } from '../connection-pool.js'
 import { LeaderFinder } from '../leader-finder.js'
@@ -22,6 +23,8 @@ export interface GrpcChannelOptions {
 
 /** An answer that has begun is waited for as long as something comes this often. */
 const ARRIVING_MS = 1000
+/** A server is left once abandoned calls have waited this long for it in all. */
+const ABANDONED_MS = 1000
 const DEFAULT_MAX_MESSAGE_BYTES = 64 * 1024 * 1024
 
 /** A call, and where it went. */
@@ -35,6 +38,8 @@ export interface ChannelCall {
   silent(): number | null
   /** For who waits on: the call ends if its server gives no sign of life. */
   probe(): void
+  /** The caller has given up without a response. Enough of that makes the channel try another server. */
+  abandoned?(): void
 }
 
 /**
@@ -44,6 +49,7 @@ export class GrpcChannel {
   readonly #options: GrpcChannelOptions
   readonly #finder: LeaderFinder
   readonly #connections: ConnectionPool<GrpcConnection>
+  readonly #abandoned = new AbandonedCalls(ABANDONED_MS)
   readonly #login: LoginMemory
   #filterFor: ((connection: GrpcConnection) => CallFilter) | null = null
   #closed = false
@@ -82,17 +88,22 @@ export class GrpcChannel {
     const call = connection.call(path, options, {
       onMessage: (message) => handlers.onMessage(message),
       onEnd: (status) => {
-        if (status.code === GrpcCode.OK) this.#finder.succeeded(endpoint)
+        if (status.code === GrpcCode.OK) this.succeeded(endpoint)
         handlers.onEnd(status)
       },
     })
     // Not before the call has begun: that itself counts as progress when nothing else was under way.
     const beganMs = this.#options.clock.now()
-    return { call, endpoint, silent: () => this.#silent(connection, call, beganMs), probe: () => connection.probe() }
+    const silent = (): number | null => this.#silent(connection, call, beganMs)
+    const abandoned = (): void => {
+      if (this.#abandoned.add(endpoint, beganMs, this.#options.clock.now())) silent()
+    }
+    return { call, endpoint, silent, abandoned, probe: () => connection.probe() }
   }
 
   /** What a server does that serves. */
   succeeded(endpoint: string): void {
+    this.#abandoned.answered(endpoint)
     this.#finder.succeeded(endpoint)
   }
 

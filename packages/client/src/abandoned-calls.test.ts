@@ -1,0 +1,48 @@
+import { encodePutResponse } from '@balsa/proto/etcdserverpb'
+import { describe, expect, it } from 'vitest'
+import { AbandonedCalls } from './abandoned-calls.js'
+import { HEADER, ScriptedEtcd } from './etcd/scripted-etcd.test-support.js'
+import { ScriptedCluster } from './scripted-cluster.test-support.js'
+
+const SHORT = { deadlineMs: 200 }
+
+/** How many calls in a row fail, up to 30. */
+async function failures(call: () => Promise<unknown>): Promise<number> {
+  let count = 0
+  while (count < 30 && (await Promise.allSettled([call()]))[0].status === 'rejected') count++
+  return count
+}
+
+it('counts neither overlaps, nor idle time, nor waits before a response', () => {
+  const calls = new AbandonedCalls(500)
+  expect([calls.add('a', 0, 300), calls.add('a', 0, 300), calls.add('a', 9000, 9100), calls.add('b', 9000, 9100)]).not.toContain(true)
+  calls.answered('a')
+  expect([calls.add('a', 9100, 9400), calls.add('a', 9400, 9600), calls.add('a', 9600, 9700)]).toEqual([false, true, false])
+})
+
+describe('a client whose deadlines are shorter than its attempt timeout', () => {
+  it.each([true, false])('leaves a silent member (connected before: %s)', async (wasConnected) => {
+    const cluster = new ScriptedCluster()
+    const client = cluster.client()
+    if (wasConnected) await cluster.settle(client.get('k'))
+    cluster.member('a:1').dumb = true
+    cluster.leader = 'b:1'
+    expect(await failures(() => cluster.settle(client.get('k', SHORT)))).toBeLessThanOrEqual(4)
+  })
+
+  it('replaces a silent connection to its only member', async () => {
+    const cluster = new ScriptedCluster(['a:1'])
+    const client = cluster.client()
+    await cluster.settle(client.put('k', 'v'))
+    const member = cluster.member('a:1')
+    member.script = () => (member.connectionsSeen === 1 ? 'ignore' : 'serve')
+    expect(await failures(() => cluster.settle(client.put('k', 'v', SHORT)))).toBeLessThanOrEqual(10)
+  })
+
+  it('leaves a silent etcd server', async () => {
+    const etcd = new ScriptedEtcd()
+    etcd.react = (stream) => (stream.endpoint === 'a:1' ? undefined : stream.answer(encodePutResponse({ header: HEADER(2) })))
+    const store = etcd.store()
+    expect(await failures(() => etcd.clock.settled(store.put('k', 'v', SHORT)))).toBeLessThanOrEqual(5)
+  })
+})
