@@ -25,6 +25,13 @@ const failingDisks = (plan: Plan): Plan => ({
   rates: { ...plan.rates, writeErrors: 0.6, syncErrors: 0.6 },
 })
 
+const stateTransfers = (plan: Plan): Plan => ({
+  ...plan,
+  size: 3,
+  durableState: true,
+  snapshots: { maxLogBytes: 400, trailingEntries: 0 },
+})
+
 export const REGRESSIONS: readonly Regression[] = [
   {
     name: 'a mark that cannot be written',
@@ -140,15 +147,17 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     name: 'a snapshot of its own at the index of a state that was received',
     what: 'A member that had received a state and was elected before it was installed took a snapshot of its own at the same index: a false alarm, which took that one for the received state and missed its cut.',
-    profile: 'swarm',
+    profile: 'snapshots',
     seed: 75_906,
+    adjust: stateTransfers,
     reaches: ['state received', 'snapshot refers to the state'],
   },
   {
     name: 'a state whose last command lies below the log',
     what: 'A leader had compacted its log behind an entry that is no command, and its state counted commands only: what it could offer ended before its log began, no peer could take it, and without that peer nothing else was committed.',
-    profile: 'swarm',
+    profile: 'snapshots',
     seed: 112_309,
+    adjust: stateTransfers,
     reaches: ['state shared', 'snapshot installed'],
   },
   {
