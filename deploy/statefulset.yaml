@@ -85,7 +85,7 @@ spec:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2381 }
-          # A member verifies its data file before it listens.
+          # A member that waits to join a cluster does not listen yet.
           startupProbe:
             httpGet: { path: /livez, port: 2381 }
             periodSeconds: 5
