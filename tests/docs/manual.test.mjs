@@ -57,7 +57,7 @@ test('embed a cluster, enable TLS and authentication, back up and restore', asyn
 
   await run(CERTIFICATES)
   const backup = codeOf('docs/embedding.md#backup-and-restore', 'js')
-  write('app.mjs', `${codeOf('docs/embedding.md#tls-and-authentication', 'js')}process.on('SIGUSR2', async () => {${backup}})`)
+  write('app.mjs', `process.on('SIGUSR2', async () => {${backup}})\n${codeOf('docs/embedding.md#tls-and-authentication', 'js')}`)
   await startApps(startAll, 4, 5, 6)
   await run(codeOf('docs/access.md#tls', 'sh', 2))
   assert.match(await run(codeOf('docs/access.md#users-and-roles', 'sh')), /PERMISSION_DENIED/)

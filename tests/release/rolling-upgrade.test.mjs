@@ -95,7 +95,13 @@ test('--max-cluster-version keeps the way back open, and state transfer works in
   /** Stops a member until the leader has compacted the entries that it lacks. */
   const fallBehind = async (member) => {
     await cluster.stop(member)
-    for (let at = 0; at < 40; at++) await store.put('bulk', Buffer.alloc(100_000, at))
+    const leaderLog = () => until(async () => cluster.status(await cluster.leader()), { what: 'the status of the leader' })
+    const { lastIndex } = await leaderLog()
+    const isCompacted = async () => {
+      for (let at = 0; at < 20; at++) await store.put('bulk', Buffer.alloc(100_000, at))
+      return (await leaderLog()).firstIndex > lastIndex + 1
+    }
+    await until(isCompacted, { what: 'log compaction' })
   }
   const transfers = async (member) =>
     (await cluster.lastWords(member, 10_000)).match(/snapshot[\w ]* installed|installed[\w ]* snapshot/g)?.length ?? 0
