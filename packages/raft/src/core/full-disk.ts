@@ -7,15 +7,16 @@ import { mayLead, startTransfer } from './transfer.js'
 /** No caller waits for this transfer; the references of callers start at 1. */
 const NO_CALLER = 0
 
+const isReachable = (state: CoreState, peer: Progress): boolean => state.nowMs - peer.lastContactMs < state.options.electionTimeoutMs
+
 /** Members with a full disk report themselves as slow. If all of them are full, the leader stays and keeps serving reads. */
-const canTakeOver = (state: CoreState, { id, health, lastContactMs }: Progress): boolean =>
-  mayLead(state, id) && health !== 'slow' && state.nowMs - lastContactMs < state.options.electionTimeoutMs
+const canTakeOver = (state: CoreState, peer: Progress): boolean =>
+  mayLead(state, peer.id) && peer.health !== 'slow' && isReachable(state, peer)
 
 /** Whether a reachable voter is full, and the reachable voters with space are no quorum. */
 function quorumNeedsSpace(state: CoreState, { peers, progress }: Leadership): boolean {
-  const isReachable = (peer: Progress): boolean => state.nowMs - peer.lastContactMs < state.options.electionTimeoutMs
-  if (!peers.some((peer) => peer.isDiskFull && isReachable(peer) && isVoter(state.configuration, peer.id))) return false
-  const canWrite = (peer?: Progress): boolean => peer !== undefined && !peer.isDiskFull && isReachable(peer)
+  if (!peers.some((peer) => peer.isDiskFull && isReachable(state, peer) && isVoter(state.configuration, peer.id))) return false
+  const canWrite = (peer?: Progress): boolean => peer !== undefined && !peer.isDiskFull && isReachable(state, peer)
   return quorumValue(state.configuration, (id) => Number(id === state.id || canWrite(progress.get(id)))) === 0
 }
 
