@@ -6,6 +6,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/cli/tls.test.ts',
   'packages/balsa/src/daily-calls.test.ts',
   'packages/balsa/src/etcd-store.test.ts',
+  'packages/balsa/src/failed-storage.test.ts',
   'packages/balsa/src/migration.test.ts',
   'packages/balsa/src/users.test.ts',
   'packages/client/src/exactly-once.test.ts',

@@ -198,10 +198,21 @@ function answer(
   const known = pathOf(path)
   metrics.httpRequests.increment({ path: known })
   const page =
-    path === CLUSTER && isRead(request) ? source.cluster().then((report) => json(200, report)) : pageOf(request, path, query, source)
+    path === CLUSTER && isRead(request)
+      ? source.cluster().then((report) => json(200, report))
+      : orUnavailable(() => pageOf(request, path, query, source))
   if (!(page instanceof Promise)) return send(request, response, page)
   const failed = (error: unknown): Page => text(500, `cannot query the members: ${messageOf(error)}`)
   void page.catch(failed).then((answered) => send(request, response, answered))
+}
+
+/** Storage that has failed throws on every access. That must not end the process, which may be about to repair it. */
+function orUnavailable(render: () => Page): Page {
+  try {
+    return render()
+  } catch (error) {
+    return text(503, `unavailable: ${messageOf(error)}`)
+  }
 }
 
 function send(request: IncomingMessage, response: ServerResponse, page: Page): void {
