@@ -22,7 +22,6 @@ import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { build, tool } from './processes.mjs'
 import { onCore } from './sim/on-core.mjs'
-import { settle } from './sim/settle.mjs'
 import { makeWhole } from './sim/whole.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
 
@@ -109,7 +108,7 @@ function alone(file, call) {
 async function replay(seed) {
   /** @type {string[]} */
   const lines = []
-  const report = await runSeed(seed, { profile, globals: globalThis, settle, onTrace: (line) => lines.push(line) })
+  const report = await runSeed(seed, { profile, globals: globalThis, onTrace: (line) => lines.push(line) })
   if (values.trace !== undefined) writeFileSync(values.trace, `${lines.join('\n')}\n`)
   if (report.violation === null) {
     const { size, virtualMs, events, operations, traceHash } = report

@@ -5,7 +5,9 @@
  */
 import { DEFAULT_HEARTBEAT_INTERVAL_MS } from '@balsa/raft'
 import { measureGap, measureIdle } from '../../packages/sim/dist/index.js'
-import { settle } from './settle.mjs'
+import { exactSettle } from '../../packages/sim/dist/world/exact-settle.js'
+
+const settle = exactSettle(globalThis)
 
 /** @param {readonly number[]} sorted @param {number} share */
 const at = (sorted, share) => sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN

@@ -5,7 +5,6 @@
  * Each load runs until about the given real time has passed, and as long before that to warm up: a batch of seeds goes on for longer. The
  * clock is that of the processor: what else the machine does is left out.
  */
-import { settle } from './settle.mjs'
 import { makeWhole } from './whole.mjs'
 
 /** @type {typeof import('@balsa/sim')} */
@@ -35,7 +34,6 @@ async function runFor(callsPerSecond, realSeconds) {
     const report = await runSeed(seed, {
       profile: 'load',
       globals: globalThis,
-      settle,
       adjust: (plan) => steadyLoad(plan, { ...USUAL_LOAD, callsPerSecond, seconds: SECONDS }),
     })
     const { user, system } = process.cpuUsage(before)

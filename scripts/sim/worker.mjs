@@ -1,6 +1,5 @@
 // @ts-check
 /** One process of `npm run sim`: runs the seeds that it is given, one at a time, with the simulator at the address that it is given. */
-import { settle } from './settle.mjs'
 
 /** @type {typeof import('@balsa/sim')} */
 const { runSeed } = await import(process.argv[2] ?? '')
@@ -13,11 +12,11 @@ const usualFrames = Error.stackTraceLimit
 async function run(seed, profile) {
   // Clients under faults make thousands of errors, and where each was made costs more than the rest of it.
   Error.stackTraceLimit = 0
-  const report = await runSeed(seed, { profile, globals: globalThis, settle })
+  const report = await runSeed(seed, { profile, globals: globalThis })
   if (report.violation === null) return report
   Error.stackTraceLimit = usualFrames
   const modules = await import('../../packages/sim/dist/index.js')
-  const replayed = await modules.runSeed(seed, { profile, globals: globalThis, settle })
+  const replayed = await modules.runSeed(seed, { profile, globals: globalThis })
   // The replay only adds stack traces. It must never turn a failure into a pass.
   return replayed.violation === null ? report : replayed
 }

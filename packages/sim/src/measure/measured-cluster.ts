@@ -13,7 +13,7 @@ export interface MeasureOptions {
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
   readonly network?: Partial<NetworkConditions>
   /** How the host lets promises go on exactly; see World. */
-  readonly settle?: Settle
+  readonly settle?: Settle | undefined
 }
 
 /** A process that never dies and never pauses: clients. */

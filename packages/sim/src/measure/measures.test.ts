@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
+import { exactSettle } from '../world/exact-settle.js'
 import { MeasuredCluster } from './measured-cluster.js'
 import { measureGap, measureIdle } from './measures.js'
 
-/** As in scripts/sim/settle.mjs. */
-const settle = (then: () => void): void => void Promise.resolve().then(() => process.nextTick(then))
+const settle = exactSettle(globalThis)
 const HEARTBEAT_MS = 50
 
 describe('measures of leadership', () => {

@@ -13,6 +13,7 @@ import { describe, expect, it } from 'vitest'
 import { MESSAGE_TYPES } from '../network/sim-network.js'
 import { type Profile } from './plan.js'
 import { runSeed, type RunOptions, type SeedReport } from './run-seed.js'
+import { steadyLoad } from './steady-load.js'
 
 const replay = (seed: number): string => `again: npm run sim -- --replay ${seed}`
 
@@ -35,7 +36,7 @@ describe('a simulated run', () => {
 
   it('lets every promise go on as far as it can before time moves: a host that does it exactly gives the same trace', async () => {
     const settle = (then: () => void): void => void setImmediate(then)
-    for (const seed of [2, 5, 12]) {
+    for (const seed of [2, 12, 23]) {
       const own = await traced(seed, {})
       const exact: string[] = []
       await runSeed(seed, { settle, onTrace: (line) => exact.push(line) })
@@ -50,17 +51,14 @@ describe('a simulated run', () => {
   })
 
   it('differs when commands wait for each other, in fewer rounds, and finds nothing', async () => {
-    // Of one seed alone the faults decide, which come at other moments of it.
-    const roundsPerCall = async (gatherMs: number): Promise<number> => {
-      let rounds = 0
-      for (let seed = 1; seed <= 7; seed++) {
-        const { trace, report } = await traced(seed, { profile: 'sessions', adjust: (plan) => ({ ...plan, turnMs: 0.5, gatherMs }) })
-        expect(report.violation, replay(seed)).toBeNull()
-        rounds += trace.split('propose').length / report.operations.ok
-      }
-      return rounds
+    // Without faults, because they would come at other moments in the two runs and decide the comparison.
+    const roundsPerCall = async (seed: number, gatherMs: number): Promise<number> => {
+      const load = { clients: 10, callsPerSecond: 2000, seconds: 2 }
+      const { trace, report } = await traced(seed, { profile: 'load', adjust: (plan) => ({ ...steadyLoad(plan, load), gatherMs }) })
+      expect(report.violation, `seed ${seed}`).toBeNull()
+      return trace.split('propose').length / report.operations.ok
     }
-    expect(await roundsPerCall(5)).toBeLessThan(await roundsPerCall(0))
+    for (const seed of [1, 2, 3]) expect(await roundsPerCall(seed, 5), `seed ${seed}`).toBeLessThan(0.8 * (await roundsPerCall(seed, 0)))
   })
 
   it('differs for another seed', async () => {

@@ -20,6 +20,7 @@ import { checkMembersServe } from '../invariants/members-serve.js'
 import { VersionGate } from '../invariants/version-gate.js'
 import { violate } from '../invariants/violate.js'
 import { SimStreams } from '../network/sim-streams.js'
+import { exactSettle } from '../world/exact-settle.js'
 import { KvMembers } from '../world/kv-members.js'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
@@ -36,7 +37,7 @@ export interface RunOptions {
   readonly profile?: Profile
   /** Gets every line of the trace. */
   readonly onTrace?: (line: string) => void
-  /** How the host lets promises go on exactly; see World. */
+  /** How the host lets promises go on exactly; see World. Default: derived from `globals`. */
   readonly settle?: Settle
   /** The host's global object. With it, real time, real randomness and unhandled rejections are violations. One such run at a time. */
   readonly globals?: Globals
@@ -114,6 +115,7 @@ class Run {
       maxUncommittedBytes: core.maxUncommittedBytes ?? Infinity,
       maxCommandBytes: limits.maxCommandBytes,
     })
+    const { globals = {}, settle = exactSettle(globals) } = options
     this.world = new World({
       seed: plan.seed,
       size: plan.size,
@@ -137,7 +139,7 @@ class Run {
       service: (life) => this.members.serviceOf(life),
       observers: this.#observers(),
       maxInstantEvents: MAX_INSTANT_EVENTS,
-      ...(options.settle === undefined ? {} : { settle: options.settle }),
+      ...(settle === undefined ? {} : { settle }),
     })
     if (options.onTrace !== undefined) this.world.trace.sink = options.onTrace
     const { scheduler, coverage } = this.world

@@ -21,7 +21,7 @@ export function cancel(event: ScheduledEvent): void {
   event.what = null
 }
 
-/** Longer than any chain of promises between two calls of a port, but for those that walk through what was just read. */
+/** Covers the usual promise chain between two port calls. Without an exact `settle`, a longer one continues after the next event. */
 export const USUAL_PATIENCE = 40
 
 const SMALLEST_QUEUE = 64
