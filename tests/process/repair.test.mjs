@@ -105,15 +105,18 @@ for (const { what, folder, ending, method, isCompacted = false } of [
 }
 
 test('a value is damaged on the running leader while a follower needs the whole state', async (context) => {
-  const { cluster, write, churn } = await started(context, [...SMALL_LOG, '--election-timeout', '1500'])
+  const { cluster, store, write, churn } = await started(context, [...SMALL_LOG, '--election-timeout', '1500'])
   const lagging = cluster.member('n3')
   await cluster.stop(lagging)
   await write()
+  // These keys keep the churn out of the page to damage, which a commit in flight could otherwise replace with an intact copy.
+  for (let at = 0; at < 40; at++) await store.put(`key~${at}`, Buffer.alloc(500))
   await churn()
   const leader = await until(() => cluster.leader(), { what: 'a leader' })
   damage(join(leader.dataDir, 'tables'), '.mdb', valueOf(5))
   await cluster.start(lagging)
-  await checkRepaired(cluster, leader, 'reset')
+  // The others are a majority only once the follower has the state. If that takes long, the value is patched first.
+  await checkRepaired(cluster, leader, '(patch|reset)')
   await checkAll(cluster)
   assert.doesNotMatch(readFileSync(lagging.logFile, 'utf8'), /storage is corrupt/)
 })
