@@ -25,7 +25,7 @@ export const PROOFS = {
   'lost-disk-refused': 'I4',
   'transfer-quiet': 'A21b',
   'read-freshness': 'E1',
-  'stale-bound': 'E13',
+  'stale-bound': 'E7d',
   'bounded-memory': 'H5',
   'no-unexplained-stop': 'B13',
   'no-unhandled-rejection': 'I13',

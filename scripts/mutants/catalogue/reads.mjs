@@ -22,10 +22,31 @@ export const reads = [
     swarm: ['deposed', 'churn', 'elections', 'default', 'network'],
   },
   {
+    key: 'E1b',
+    title: 'a follower’s ReadIndex request confirms the leader although the two are no quorum',
+    patches: [['raft/core/read-index', 'hasCommittedInTerm && isQuorum', 'hasCommittedInTerm']],
+    swarm: ['deposed', 'churn', 'elections', 'default', 'network'],
+    tests: ['packages/raft/src/core/follower-reads.test.ts'],
+  },
+  {
+    key: 'E1c',
+    title: 'the ReadIndex request of a member under repair counts towards its own quorum',
+    patches: [['raft/core/read-index', ' && request < FIRST_UNCOUNTED_REQUEST', '']],
+    swarm: ['repair'],
+    tests: ['packages/raft/src/repair/fence.test.ts'],
+  },
+  {
     key: 'E2',
     title: 'a read index before an entry of the own term is committed',
     patches: [['raft/core/read-index', 'if (state.log.termAt(state.commitIndex) !== state.term)\n        return;', '']],
     swarm: ['deposed', 'churn', 'elections', 'default', 'network'],
+  },
+  {
+    key: 'E2b',
+    title: 'a follower’s ReadIndex request is answered before the leader has committed in its term',
+    patches: [['raft/core/read-index', 'hasCommittedInTerm && isQuorum', 'isQuorum']],
+    swarm: ['deposed', 'churn', 'elections', 'default', 'network'],
+    tests: ['packages/raft/src/core/follower-reads.test.ts'],
   },
   {
     key: 'E3',
@@ -154,6 +175,6 @@ export const reads = [
       ['raft/core/read-index', 'if (message.from !== state.leaderId)\n        return;', ''],
     ],
     swarm: ['deposed', 'churn', 'elections', 'network', 'default'],
-    tests: ['packages/raft/src/core/reads.test.ts', 'packages/raft/src/core/core.test.ts'],
+    tests: ['packages/raft/src/core/follower-reads.test.ts'],
   },
 ]

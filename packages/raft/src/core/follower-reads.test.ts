@@ -39,6 +39,10 @@ describe('a ReadIndex request', () => {
     expect(ask(leader(undefined, 2), 3, 1)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
   })
 
+  it('is refused by a member that is in the same term but does not lead', () => {
+    expect(ask(new LoneCore({ term: 1 }), 3)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
+  })
+
   it('does not confirm the reads of others', () => {
     const lone = leader(configurationOf([1, 2, 3], [4]))
     ask(lone, 4)
