@@ -6,6 +6,7 @@ const source = (path: string) => fileURLToPath(new URL(`./packages/${path}`, imp
 export default defineConfig({
   resolve: {
     alias: [
+      { find: 'test-ports', replacement: source('../scripts/ports.mjs') },
       { find: '@balsa/proto/grpc-code', replacement: source('proto/src/grpc-code.ts') },
       { find: '@balsa/server/grpc', replacement: source('server/src/transport/grpc/index.ts') },
       { find: /^@balsa\/proto\/([\w-]+)$/, replacement: source('proto/src/generated/$1.ts') },

@@ -1,11 +1,9 @@
 // @ts-check
-/** Ports of this machine for members that are about to be started. */
+/** Ports of this machine for members that are about to be started. Unit tests import this file as `test-ports`. */
+import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 
 export const HOST = '127.0.0.1'
-
-/** Given out by this process, in use yet or not. @type {Set<number>} */
-const given = new Set()
 
 /**
  * A port that nobody listens on, and never the same twice. Below the range that systems give to outgoing connections: a member that is down
@@ -16,15 +14,28 @@ const given = new Set()
 export async function pickPort(wanted) {
   for (let attempt = 0; attempt < 1_000; attempt++) {
     const port = attempt === 0 && wanted !== undefined ? wanted : 12_000 + Math.floor(Math.random() * 18_000)
-    if (given.has(port) || !(await isFree(port))) continue
-    given.add(port)
-    return port
+    if ((await reserve(port)) && (await isFree(port))) return port
   }
   throw new Error(`no free port on ${HOST}`)
 }
 
 /** Those of a member. */
 export const pickPorts = async () => ({ peer: await pickPort(), client: await pickPort() })
+
+/** @param {number} count @returns {Promise<readonly number[]>} */
+export const freePorts = (count) => Promise.all(Array.from({ length: count }, () => pickPort()))
+
+/**
+ * Holds the UDP port of the same number until this thread ends, so that no parallel test picks the port while its member is down.
+ * @param {number} port @returns {Promise<boolean>}
+ */
+function reserve(port) {
+  return new Promise((resolve) => {
+    const socket = createSocket('udp4').unref()
+    socket.once('error', () => socket.close(() => resolve(false)))
+    socket.bind(port, HOST, () => resolve(true))
+  })
+}
 
 /** @param {number} port @returns {Promise<boolean>} */
 function isFree(port) {

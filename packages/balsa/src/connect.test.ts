@@ -1,6 +1,7 @@
+import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
-import { freePorts, LocalCluster } from './local-cluster.test-support.js'
+import { LocalCluster } from './local-cluster.test-support.js'
 
 let cluster: LocalCluster
 beforeAll(async () => {

@@ -2,9 +2,10 @@ import { EtcdClient } from '@balsa/client'
 import { NodeClock, NodeRandom } from '@balsa/host'
 import { KVService, LeaseService, MaintenanceService, WatchService } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
+import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { NodeHttp2Dialer } from './http2-dialer.js'
-import { freePorts, LocalCluster } from './local-cluster.test-support.js'
+import { LocalCluster } from './local-cluster.test-support.js'
 
 let cluster: LocalCluster
 

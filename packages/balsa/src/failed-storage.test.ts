@@ -1,9 +1,10 @@
 import { open, rm } from 'node:fs/promises'
 import { NodeFileSystem } from '@balsa/host'
 import { Member, parseConfig } from '@balsa/server'
+import { freePorts } from 'test-ports'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from './connect.js'
-import { freePorts, temporaryDirectory } from './local-cluster.test-support.js'
+import { temporaryDirectory } from './local-cluster.test-support.js'
 
 const VALUE = '<the value to damage>'
 const PATIENCE = { timeout: 30_000 }

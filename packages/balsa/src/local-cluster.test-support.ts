@@ -1,21 +1,10 @@
 import { mkdtemp, rm } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Member, type MemberTls, openMemberTls, parseConfig, type ServerConfig, SILENT_LOGGER } from '@balsa/server'
 import { NodeClock } from '@balsa/host'
+import { freePorts } from 'test-ports'
 import { pemFile } from './tls.test-support.js'
-
-export async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))))
-  const ports = servers.map((server) => {
-    const address = server.address()
-    return address !== null && typeof address === 'object' ? address.port : 0
-  })
-  await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve()))))
-  return ports
-}
 
 export const temporaryDirectory = (): Promise<string> => mkdtemp(join(tmpdir(), 'balsa-test-'))
 

@@ -5,11 +5,12 @@ import { LeaseService } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import { Member, parseConfig } from '@balsa/server'
 import { rm } from 'node:fs/promises'
+import { freePorts } from 'test-ports'
 import { connect } from './connect.js'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { run } from './cli/cli.test-support.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
-import { freePorts, LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
+import { LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { StoreService } from '@balsa/proto/balsa-v1'
 
 type Store = Awaited<ReturnType<typeof storeOf>>

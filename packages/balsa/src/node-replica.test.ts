@@ -1,10 +1,11 @@
 import { rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { AppliedCommand, StateMachine } from '@balsa/raft'
 import { run } from './cli/cli.test-support.js'
-import { freePorts, temporaryDirectory } from './local-cluster.test-support.js'
+import { temporaryDirectory } from './local-cluster.test-support.js'
 import { Replica } from './node-replica.js'
 import { pem } from './tls.test-support.js'
 

@@ -3,9 +3,10 @@ import { access, mkdir, readdir, readlink, rm, writeFile } from 'node:fs/promise
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { Member, parseConfig } from '@balsa/server'
+import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
-import { freePorts, temporaryDirectory } from './local-cluster.test-support.js'
+import { temporaryDirectory } from './local-cluster.test-support.js'
 import { openStore } from './open-store.js'
 
 let directory: string

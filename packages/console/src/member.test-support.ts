@@ -1,14 +1,14 @@
 import { mkdtemp, rm } from 'node:fs/promises'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Member, parseConfig } from '@balsa/server'
+import { freePorts } from 'test-ports'
 import { Gateway } from './gateway.js'
 
 /** A cluster of one in this process, and how the page would talk to it. */
 export async function startMember() {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-console-'))
-  const [peer, client] = [await freePort(), await freePort()]
+  const [peer, client] = await freePorts(2)
   const flags = [`--listen-peer-urls=127.0.0.1:${peer}`, `--listen-client-urls=127.0.0.1:${client}`]
   const member = await Member.start(parseConfig(['--name=n1', `--data-dir=${directory}`, ...flags], {}))
   await member.whenReady()
@@ -19,12 +19,4 @@ export async function startMember() {
       await rm(directory, { recursive: true, force: true })
     },
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return port
 }

@@ -1,4 +1,4 @@
-import { connect, createServer, type Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { type ClientRequest, decodeResponse, MAX_CLIENT_FRAME_BYTES, type ServerResponse, writeRequest } from '@balsa/kv'
 import { crc32 } from '@balsa/host'
 import { ByteWriter, CLIENT_MAGIC, FrameDecoder } from '@balsa/raft'
@@ -95,21 +95,4 @@ export function frames(...requests: readonly ClientRequest[]): Uint8Array {
   const writer = new ByteWriter()
   for (const request of requests) writeRequest(writer, request, crc32)
   return writer.take()
-}
-
-/** Ports that were free a moment ago, all different. */
-export async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer()
-      await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-      return server
-    }),
-  )
-  const ports = servers.map((server) => {
-    const address = server.address()
-    return address !== null && typeof address === 'object' ? address.port : 0
-  })
-  await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve()))))
-  return ports
 }

@@ -1,10 +1,11 @@
 /** Clustered `openStore` on real files and sockets. The members run on this thread; tests/process/embedded.test.mjs has workers. */
 import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { run } from '../cli/cli.test-support.js'
 import { connect } from '../connect.js'
-import { freePorts, temporaryDirectory } from '../local-cluster.test-support.js'
+import { temporaryDirectory } from '../local-cluster.test-support.js'
 import { openStore, type OpenStoreOptions } from '../open-store.js'
 import { pem } from '../tls.test-support.js'
 import type { ManagedStore } from './managed-store.js'

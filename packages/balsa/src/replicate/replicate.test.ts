@@ -1,7 +1,8 @@
 import { cp, readdir, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
+import { freePorts } from 'test-ports'
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
-import { freePorts, temporaryDirectory } from '../local-cluster.test-support.js'
+import { temporaryDirectory } from '../local-cluster.test-support.js'
 import type { Commands } from './command-machine.js'
 import { replicate } from './replicate.js'
 

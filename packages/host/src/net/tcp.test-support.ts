@@ -18,6 +18,7 @@ import {
   type Timer,
   type TransportHandlers,
 } from '@balsa/raft'
+import { pickPort } from 'test-ports'
 import { parseAddress } from './address.js'
 import type { TcpTransportLimits, TransportEvent } from './peer-context.js'
 import { TcpTransport, type TcpTransportOptions } from './tcp-transport.js'
@@ -100,6 +101,7 @@ export async function startNode(
     random: new SeededRandom(id),
     crc32,
     limits,
+    listen: { port: await pickPort() },
     onEvent: (event) => events.push(event),
     ...options,
   })

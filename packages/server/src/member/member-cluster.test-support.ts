@@ -1,10 +1,10 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { freePorts } from 'test-ports'
 import { parseConfig } from '../config/config.js'
 import { Member } from './member.js'
 import type { MemberOptions } from './member-options.js'
-import { freePorts } from '../socket.test-support.js'
 
 /** Members in this process, with real files and sockets. */
 export class MemberCluster {

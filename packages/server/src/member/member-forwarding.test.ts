@@ -1,10 +1,10 @@
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { keyFromString, PLAIN_RANGE, type RangeQuery, type WriteCommand } from '@balsa/kv'
+import { freePorts } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'
 import { Client } from '@balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
-import { freePorts } from '../socket.test-support.js'
 import type { Member } from './member.js'
 
 /** No spurious election on a busy machine. */

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:http'
+import { freePorts } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'
-import { freePorts } from '../../local-cluster.test-support.js'
 import { run } from '../cli.test-support.js'
 import { askCluster, askStatus, type MemberReport } from './member-report.js'
 import { lagOf } from './status.js'

@@ -1,9 +1,10 @@
 import { cp, mkdir, open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { formatId, Member, parseConfig } from '@balsa/server'
+import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { startingPoint } from '../../daemon/starting-point.js'
-import { freePorts, LocalCluster, temporaryDirectory } from '../../local-cluster.test-support.js'
+import { LocalCluster, temporaryDirectory } from '../../local-cluster.test-support.js'
 import { run } from '../cli.test-support.js'
 
 let cluster: LocalCluster
