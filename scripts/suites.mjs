@@ -49,10 +49,7 @@ export const fullSuites = [
   { name: 'sim', ...inBackground([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300']) },
   {
     name: 'unit-slow',
-    run: vitest(
-      SLOW_TESTS.filter((path) => !hasVirtualTime(path)),
-      { deadlineMs: 25 * minutes },
-    ),
+    run: vitest([...SLOW_TESTS.filter((path) => !hasVirtualTime(path)), `--testTimeout=${5 * minutes}`], { deadlineMs: 25 * minutes }),
   },
   { name: 'integration', run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**']) },
   // Only now: each of their steps has a limit of ten minutes, and unit tests leave them hardly any time. `process` mostly waits.

@@ -46,11 +46,15 @@ async function send(
 async function pair(fileSystem: FileSystem = real): Promise<{ source: LmdbBackend; target: LmdbBackend; directory: string }> {
   const source = await open(await newDirectory())
   write(source, 9, 0, 2000, 1)
+  return { source, ...(await receiver(fileSystem)) }
+}
+
+async function receiver(fileSystem: FileSystem): Promise<{ target: LmdbBackend; directory: string }> {
   const directory = await newDirectory()
   const target = await open(directory, { fileSystem })
   write(target, 3, 0, 50, 7)
   await target.flush()
-  return { source, target, directory }
+  return { target, directory }
 }
 
 describe('a data file that travels as it is', () => {
@@ -255,14 +259,14 @@ describe('a process that ends at any step of receiving and adopting', () => {
 
   it('finds wholly the old or wholly the new content, what it was told to be received is there to be adopted, and nothing else is left', async () => {
     const seen = new Set<string>()
+    const { source } = await pair()
+    const shared = await source.transfer.share()
     for (let steps = 0, done = false; !done; steps++) {
       const fileSystem = new EndingFileSystem()
-      const { source, target, directory } = await pair(fileSystem)
-      const shared = await source.transfer.share()
+      const { target, directory } = await receiver(fileSystem)
       fileSystem.stepsLeft = steps
       const received = await send(shared, target.transfer, undefined, 150_000).catch(() => false)
       done = received && (await target.transfer.adopt(9).catch(() => false))
-      shared.close()
       await target.close({ flush: false }).catch(() => undefined)
       const again = await open(directory)
       const content = contentOf(again)
@@ -280,6 +284,7 @@ describe('a process that ends at any step of receiving and adopting', () => {
       expect((await real.list(directory)).filter((name) => name.endsWith('.mdb'))).toHaveLength(1)
       expect(steps).toBeLessThan(200)
     }
+    shared.close()
     expect([...seen].sort()).toEqual(['adopted later', 'new', 'old'])
   })
 
