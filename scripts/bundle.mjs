@@ -73,7 +73,9 @@ export async function bundlePackage() {
   })
   await Promise.all([
     library.write({ ...OUTPUT, dir: BUNDLE }),
-    ...[...programs, ...folders.flatMap(workersOf)].map(({ name, file }) => joinModules(file, join(BUNDLE, `${name}.js`))),
+    ...[...programs, ...folders.flatMap(workersOf)].map(({ name, file }) =>
+      joinModules(file, join(BUNDLE, `${name}.js`), { lazy: name === 'balsactl' }),
+    ),
   ])
   await library.close()
   copyCompiled(BALSA, join(BUNDLE, 'types'), ['.d.ts'])

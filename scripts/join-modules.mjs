@@ -8,12 +8,32 @@ export const FOREIGN = /^(?!@balsa\/)[@a-z][^:]*$/i
 export const OUTPUT = { format: 'esm', comments: { jsdoc: false }, minify: { compress: true, mangle: false, codegen: false } }
 
 /**
+ * Turns `import('./module.js')` into a static import. In a single file, the bundler wraps every module behind a dynamic import in a
+ * function and declares its constants and classes with `var`. V8 then loads and checks them at every use instead of inlining them.
+ * @type {import('rolldown').Plugin}
+ */
+const STATIC_IMPORTS = {
+  name: 'static-imports',
+  transform(code) {
+    /** @type {string[]} */
+    const imports = []
+    const body = code.replace(/\bimport\(('\.[^']+')\)/g, (_, /** @type {string} */ path) => {
+      const name = `imported${imports.length}`
+      imports.push(`import * as ${name} from ${path}`)
+      return `Promise.resolve(${name})`
+    })
+    return [body, ...imports].join('\n')
+  },
+}
+
+/**
  * Writes a built module, with all that it imports from this repository, as one file. Engines make better code of functions that call each
  * other within one module, and one file is opened and linked sooner than hundreds. Names stay, for readable stack traces.
  * @param {string} entry path of a file that the compiler wrote @param {string} file
+ * @param {{ lazy?: boolean }} [options] lazy: evaluate dynamic imports on first use, so the program starts sooner but runs slower
  */
-export async function joinModules(entry, file) {
-  const bundle = await rolldown({ input: entry, platform: 'node', external: FOREIGN })
+export async function joinModules(entry, file, { lazy = false } = {}) {
+  const bundle = await rolldown({ input: entry, platform: 'node', external: FOREIGN, plugins: lazy ? [] : [STATIC_IMPORTS] })
   await bundle.write({ ...OUTPUT, file, codeSplitting: false })
   await bundle.close()
 }

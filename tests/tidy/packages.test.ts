@@ -57,6 +57,11 @@ const unsound = (packages: Readonly<Record<string, LockedPackage>>): readonly st
     return elsewhere || integrity === undefined ? [path] : []
   })
 
+it.each(['balsad', 'member.worker'])('%s is bundled without lazy module wrappers, which hide constants from V8', (name) => {
+  const code = read(`packages/balsa/dist/bundle/${name}.js`)
+  expect(code.match(/^(const|var) PRIME_A\b/m)?.[1]).toBe('const')
+})
+
 const packed = pack()
 
 function pack(): readonly Packed[] {
