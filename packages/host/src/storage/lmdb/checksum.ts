@@ -25,17 +25,24 @@ export function fnv1aOfBytes(bytes: Uint8Array, from: number, to: number): numbe
   return hash
 }
 
+function mixWord(hash: number, word: number): number {
+  const scaled = Math.imul(word, 0xcc9e_2d51 | 0)
+  const mixed = hash ^ Math.imul((scaled << 15) | (scaled >>> 17), 0x1b87_3593)
+  const rotated = (mixed << 13) | (mixed >>> 19)
+  // Times five. The next word waits for this, and would wait longer for a multiplication.
+  return ((rotated << 2) + rotated + (0xe654_6b64 | 0)) | 0
+}
+
 /** The value's part. */
 export function murmur3(bytes: DataView, from: number, to: number): number {
   let hash = 0
   let at = from
-  for (; at + 4 <= to; at += 4) {
-    const word = Math.imul(bytes.getInt32(at, true), 0xcc9e_2d51 | 0)
-    hash ^= Math.imul((word << 15) | (word >>> 17), 0x1b87_3593)
-    hash = (hash << 13) | (hash >>> 19)
-    // Times five. The next word waits for this, and would wait longer for a multiplication.
-    hash = ((hash << 2) + hash + (0xe654_6b64 | 0)) | 0
+  // Unrolled, because V8's checks in each iteration cost as much as mixing one word.
+  for (; at + 16 <= to; at += 16) {
+    hash = mixWord(mixWord(hash, bytes.getInt32(at, true)), bytes.getInt32(at + 4, true))
+    hash = mixWord(mixWord(hash, bytes.getInt32(at + 8, true)), bytes.getInt32(at + 12, true))
   }
+  for (; at + 4 <= to; at += 4) hash = mixWord(hash, bytes.getInt32(at, true))
   let rest = 0
   for (let last = to - 1; last >= at; last--) rest = (rest << 8) | bytes.getUint8(last)
   rest = Math.imul(rest, 0xcc9e_2d51)
