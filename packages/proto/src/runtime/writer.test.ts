@@ -106,6 +106,22 @@ describe('memory', () => {
     }
   })
 
+  it('gives the same messages whatever length was expected', () => {
+    const lengths = fc.integer({ min: 0, max: 100_000 })
+    fc.assert(
+      fc.property(fc.array(fc.tuple(lengths, lengths), { maxLength: 6 }), (cases) => {
+        const write = (writer: Writer, length: number, expectedBytes: number) => {
+          writer.begin(expectedBytes)
+          writer.bytes(10, new Uint8Array(length).fill(length))
+          return writer.finish()
+        }
+        const writer = new Writer()
+        const messages = cases.map(([length, expectedBytes]) => write(writer, length, expectedBytes))
+        expect(messages).toEqual(cases.map(([length]) => write(new Writer(), length, 0)))
+      }),
+    )
+  })
+
   it('holds no trace of a message that was given up', () => {
     const writer = new Writer()
     writer.begin()

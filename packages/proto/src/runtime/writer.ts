@@ -27,8 +27,15 @@ export class Writer {
   #at: number = PIECE_BYTES
   #end: number = PIECE_BYTES
 
-  /** Begins a message. What an earlier one left unfinished is forgotten. */
-  begin(): void {
+  /**
+   * Begins a message. What an earlier one left unfinished is forgotten. With `expectedBytes`, a long message gets one buffer instead of
+   * several of growing size; it may still turn out longer.
+   */
+  begin(expectedBytes = 0): void {
+    if (expectedBytes > this.#at) {
+      this.#use(new Uint8Array(Math.max(expectedBytes, PIECE_BYTES)))
+      this.#at = this.#buffer.length
+    }
     this.#end = this.#at
   }
 

@@ -16,7 +16,7 @@ import { EncodedAnswer, type Endpoint, serverStream, type Sink, unary } from './
 import { etcdError, statusOfCode } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { decodedRange, encodeReadTxn, weightIn } from './long-txn.js'
-import { pairOfEntry, rangeResponse, rangeToModel, resultOf } from './range.js'
+import { encodePairs, rangeResponse, rangeToModel, resultOf } from './range.js'
 import {
   deleteResponse,
   deleteToModel,
@@ -80,7 +80,7 @@ export class KvService {
     const pieces: Uint8Array[] = []
     const visit = (entries: readonly KeyEntry[]): void => {
       if (entries.length === 0) return
-      const piece = encodeRangeResponse({ kvs: entries.map(pairOfEntry) })
+      const piece = encodePairs(entries)
       pieces.push(piece)
       hold(piece.length)
     }

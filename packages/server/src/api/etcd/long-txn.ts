@@ -10,7 +10,7 @@ import {
 } from '@balsa/proto/etcdserverpb'
 import { ByteWriter, invariant } from '@balsa/raft'
 import { EncodedAnswer } from './endpoint.js'
-import { pairOfEntry } from './range.js'
+import { encodePairs } from './range.js'
 
 /** Of one turn: a millisecond or two. */
 const PART_WEIGHT = 1024
@@ -72,7 +72,7 @@ async function encodeRange(outcome: OperationOutcome, revision: number, nextTurn
   const parts = [encodeRangeResponse({ header: { revision } })]
   for (const piece of piecesOf(entries)) {
     await nextTurn()
-    parts.push(encodeRangeResponse({ kvs: piece.map(pairOfEntry) }))
+    parts.push(encodePairs(piece))
   }
   parts.push(encodeRangeResponse({ more, count: count ?? entries.length }))
   return new EncodedAnswer(parts, decodedRange(parts))

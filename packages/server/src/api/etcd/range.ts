@@ -11,7 +11,14 @@ import {
   type RangeResult,
   SORT_TARGETS,
 } from '@balsa/kv'
-import { RangeRequest_SortOrder, type RangeRequest, type RangeResponseInit, type ResponseHeaderInit } from '@balsa/proto/etcdserverpb'
+import { Writer } from '@balsa/proto'
+import {
+  RangeRequest_SortOrder,
+  type RangeRequest,
+  type RangeResponseInit,
+  type ResponseHeaderInit,
+  writeRangeResponse,
+} from '@balsa/proto/etcdserverpb'
 import type { KeyValueInit } from '@balsa/proto/mvccpb'
 import { etcdError, statusOfCode } from './errors.js'
 
@@ -63,6 +70,17 @@ export const pairOf = (key: Uint8Array, record: KeyRecord): KeyValueInit => ({
 })
 
 export const pairOfEntry = (entry: KeyEntry): KeyValueInit => pairOf(keyBytes(entry.key), entry)
+
+/** Tags, lengths, revisions, version and lease of one pair. */
+const PAIR_OVERHEAD_BYTES = 64
+const pairsWriter = new Writer()
+
+/** A part of a RangeResponse that has only these pairs. */
+export function encodePairs(entries: readonly KeyEntry[]): Uint8Array {
+  pairsWriter.begin(entries.reduce((bytes, { key, value }) => bytes + key.length + value.length + PAIR_OVERHEAD_BYTES, 0))
+  writeRangeResponse(pairsWriter, { kvs: entries.map(pairOfEntry) })
+  return pairsWriter.finish()
+}
 
 export const rangeResponse = (header: ResponseHeaderInit, { entries, more, count }: RangeResult): RangeResponseInit => ({
   header,
