@@ -174,4 +174,11 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 302_152,
     reaches: ['repaired by reset'],
   },
+  {
+    name: 'an empty disk at a member that a peer has never met',
+    what: 'A false alarm: lost-disk-refused expected a refusal from a peer that had been partitioned since the cluster was created.',
+    profile: 'swarm',
+    seed: 702_746,
+    reaches: ['fault wipe'],
+  },
 ]

@@ -124,8 +124,8 @@ export class SimMember {
   /** What it was made as; a change that admits it says the same. */
   readonly isWitness: boolean
   #timesRemoved = 0
-  #wipedMs = 0
-  readonly #madeMs: number
+  /** The members that this one has accepted with their original disk, in any life. */
+  readonly #met = new Set<number>()
   /** It stays down for ever, because it found damage or because the plan says so. */
   out = false
   /** Its newest start or life ended with this. */
@@ -144,7 +144,6 @@ export class SimMember {
     this.world = world
     this.isJoiner = initialConfiguration.members.length === 0
     this.isWitness = isWitness
-    this.#madeMs = world.nowMs
     this.id = asMemberId(id)
     this.random = world.random.fork()
     this.clockShape = clockShape
@@ -183,13 +182,13 @@ export class SimMember {
     this.damaged = true
     this.wiped = true
     this.incarnation = 0
-    this.#wipedMs = this.world.nowMs
   }
 
   /** A member that lost its disk kept none of its promises: whoever met it before must not listen to it again under its old id. */
   #accepted(from: number, incarnation: number): void {
     const sender = this.world.find(from)
-    if (sender === undefined || !sender.wiped || sender.incarnation !== incarnation || this.wiped || this.#madeMs >= sender.#wipedMs) return
+    if (sender?.wiped !== true) return void this.#met.add(from)
+    if (sender.incarnation !== incarnation || this.wiped || !this.#met.has(from)) return
     this.world.fail(new Violation('lost-disk-refused', `member ${this.id} listens to member ${from}, which has lost its disk`))
   }
 
