@@ -53,7 +53,7 @@ it('come back from their own disk, also with what they were given as a whole', a
   await member.close()
   await write(200, 2600)
   // What the member lacks is not in the log of anybody any more, beside the newest 1024 entries.
-  await eventually(() => (leading()?.replica.status().firstIndex ?? 0) > 400)
+  while ((leading()?.replica.status().firstIndex ?? 0) <= 400) await write(0, 100)
   const back = await restart(away)
   expect(keysOf(back)).toBe(200)
   let restored = 0

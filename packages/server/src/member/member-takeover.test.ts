@@ -43,6 +43,13 @@ async function put(member: Member, from: number, to: number): Promise<void> {
   for (let at = from; at < to; at += 100) await Promise.all(Array.from({ length: Math.min(100, to - at) }, (_, step) => write(at + step)))
 }
 
+/** Keeps writing, because only an applied entry starts a snapshot, and none does while the previous one is in flight. */
+const compactPast = (member: Member, index: number): Promise<void> =>
+  eventually(async () => {
+    await put(member, 0, 10)
+    return member.replica.status().firstIndex > index
+  })
+
 async function valueOf(member: Member, key: string): Promise<Uint8Array | undefined> {
   const answer = await member.replica.read({ type: 'get', key: bytes(key) })
   return answer.type === 'get' ? answer.record?.value : undefined
@@ -68,7 +75,7 @@ describe('a directory that was written before the tables were on disk', () => {
     const cluster = await started(1, { maxLogBytes: 20_000, stateMachine: new KvStateMachine({ clock: new NodeClock() }) })
     await put(sole(cluster), 0, 1500)
     await put(sole(cluster), 0, 500)
-    await eventually(() => sole(cluster).replica.status().firstIndex > 100)
+    await compactPast(sole(cluster), 100)
     await put(sole(cluster), 1500, 1700)
     const before = sole(cluster).status()
     const { dataDir } = sole(cluster)
@@ -116,15 +123,14 @@ describe('tables that do not belong to the log', () => {
     const old = await copyOf(join(dataDir, 'tables'))
     const member = await start(cluster, 0, optionsOf(cluster))
     await put(member, 0, 2500)
-    await eventually(() => member.replica.status().firstIndex > 400)
+    await compactPast(member, 400)
     await member.close()
     for (const tables of [old, null]) {
       await rm(join(dataDir, 'tables'), { recursive: true })
       if (tables !== null) await cp(tables, join(dataDir, 'tables'), { recursive: true })
       const back = await start(cluster, 0, optionsOf(cluster))
       expect([back.status().keys, back.metrics.repairs.get({ method: 'rebuild' })]).toEqual([2500, 1])
-      await put(back, 0, 100)
-      await eventually(() => back.replica.status().firstIndex > 400)
+      await compactPast(back, 400)
       await back.close()
     }
   })
