@@ -19,7 +19,8 @@ function note({ world }: Arena, victim: SimMember, fault: string): void {
 /** Damages one data file, or a different value in each. The next batch or the next start finds it. */
 export function damageState(arena: Arena, victim: SimMember): boolean {
   if (!arena.plan.durableState) return false
-  const hitsAll = isPlainCluster(arena) && arena.random.bool()
+  // A member that has never finished starting has no identity file, and cannot be repaired.
+  const hitsAll = isPlainCluster(arena) && arena.random.bool() && arena.world.members.every(({ incarnation }) => incarnation !== 0)
   arena.survival.isExhausted ||= hitsAll
   for (const member of hitsAll ? arena.world.members : [victim]) {
     member.tables.isDamaged = true
