@@ -139,12 +139,16 @@ export class SelfRepair {
     if (isAlone)
       throw unrepairable(damage, 'there is no other member', 'Keep the directory, and restore a backup with balsactl snapshot restore.')
     const transport = createTransport(identity, peers)
-    transport.setVersions?.({ min: PEER_PROTOCOL.min, max: options.maxClusterVersion ?? PEER_PROTOCOL.max })
-    const session = new RepairSession(files, transport, membership, drawNonce(options.random))
+    const version = options.maxClusterVersion ?? PEER_PROTOCOL.max
+    transport.setVersions?.({ min: PEER_PROTOCOL.min, max: version })
+    const session = new RepairSession(files, transport, membership, drawNonce(options.random), version)
     try {
       await session.start()
       const method = await this.#fromPeers(files, session, batch, signal)
       if (method !== null) return method
+      if (session.lacksBase) {
+        throw unrepairable(damage, 'peers at cluster version 1 cannot send the lost membership', 'Run balsactl member replace.')
+      }
     } finally {
       await session.close()
     }

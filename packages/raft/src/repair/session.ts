@@ -3,11 +3,21 @@ import { voteResult } from '../core/quorum.js'
 import type { BalsaError } from '../errors.js'
 import type { ResetPoint } from '../log/identity-file.js'
 import type { Transport } from '../ports/transport.js'
-import type { Entry, MemberId } from '../types.js'
+import { assumedVersion } from '../replica/peer-versions.js'
+import type { Configuration, Entry, MemberId } from '../types.js'
 import { decodeMessage, encodeMessage } from '../wire/message-codec.js'
 import { Fence } from './fence.js'
 import type { MemberFiles } from './files.js'
-import { decodeRepairMessage, type Fetch, type Fetched, isRepairMessage, type Position, sendRepairMessage, tryDecode } from './messages.js'
+import {
+  decodeRepairMessage,
+  type Fetch,
+  type Fetched,
+  isRepairMessage,
+  type Position,
+  REPAIR_VERSION,
+  sendRepairMessage,
+  tryDecode,
+} from './messages.js'
 import { loadPositions, NOWHERE } from './peer-positions.js'
 import { FetchServer, type SalvagedMembership } from './salvage.js'
 
@@ -24,6 +34,7 @@ export class RepairSession {
   readonly #files: MemberFiles
   readonly #transport: Transport
   readonly #membership: SalvagedMembership
+  readonly #ownVersion: number
   readonly #fence: Fence
   readonly #server: FetchServer
   /** The newest answer of each known peer. */
@@ -34,11 +45,12 @@ export class RepairSession {
   #majorityRounds = 0
   #hopelessRounds = 0
 
-  constructor(files: MemberFiles, transport: Transport, membership: SalvagedMembership, nonce: number) {
+  constructor(files: MemberFiles, transport: Transport, membership: SalvagedMembership, nonce: number, ownVersion: number) {
     this.#id = files.identity.memberId
     this.#files = files
     this.#transport = transport
     this.#membership = membership
+    this.#ownVersion = ownVersion
     this.#fence = new Fence(this.#id, nonce)
     this.#server = new FetchServer(files, transport, true)
   }
@@ -82,8 +94,8 @@ export class RepairSession {
       if (refreshes || answer?.from !== request.from) sendRepairMessage(this.#transport, peer, request)
     }
     if (this.#fence.hasMajority) this.#majorityRounds++
-    this.#hopelessRounds = this.#lacksMajority() ? this.#hopelessRounds + 1 : 0
-    const message = this.#fence.next(request.count === 0 || this.#majorityRounds > PATCH_ROUNDS)
+    this.#hopelessRounds = this.#lacksMajority() || this.lacksBase ? this.#hopelessRounds + 1 : 0
+    const message = this.#fence.next(!this.lacksBase && (request.count === 0 || this.#majorityRounds > PATCH_ROUNDS))
     if (message !== null) this.#transport.send(message.to, 'control', encodeMessage(message))
   }
 
@@ -98,6 +110,13 @@ export class RepairSession {
       healthy.set(peer, !answer.isDamaged)
     }
     return voteResult(newest, healthy) === 'lost'
+  }
+
+  /** A reset needs a base configuration. This log has lost it, and cluster version 1 has no message that fetches one. */
+  get lacksBase(): boolean {
+    if (this.#base !== null) return false
+    const versions = [...this.#peers.keys()].flatMap((peer) => assumedVersion(this.#transport, peer) ?? [])
+    return versions.length > 0 && Math.min(this.#ownVersion, Math.max(...versions)) < REPAIR_VERSION
   }
 
   progressed(): void {
@@ -125,9 +144,13 @@ export class RepairSession {
    * Any member's base configuration will do. If the membership has never changed, they are all equal. Otherwise the entries or the
    * snapshot that lift the vote floor replace it, and until then the member does not campaign.
    */
+  get #base(): Configuration | null {
+    return this.#membership.base ?? [...this.#peers.values()].find((answer) => answer?.base)?.base ?? null
+  }
+
   get resetPoint(): ResetPoint | null {
     const { result } = this.#fence
-    const configuration = this.#membership.base ?? [...this.#peers.values()].find((answer) => answer?.base)?.base ?? null
+    const configuration = this.#base
     return result === null || configuration === null ? null : { ...result, configuration }
   }
 

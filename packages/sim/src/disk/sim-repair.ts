@@ -38,6 +38,7 @@ export class SimRepair {
   #damage: BalsaError | null = null
   #life: Life | null = null
   #isRepairing = false
+  #hasRunAtVersion1 = false
 
   constructor(member: SimMember) {
     this.#member = member
@@ -57,8 +58,10 @@ export class SimRepair {
     if (!isDamage(error)) return false
     // A repair needs the identity file, which may be missing only before the first complete start.
     const excuse = this.storage === null || this.#member.wiped ? /identity file is (damaged|missing)/ : /identity file is damaged/
+    const isTooOld = world.members.some(({ repair }) => repair.#hasRunAtVersion1) && error.message.includes('cluster version 1')
     if (!this.#isRepairing) this.#damage = error
-    else if (!excuse.test(error.message)) world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
+    else if (!excuse.test(error.message) && !isTooOld)
+      world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
     return !this.#isRepairing
   }
 
@@ -86,6 +89,7 @@ export class SimRepair {
     const damage = this.#damage
     this.#damage = null
     this.#life = life
+    this.#hasRunAtVersion1 ||= life.service.replicaOptions?.maxClusterVersion === 1
     this.#isRepairing = damage !== null
     if (damage !== null) {
       await repair.open(() => Promise.resolve(), { damage })

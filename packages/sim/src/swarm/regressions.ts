@@ -181,4 +181,11 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 702_746,
     reaches: ['fault wipe'],
   },
+  {
+    name: 'a damaged log head at cluster version 1',
+    what: 'The member waited for ever for a base configuration that no peer could send.',
+    profile: 'disk',
+    seed: 810_257,
+    reaches: ['repair waiting'],
+  },
 ]
