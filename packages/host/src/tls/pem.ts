@@ -13,7 +13,7 @@ export function normalizePem(given: string | Uint8Array): string {
 }
 
 /** PEM itself is ASCII. The comments between blocks, such as the names in a CA bundle, may be in any encoding. */
-function decodePem(bytes: Uint8Array): string {
+export function decodePem(bytes: Uint8Array): string {
   try {
     return decodeText(bytes, 'PEM')
   } catch {

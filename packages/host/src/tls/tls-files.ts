@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
 import { BalsaError, type Clock, messageOf, type Timer } from '@balsa/raft'
 import { readPemFile } from './pem.js'
-import { readRevokedSerials } from './x509.js'
+import { readRevokedSerials } from './revocation-list.js'
 import { secureContextOptions, type TlsOptions } from './tls-options.js'
 
 /** Names of files in PEM. */
@@ -53,6 +53,16 @@ export interface TlsSource {
 /** Throws CONFIG for a certificate, in PEM, that is not to be used. */
 type Check = (cert: string) => void
 
+/** Files that are reloaded together. An unusable part must not hold back the others, least of all a revocation. */
+interface Part {
+  readonly files: readonly string[]
+  load(): Promise<Partial<TlsSource['current']>>
+  /** The version of the files that is in use. */
+  stamp?: string
+  /** The version that was last reported as unusable. */
+  refusedStamp?: string | undefined
+}
+
 /** Certificates are renewed days before they end. */
 const LOOK_EVERY_MS = 10_000
 
@@ -63,28 +73,26 @@ const LOOK_EVERY_MS = 10_000
 export class TlsFiles implements TlsSource {
   current: TlsSource['current']
   policy: TlsPolicy = {}
-  readonly #names: TlsFileNames
+  readonly #parts: readonly Part[]
   readonly #listeners: (() => void)[] = []
-  readonly #check: Check
-  /** Of the files that are in use. */
-  #stamp: string
-  /** Of those that were told of last as unusable. */
-  #refusedStamp: string | null = null
   #timer: Timer | null = null
   #looking: Promise<boolean> | null = null
   #closed = false
 
-  private constructor(names: TlsFileNames, current: TlsSource['current'], stamp: string, check: Check) {
-    this.#names = names
-    this.#check = check
+  private constructor(parts: readonly Part[], current: TlsSource['current']) {
+    this.#parts = parts
     this.current = current
-    this.#stamp = stamp
   }
 
   /** Throws CONFIG (fatal): a file cannot be read, is not PEM, certificate and key do not belong together, or `check` does. */
   static async read(names: TlsFileNames, check: Check = () => undefined): Promise<TlsFiles> {
-    const stamp = await stampOf(names).catch(() => '')
-    return new TlsFiles(names, await load(names, check), stamp, check)
+    const parts = partsOf(names, check)
+    const current = { cert: '', key: '' }
+    for (const part of parts) {
+      part.stamp = await stampOf(part)
+      Object.assign(current, await part.load())
+    }
+    return new TlsFiles(parts, current)
   }
 
   onChange(listener: () => void): void {
@@ -117,45 +125,49 @@ export class TlsFiles implements TlsSource {
   }
 
   async #look(): Promise<boolean> {
-    const stamp = await stampOf(this.#names).catch(() => '')
-    if (stamp === this.#stamp) return false
-    try {
-      // Again at each look: rights may have been mended, or a certificate's time has come.
-      this.current = await load(this.#names, this.#check)
-    } catch (error) {
-      if (stamp === this.#refusedStamp) return false
-      this.#refusedStamp = stamp
-      throw error
+    const changes: Partial<TlsSource['current']> = {}
+    const failures: unknown[] = []
+    for (const part of this.#parts) {
+      const stamp = await stampOf(part)
+      if (stamp === part.stamp) continue
+      try {
+        // Retried every time: the permissions may have been corrected, or the certificate has become valid.
+        Object.assign(changes, await part.load())
+        part.stamp = stamp
+        part.refusedStamp = undefined
+      } catch (error) {
+        if (stamp !== part.refusedStamp) failures.push(error)
+        part.refusedStamp = stamp
+      }
     }
-    this.#stamp = stamp
-    this.#refusedStamp = null
-    for (const listener of this.#listeners) listener()
-    return true
+    const changed = Object.keys(changes).length > 0
+    if (changed) {
+      this.current = { ...this.current, ...changes }
+      for (const listener of this.#listeners) listener()
+    }
+    if (failures.length > 0) throw failures.length === 1 ? failures[0] : new BalsaError('CONFIG', failures.map(messageOf).join('; '))
+    return changed
   }
 }
 
 /** What changes when a file is written or replaced. */
-async function stampOf({ cert, key, ca, crl, outgoing }: TlsFileNames): Promise<string> {
-  const parts = await Promise.all(
-    [cert, key, ca, crl, outgoing?.cert, outgoing?.key].map(async (name) => {
-      if (typeof name !== 'string') return ''
-      const { ino, size, mtimeMs } = await stat(name)
-      return `${ino} ${size} ${mtimeMs}`
-    }),
-  )
-  return parts.join(', ')
+async function stampOf({ files }: Part): Promise<string> {
+  const stats = await Promise.all(files.map((file) => stat(file).catch(() => null)))
+  return stats.map((each) => (each === null ? '' : `${each.ino} ${each.size} ${each.mtimeMs}`)).join()
 }
 
-async function load(names: TlsFileNames, check: Check): Promise<TlsSource['current']> {
-  const { ca, crl, outgoing } = names
-  const loaded = {
-    ...(await loadPair(names)),
-    ...(ca === null ? {} : { ca: await readPemFile(ca, 'CERTIFICATE') }),
-    ...(outgoing === undefined ? {} : { outgoing: await loadPair(outgoing) }),
-    ...(crl === undefined ? {} : { revokedSerials: await readRevokedSerials(crl) }),
+function partsOf({ cert, key, ca, crl, outgoing }: TlsFileNames, check: Check): readonly Part[] {
+  const loadOwn = async (): Promise<KeyPair> => {
+    const pair = await loadPair({ cert, key })
+    check(pair.cert)
+    return pair
   }
-  check(loaded.cert)
-  return loaded
+  const parts: Part[] = [{ files: [cert, key], load: loadOwn }]
+  if (ca !== null) parts.push({ files: [ca], load: async () => ({ ca: await readPemFile(ca, 'CERTIFICATE') }) })
+  if (outgoing !== undefined)
+    parts.push({ files: [outgoing.cert, outgoing.key], load: async () => ({ outgoing: await loadPair(outgoing) }) })
+  if (crl !== undefined) parts.push({ files: [crl], load: async () => ({ revokedSerials: await readRevokedSerials(crl) }) })
+  return parts
 }
 
 async function loadPair({ cert, key }: KeyPair): Promise<KeyPair> {

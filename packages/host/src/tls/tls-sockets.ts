@@ -18,7 +18,7 @@ import { type ConnectTarget, SOCKET_OPTIONS } from '../net/sockets.js'
 import { TcpDialer } from '../net/tcp-dialer.js'
 import type { TlsPolicy, TlsSource } from './tls-files.js'
 import { secureContextOptions, type TlsOptions } from './tls-options.js'
-import { canonicalSerial } from './x509.js'
+import { canonicalSerial } from './revocation-list.js'
 
 /** Node.js itself waits for two minutes. */
 const HANDSHAKE_TIMEOUT_MS = 5000

@@ -1,41 +1,17 @@
-/** What node:crypto cannot do with X.509: read revocation lists and issue certificates. */
+/** What node:crypto cannot do with X.509: issue certificates. */
 import { KeyObject, webcrypto, X509Certificate } from 'node:crypto'
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { dirname } from 'node:path'
 import { BalsaError, messageOf } from '@balsa/raft'
-import { normalizePem, readPemFile, readTlsFile } from './pem.js'
+import { readPemFile } from './pem.js'
 import { certificateEndsSoon, certificateFault } from './tls-options.js'
 
 const HOUR_MS = 3_600_000
-const DER_SEQUENCE = 0x30
 
 async function library() {
   await import('reflect-metadata')
   return import('@peculiar/x509')
-}
-
-export const canonicalSerial = (hex: string): string => hex.toUpperCase().replace(/^0+/, '')
-
-/**
- * The serial numbers in a file of revocation lists, in PEM or DER. As in etcd, the file is trusted as configuration. OpenSSL's own check
- * would reject every client once a list is past its next update, or when one CA has no list. Throws CONFIG.
- */
-export async function readRevokedSerials(file: string): Promise<ReadonlySet<string>> {
-  const bytes = await readTlsFile(file)
-  const { X509Crl } = await library()
-  try {
-    const blocks =
-      bytes[0] === DER_SEQUENCE
-        ? [new Uint8Array(bytes)]
-        : normalizePem(bytes)
-            .split(/(?=-----BEGIN )/)
-            .filter((block) => block.startsWith('-----BEGIN X509 CRL'))
-    if (blocks.length === 0) throw new Error('it has no X509 CRL block')
-    return new Set(blocks.flatMap((block) => new X509Crl(block).entries.map(({ serialNumber }) => canonicalSerial(serialNumber))))
-  } catch (cause) {
-    throw new BalsaError('CONFIG', `${file} is not a certificate revocation list: ${messageOf(cause)}`, { cause })
-  }
 }
 
 /** Writes a self-signed certificate and its key to `file`, unless it holds one that covers `hosts` and is not about to expire. */

@@ -1,0 +1,57 @@
+/** Certificate revocation lists (RFC 5280, section 5.1) of any length. */
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { BalsaError, messageOf } from '@balsa/raft'
+import { DER, derContent, type DerElement, derElements, derSequence } from './der.js'
+import { decodePem, readTlsFile } from './pem.js'
+
+/** Entries between two yields to the event loop, which also sends the heartbeats. */
+const SLICE_ENTRIES = 1000
+
+export const canonicalSerial = (hex: string): string => hex.toUpperCase().replace(/^0+/, '')
+
+/**
+ * The serial numbers in a file of revocation lists, in PEM or DER. As in etcd, the file is trusted as configuration. OpenSSL's own check
+ * would reject every client once a list is past its next update, or when one CA has no list. Throws CONFIG.
+ */
+export async function readRevokedSerials(file: string): Promise<ReadonlySet<string>> {
+  const bytes = await readTlsFile(file)
+  const serials = new Set<string>()
+  let count = 0
+  try {
+    for (const list of bytes[0] === DER.sequence ? listsInDer(bytes) : listsInPem(bytes)) {
+      for (const entry of entriesOf(list)) {
+        const [serial] = derSequence(entry)
+        serials.add(canonicalSerial(derContent(serial, DER.integer).toString('hex')))
+        if (++count % SLICE_ENTRIES === 0) await nextIteration()
+      }
+    }
+  } catch (cause) {
+    throw new BalsaError('CONFIG', `${file} is not a certificate revocation list: ${messageOf(cause)}`, { cause })
+  }
+  return serials
+}
+
+/** Ignores trailing bytes that do not start another list, such as a newline. */
+function* listsInDer(bytes: Buffer): Generator<DerElement> {
+  if (bytes.length === 0) throw new Error('it is empty')
+  for (const list of derElements(bytes)) {
+    yield list
+    if (bytes[list.content.byteOffset + list.content.length - bytes.byteOffset] !== DER.sequence) return
+  }
+}
+
+function listsInPem(bytes: Buffer): readonly DerElement[] {
+  const [, ...blocks] = decodePem(bytes).split('-----BEGIN X509 CRL-----')
+  if (blocks.length === 0) throw new Error('it has no X509 CRL block')
+  return blocks.flatMap((block) => [...listsInDer(Buffer.from(block.split('-----', 1)[0] ?? '', 'base64'))])
+}
+
+/** The entries are the only sequence after the date of issue. An empty list has none. */
+function entriesOf(list: DerElement): Iterable<DerElement> {
+  const [signed] = derSequence(list)
+  const fields = [...derSequence(signed)]
+  const issuedAt = fields.findIndex(({ tag }) => tag === DER.utcTime || tag === DER.generalizedTime)
+  if (issuedAt < 0) throw new Error('it has no date of issue')
+  const entries = fields.slice(issuedAt).find(({ tag }) => tag === DER.sequence)
+  return entries === undefined ? [] : derSequence(entries)
+}
