@@ -62,3 +62,12 @@ it('reports a corrupt page header or element as MALFORMED, and never crashes or 
   }
   expect([...codes]).toEqual(['MALFORMED'])
 })
+
+it("keeps etcd's revoked JWTs revoked, and continues far above its auth revision", async () => {
+  writeFileSync(path, fixture('etcd.db'))
+  const machine = new KvStateMachine()
+  await machine.restore(convertEtcdSnapshot(path, join(directory, 'scratch'), new Uint8Array(32)))
+  // etcd starts at 1, and generate.sh makes eight changes to users and roles.
+  expect([...machine.guard.state.users.values()].map(({ passwordRevision }) => passwordRevision)).toEqual([9, 9, 9])
+  expect(machine.guard.state.revision).toBeGreaterThan(1e9)
+})

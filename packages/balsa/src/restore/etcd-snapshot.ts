@@ -4,7 +4,7 @@
  *     key        u64be revision | '_' | u64be sub-revision | 't' for a deletion  ->  mvccpb.KeyValue
  *     meta       finishedCompactRev, scheduledCompactRev  ->  a revision, as above
  *     lease      protobuf: 1 id, 2 TTL in seconds
- *     auth       authEnabled  ->  u8
+ *     auth       authEnabled  ->  u8; authRevision  ->  u64be
  *     authUsers  protobuf: 1 name, 2 bcrypt hash, 3 roles
  *     authRoles  protobuf: 1 name, 2 authpb.Permission
  */
@@ -27,6 +27,8 @@ import { BalsaError } from '@balsa/raft'
 import { BoltFile } from './bolt-file.js'
 
 const REVISION_BYTES = 17
+/** etcd may have issued JWTs at later auth revisions than the snapshot's. The next password change must end those too. */
+const AUTH_REVISION_BUMP = 1_000_000_000
 const EMPTY = new Uint8Array(0)
 
 function revisionOf(bytes: Buffer): number {
@@ -81,12 +83,21 @@ function permissionOf(bytes: Uint8Array): Permission {
 
 const isAuthEnabled = (file: BoltFile): boolean => file.get('auth', 'authEnabled')?.[0] === 1
 
+function authRevisionOf(file: BoltFile): number {
+  const bytes = file.get('auth', 'authRevision')
+  const revision = bytes === undefined ? 1 : bytes.length === 8 ? Number(bytes.readBigUInt64BE(0)) : Number.NaN
+  if (!Number.isSafeInteger(2 * revision)) throw new BalsaError('MALFORMED', 'the auth revision is invalid')
+  return revision
+}
+
 function authOf(file: BoltFile, secret: Uint8Array): AuthState {
+  // etcd refuses every token below its auth revision, and does not record when each password was set.
+  const passwordRevision = authRevisionOf(file)
   const users = new Map<string, User>()
   for (const [name, user] of file.entries('authUsers')) {
     const { 2: hashes = [], 3: granted = [] } = fieldsOf(user).bytes
     const names = granted.map((role) => Buffer.from(role).toString()).sort()
-    users.set(name.toString(), { passwordHash: hashes[0] ?? EMPTY, passwordRevision: 1, roles: names })
+    users.set(name.toString(), { passwordHash: hashes[0] ?? EMPTY, passwordRevision, roles: names })
   }
   const roles = new Map<string, Role>()
   for (const [name, role] of file.entries('authRoles')) {
@@ -97,7 +108,8 @@ function authOf(file: BoltFile, secret: Uint8Array): AuthState {
     )
   }
   const enabled = isAuthEnabled(file)
-  return { enabled, revision: enabled || users.size + roles.size > 0 ? 1 : 0, secret: enabled ? secret : EMPTY, users, roles }
+  const wasUsed = enabled || users.size + roles.size > 0 || passwordRevision > 1
+  return { enabled, revision: wasUsed ? passwordRevision + AUTH_REVISION_BUMP : 0, secret: enabled ? secret : EMPTY, users, roles }
 }
 
 /** Reads and validates the whole file. Throws MALFORMED (refused). */

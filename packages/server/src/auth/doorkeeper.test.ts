@@ -2,6 +2,8 @@ import { type AuthChange, ROOT } from '@balsa/kv'
 import { afterAll, expect, it } from 'vitest'
 import { LocalStore } from '../api/etcd/local-store.test-support.js'
 import { Doorkeeper } from './doorkeeper.js'
+import { openJwtTokens } from './jwt-tokens.js'
+import { pemFile } from '../tls.test-support.js'
 
 const ADDRESS = '127.0.0.1:2379'
 const store = new LocalStore()
@@ -72,4 +74,22 @@ it('lets a token in for as long as it is used: some clients log in when they sta
   await change(secretOf(3))
   expect(who(last)).toBeNull()
   await Promise.all([used.close(), other.close()])
+})
+
+it.each(['simple', 'jwt'])('refuses a %s token for another password at the same revision, as after a restore', async (kind) => {
+  const setting = { algorithm: 'ES256', privateKeyFile: pemFile('server.key'), publicKeyFile: null } as const
+  const jwtTokens = kind === 'jwt' ? await openJwtTokens(setting) : undefined
+  const clusterWith = async (password: string) => {
+    const own = new LocalStore()
+    const member = new Doorkeeper({ guard: own.machine.guard, clusterId: 7, jwtTokens })
+    const added = { type: 'addUser', user: ROOT, passwordHash: await member.passwords.hash(password) } as const
+    for (const made of [added, { type: 'grantRole', user: ROOT, role: ROOT } as const, secretOf(1)])
+      await own.execute({ type: 'auth', change: made, user: ROOT })
+    return member
+  }
+  const [before, after] = [await clusterWith('leaked'), await clusterWith('new')]
+  const token = await before.login({ user: ROOT, password: 'leaked', token: '' })
+  expect(before.principalOf(token)).toBe(ROOT)
+  expect(() => after.principalOf(token)).toThrow('has a new password')
+  await Promise.all([before.close(), after.close()])
 })

@@ -1,9 +1,9 @@
-import { bytesEqual, type Credentials, type Guard, type Principal } from '@balsa/kv'
+import { bytesEqual, type Credentials, type Guard, type Principal, type User } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { randomBytes } from 'node:crypto'
 import type { JwtTokens } from './jwt-tokens.js'
 import { Passwords } from './passwords.js'
-import { type Claim, isMemberProof, makeToken, memberProof, readToken, type TokenKey } from './tokens.js'
+import { type Claim, fingerprintOf, isMemberProof, makeToken, memberProof, readToken, type TokenKey } from './tokens.js'
 
 export interface DoorkeeperOptions {
   readonly guard: Guard
@@ -82,10 +82,8 @@ export class Doorkeeper {
     const known = this.#options.guard.state.users.get(user)
     // Deleted or changed meanwhile.
     if (known === undefined || known.passwordHash !== hash) throw unproved('the password has just changed')
-    const { passwordRevision } = known
-    return (
-      this.#options.jwtTokens?.sign({ user, passwordRevision, endsMs: this.#now() + this.#ttlMs }) ?? this.#tokenFor(user, passwordRevision)
-    )
+    const claim = this.#claimFor(user, known)
+    return this.#options.jwtTokens?.sign(claim) ?? makeToken(claim, this.#key)
   }
 
   /** Before somebody is refused: what he may do, and who he is, may have been said at another member a moment ago. */
@@ -96,7 +94,7 @@ export class Doorkeeper {
   /** For the user that a certificate names, which the transport has checked; empty: it names none, or nobody is asked. */
   tokenOfCertificate(name: string): string {
     const user = this.#options.guard.state.users.get(name)
-    return this.enabled && user !== undefined ? this.#tokenFor(name, user.passwordRevision) : ''
+    return this.enabled && user !== undefined ? makeToken(this.#claimFor(name, user), this.#key) : ''
   }
 
   /** With which this member proves to the one at `address` that it is one. */
@@ -114,13 +112,12 @@ export class Doorkeeper {
     const known = this.#known.get(token)
     const claim = known ?? readToken(token, this.#key) ?? this.#options.jwtTokens?.read(token) ?? null
     if (claim === null) throw unproved('authentication failed: the token is invalid')
-    const { user, passwordRevision, endsMs, isJwt = false } = claim
+    const { user, endsMs, isJwt = false } = claim
     const hasEnded = endsMs < now
     // A lifetime that the operator has chosen has no exceptions.
     if (hasEnded && !(mayHaveEnded && this.#options.tokenTtlMs === undefined))
       throw unproved('authentication failed: the token has expired')
-    const current = guard.state.users.get(user)?.passwordRevision
-    if (current === undefined || (isJwt ? passwordRevision < current : passwordRevision !== current))
+    if (!isForCurrentPassword(claim, guard.state.users.get(user)))
       throw unproved('authentication failed: the user was deleted or has a new password')
     const renewedMs = isJwt ? endsMs : now + this.#ttlMs
     if (!hasEnded && (known === undefined || renewedMs - endsMs >= this.#ttlMs * RENEWAL_SHARE))
@@ -172,7 +169,12 @@ export class Doorkeeper {
     return { secret: guard.state.secret, clusterId }
   }
 
-  #tokenFor(user: string, passwordRevision: number): string {
-    return makeToken({ user, passwordRevision, endsMs: this.#now() + this.#ttlMs }, this.#key)
+  #claimFor(user: string, { passwordRevision, passwordHash }: User): Claim {
+    return { user, passwordRevision, fingerprint: fingerprintOf(passwordHash), endsMs: this.#now() + this.#ttlMs }
   }
+}
+
+function isForCurrentPassword({ passwordRevision, fingerprint, isJwt = false }: Claim, user: User | undefined): boolean {
+  if (user === undefined || (fingerprint !== undefined && fingerprint !== fingerprintOf(user.passwordHash))) return false
+  return isJwt ? passwordRevision >= user.passwordRevision : passwordRevision === user.passwordRevision
 }

@@ -1,4 +1,4 @@
-/** Login tokens as JWTs with etcd's claims: `username`, `revision` (of the auth state) and `exp`. */
+/** Login tokens as JWTs with etcd's claims: `username`, `revision` (of the auth state) and `exp`. Balsa adds `fingerprint`. */
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { normalizePem, readPemFile, readTlsFile } from '@balsa/host'
 import { BalsaError, messageOf } from '@balsa/raft'
@@ -44,8 +44,8 @@ export async function openJwtTokens(setting: JwtSetting): Promise<JwtTokens> {
     const sign = signing === null ? null : createSigner({ key: signing, algorithm, noTimestamp: true })
     const verify = createVerifier({ key: verifying, algorithms: [algorithm], ignoreExpiration: true })
     const tokens: JwtTokens = {
-      sign: ({ user, passwordRevision, endsMs }) =>
-        sign?.({ username: user, revision: passwordRevision, exp: Math.ceil(endsMs / 1000) }) ?? null,
+      sign: ({ user, passwordRevision, endsMs, fingerprint }) =>
+        sign?.({ username: user, revision: passwordRevision, exp: Math.ceil(endsMs / 1000), fingerprint }) ?? null,
       read: (token) => {
         try {
           return claimOf(verify(token) as Record<string, unknown>)
@@ -78,7 +78,13 @@ async function readKeys({ algorithm, privateKeyFile, publicKeyFile }: JwtSetting
 }
 
 /** The empty user name stands for a member, so no token may carry it. */
-const claimOf = ({ username, revision, exp }: Record<string, unknown>): Claim | null =>
+const claimOf = ({ username, revision, exp, fingerprint }: Record<string, unknown>): Claim | null =>
   typeof username === 'string' && username !== '' && typeof revision === 'number' && typeof exp === 'number'
-    ? { user: username, passwordRevision: revision, endsMs: exp * 1000, isJwt: true }
+    ? {
+        user: username,
+        passwordRevision: revision,
+        endsMs: exp * 1000,
+        isJwt: true,
+        ...(typeof fingerprint === 'string' ? { fingerprint } : {}),
+      }
     : null

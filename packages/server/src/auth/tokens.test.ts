@@ -51,3 +51,11 @@ describe('what a member proves with', () => {
     expect(isMemberProof(memberProof('a:1', 'challenge', none), 'a:1', 'challenge', none)).toBe(false)
   })
 })
+
+it('writes the fingerprint so that older members still read the expiry', () => {
+  const claimed = { user: 'ann', passwordRevision: 1, endsMs: 1_800_000_000_000, fingerprint: '012345678901234' }
+  const signing = { secret: new Uint8Array(32), clusterId: 1 }
+  const parts = makeToken(claimed, signing).split('.')
+  expect([parts.length, Math.floor(Number(parts[2]))]).toEqual([4, claimed.endsMs])
+  expect(readToken(parts.join('.'), signing)).toEqual(claimed)
+})
