@@ -15,6 +15,17 @@ spec:
     - { name: peer, port: 2380 }
     - { name: metrics, port: 2381 }
 ---
+# For clients: unlike the Service above, it lists only ready members.
+apiVersion: v1
+kind: Service
+metadata:
+  name: balsa-client
+spec:
+  selector:
+    app.kubernetes.io/name: balsa
+  ports:
+    - { name: client, port: 2379 }
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -66,18 +77,17 @@ spec:
             - --initial-cluster=balsa-0=http://balsa-0.balsa:2380,balsa-1=http://balsa-1.balsa:2380,balsa-2=http://balsa-2.balsa:2380
             - --initial-cluster-token=$(NAMESPACE)
             - --listen-peer-urls=http://0.0.0.0:2380
-            - --peer-secret-file=/run/secrets/peer-secret
+            - --peer-secret-file=/run/balsa/peer-secret
             - --listen-client-urls=https://0.0.0.0:2379
             - --advertise-client-urls=https://$(POD).balsa.$(NAMESPACE).svc:2379
-            - --cert-file=/run/secrets/tls.crt
-            - --key-file=/run/secrets/tls.key
-            - --trusted-ca-file=/run/secrets/ca.crt
+            - --cert-file=/run/balsa/tls.crt
+            - --key-file=/run/balsa/tls.key
+            - --trusted-ca-file=/run/balsa/ca.crt
             - --client-cert-auth
             - --heartbeat-interval=100ms
             - --election-timeout=1s
             # The kubelet has no client certificate. This port serves only probes and metrics.
             - --listen-metrics-urls=http://0.0.0.0:2381
-            - --insecure
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
@@ -105,7 +115,7 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/balsa }
-            - { name: secrets, mountPath: /run/secrets, readOnly: true }
+            - { name: secrets, mountPath: /run/balsa, readOnly: true }
       volumes:
         - name: secrets
           secret:

@@ -17,7 +17,7 @@ const read = (/** @type {string} */ name) => readFileSync(join(root, 'deploy', n
 
 /** As a container engine would: the secrets, and a data volume with the mode that fsGroup gives it. */
 const MOUNTS = `
-mount -t tmpfs tmpfs /run; mkdir /run/secrets; mount --bind "$1" /run/secrets
+mount -t tmpfs tmpfs /run; for at in /run/secrets /run/balsa; do mkdir $at; mount --bind "$1" $at; done
 mount -t tmpfs tmpfs /var/lib; mkdir -m 2775 /var/lib/balsa`
 
 /**

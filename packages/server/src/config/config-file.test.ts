@@ -55,9 +55,13 @@ it("replaces etcd's flags and variables, but not Balsa's own, and reports what i
   })
   expect(config).toMatchObject({ name: 'file', dataDir: 'file.balsa', insecure: true, logLevel: 'warn' })
   expect(config.warnings).toEqual(
-    [/^ETCD_DATA_DIR is ignored/, /^--name is ignored/, /line 2: unknown key "vendor-extension"/, /line 2: --logger is ignored/].map(
-      (text) => expect.stringMatching(text),
-    ),
+    [
+      /^ETCD_DATA_DIR is ignored/,
+      /^--name is ignored/,
+      /line 2: unknown key "vendor-extension"/,
+      /line 2: --logger is ignored/,
+      /^--insecure is not needed/,
+    ].map((text) => expect.stringMatching(text)),
   )
 })
 

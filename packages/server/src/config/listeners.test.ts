@@ -30,12 +30,23 @@ it.each([
   [['--listen-peer-urls=https://10.0.0.1:2380', '--peer-cert-file=c', '--peer-key-file=k']],
   [['--listen-peer-urls=http://10.0.0.1:2380', '--peer-cert-file=c', '--peer-key-file=k', '--peer-trusted-ca-file=ca']],
   [['--listen-client-http-urls=http://10.0.0.1:2382', '--peer-secret-file=s']],
-  [['--listen-metrics-urls=http://0.0.0.0:2381']],
 ])('needs --insecure for %j', (flags) => {
   expect(() => parseConfig(flags, {})).toThrow('has no authentication')
-  expect(parseConfig([...flags, '--insecure'], {}).insecure).toBe(true)
+  expect(parseConfig([...flags, '--insecure'], {}).warnings).toContainEqual(
+    expect.stringMatching(/^--insecure leaves --listen-\S+ https?:..10.0.0.1:\d+ open/),
+  )
 })
 
 it('counts a peer secret as authentication', () => {
   expect(parseConfig(['--listen-peer-urls=http://10.0.0.1:2380', '--peer-secret-file=s'], {}).peerSecretFile).toBe('s')
+})
+
+it('opens a metrics listener without weakening the client listener', () => {
+  const flags = ['--listen-client-urls=https://10.0.0.1:2379', ...MTLS.slice(0, 3), '--listen-metrics-urls=http://0.0.0.0:2381']
+  const { clientTlsSetting, warnings } = parseConfig(flags, {})
+  expect(clientTlsSetting?.demandCertificate).toBe(true)
+  expect(warnings).toEqual(['--listen-metrics-urls http://0.0.0.0:2381 serves metrics and health checks to anyone who reaches it'])
+  const insecure = (flag: string) => parseConfig([...flags, '--insecure', flag], {}).warnings.join()
+  expect(insecure('--client-cert-auth=false')).toContain('--insecure leaves --listen-client-urls https://10.0.0.1:2379 open')
+  expect(insecure('--client-cert-auth')).toContain('--insecure is not needed')
 })

@@ -31,6 +31,8 @@ export function readListeners(settings: Settings, dataDir: string): Listeners {
   if (listenPeer === undefined) throw settings.invalid('listen-peer-urls', 'at least one URL')
   if (listenClient === undefined || listenClient.serves !== undefined) throw settings.invalid('listen-client-urls', 'at least one URL')
   requireDistinct([...peers, ...clients])
+  if (settings.boolean('insecure') && !settings.warnings.some((warning) => warning.startsWith('--insecure leaves')))
+    settings.warnings.push('--insecure is not needed by any listener: remove it')
   return { listenPeer, listenClient, morePeerListeners, moreClientListeners, clientTlsSetting, peerTlsSetting }
 }
 
@@ -44,20 +46,28 @@ function listenerOf(settings: Settings, url: ListenUrl, tls: TlsSetting | null):
   const { at, flag } = url
   const isPeer = flag === 'listen-peer-urls'
   const isAuthenticated = (url.tls === true && tls?.demandCertificate === true) || (isPeer && settings.path('peer-secret-file') !== null)
-  if (!isAuthenticated && !isLocalListener(at) && !settings.boolean('insecure')) {
-    const risk = flag === 'listen-metrics-urls' ? 'read the metrics' : 'read and write all data'
-    const remedy = isPeer ? '--peer-secret-file or https with --peer-trusted-ca-file' : 'https with --client-cert-auth'
-    throw configError(
-      `--${flag} ${formatUrl(url)} is not a loopback address and has no authentication: anyone who reaches it could ${risk}`,
-      `Listen on 127.0.0.1, use ${remedy}, or pass --insecure if the network is private.`,
-    )
-  }
+  if (!isAuthenticated && !isLocalListener(at)) checkOpenListener(settings, url)
   return {
     ...at,
     ...(isWildcard(at.host) ? { dualStack: true } : {}),
     ...(tls !== null && url.tls !== true ? { plain: true } : {}),
     ...(flag === 'listen-client-http-urls' ? { serves: 'http' } : {}),
     ...(flag === 'listen-metrics-urls' ? { serves: 'metrics' } : {}),
+  }
+}
+
+/** For a listener beyond loopback without authentication. */
+function checkOpenListener(settings: Settings, url: ListenUrl): void {
+  const listener = `--${url.flag} ${formatUrl(url)}`
+  if (url.flag === 'listen-metrics-urls') settings.warnings.push(`${listener} serves metrics and health checks to anyone who reaches it`)
+  else if (settings.boolean('insecure')) settings.warnings.push(`--insecure leaves ${listener} open: it requires no certificate or secret`)
+  else {
+    const remedy =
+      url.flag === 'listen-peer-urls' ? '--peer-secret-file or https with --peer-trusted-ca-file' : 'https with --client-cert-auth'
+    throw configError(
+      `${listener} is not a loopback address and has no authentication: anyone who reaches it could read and write all data`,
+      `Listen on 127.0.0.1, use ${remedy}, or pass --insecure if the network is private.`,
+    )
   }
 }
 

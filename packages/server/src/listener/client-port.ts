@@ -150,7 +150,7 @@ export class ClientPort {
     const { insecure, tls } = this.#options
     for (const { listener, server } of this.#servers) {
       const isAuthenticated = tls?.demandCertificate === true && listener.plain !== true
-      if (!insecure && !isAuthenticated && !isLocalListener(listener)) {
+      if (!insecure && !isAuthenticated && listener.serves !== 'metrics' && !isLocalListener(listener)) {
         const message = `cannot listen for clients at ${formatAddress(listener)}: it is not loopback and has no authentication`
         const hint = 'Listen on 127.0.0.1, require client certificates, or allow it with --insecure (option insecure).'
         throw new BalsaError('CONFIG', message, { hint })
