@@ -55,7 +55,7 @@ function includePackage(folder) {
   const target = join(BUNDLE, 'node_modules', name)
   copyCompiled(folder, join(target, 'dist'), ['.js', '.d.ts'])
   writeFileSync(join(target, 'package.json'), JSON.stringify({ name, version, type: 'module', types: './dist/index.d.ts', exports }))
-  for (const entry of Object.keys(exports)) {
+  for (const entry of Object.keys(exports).filter((path) => path !== './internal')) {
     for (const extension of ['.js', '.d.ts']) writeReexport(basename(folder) + entry.slice(1) + extension, name + entry.slice(1))
   }
 }

@@ -34,7 +34,9 @@ function exportsOf(checkout) {
   /** @type {{ name: string, file: string }[]} */
   const entries = manifestOf(checkout).workspaces.flatMap((/** @type {string} */ folder) => {
     const { name, exports } = manifestOf(join(checkout, folder))
-    const typed = Object.entries(exports).filter(([path, target]) => target.types !== undefined && !path.includes('*'))
+    const typed = Object.entries(exports).filter(
+      ([path, target]) => target.types !== undefined && !path.includes('*') && path !== './internal',
+    )
     return typed.map(([path, target]) => ({ name: name + path.slice(1), file: join(checkout, folder, target.types) }))
   })
   const options = { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.es2023.d.ts'], types: [] }

@@ -1,0 +1,1 @@
+/** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
