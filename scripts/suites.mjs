@@ -45,7 +45,7 @@ export const quickSuites = [
 /** `npm run test:full`: the rest, except tests/tidy, which `npm run check` runs. @type {readonly Suite[]} */
 export const fullSuites = [
   BUILD,
-  { name: 'build-0.1.0', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 10 * minutes }) },
+  { name: 'build-releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 10 * minutes }) },
   { name: 'sim', ...inBackground([process.execPath, 'scripts/sim.mjs', '--no-build', '--seeds', '300']) },
   {
     name: 'unit-slow',

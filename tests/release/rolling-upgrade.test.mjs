@@ -82,7 +82,7 @@ test('a rolling upgrade, rolled back halfway and then finished, loses nothing', 
   await lead(a)
 
   for (const member of cluster.members) await restart(member, BALSAD)
-  for (const member of cluster.members) await until(async () => (await version(member)) === 2, { what: 'cluster version 2' })
+  for (const member of cluster.members) await until(async () => (await version(member)) === 3, { what: 'cluster version 3' })
   await writes()
   await verify()
 })

@@ -64,7 +64,7 @@ it('reads, writes, watches, locks and leads on every instance, and serves client
     await client.close()
     expect(await textAt(stores[2], 'via')).toBe(protocol)
   }
-  expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: 2 })
+  expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: 3 })
   expect(await run(['--endpoints', spare, 'member', 'list'])).toMatchObject({ code: 0, out: expect.stringContaining(members.c) })
 })
 

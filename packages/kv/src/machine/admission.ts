@@ -1,4 +1,5 @@
 import { BalsaError } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { Authorizer } from '../auth/authorizer.js'
 import { featureUnavailable } from '../model/cluster-version.js'
 import { type Command, payloadBytes, refusalOf, requiredVersion } from '../model/command.js'
@@ -14,7 +15,7 @@ export function admissionRefusal(command: Command, store: MvccStore, authorizer:
   const { version } = store.counters.cluster
   const required = requiredVersion(command)
   if (required > version) return featureUnavailable(type, required, version)
-  if (version >= 2) return null
+  if (hasRule(version, 'largeRequests') && hasRule(version, 'leaseAuthorization')) return null
   const isLarge = payloadBytes(command) > MAX_REQUEST_BYTES || (type === 'txn' && operationsIn(command.txn) > MAX_TXN_OPERATIONS)
   const refusal = isLarge ? refusalOf(command) : null
   if (refusal !== null) return new BalsaError(refusal.code, `${refusal.message} at cluster version 1`)

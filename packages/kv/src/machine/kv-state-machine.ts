@@ -1,4 +1,5 @@
 import { type AppliedCommand, type BalsaError, type Clock, type DurableState, invariant, type StateMachine } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { Guard } from '../auth/guard.js'
 import type { Backend, BackendDisk, WriteBatch } from '../backend/backend.js'
 import { keyToString } from '../backend/byte-string.js'
@@ -269,7 +270,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   keysConcerned(command: Command, most: number): number {
     if (command.type === 'txn') return operationsIn(command.txn) + keysInRanges(this.#backend, command.txn, most)
     if (command.type !== 'leaseRevoke') return 1
-    const limit = this.clusterVersion < 2 ? Math.min(most + 1, LEASE_KEYS_ENDED_PER_COMMAND) : most + 1
+    const limit = hasRule(this.clusterVersion, 'atomicLeaseExpiry') ? most + 1 : Math.min(most + 1, LEASE_KEYS_ENDED_PER_COMMAND)
     return keysOfLease(this.#backend, command.lease, '', limit).length
   }
 
@@ -467,7 +468,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   #enterEpoch(writes: StoreWrites, entry: AppliedCommand, command: Command | null): void {
     if (command?.type === 'epoch') return writes.beginEpoch(command, entry.term, entry.timeMs)
     const { version, epochs, maxHistoryBytes } = writes.cluster
-    if (version < 2 || epochs[epochs.length - 1]?.term === entry.term) return
+    if (!hasRule(version, 'epochs') || epochs[epochs.length - 1]?.term === entry.term) return
     const hash = this.#stateHash.clone()
     hash.bytes(entry.command)
     hash.number(entry.timeMs)
@@ -493,8 +494,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   /** Decided here, by the state at this place of the log: what a member knew that took the command may be older. */
   #guarded(writes: StoreWrites, command: Command): RefusalCode | null {
-    if (writes.cluster.version >= 2) return this.guard.refusalOf(command, writes.tables, this.#sessions)
-    if (requiredVersion(command) > 1) return 'FEATURE_UNAVAILABLE'
+    if (requiredVersion(command) > writes.cluster.version) return 'FEATURE_UNAVAILABLE'
+    if (hasRule(writes.cluster.version, 'leaseAuthorization')) return this.guard.refusalOf(command, writes.tables, this.#sessions)
     return this.guard.refusalOf(command, (lease) => writes.keysOfLease(lease), this.#sessions)
   }
 
@@ -535,7 +536,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   /** Clients that never confirm their results must not fill the heap: past a limit, a retry learns only that its transaction was done. */
   #kept(result: CommandResult): CommandResult {
-    const isFull = this.#sessions.responseBytes > MAX_KEPT_RESPONSE_BYTES && this.clusterVersion >= 2
+    const isFull = this.#sessions.responseBytes > MAX_KEPT_RESPONSE_BYTES && hasRule(this.clusterVersion, 'boundedSessionResponses')
     return isFull && result.type === 'txn' ? { ...result, responses: null } : keptResult(result)
   }
 

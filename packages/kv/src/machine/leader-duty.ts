@@ -1,5 +1,6 @@
 /** The decisions that a leader makes for the whole cluster and replicates as commands: version, epoch and history retention. */
 import type { Clock, Random, Timer } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { encodeCommand } from '../model/command.js'
 import { DEFAULT_HISTORY_BYTES, MAX_HISTORY_BYTES, MAX_HISTORY_REVISIONS } from '../model/limits.js'
 import type { KvStateMachine } from './kv-state-machine.js'
@@ -70,7 +71,7 @@ export class LeaderDuty {
   firstCommand({ index }: { readonly index: number }): Uint8Array | null {
     const version = this.#supportedVersion(index === 1)
     this.#firstCommandVersion = version
-    const command = version < 2 ? null : this.#epoch(version)
+    const command = hasRule(version, 'epochs') ? this.#epoch(version) : null
     this.#hasSeenLeader ||= command !== null
     return command
   }
@@ -128,7 +129,8 @@ export class LeaderDuty {
       samples.findIndex(({ atMs }) => nowMs - atMs < RETENTION_MS),
     )
     const revision = Math.min(expired.at(-1)?.revision ?? 0, machine.revision - MAX_HISTORY_REVISIONS)
-    if (replica.role !== 'leader' || machine.clusterVersion < 2 || revision <= machine.history.compactedRevision) return
+    if (replica.role !== 'leader' || !hasRule(machine.clusterVersion, 'historyRetention') || revision <= machine.history.compactedRevision)
+      return
     // If this fails, the next minute's compaction covers the same revisions.
     replica.propose(encodeCommand({ type: 'compact', stamp: null, revision, user: '' }), { timeoutMs: TIMEOUT_MS }).catch(() => undefined)
   }
@@ -141,7 +143,9 @@ export class LeaderDuty {
     const { cutRevision, maxBytes } = machine.history
     if (cutRevision <= this.#loggedCut.revision || clock.now() - this.#loggedCut.atMs < MINUTE_MS) return
     this.#loggedCut = { atMs: clock.now(), revision: cutRevision }
-    const remedy = clusterVersion < 2 ? 'the limit is fixed until the cluster version is 2' : 'raise --max-history-bytes to keep more'
+    const remedy = hasRule(clusterVersion, 'historyRetention')
+      ? 'raise --max-history-bytes to keep more'
+      : 'the limit is fixed until the cluster version is 2'
     logger?.warn(
       { compactedRevision: cutRevision, maxHistoryBytes: maxBytes },
       `history reached its size limit and was compacted early; ${remedy}`,

@@ -21,7 +21,7 @@ import { StateHash } from './state-hash.js'
 import { MAX_CLUSTER_VERSION, newerVersion } from '../model/cluster-version.js'
 import { readCluster } from '../mvcc/cluster-state.js'
 
-/** The layout is the same in both formats. The number keeps release 0.1.0 from opening a state that follows newer rules. */
+/** The layout is the same in all formats. The number keeps an older release from opening a state that follows newer rules. */
 const formatOf = (clusterVersion: number): number => 1 + clusterVersion
 /** Behind the counters of the store: a replacement is written in ascending order. */
 const MACHINE_KEY = 'machine'

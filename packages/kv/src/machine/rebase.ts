@@ -1,5 +1,6 @@
 /** Prepares an existing state to be the start of a new cluster: `snapshot restore` and `recover`. */
 import { BalsaError, ByteWriter, type Random } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
 import { encodeCommand } from '../model/command.js'
 import { MAX_BUMPED_REVISION } from '../model/limits.js'
@@ -49,7 +50,7 @@ function rebased(bytes: Uint8Array, options: RebaseOptions): readonly Uint8Array
   // Members that were restored with different options must show up as diverged.
   for (const option of [bumpRevision, Number(markCompacted), version]) stateHash.number(option)
   // The old history ends before the bump: a client that has seen a later revision has seen lost writes.
-  if (version >= 2)
+  if (hasRule(version, 'epochs'))
     counters.cluster = withEpoch({ ...counters.cluster, version }, { id: stateHash.id, term: 0, revision: counters.revision })
   counters.revision = revision
   if (markCompacted) {

@@ -1,5 +1,6 @@
 /** The header block of a state stream; snapshot-codec.ts has the format. */
 import { ByteReader, ByteWriter } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION, newerVersion } from '../model/cluster-version.js'
 import { decodeCluster, encodeCluster, INITIAL_CLUSTER } from '../mvcc/cluster-state.js'
 import { type Counters, decodeCounters, writeCounterBytes } from '../mvcc/counters.js'
@@ -39,7 +40,7 @@ export function encodeHeaderBlock({ appliedIndex, stateHash, timeMs, sweptMs, co
   for (const word of stateHash.words) writer.u32(word)
   writer.varint(timeMs)
   writer.varint(sweptMs)
-  if (counters.cluster.version >= 2) writer.bytes(encodeCluster(counters.cluster))
+  if (hasRule(counters.cluster.version, 'epochs')) writer.bytes(encodeCluster(counters.cluster))
   writeCounterBytes(writer, counters)
   writer.patchU32(0, writer.length - 4)
   return writer.take()

@@ -1,3 +1,4 @@
+import { hasRule } from '@balsa/raft/internal'
 import type { LeaseAnswer, LeaseQuery, QueryCaller, RangeAnswer, RangeQuery, ScanQuery, TxnQuery, TxnReading } from '../model/kv-queries.js'
 import { pageOfLeaseKeys } from '../mvcc/lease-pages.js'
 import { expiryMs, leaseOf } from '../mvcc/leases.js'
@@ -92,7 +93,8 @@ export class StoreReads {
     const { backend, revision, counters } = this.#store
     const found = leaseOf(backend, id)
     // From cluster version 2, an overdue lease is reported until its keys are gone.
-    if (found === undefined || (counters.cluster.version < 2 && timeMs > found.deadlineMs)) return { type: 'lease', revision, lease: null }
+    if (found === undefined || (!hasRule(counters.cluster.version, 'atomicLeaseExpiry') && timeMs > found.deadlineMs))
+      return { type: 'lease', revision, lease: null }
     const page = withKeys ? pageOfLeaseKeys(backend, id, keysFrom) : { keys: [], more: false }
     const remainingMs = Math.max(0, expiryMs(found, counters.cluster) - timeMs - Math.floor(idleMs))
     return { type: 'lease', revision, lease: { ttlMs: found.ttlMs, remainingMs, ...page } }

@@ -4,11 +4,15 @@
  *     version  release  commands  machine record  state stream and backup
  *     1        0.1.0    9         2               3
  *     2        0.2.0    9, 10     3               4
+ *     3        0.3.0    9, 10     4               5
+ *
+ * version-rules.ts in the raft package names the rules of each version.
  */
 import { BalsaError } from '@balsa/raft'
+import { LATEST_VERSION } from '@balsa/raft/internal'
 
 export const MIN_CLUSTER_VERSION = 1
-export const MAX_CLUSTER_VERSION = 2
+export const MAX_CLUSTER_VERSION = LATEST_VERSION
 
 /** The error for intact data that this release cannot read. */
 export const newerVersion = (subject: string, detail: string): BalsaError =>

@@ -26,6 +26,7 @@
  * an unknown format or kind must stop: skipping the command would be a silent divergence.
  */
 import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
+import { RULE_VERSIONS } from '@balsa/raft/internal'
 import { readAuthChange, writeAuthChange } from '../auth/auth-codec.js'
 import type { AuthChange } from '../auth/auth-state.js'
 import { CLIENT_NONCE_BYTES, MAX_LEASE_TTL_MS } from './limits.js'
@@ -228,7 +229,10 @@ const NO_WRITES: ReadonlySet<Command['type']> = new Set([
 export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES.has(command.type)
 
 /** The lowest cluster version whose members can apply the command. */
-export const requiredVersion = ({ type }: Command): number => (type === 'increment' || type === 'bumpRevision' || type === 'epoch' ? 2 : 1)
+export function requiredVersion({ type }: Command): number {
+  if (type === 'epoch') return RULE_VERSIONS.epochs
+  return type === 'increment' || type === 'bumpRevision' ? RULE_VERSIONS.counterCommands : 1
+}
 
 const FLAG_REVISION = 1
 const FLAG_VALUE = 2
@@ -344,7 +348,7 @@ function encodeWrite(command: WriteCommand): void {
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new ByteReader(bytes, 'command')
   const format = reader.u8('format')
-  if (format < formatOf(1) || format > formatOf(MAX_CLUSTER_VERSION)) throw unsupported(`command format ${format}`)
+  if (format !== formatOf(1) && format !== formatOf(2)) throw unsupported(`command format ${format}`)
   const first = reader.u8('kind')
   const user = first === Kind.as ? reader.string('user') : undefined
   const kind = user === undefined ? first : reader.u8('kind')

@@ -5,6 +5,7 @@
  * Everything is a generator that yields whenever it has looked at, or changed, a counted number of keys or of bytes: one command may
  * concern all keys of the store. What it does depends on nothing that happens meanwhile.
  */
+import { hasRule } from '@balsa/raft/internal'
 import type { Counters } from './counters.js'
 import { livingLease } from './leases.js'
 import { PlannedWrites } from './planned-writes.js'
@@ -82,14 +83,16 @@ export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): 
   if (sight.bytes < 0) return 'TOO_LARGE'
   // Single keys are never so many, and most stores do not have so many: then nobody has to count.
   const deletions = keys > MAX_DELETED_KEYS && isRanged(txn) ? MAX_DELETED_KEYS : Number.POSITIVE_INFINITY
-  const isLarge = cluster.version >= 2 && context.isUnstamped === true
+  const isLarge = hasRule(cluster.version, 'largeRequests') && context.isUnstamped === true
   const budget = {
     bytes: isLarge ? LARGE_TXN_ANSWER_BYTES : MAX_TXN_ANSWER_BYTES,
     entryBytes: isLarge ? ENTRY_HEAP_BYTES : 0,
-    sortBytes: cluster.version < 2 ? MAX_SORT_BYTES : MAX_WRITE_SORT_BYTES,
+    sortBytes: hasRule(cluster.version, 'writeBudgets') ? MAX_WRITE_SORT_BYTES : MAX_SORT_BYTES,
     deletions,
     deletedBytes:
-      cluster.version >= 2 && dataBytes > MAX_DELETED_BYTES && mayDeleteMuch(txn) ? MAX_DELETED_BYTES : Number.POSITIVE_INFINITY,
+      hasRule(cluster.version, 'writeBudgets') && dataBytes > MAX_DELETED_BYTES && mayDeleteMuch(txn)
+        ? MAX_DELETED_BYTES
+        : Number.POSITIVE_INFINITY,
     sight,
     planned: new PlannedWrites(),
   }

@@ -1,5 +1,6 @@
 /** Grants, renews and ends leases inside one batch. leases.ts describes the rules. */
 import { invariant } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { Command } from '../model/command.js'
 import { LEASES_ENDED_PER_COMMAND, MAX_LEASE_TTL_MS, MIN_LEASE_TTL_MS } from '../model/limits.js'
@@ -73,7 +74,7 @@ export class LeaseWrites {
     let id = wanted
     if (id === 0n) for (id = this.#firstId(index); leaseOf(this.#batch, id) !== undefined; ) id += 1n
     const existing = leaseOf(this.#batch, id)
-    if (existing !== undefined && this.#counters.cluster.version < 2 && timeMs > existing.deadlineMs)
+    if (existing !== undefined && !hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry') && timeMs > existing.deadlineMs)
       toEnd(this.#end(existing, timeMs, STEP_KEYS))
     if (leaseOf(this.#batch, id) !== undefined) return null
     const granted = Math.min(MAX_LEASE_TTL_MS, Math.max(MIN_LEASE_TTL_MS, ttlMs))
@@ -103,7 +104,7 @@ export class LeaseWrites {
   *expire(command: Command | null, timeMs: number, stepKeys: number): Steps<void> {
     const all = { keys: 0, bytes: 0 }
     const earliest = overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND)
-    const named = this.#counters.cluster.version < 2 ? [] : overdueNamedBy(this.#batch, command, timeMs)
+    const named = hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry') ? overdueNamedBy(this.#batch, command, timeMs) : []
     for (const [at, id] of [...earliest, ...named].entries()) {
       if (at < earliest.length ? isEnough(all) : fillsRevision(all)) continue
       const { keys, bytes } = yield* this.#expire(id, timeMs, stepKeys)
@@ -129,10 +130,9 @@ export class LeaseWrites {
   }
 
   *#end(lease: Lease, timeMs: number, stepKeys: number): Steps<Vanished> {
-    const vanished =
-      this.#counters.cluster.version < 2
-        ? endLease(this.#batch, this.#versions, lease, timeMs)
-        : yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys)
+    const vanished = hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry')
+      ? yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys)
+      : endLease(this.#batch, this.#versions, lease, timeMs)
     this.#clock.changed()
     const { keys } = vanished
     const before = this.#counters.revision

@@ -1,3 +1,4 @@
+import { hasRule, RULE_VERSIONS } from '@balsa/raft/internal'
 import type { Backend, TableReader, WriteBatch } from '../backend/backend.js'
 import { type ByteString, bytesEqual, keyFromString, keyToString } from '../backend/byte-string.js'
 import type {
@@ -100,12 +101,14 @@ export class MvccStore {
     if (this.#counters.sweepFrom !== null) return 0
     const deadline = this.#leases.earliestMs(this.backend)
     if (deadline === null) return null
-    return this.#counters.cluster.version < 2 ? deadline + 1 : Math.min(deadline + 1, timeMs + LEASE_CHECKPOINT_MS)
+    return hasRule(this.#counters.cluster.version, 'leaseCheckpoints') ? Math.min(deadline + 1, timeMs + LEASE_CHECKPOINT_MS) : deadline + 1
   }
 
   /** Whether the command may delete all keys of a lease. Does not read the tables. */
   mayEndWholeLease(command: Command | null, timeMs: number): boolean {
-    return this.#counters.cluster.version >= 2 && (command?.type === 'leaseRevoke' || this.#leases.mayHaveEnded(timeMs))
+    return (
+      hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry') && (command?.type === 'leaseRevoke' || this.#leases.mayHaveEnded(timeMs))
+    )
   }
 
   get(key: Uint8Array): StoredRecord | undefined {
@@ -203,7 +206,7 @@ export class StoreWrites {
 
   beginEpoch({ clusterVersion, id, maxHistoryBytes, restarted }: Omit<EpochCommand, 'type'>, term: number, timeMs: number): void {
     const { cluster, revision } = this.#counters
-    const version = Math.max(2, cluster.version, clusterVersion)
+    const version = Math.max(RULE_VERSIONS.epochs, cluster.version, clusterVersion)
     const restartedAtMs = restarted ? timeMs : cluster.restartedAtMs
     this.#counters.cluster = withEpoch({ ...cluster, version, maxHistoryBytes, restartedAtMs }, { id, term, revision })
     writeCluster(this.#batch, this.#counters.cluster)
@@ -361,7 +364,8 @@ export class StoreWrites {
   /** Compacts a share of the history at a time, so that not every command has to. `bytesBefore`: its size before this command. */
   #limitHistory(bytesBefore: number): void {
     const { revision, compactedRevision, historyBytes, sweepFrom, cluster } = this.#counters
-    const most = this.#maxHistoryRevisions ?? (cluster.version < 2 ? MAX_HISTORY_REVISIONS : Number.POSITIVE_INFINITY)
+    const most =
+      this.#maxHistoryRevisions ?? (hasRule(cluster.version, 'historyRetention') ? Number.POSITIVE_INFINITY : MAX_HISTORY_REVISIONS)
     // What it has superseded must go in any case. Shares would go past it while others write, before its watchers have read its events.
     if (historyBytes - bytesBefore > cluster.maxHistoryBytes) {
       this.#cutTo(revision)
@@ -369,7 +373,7 @@ export class StoreWrites {
       this.#compactTo(revision - most)
     } else if (historyBytes > cluster.maxHistoryBytes && sweepFrom === null && compactedRevision < revision) {
       // An eighth of the revisions may hold few of the bytes, so halves remain the fallback.
-      const shares = cluster.version < 2 || isOverrun(this.#counters, historyBytes) ? 2 : 8
+      const shares = !hasRule(cluster.version, 'historyRetention') || isOverrun(this.#counters, historyBytes) ? 2 : 8
       this.#cutTo(compactedRevision + Math.ceil((revision - compactedRevision) / shares))
     }
   }

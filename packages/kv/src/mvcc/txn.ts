@@ -1,4 +1,5 @@
 /** What a transaction may say, and what of it can be refused without looking at any state. */
+import { hasRule } from '@balsa/raft/internal'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import {
   DEFAULT_TXN_OPERATIONS,
@@ -71,7 +72,7 @@ export const canWrite = (txn: Txn): boolean =>
   [...txn.success, ...txn.failure].some((operation) => (operation.type === 'txn' ? canWrite(operation.txn) : operation.type !== 'range'))
 
 export function sizeRefusal(subject: string, bytes: number, clusterVersion: number): Refusal | null {
-  const max = clusterVersion < 2 ? MAX_REQUEST_BYTES : LARGE_REQUEST_BYTES
+  const max = hasRule(clusterVersion, 'largeRequests') ? LARGE_REQUEST_BYTES : MAX_REQUEST_BYTES
   return bytes > max ? { code: 'TOO_LARGE', message: `the ${subject} has ${bytes} bytes, the limit is ${max}` } : null
 }
 
@@ -131,7 +132,7 @@ function isBulk({ success, failure }: Txn): boolean {
 function sumRefusal(txn: Txn, clusterVersion: number): Refusal | null {
   const sum = operationsIn(txn)
   if (sum <= MAX_TXN_OPERATIONS) return null
-  const max = clusterVersion >= 2 && isBulk(txn) ? LARGE_TXN_OPERATIONS : MAX_TXN_OPERATIONS
+  const max = hasRule(clusterVersion, 'largeRequests') && isBulk(txn) ? LARGE_TXN_OPERATIONS : MAX_TXN_OPERATIONS
   if (sum <= max) return null
   return {
     code: 'TOO_MANY_OPERATIONS',

@@ -2,6 +2,7 @@
  * Peer messages of self-repair (cluster version 2): u8 63 | u8 kind | the fields of the kind in the order below. Numbers are varints, a
  * missing configuration is zero bytes long, and an entry is index | term | timeMs | u8 type | payload.
  */
+import { RULE_VERSIONS } from '../version-rules.js'
 import { BalsaError } from '../errors.js'
 import { decodeConfiguration, encodeConfiguration } from '../log/configuration-codec.js'
 import type { Random } from '../ports/clock.js'
@@ -10,7 +11,7 @@ import { asIndex, asTerm, type Configuration, type Entry, type EntryType, type M
 import { ByteReader, ByteWriter } from '../wire/bytes.js'
 
 const TYPE = 63
-export const REPAIR_VERSION = 2
+export const REPAIR_VERSION = RULE_VERSIONS.selfRepair
 const KINDS = ['position', 'recall', 'recalled', 'fetch', 'fetched'] as const
 
 /** See DurablePosition. */

@@ -1,3 +1,4 @@
+import { hasRule } from '../version-rules.js'
 import type { Message } from '../core/messages.js'
 import { BalsaError } from '../errors.js'
 import type { Transport, VersionRange } from '../ports/transport.js'
@@ -56,7 +57,8 @@ export const assumedVersion = (transport: Transport, peer: MemberId): number | n
 /** Leaves out what cluster version 1 cannot express, if either side is limited to it. */
 export function forPeer(message: Message, transport: Transport, ownVersion: number): Message {
   if (message.type !== 'heartbeatResponse' || message.diskFull !== true) return message
-  return Math.min(ownVersion, assumedVersion(transport, message.to) ?? 1) > 1 ? message : { ...message, diskFull: false }
+  const version = Math.min(ownVersion, assumedVersion(transport, message.to) ?? 1)
+  return hasRule(version, 'diskFullReports') ? message : { ...message, diskFull: false }
 }
 
 export const versionTooHigh = (version: number, max: number): BalsaError =>

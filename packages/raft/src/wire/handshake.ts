@@ -3,6 +3,7 @@
  * dialler's hello, answered by a welcome or by a refusal that says why with both values, after which the connection ends.
  * A connection carries messages in one direction only: from the dialler to the acceptor, of one lane.
  */
+import { LATEST_VERSION } from '../version-rules.js'
 import { BalsaError, type ErrorCode } from '../errors.js'
 import type { Lane, VersionRange } from '../ports/transport.js'
 import { asMemberId, formatId, type MemberId } from '../types.js'
@@ -15,10 +16,10 @@ export const PEER_MAGIC: Uint8Array = magic('BALSAP', 1)
 export const CLIENT_MAGIC: Uint8Array = magic('BALSAC', 1)
 
 /**
- * The cluster versions that this build supports; a connection uses the highest that both sides do. Version 1 is release 0.1.0. Version 2
- * adds forwarded proposals and calls between members.
+ * The cluster versions that this build supports; a connection uses the highest that both sides do. version-rules.ts lists
+ * what each adds.
  */
-export const PEER_PROTOCOL: VersionRange = { min: 1, max: 2 }
+export const PEER_PROTOCOL: VersionRange = { min: 1, max: LATEST_VERSION }
 
 /**
  * First byte of a frame's body on the peer port. A ping goes with messages and is answered by a pong, so that the dialler notices a

@@ -10,13 +10,14 @@
  *
  * Numbers are varints. `stream` is a random number that distinguishes the sender's sequence numbers from those before its restart.
  */
+import { RULE_VERSIONS } from '../version-rules.js'
 import { BalsaError, isErrorCode } from '../errors.js'
 import type { Random } from '../ports/clock.js'
 import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
 import { ByteReader, ByteWriter } from './bytes.js'
 
 /** The cluster version that introduced these messages. */
-export const REPLICA_MESSAGE_VERSION = 2
+export const REPLICA_MESSAGE_VERSION = RULE_VERSIONS.peerCalls
 
 export interface Forward {
   readonly type: 'forward'

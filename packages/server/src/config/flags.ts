@@ -72,7 +72,9 @@ const CLUSTER = {
   'initial-cluster-token': text('token', 'Gives different ids to clusters with the same member names.', 'balsa-cluster'),
   'initial-cluster-state': choice('state', ['new', 'existing'], 'new', 'On an empty data directory: bootstrap a cluster, or join one.'),
   join: own(text('host:port,...', 'Client addresses of the cluster to join. Run balsactl member add first.')),
-  'max-cluster-version': own(integer('version', [1, 2], 2, 'Highest cluster version to announce. 1 allows a rollback to 0.1.0.')),
+  'max-cluster-version': own(
+    integer('version', [1, 3], 3, 'Highest cluster version to announce. 2 allows a rollback to 0.2.0, 1 to 0.1.0.'),
+  ),
   'heartbeat-interval': integer('ms', [5, 10_000], DEFAULT_HEARTBEAT_INTERVAL_MS, "Time between an idle leader's heartbeats."),
   'election-timeout': integer(
     'ms',

@@ -11,6 +11,7 @@ import {
   type Replica,
   type ReplicaStatus,
 } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { allAlarms } from './alarms.js'
 import type { Divergence } from '../background/divergence-watch.js'
 import { kindOf } from './member-status.js'
@@ -135,7 +136,7 @@ export class AdminRequests {
     const taken = new Set<MemberId>([...members.map(({ id }) => id), ...removed])
     const draw = (name: string): MemberId => {
       // Only etcd's API adds members without a name.
-      const isWide = name === '' && (this.#options.clusterVersion?.() ?? 1) >= 2
+      const isWide = name === '' && hasRule(this.#options.clusterVersion?.() ?? 1, 'wideMemberIds')
       for (;;) {
         const drawn = drawId(this.#options.random)
         const id = asMemberId(isWide ? drawn + FIRST_WIDE_ID * (1 + (drawn % 15)) : drawn)

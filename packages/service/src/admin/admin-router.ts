@@ -1,5 +1,6 @@
 import { type AdminAnswer, type AdminRequest, type Guard, type Principal, refusalError } from '@balsa/kv'
 import { BalsaError, type Clock, type Replica } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { PeerClient } from '../peers/peer-client.js'
 import { errorFields, type Logger } from '../ports/logger.js'
 import type { RoutedCallOptions } from '../store/member-store.js'
@@ -67,7 +68,9 @@ export class AdminRouter {
     const { replica, guard, local, peers } = this.#options
     const { id, leaderId } = replica
     const isLocal = options.forward === false || leaderId === null || leaderId === id
-    const decidesHere = isLocal ? leaderId === id : [id, leaderId].some((member) => (replica.peerVersion(member) ?? 1) < 2)
+    const decidesHere = isLocal
+      ? leaderId === id
+      : [id, leaderId].some((member) => !hasRule(replica.peerVersion(member) ?? 1, 'leaderAuthorizesAdmin'))
     if (decidesHere && principal !== '' && describeAdmin(request) !== null) {
       await replica.readIndex({ untilMs: options.untilMs })
       const refusal = guard.authorizer.ofRoot(principal)

@@ -10,6 +10,7 @@ import {
   type StoreAnswer,
 } from '@balsa/kv'
 import { BalsaError, formatId, type MemberId, type Replica } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { StoreCallOptions } from '../store/member-store.js'
 import type { LegacyLink } from './legacy-link.js'
 import { encodePeerRequest, PEER_METHOD, type PeerRequest } from './peer-protocol.js'
@@ -58,7 +59,8 @@ export class PeerClient {
     principal: Principal = '',
   ): Promise<StoreAnswer | ServerResponse> {
     const { replica } = this.#options
-    if (replica.peerVersion(to) === 1 || replica.peerVersion(replica.id) === 1) return this.#legacyRequest(to, request, untilMs)
+    const versions = [replica.peerVersion(to), replica.peerVersion(replica.id)]
+    if (versions.some((version) => version !== null && !hasRule(version, 'peerCalls'))) return this.#legacyRequest(to, request, untilMs)
     const bytes = await replica.callPeer(to, PEER_METHOD, encodePeerRequest(request, principal), { untilMs }).catch((error: unknown) => {
       if (!(error instanceof BalsaError) || error.code !== 'UNSUPPORTED') throw error
       throw new BalsaError('UNAVAILABLE', `member ${formatId(to)} is starting or stopping`, { cause: error })

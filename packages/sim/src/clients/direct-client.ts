@@ -1,5 +1,6 @@
 import { type AdminAnswer, type AdminRequest, type Command, type CommandResult, type Principal, refusalError } from '@balsa/kv'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { StoreCallOptions } from '@balsa/service'
 import type { KvMember, KvMembers } from '../world/kv-members.js'
 import { cancel } from '../world/scheduler.js'
@@ -36,7 +37,7 @@ export class DirectClient {
     return this.#call(deadlineMs, async (member, options) => {
       const role = roleOf(member)
       // Through the client port of an old leader, catching up is only attempted.
-      const appliesFirst = member.machine.clusterVersion > 1 && role !== 'witness'
+      const appliesFirst = hasRule(member.machine.clusterVersion, 'peerCalls') && role !== 'witness'
       const result = await member.service.storeFor(this.#principal).execute(command, options)
       if (result.type === 'refused') throw refusalError(result.code)
       this.#world.coverage.hit(`write at a ${role}`)

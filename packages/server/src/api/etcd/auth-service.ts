@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { type Access, type AuthChange, isRoot, type KeyRange, type Permission as Right, ROOT } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { type Permission, Permission_Type } from '@balsa/proto/authpb'
 import {
   type AuthenticateRequest,
@@ -142,7 +143,8 @@ export class AuthService {
     if (hashed === '') return this.#member.doorkeeper.passwords.hash(password).catch(rethrow)
     const hash = Buffer.from(hashed, 'base64')
     if (!BCRYPT.test(hash.toString('latin1'))) throw statusOfCode('INVALID', 'hashedPassword must be a bcrypt hash in base64')
-    if (this.#member.clusterVersion() < 2) throw statusOfCode('INVALID', 'hashedPassword needs cluster version 2: upgrade all members')
+    if (!hasRule(this.#member.clusterVersion(), 'hashedPasswords'))
+      throw statusOfCode('INVALID', 'hashedPassword needs cluster version 2: upgrade all members')
     return new Uint8Array(hash)
   }
 

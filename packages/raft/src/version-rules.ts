@@ -1,0 +1,48 @@
+/**
+ * The rules that depend on the cluster version, each with the first version that has it. The numbers of released rules never change.
+ * A rule of the peer link is checked against the version that a peer announces, any other against the replicated cluster version.
+ */
+export const RULE_VERSIONS = {
+  // Version 1 is release 0.1.0. Version 2 is release 0.2.0.
+
+  /** Peer link: forwarded proposals and calls between members. */
+  peerCalls: 2,
+  /** Peer link: the messages of self-repair. */
+  selfRepair: 2,
+  /** Peer link: a heartbeat response reports a full disk. */
+  diskFullReports: 2,
+  /** Peer link: the leader authorizes a forwarded admin call, instead of trusting the member that forwards it. */
+  leaderAuthorizesAdmin: 2,
+  /** Each leader begins an epoch, and the state has a cluster record. */
+  epochs: 2,
+  /** The commands `increment` and `bumpRevision`. */
+  counterCommands: 2,
+  /** Higher limits on the size of a request, the operations of a bulk transaction and its response. */
+  largeRequests: 2,
+  /** Limits on the bytes that one write may sort or delete. */
+  writeBudgets: 2,
+  /** A limit on the transaction responses that sessions keep. */
+  boundedSessionResponses: 2,
+  /** A lease and all its keys end in one step, and the lease exists until then. */
+  atomicLeaseExpiry: 2,
+  /** The leader records cluster time periodically while leases exist. */
+  leaseCheckpoints: 2,
+  /** Applying a lease command, renewals included, checks permissions on all keys of the lease. */
+  leaseAuthorization: 2,
+  /** The leader compacts history by age and sets its size limit, in place of fixed limits. */
+  historyRetention: 2,
+  /** A user can be added with a bcrypt hash. */
+  hashedPasswords: 2,
+  /** Members added through etcd's API get wide ids. */
+  wideMemberIds: 2,
+
+  /** The storage engine's files are the only copy of the state, and state transfer sends them. */
+  engineFiles: 3,
+} as const
+
+export type VersionRule = keyof typeof RULE_VERSIONS
+
+/** The highest cluster version that this release supports. */
+export const LATEST_VERSION = 3
+
+export const hasRule = (version: number, rule: VersionRule): boolean => version >= RULE_VERSIONS[rule]
