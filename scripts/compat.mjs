@@ -22,6 +22,7 @@ const SUITES = {
   migrate: () => import('./compat/migrate.mjs'),
   model: () => import('./compat/model.mjs'),
   tls: () => import('./compat/tls.mjs'),
+  certificates: () => import('./compat/certificates.mjs'),
   kubernetes: () => import('./compat/kubernetes.mjs'),
   deploy: () => import('./compat/deploy.mjs'),
   console: () => import('./compat/console.mjs'),

@@ -1,7 +1,7 @@
 import { connect as connectHttp2, type ClientHttp2Session, type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectTcp } from 'node:net'
 import type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '@balsa/client'
-import { socketFailure, type TlsOptions } from '@balsa/host'
+import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
 import { messageOf } from '@balsa/raft'
 
 /** Bytes that a server may send on one stream before they are read: what a slow reader of a watch costs. */
@@ -34,15 +34,13 @@ class NodeSession implements Http2Session {
   #failure: string | null = null
   #isClosed = false
 
-  constructor(url: URL, { ca, cert, key }: TlsOptions, handlers: Http2SessionHandlers) {
+  constructor(url: URL, tls: TlsOptions, handlers: Http2SessionHandlers) {
     const plain = url.protocol === 'http:'
     const host = url.hostname.replace(/^\[(.*)\]$/, '$1')
     this.#session = connectHttp2(url, {
       settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
       maxSessionMemory: SESSION_MEMORY_MIB,
-      ...(ca === undefined ? {} : { ca: bytesOf(ca) }),
-      ...(cert === undefined ? {} : { cert: bytesOf(cert) }),
-      ...(key === undefined ? {} : { key: bytesOf(key) }),
+      ...secureContextOptions(tls),
       ...(plain ? { createConnection: () => connectTcp({ host, port: Number(url.port || 80), noDelay: true }) } : {}),
     })
     this.#session.on('error', (error: Error) => this.#failed(error))
@@ -182,8 +180,6 @@ function deadStream(handlers: Http2StreamHandlers, reason: string): Http2Stream 
     },
   }
 }
-
-const bytesOf = (pem: string | Uint8Array): Buffer => Buffer.from(pem)
 
 function flat(headers: IncomingHttpHeaders): HeaderFields {
   const fields: Record<string, string> = {}

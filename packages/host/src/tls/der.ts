@@ -1,6 +1,14 @@
 /** Walks DER (ITU-T X.690) without building a tree. The X.509 library parses a whole file in one blocking call, up to 10,000 nodes. */
 
-export const DER = { boolean: 0x01, integer: 0x02, bitString: 0x03, sequence: 0x30, utcTime: 0x17, generalizedTime: 0x18 } as const
+export const DER = {
+  boolean: 0x01,
+  integer: 0x02,
+  octetString: 0x04,
+  objectIdentifier: 0x06,
+  sequence: 0x30,
+  utcTime: 0x17,
+  generalizedTime: 0x18,
+} as const
 
 export interface DerElement {
   readonly tag: number

@@ -1,26 +1,32 @@
 import { X509Certificate } from 'node:crypto'
-import { isIP } from 'node:net'
-import { createSecureContext } from 'node:tls'
+import { checkServerIdentity, createSecureContext, type PeerCertificate } from 'node:tls'
 import { BalsaError, type ErrorCode, messageOf } from '@balsa/raft'
+import { allowsPurpose, coversHost } from './certificate-rules.js'
 import { normalizePem, pemFault } from './pem.js'
 
 /** Certificates and a key as PEM text, not as file names. */
 export interface TlsOptions {
-  /** Trusted CA certificates. Default: the root CAs of Node.js. */
+  /** Trusted CA certificates, root or intermediate. Default: the root CAs of Node.js. */
   readonly ca?: string | Uint8Array
   /** This side's certificate, followed by any intermediate certificates. */
   readonly cert?: string | Uint8Array
   readonly key?: string | Uint8Array
 }
 
-/** As OpenSSL and Node.js take them. */
+/** etcd's rule, or else that of Node.js, which earlier releases used: it also takes a common name or a partial wildcard. */
+export const checkHost = (host: string, certificate: PeerCertificate): Error | undefined =>
+  certificate.raw !== undefined && coversHost(new X509Certificate(certificate.raw), host)
+    ? undefined
+    : checkServerIdentity(host, certificate)
+
+/** Options for node:tls. An outgoing connection made with them trusts every certificate in `ca`, and matches host names, as etcd does. */
 export const secureContextOptions = ({
   ca,
   cert,
   key,
 }: TlsOptions): { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer; readonly minVersion: 'TLSv1.2' } => ({
   minVersion: 'TLSv1.2',
-  ...(ca === undefined ? {} : { ca: Buffer.from(normalizePem(ca)) }),
+  ...(ca === undefined ? {} : { ca: Buffer.from(normalizePem(ca)), allowPartialTrustChain: true, checkServerIdentity: checkHost }),
   ...(cert === undefined ? {} : { cert: Buffer.from(normalizePem(cert)) }),
   ...(key === undefined ? {} : { key: Buffer.from(normalizePem(key)) }),
 })
@@ -50,29 +56,20 @@ export function requireTls(tls: TlsOptions, code: ErrorCode): void {
   }
 }
 
-/** As a certificate names what it may be used for (RFC 5280, section 4.2.1.12). */
-const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
-
 /**
  * Why others would not take a certificate, in words; null when nothing speaks against it. `host`: the name or IP address under which they
  * reach its owner; null for any. Whether they trust who signed it is theirs to say.
  */
 export function certificateFault(
   cert: string | Uint8Array,
-  {
-    host,
-    purposes,
-    nowMs,
-  }: { readonly host: string | null; readonly purposes: readonly (keyof typeof PURPOSES)[]; readonly nowMs: number },
+  { host, purposes, nowMs }: { readonly host: string | null; readonly purposes: readonly ('server' | 'client')[]; readonly nowMs: number },
 ): string | null {
   const certificate = new X509Certificate(cert)
   if (nowMs < Date.parse(certificate.validFrom)) return `it is not valid before ${certificate.validFrom}`
   if (nowMs > Date.parse(certificate.validTo)) return `it has expired on ${certificate.validTo}`
-  const covered = host === null ? '' : isIP(host) === 0 ? certificate.checkHost(host.replace(/\.$/, '')) : certificate.checkIP(host)
-  if (covered === undefined) return `it is for ${certificate.subjectAltName ?? 'no name'}, not for ${host}`
-  // Absent: for everything.
-  const allowed = certificate.keyUsage as readonly string[] | undefined
-  const missing = purposes.find((purpose) => allowed !== undefined && !allowed.includes(PURPOSES[purpose]))
+  if (host !== null && checkHost(host, certificate.toLegacyObject()) !== undefined)
+    return `it is for ${certificate.subjectAltName ?? 'no name'}, not for ${host}`
+  const missing = purposes.find((purpose) => !allowsPurpose(certificate, purpose))
   return missing === undefined ? null : `it is not for TLS ${missing}s (extended key usage)`
 }
 

@@ -1,7 +1,6 @@
 import { constants, X509Certificate } from 'node:crypto'
 import { isIP, type Server, type Socket } from 'node:net'
 import {
-  checkServerIdentity,
   connect,
   type ConnectionOptions,
   createServer,
@@ -17,7 +16,8 @@ import { socketFailure } from '../net/socket-failure.js'
 import { type ConnectTarget, SOCKET_OPTIONS } from '../net/sockets.js'
 import { TcpDialer } from '../net/tcp-dialer.js'
 import type { TlsPolicy, TlsSource } from './tls-files.js'
-import { secureContextOptions, type TlsOptions } from './tls-options.js'
+import { ClientAnchors, coversHost } from './certificate-rules.js'
+import { checkHost, secureContextOptions, type TlsOptions } from './tls-options.js'
 import { canonicalSerial } from './revocation-list.js'
 
 /** Node.js itself waits for two minutes. */
@@ -44,6 +44,32 @@ const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => 
   ...(policy?.trustAnyServer === true ? { rejectUnauthorized: false } : {}),
 })
 
+/** The other side's certificate, followed by its issuers as far as they were sent or are trusted. */
+function chainOf(socket: TLSSocket): readonly DetailedPeerCertificate[] {
+  const leaf = socket.getPeerCertificate(true) as DetailedPeerCertificate | null
+  const chain = new Set(leaf?.raw === undefined ? [] : [leaf])
+  for (const { issuerCertificate: issuer } of chain) if (issuer !== undefined) chain.add(issuer)
+  return [...chain]
+}
+
+/** Why a client's certificate is not trusted, or null. */
+function distrustOf(socket: TLSSocket, anchors: ClientAnchors): string | null {
+  if (socket.authorized) return null
+  const [error, chain] = [String(socket.authorizationError), chainOf(socket)]
+  const authorized = anchors.overrules(
+    error,
+    chain.map(({ raw }) => raw),
+    Date.now(),
+  )
+  // `onHandshakeFailure` reports the reason that is returned here instead.
+  Object.assign(socket, { authorized, authorizationError: null })
+  if (authorized) return null
+  const expired = chain.find(({ valid_to: end }) => Date.parse(end) < Date.now())
+  return expired === undefined
+    ? error
+    : `${error}: the certificate ${JSON.stringify(expired.subject?.CN ?? '')} expired on ${expired.valid_to}`
+}
+
 /** Why a certificate from a trusted CA is rejected nevertheless, or null. */
 function rejectionOf(
   socket: TLSSocket,
@@ -51,18 +77,18 @@ function rejectionOf(
   { allowedNames, allowedHosts }: TlsPolicy = {},
 ): string | null {
   if (revokedSerials === undefined && allowedNames === undefined && allowedHosts === undefined) return null
-  const leaf = socket.getPeerCertificate(true) as DetailedPeerCertificate | null
-  if (leaf?.serialNumber === undefined) return 'no certificate'
+  const [leaf, ...issuers] = chainOf(socket)
+  if (leaf === undefined) return 'no certificate'
   // A root is its own issuer, and its serial number is not from the list's CA.
-  const chain = new Set([leaf])
-  for (const { issuerCertificate: issuer } of chain) if (issuer !== undefined && issuer.issuerCertificate !== issuer) chain.add(issuer)
-  const revoked = [...chain].find(({ serialNumber }) => revokedSerials?.has(canonicalSerial(serialNumber)))
+  const revoked = [leaf, ...issuers.filter((issuer) => issuer.issuerCertificate !== issuer)].find(({ serialNumber }) =>
+    revokedSerials?.has(canonicalSerial(serialNumber)),
+  )
   if (revoked !== undefined) return `certificate ${revoked.serialNumber} is revoked`
   const name: unknown = leaf.subject?.CN
   if (allowedNames?.some((allowed) => allowed === name) === false) return `common name ${JSON.stringify(name)} is not allowed`
   const certificate = new X509Certificate(leaf.raw)
   const covers = (host: string): boolean =>
-    (isIP(host) === 0 ? certificate.checkHost(host, { subject: 'never' }) : certificate.checkIP(host)) !== undefined
+    coversHost(certificate, host) || (isIP(host) === 0 && certificate.checkHost(host, { subject: 'never' }) !== undefined)
   return allowedHosts?.some(covers) === false ? `certificate for ${leaf.subjectaltname ?? 'no host'} matches no allowed host name` : null
 }
 
@@ -103,7 +129,14 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
   const { demandCertificate, protocols } = options
   // A session that is resumed shows no certificate: one that has ended would get in for hours more.
   const secureOptions = demandCertificate ? constants.SSL_OP_NO_TICKET : 0
-  const context = () => ({ ...secureContextOptions(source.current), ...protocolOptions(source.policy), secureOptions })
+  let anchors: ClientAnchors
+  const context = () => {
+    const given = secureContextOptions(source.current)
+    anchors = new ClientAnchors(given.ca ?? '', Date.now())
+    const trust = given.ca === undefined ? {} : { ca: anchors.intermediatesPem + given.ca.toString() }
+    return { ...given, ...trust, ...protocolOptions(source.policy), secureOptions }
+  }
+  const judgedHere = new WeakSet<TLSSocket>()
   const gate = certificateGate(source)
   const server: TlsServer = createServer(
     {
@@ -116,7 +149,7 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
       ...SOCKET_OPTIONS,
     },
     (socket) => {
-      const rejection = demandCertificate ? gate(socket) : null
+      const rejection = (judgedHere.has(socket) ? distrustOf(socket, anchors) : null) ?? (demandCertificate ? gate(socket) : null)
       if (source.policy?.noCertificateLogin === true) withoutLogin.add(socket)
       if (rejection === null) return onConnection(socket)
       server.emit('tlsClientError', new Error(rejection), socket)
@@ -124,6 +157,12 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
     },
   )
   source.onChange(() => server.setSecureContext(context()))
+  server.prependListener('connection', () => {
+    if (Date.now() > anchors.validUntilMs) server.setSecureContext(context())
+  })
+  // Node.js has no verification callback, and without `rejectUnauthorized` it would not send the alert "certificate required". `keylog`
+  // is the only event that exposes a socket during its handshake. A runtime without it, or without the field, keeps OpenSSL's verdict.
+  if (demandCertificate) server.on('keylog', (_line, socket) => judgedHere.add(Object.assign(socket, { _rejectUnauthorized: false })))
   return server
 }
 
@@ -170,7 +209,7 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
       const certificate = (socket as TLSSocket).getPeerCertificate()
       // A client-only certificate names no host; the operator has vouched for its common name.
       if (allowedNames !== undefined && certificate.subjectaltname === undefined) return true
-      return checkServerIdentity(host, certificate) === undefined
+      return checkHost(host, certificate) === undefined
     },
   }
 }

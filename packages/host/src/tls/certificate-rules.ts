@@ -1,0 +1,106 @@
+/**
+ * Where etcd (Go's crypto/x509) accepts a certificate that OpenSSL does not:
+ *
+ * - Every certificate in the CA file is a trust anchor. OpenSSL wants a self-signed root.
+ * - The key usage and Netscape type of the last certificate do not matter, and anyExtendedKeyUsage allows every purpose.
+ * - A wildcard may stand in front of a single label, as in `*.etcd`.
+ */
+import { X509Certificate } from 'node:crypto'
+import { isIP } from 'node:net'
+import { DER, derContent, derElements, derSequence } from './der.js'
+import { normalizePem } from './pem.js'
+
+/** RFC 5280, section 4.2.1.12. */
+const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
+const ANY_PURPOSE = '2.5.29.37.0'
+/** OpenSSL's trust settings "trusted for client authentication", as `openssl x509 -addtrust clientAuth` appends them. */
+const TRUSTED_FOR_CLIENTS = Buffer.from('300c300a06082b06010505070302', 'hex')
+
+/** Object identifiers of extensions, as hexadecimal DER. */
+const BASIC_CONSTRAINTS = '551d13'
+const NAME_CONSTRAINTS = '551d1e'
+/** Also key usage, subject alternative name and extended key usage. */
+const MAY_BE_CRITICAL = new Set([BASIC_CONSTRAINTS, '551d0f', '551d11', '551d25'])
+const EXTENSIONS_TAG = 0xa3
+
+/** Blocks with OpenSSL's own trust settings are left to OpenSSL. */
+export const certificatesIn = (pem: string | Uint8Array): readonly X509Certificate[] =>
+  (normalizePem(pem).match(/^-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/gm) ?? []).map((block) => new X509Certificate(block))
+
+export function allowsPurpose(certificate: X509Certificate, purpose: keyof typeof PURPOSES): boolean {
+  const allowed = certificate.keyUsage as readonly string[] | undefined
+  return allowed === undefined || allowed.includes(PURPOSES[purpose]) || allowed.includes(ANY_PURPOSE)
+}
+
+/** By the subject alternative names alone. */
+export function coversHost(certificate: X509Certificate, host: string): boolean {
+  if (isIP(host) !== 0) return certificate.checkIP(host.replace(/%.*/, '')) !== undefined
+  const name = host.toLowerCase().replace(/\.$/, '')
+  // Node.js escapes a comma inside a name, so the list splits safely.
+  const listed = (certificate.subjectAltName ?? '').toLowerCase().split(', ')
+  return listed.includes(`dns:${name}`) || listed.includes(`dns:${name.replace(/^[^.]+\./, '*.')}`)
+}
+
+const isValidAt = ({ validFrom, validTo }: X509Certificate, nowMs: number): boolean =>
+  Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo)
+
+const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
+  certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
+
+/** What a listener trusts for client certificates. */
+export class ClientAnchors {
+  /** For OpenSSL's store, in front of the CA file. A TLS server of Node.js ignores `allowPartialTrustChain`. */
+  readonly intermediatesPem: string
+  /** OpenSSL does not check the dates of a trusted intermediate, so the store must be rebuilt after this time. */
+  readonly validUntilMs: number
+  readonly #listed: readonly X509Certificate[]
+
+  constructor(ca: string | Uint8Array, nowMs: number) {
+    this.#listed = certificatesIn(ca)
+    const intermediates = this.#listed.filter((each) => each.ca && allowsPurpose(each, 'client') && !isSignedBy(each, each))
+    const dates = intermediates.flatMap(({ validFrom, validTo }) => [Date.parse(validFrom), Date.parse(validTo)])
+    this.validUntilMs = Math.min(...dates.filter((ms) => ms >= nowMs))
+    this.intermediatesPem = intermediates
+      .filter((each) => isValidAt(each, nowMs))
+      .map(({ raw }) =>
+        Buffer.concat([raw, TRUSTED_FOR_CLIENTS])
+          .toString('base64')
+          .replace(/.{1,64}/g, '$&\n'),
+      )
+      .map((body) => `-----BEGIN TRUSTED CERTIFICATE-----\n${body}-----END TRUSTED CERTIFICATE-----\n`)
+      .join('')
+  }
+
+  /**
+   * Whether to accept a chain, leaf first, that OpenSSL has rejected with `error`. Node.js reports only the last error, which may hide
+   * others, so the whole path is verified again. Anything that this code does not evaluate, such as name constraints, means no.
+   */
+  overrules(error: string, chain: readonly Buffer[], nowMs: number): boolean {
+    const anchorAt = chain.findIndex((raw) => this.#listed.some((listed) => listed.raw.equals(raw)))
+    if (anchorAt < 0 || (anchorAt > 0 && error !== 'INVALID_PURPOSE')) return false
+    try {
+      const path = chain.slice(0, anchorAt + 1).map((raw) => new X509Certificate(raw))
+      return path.every((certificate, depth) => {
+        const issued = path[depth - 1]
+        if (issued !== undefined && !(certificate.ca && isSignedBy(issued, certificate))) return false
+        return isValidAt(certificate, nowMs) && allowsPurpose(certificate, 'client') && extensionsAllow(certificate, depth)
+      })
+    } catch {
+      return false
+    }
+  }
+}
+
+/** `depth` is 0 for the leaf. Throws for an encoding that it cannot read. */
+function extensionsAllow({ raw }: X509Certificate, depth: number): boolean {
+  const unwrap = (bytes: Buffer) => [...derSequence([...derElements(bytes)][0])]
+  const extensions = [...derSequence(unwrap(raw)[0])].find(({ tag }) => tag === EXTENSIONS_TAG)
+  return (extensions === undefined ? [] : unwrap(extensions.content)).every((extension) => {
+    const fields = [...derSequence(extension)]
+    const id = derContent(fields[0], DER.objectIdentifier).toString('hex')
+    const isCritical = fields[1]?.tag === DER.boolean && fields[1].content[0] !== 0
+    if (id !== BASIC_CONSTRAINTS) return id !== NAME_CONSTRAINTS && (!isCritical || MAY_BE_CRITICAL.has(id))
+    const pathLength = unwrap(derContent(fields.at(-1), DER.octetString)).find(({ tag }) => tag === DER.integer)?.content
+    return pathLength === undefined || pathLength.readIntBE(0, pathLength.length) >= depth - 1
+  })
+}
