@@ -99,6 +99,21 @@ class NodeFileHandle implements FileHandle {
     return filled === length ? buffer : buffer.subarray(0, filled)
   }
 
+  readSync(position: number, into: Uint8Array): number {
+    const descriptor = this.#open()
+    let filled = 0
+    try {
+      while (filled < into.length) {
+        const count = fs.readSync(descriptor, into, filled, into.length - filled, position + filled)
+        if (count === 0) break
+        filled += count
+      }
+    } catch (cause) {
+      throw fileError('read', this.path, cause)
+    }
+    return filled
+  }
+
   write(position: number, data: Uint8Array): void {
     const descriptor = this.#open()
     this.#unsyncedBytes += data.length

@@ -105,6 +105,11 @@ const checks: Readonly<Record<string, Check>> = {
     await withFile(fixture, path, 'read', async (handle) => {
       demandBytes(await handle.read(990, 100), pattern(1000).subarray(990), 'across the end')
       demandBytes(await handle.read(10, 20), pattern(1000).subarray(10, 30), 'in the middle')
+      if (handle.readSync !== undefined) {
+        const into = new Uint8Array(200).subarray(50, 150)
+        demandBytes(into.subarray(0, handle.readSync(990, into)), pattern(1000).subarray(990), 'blocking, across the end')
+        demandBytes(into.subarray(0, handle.readSync(10, into)), pattern(1000).subarray(10, 110), 'blocking, in the middle')
+      }
       demand((await handle.read(1000, 5)).length === 0 && (await handle.read(5000, 5)).length === 0, 'nothing behind the end')
       demand((await handle.read(3, 0)).length === 0, 'nothing when nothing is asked for')
     })

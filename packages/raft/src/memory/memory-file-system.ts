@@ -301,6 +301,13 @@ class MemoryFileHandle implements FileHandle {
     return this.#file.read(position, length)
   }
 
+  readSync(position: number, into: Uint8Array): number {
+    this.#enter('read')
+    const bytes = this.#file.read(position, into.length)
+    into.set(bytes)
+    return bytes.length
+  }
+
   write(position: number, data: Uint8Array): void {
     try {
       this.#enter('write')

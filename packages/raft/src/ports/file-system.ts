@@ -22,6 +22,8 @@ export interface FileHandle {
   size(): Promise<number>
   /** Reads up to `length` bytes; fewer only at the end of the file. `memory` of that length may be used for them. */
   read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array>
+  /** As `read`, but blocking: fills `into` and returns the number of bytes read. The storage engine uses it; the log does not. */
+  readSync?(position: number, into: Uint8Array): number
   /**
    * Writes at once into the page cache (synchronous: measured cheaper than a trip through a thread pool). Complete or throws; after a
    * throw any part of it may have been written.

@@ -18,6 +18,8 @@ export function waitingFileSystem(inner: FileSystem, space: DiskSpace): FileSyst
 /** `write` is synchronous, so blocked writes queue up and every other call waits behind them. Writers sync every few MiB at most. */
 class WaitingHandle implements FileHandle {
   readonly path: string
+  /** Does not see queued writes. */
+  readonly readSync?: (position: number, into: Uint8Array) => number
   readonly #inner: FileHandle
   readonly #space: DiskSpace
   /** Settles with the last queued write. It stays rejected after a failure. */
@@ -25,6 +27,7 @@ class WaitingHandle implements FileHandle {
 
   constructor(inner: FileHandle, space: DiskSpace) {
     this.path = inner.path
+    if (inner.readSync !== undefined) this.readSync = inner.readSync.bind(inner)
     this.#inner = inner
     this.#space = space
   }
