@@ -13,21 +13,12 @@ export function* allOf(tables: TableReader, table: Table, pageEntries: number): 
   }
 }
 
-/**
- * How many keys the range holds, but no more than `limit`: the work is bounded by it. `weightOf`: for how many those of one step count,
- * by the key at which it has ended.
- */
-export function countOf(
-  tables: TableReader,
-  table: Table,
-  { from, to }: TableRange,
-  limit: number,
-  weightOf = (_: ByteString) => 1,
-): number {
+/** How many keys the range holds, but no more than `limit`: the work is bounded by it. */
+export function countOf(tables: TableReader, table: Table, { from, to }: TableRange, limit: number): number {
   let counted = 0
   for (let next: ByteString | null = from; next !== null && counted < limit; ) {
     const { keys, rest } = tables.countSome(table, { from: next, to }, limit - counted)
-    counted += rest === null ? keys : keys * weightOf(rest)
+    counted += keys
     next = rest
   }
   return Math.min(counted, limit)

@@ -3,10 +3,7 @@
  *
  * The contract, for whoever implements it on a disk:
  *
- * - **Keys** are {@link ByteString}s of 1 to MAX_TABLE_KEY_BYTES bytes, ordered as memcmp orders their bytes. An implementation whose
- *   engine takes shorter keys only (LMDB: 1978 bytes) has to keep the longer ones itself, in their place of the order: for example all long
- *   keys that share their first L bytes in one bucket under these L bytes and a zero byte, which sorts behind every stored key that is a
- *   prefix of them and before everything else. Long keys are rare and may be slow.
+ * - **Keys** are {@link ByteString}s of 1 to MAX_TABLE_KEY_BYTES bytes, ordered as memcmp orders their bytes.
  * - **Values** are 0 to MAX_TABLE_VALUE_BYTES bytes. A batch takes bytes over: the caller never changes them after `put`. Bytes that are
  *   read belong to the backend: nobody changes them, and they keep their content for as long as somebody holds them (so an engine that
  *   hands out views of its pages must copy).

@@ -360,7 +360,7 @@ function* deleteRange(
   let last: ByteString | undefined
   for (const keys of pagesOf(versions.reader, operation, stepKeys)) {
     for (const key of keys) {
-      const removed = versions.remove(key)
+      const removed = versions.remove(key, operation.previous)
       if (versions.reader.endsStep()) yield
       if (!operation.previous || removed === undefined) continue
       previous.push({ key, ...withoutValue(removed.previous), value: decodeRecord(removed.stored).value })

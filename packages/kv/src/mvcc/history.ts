@@ -11,22 +11,22 @@
 import { type ByteReader, varintLength } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
+import { isSharing } from '../backend/sharing-batch.js'
 import { MAX_KEY_BYTES } from '../model/limits.js'
 import { EventFlag, HistoryBlock, KNOWN_FLAGS } from './history-block.js'
 import { HistoryNotes } from './history-notes.js'
 import { checkRecord, putVarint } from './record.js'
 import { HISTORY_KEY_BYTES, historyKey, placeOf, revisionOf } from './table-keys.js'
 
-/**
- * Only a block of one event is longer. With what a backend adds it is a page of 4 KiB, which fits wherever one is free. Puts to scattered
- * keys leave single pages free: blocks that need several in a row would make the file longer without end.
- */
+/** Only a block of one event is longer. Block boundaries are replicated state, so this cannot change within a cluster version. */
 const MOST_BLOCK_BYTES = 4064
 /** Fewer when the history is short: it ends with a whole block. */
 const FULL_BLOCK_EVENTS = 32
 const BLOCKS_OF_SHORT_HISTORY = 8
 /** Memory of a backend is asked for many blocks at once: it has to keep track of each piece. */
 const LENT_BYTES = 64 * 1024
+/** One event on its way to a sharing batch: a key, some numbers, and at most a record without a value. */
+const eventBytes = new Uint8Array(MAX_KEY_BYTES + 256)
 
 /** The block that the events from this one on are in; undefined = there are none so old. */
 function blockAt(tables: TableReader, revision: number, place: number): HistoryBlock | undefined {
@@ -165,9 +165,21 @@ export class HistoryEnd {
     return this.#key
   }
 
-  /** Answers by how much the history has grown. */
-  add(batch: WriteBatch, revision: number, place: number, flags: number, name: ByteString, superseded: Uint8Array | undefined): number {
-    const recordBytes = superseded === undefined ? 0 : varintLength(superseded.length) + superseded.length
+  /**
+   * Returns by how much the history has grown. `currentBytes` says that the superseded record is still in `current`, and gives its length.
+   * A sharing batch then takes it from there, and `superseded` may be only its head.
+   */
+  add(
+    batch: WriteBatch,
+    revision: number,
+    place: number,
+    flags: number,
+    name: ByteString,
+    superseded: Uint8Array | undefined,
+    currentBytes?: number,
+  ): number {
+    const supersededBytes = currentBytes ?? superseded?.length ?? 0
+    const recordBytes = superseded === undefined ? 0 : varintLength(supersededBytes) + supersededBytes
     const rest = varintLength(place) + 1 + varintLength(name.length) + name.length + recordBytes
     const sinceBegin = revision - revisionOf(this.#key)
     const fits = this.#length + varintLength(sinceBegin) + rest <= MOST_BLOCK_BYTES
@@ -175,17 +187,21 @@ export class HistoryEnd {
     if (isFirst) this.#begin(batch, historyKey(revision, place))
     const delta = isFirst ? 0 : sinceBegin
     const length = varintLength(delta) + rest
-    this.#makeRoom(batch, length)
-    const bytes = this.#bytes
-    let at = putVarint(bytes, this.#length, delta)
+    const sharing = isSharing(batch) ? batch : null
+    const isShared = sharing !== null && currentBytes !== undefined
+    if (sharing === null) this.#makeRoom(batch, length)
+    const bytes = sharing === null ? this.#bytes : eventBytes
+    let at = putVarint(bytes, sharing === null ? this.#length : 0, delta)
     at = putVarint(bytes, at, place)
     bytes[at++] = superseded === undefined ? flags : flags | EventFlag.superseding
     at = putVarint(bytes, at, name.length)
     for (let next = 0; next < name.length; next++) bytes[at++] = name.charCodeAt(next)
-    if (superseded !== undefined) bytes.set(superseded, putVarint(bytes, at, superseded.length))
+    if (superseded !== undefined) at = putVarint(bytes, at, supersededBytes)
+    if (superseded !== undefined && !isShared) bytes.set(superseded, at)
+    sharing?.extendHistory(this.#key, bytes, isShared ? at : length, isShared ? name : null)
     this.#length += length
     this.#events += 1
-    this.#isNew = true
+    this.#isNew = sharing === null
     this.notes.add(revision, flags, name, superseded)
     return isFirst ? length + HISTORY_KEY_BYTES : length
   }

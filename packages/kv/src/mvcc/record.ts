@@ -145,8 +145,8 @@ function readVarint(bytes: Uint8Array): number {
   }
 }
 
-/** Without the value. The bytes are the store's own, so what does not fit is damage: CORRUPT (fatal). */
-export function decodeHead(bytes: Uint8Array): StoredHead {
+/** Without the value. The bytes are the store's own, so what does not fit is damage: CORRUPT (fatal). `length`: of the record. */
+export function decodeHead(bytes: Uint8Array, length: number = bytes.length): StoredHead {
   const flags = bytes[0] as number
   cursor = 1
   const createRevision = readVarint(bytes)
@@ -160,7 +160,7 @@ export function decodeHead(bytes: Uint8Array): StoredHead {
   const chain = (flags & Flag.chain) === 0 ? 0 : readVarint(bytes)
   const place = (flags & Flag.place) === 0 ? 0 : readVarint(bytes)
   const isPrefix = (flags & Flag.prefix) !== 0
-  const valueBytes = isPrefix ? readVarint(bytes) : bytes.length - cursor
+  const valueBytes = isPrefix ? readVarint(bytes) : length - cursor
   return { createRevision, modRevision, version, lease, chain, place, valueBytes, isPrefix }
 }
 

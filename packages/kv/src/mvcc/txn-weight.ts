@@ -80,7 +80,10 @@ const weightOf = (key: ByteString): number => Math.ceil(key.length / KEY_BYTES_O
 function leftOf(tables: TableReader, { compares, success, failure }: Txn, most: number): number {
   let left = most
   const take = (range: KeyRange): void => {
-    if (left >= 0 && range.rangeEnd.length > 0) left -= countOf(tables, 'current', boundsOf(range), left + 1, weightOf)
+    if (left < 0 || range.rangeEnd.length === 0) return
+    const keys = countOf(tables, 'current', boundsOf(range), left + 1)
+    const sample = keys < KEYS_PER_SAMPLE ? [] : tables.keys('current', boundsOf(range), KEYS_PER_SAMPLE)
+    left = Math.max(-1, left - keys * Math.max(1, ...sample.map(weightOf)))
   }
   for (const compare of compares) take(compare)
   for (const operation of [...success, ...failure]) {

@@ -1,17 +1,20 @@
 import { invariant } from '@balsa/raft'
 import type { WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
+import { isSharing, SHARED_HEAD_BYTES } from '../backend/sharing-batch.js'
 import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
 import { EventFlag } from './history-block.js'
 import { VersionReader } from './reader.js'
 import { decodeHead, decodeRecord, encodePrefix, encodeRecord, type RecordHead, type StoredHead } from './record.js'
 import { historyKey, leaseKey, pastKey, u32Key } from './table-keys.js'
-import type { ChangedKeys, EventJournal } from '../watch/events.js'
+import { type ChangedKeys, EventJournal } from '../watch/events.js'
 
 const EMPTY = new Uint8Array(0)
 /** Every so many versions of a key `past` names the event: who looks for an old version goes back no further than that. */
 const NAMED_VERSIONS = 16
+/** Zeros follow the shared bytes, so that a longer head decodes without an error and is recognized by its length. */
+const sharedHead = new Uint8Array(64)
 
 export interface Written {
   readonly record: RecordHead
@@ -24,7 +27,10 @@ export interface Written {
 /** What was removed. */
 export interface Removed {
   readonly previous: StoredHead
+  /** The record, if it was asked for; otherwise at least its head, until the next change. */
   readonly stored: Uint8Array
+  /** Of the whole record. */
+  readonly length: number
 }
 
 /**
@@ -68,15 +74,13 @@ export class VersionWriter {
     withStored = false,
     imported?: Pick<RecordHead, 'createRevision' | 'version'>,
   ): Written {
-    const batch = this.#batch
-    // The journal keeps what it is given.
-    const isKept = withStored || this.#journal !== null
-    const stored = isKept || batch.peek === undefined ? batch.get('current', key) : batch.peek('current', key)
-    const previous = stored === undefined ? undefined : decodeHead(stored)
+    const old = this.#lookUp(key, withStored)
+    const previous = old?.previous
+    const stored = old?.stored
     const next = this.#head(previous, lease, 0)
     const head = imported === undefined ? next : { ...next, createRevision: imported.createRevision, version: imported.version }
     // First: what was peeked at does not outlast the deletion of the key from its lease.
-    this.#supersede(key, head, previous, stored)
+    this.#supersede(key, head, old)
     const bytes = this.#encode(head, value, EMPTY)
     this.#write(key, bytes, value.length, lease, previous)
     this.#journal?.record(head.modRevision, key, bytes, stored)
@@ -99,21 +103,36 @@ export class VersionWriter {
     return { record: head, valueBytes, previous, stored: undefined }
   }
 
-  /** Answers what was deleted; undefined when there was nothing. */
-  remove(key: ByteString): Removed | undefined {
-    const stored = this.#batch.get('current', key)
-    if (stored === undefined) return undefined
-    const previous = decodeHead(stored)
+  /** Returns what was deleted; undefined when there was nothing. */
+  remove(key: ByteString, withStored = false): Removed | undefined {
+    const old = this.#lookUp(key, withStored)
+    if (old === undefined) return undefined
+    const { previous, stored, length } = old
     const revision = this.#counters.revision + 1
     invariant(previous.modRevision < revision, 'no key changes twice in a revision')
     this.#journal?.record(revision, key, null, stored)
-    this.#batch.delete('current', key)
     const flags = EventFlag.deletion | EventFlag.inPast | this.#endRun(key, revision, previous)
-    this.#event(key, revision, flags, stored)
+    this.#event(key, revision, flags, stored, length)
+    this.#batch.delete('current', key)
     if (previous.lease !== 0n) this.#batch.delete('leaseKeys', leaseKey(previous.lease) + key)
     this.#counters.keys -= 1
     this.#counters.dataBytes -= key.length + previous.valueBytes
-    return { previous, stored }
+    return old
+  }
+
+  /** Reads the version that is about to be superseded; its value only if the caller, a watch or the backend needs it. */
+  #lookUp(key: ByteString, withStored: boolean): Removed | undefined {
+    const batch = this.#batch
+    // The journal keeps what it is given.
+    const isKept = withStored || this.#journal instanceof EventJournal
+    if (!isKept && isSharing(batch)) {
+      const length = batch.readHead(key, sharedHead)
+      if (length === undefined) return undefined
+      const previous = decodeHead(sharedHead, length)
+      if (length - previous.valueBytes <= SHARED_HEAD_BYTES) return { previous, stored: sharedHead, length }
+    }
+    const stored = isKept || batch.peek === undefined ? batch.get('current', key) : batch.peek('current', key)
+    return stored === undefined ? undefined : { previous: decodeHead(stored), stored, length: stored.length }
   }
 
   /** All keys of the range were removed. */
@@ -146,9 +165,9 @@ export class VersionWriter {
   }
 
   /** A living version goes to the past, as it is; it ends its run of appends. */
-  #supersede(key: ByteString, head: RecordHead, previous: StoredHead | undefined, stored: Uint8Array | undefined): void {
-    const flags = this.#flagsOf(head) | (previous === undefined ? 0 : this.#endRun(key, head.modRevision, previous))
-    this.#event(key, head.modRevision, flags, stored)
+  #supersede(key: ByteString, head: RecordHead, old: Removed | undefined): void {
+    const flags = this.#flagsOf(head) | (old === undefined ? 0 : this.#endRun(key, head.modRevision, old.previous))
+    this.#event(key, head.modRevision, flags, old?.stored, old?.length)
   }
 
   #flagsOf({ version }: RecordHead): number {
@@ -161,10 +180,10 @@ export class VersionWriter {
     return EventFlag.inChains
   }
 
-  #event(key: ByteString, revision: number, flags: number, superseded: Uint8Array | undefined): void {
-    this.reader.noteRead(superseded?.length ?? 0, key)
+  #event(key: ByteString, revision: number, flags: number, superseded: Uint8Array | undefined, currentBytes?: number): void {
+    this.reader.noteRead(currentBytes ?? superseded?.length ?? 0, key)
     if ((flags & EventFlag.inPast) !== 0) this.#batch.put('past', pastKey(key, revision), keyFromString(u32Key(this.#place)))
-    this.#counters.historyBytes += this.#history.add(this.#batch, revision, this.#place, flags, key, superseded)
+    this.#counters.historyBytes += this.#history.add(this.#batch, revision, this.#place, flags, key, superseded, currentBytes)
     this.#place += 1
   }
 }
