@@ -3,6 +3,8 @@
  * path that ends in `/` is a room whose files only work together and are tested as a whole.
  */
 export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, string>([
+  ['packages/engine/src/', 'engine, model, crash, damage and space tests, through Engine'],
+  ['packages/kv/src/backend/sharing-batch.ts', 'packages/engine/src/model.test.ts'],
   ['packages/raft/src/core/election.ts', 'a room of the core: paper-elections.test.ts beside it, through RaftCore'],
   ['packages/raft/src/core/follower.ts', 'a room of the core: paper-replication.test.ts beside it, through RaftCore'],
   ['packages/raft/src/core/leader.ts', 'a room of the core: paper-replication.test.ts beside it, through RaftCore'],

@@ -5,7 +5,7 @@ import { importsOf } from './imports.js'
 import type { Finding, Source } from './source.js'
 import { isPackageSource, isTest, lineOf, packageOf, parse, walk } from './source.js'
 
-const DETERMINISTIC_PACKAGES = new Set(['raft', 'kv', 'proto', 'client', 'service', 'sim'])
+const DETERMINISTIC_PACKAGES = new Set(['raft', 'kv', 'engine', 'proto', 'client', 'service', 'sim'])
 
 /** Name -> what to use instead. */
 const FORBIDDEN_GLOBALS = new Map<string, string>([

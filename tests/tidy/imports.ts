@@ -9,13 +9,14 @@ export const FLOORS: ReadonlyMap<string, number> = new Map([
   ['raft', 0],
   ['kv', 1],
   ['proto', 1],
-  ['host', 2],
-  ['client', 2],
-  ['service', 3],
-  ['server', 4],
-  ['sim', 4],
-  ['console', 5],
-  ['balsa', 6],
+  ['engine', 2],
+  ['client', 3],
+  ['host', 3],
+  ['service', 4],
+  ['server', 5],
+  ['sim', 5],
+  ['console', 6],
+  ['balsa', 7],
 ])
 
 export interface Manifest {

@@ -1,0 +1,101 @@
+import { backendConformance } from '@balsa/kv/conformance'
+import { ManualClock, MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { describe, expect, test } from 'vitest'
+import { ALL, dump, filesOf, fill, idle, open, pathsOf, randomBatch, send, TINY } from './engine.test-support.js'
+import { quarantineFiles } from './files/directory.js'
+
+describe.each([
+  ['default limits', {}],
+  ['small nodes', { ...TINY, chunkBytes: 65_536, segmentBytes: 300_000, slackBytes: 1_000_000 }],
+])('conformance with %s', (_, limits) => {
+  const create = async () => {
+    const fileSystem = new MemoryFileSystem()
+    let engine = await open(fileSystem, { limits })
+    const restart = async (flush: boolean) => {
+      await engine.close({ flush })
+      fileSystem.crash()
+      engine = await open(fileSystem, { limits })
+      return engine
+    }
+    return { backend: engine, reopen: () => restart(true), losePower: () => restart(false), dispose: () => engine.close({ flush: false }) }
+  }
+  for (const each of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true }))
+    test(each.name, () => each.run())
+})
+
+async function filled(batches = 60) {
+  const fileSystem = new MemoryFileSystem()
+  const engine = await open(fileSystem)
+  await fill(engine, new SeededRandom(batches), batches)
+  return { fileSystem, engine }
+}
+
+function readsOf(fileSystem: MemoryFileSystem) {
+  const reads: string[] = []
+  fileSystem.beforeOperation = ({ operation, path }) => void (operation === 'read' && reads.push(path))
+  return reads
+}
+
+test('a start reads only the manifest', async () => {
+  const { fileSystem, engine } = await filled()
+  await engine.close()
+  const reads = readsOf(fileSystem)
+  await open(fileSystem)
+  expect(reads).toEqual(['state/MANIFEST'])
+})
+
+test('a change becomes durable after the delay, and an idle engine has no timer', async () => {
+  const clock = new ManualClock()
+  const engine = await open(new MemoryFileSystem(), { clock, limits: {} })
+  engine.write(1, randomBatch(new SeededRandom(1)))
+  await idle()
+  expect(engine.durableIndex).toBe(0)
+  clock.advance(5000)
+  await idle()
+  expect([engine.durableIndex, clock.pending]).toEqual([1, 0])
+})
+
+test('a flush ends although the log always lags behind the tables', async () => {
+  const engine = await open(new MemoryFileSystem())
+  const random = new SeededRandom(1)
+  for (let index = 1; index <= 20; index++) {
+    engine.limitDurability(index - 3)
+    engine.write(index, randomBatch(random))
+    if (index === 5) void engine.flush()
+    await idle()
+    expect(engine.durableIndex).toBeLessThanOrEqual(Math.max(0, index - 3))
+  }
+  expect(engine.durableIndex).toBeGreaterThanOrEqual(5)
+})
+
+test('the front of a queue is found without reading what was deleted', async () => {
+  const fileSystem = new MemoryFileSystem()
+  const engine = await open(fileSystem)
+  const keys = Array.from({ length: 2000 }, (_, at) => String(10_000 + at))
+  engine.write(1, (batch) => keys.forEach((key) => batch.put('current', key, new Uint8Array(1))))
+  await engine.flush()
+  engine.write(2, (batch) => keys.slice(0, -1).forEach((key) => batch.delete('current', key)))
+  await engine.close()
+  const reopened = await open(fileSystem)
+  const reads = readsOf(fileSystem)
+  expect(reopened.keys('current', ALL, 1)).toEqual(['11999'])
+  expect(reads).toHaveLength(1)
+})
+
+test('a received state is deleted once the log has overtaken it', async () => {
+  const [{ engine: leader }, { engine, fileSystem }] = [await filled(20), await filled(10)]
+  expect(await send(leader, engine)).toBe(true)
+  await fill(engine, new SeededRandom(2), 10)
+  expect((await pathsOf(fileSystem)).filter((path) => path.startsWith('state/2'))).toEqual([])
+})
+
+test('a state without its manifest is refused, and opens empty only after a quarantine', async () => {
+  const { fileSystem, engine } = await filled()
+  await engine.close()
+  await fileSystem.remove('state/MANIFEST')
+  const paths = await pathsOf(fileSystem)
+  await expect(open(fileSystem)).rejects.toMatchObject({ code: 'CORRUPT' })
+  await quarantineFiles(filesOf(fileSystem))
+  expect(await pathsOf(fileSystem)).toEqual(paths.map((path) => `${path}.damaged`))
+  expect(dump(await open(fileSystem))).toBe('')
+})

@@ -1,0 +1,360 @@
+/**
+ * The tables of the store on disk. docs/storage.md describes the design.
+ *
+ * A batch changes copy-on-write trees in memory and appends its larger values to a segment. A checkpoint appends the changed nodes and
+ * replaces the manifest. Nothing that a manifest refers to is ever overwritten, so a crash leaves the last checkpoint, and the replica
+ * replays the log from there.
+ */
+import {
+  type Backend,
+  type BackendReplacement,
+  type BackendSnapshot,
+  type BackendTransfer,
+  type OpenBatch,
+  ReaderSnapshot,
+  ReadThrough,
+  type TableReader,
+  type WriteBatch,
+} from '@balsa/kv'
+import { BalsaError, type IncomingState, invariant, messageOf, type SharedState } from '@balsa/raft'
+import { Context, type EngineFiles, hasCode, type Progress, stopped } from './context.js'
+import { createDirectory, findManifest, removeLeftovers, segmentNames, stagedName } from './files/directory.js'
+import { emptyManifest, MANIFEST, type Manifest } from './files/manifest.js'
+import type { SegmentSet } from './files/segment-set.js'
+import { Checkpointer } from './maintenance/checkpointer.js'
+import { Reclaimer } from './maintenance/reclaimer.js'
+import { scrub } from './maintenance/scrub.js'
+import { Replacement } from './replacement.js'
+import { State } from './state.js'
+import { IncomingFiles, OutgoingFiles } from './transfer.js'
+import { Tables } from './tree/tables.js'
+import { TablesReader } from './tree/tables-reader.js'
+
+export interface EngineOptions extends EngineFiles {
+  /** Free bytes on the disk, or null if unknown. Reclamation uses at most half of them. */
+  readonly freeBytes?: (() => Promise<number | null>) | undefined
+  /** Called with the duration of each checkpoint, once it is durable. */
+  readonly onCheckpoint?: ((ms: number) => void) | undefined
+  /** Called after each pass that has emptied segments. */
+  readonly onReclaimed?: (() => void) | undefined
+}
+
+/** The current state with its background work. */
+interface Live {
+  readonly state: State
+  readonly checkpointer: Checkpointer
+  readonly reclaimer: Reclaimer
+}
+
+/** While the disk makes progress, back-pressure admits a batch this often, so that the member does not count as stalled. */
+const MAX_WAIT_MS = 500
+
+export class Engine extends ReadThrough implements Backend {
+  readonly persistent = true
+  /** Resolves when a read or write has failed: CORRUPT, IO_ERROR or DISK_FULL. Every call throws that error afterwards. */
+  readonly failed: Promise<BalsaError>
+  readonly transfer: BackendTransfer = {
+    share: () => this.#share(),
+    receive: (appliedIndex) => this.#receive(appliedIndex),
+    adopt: (appliedIndex) => this.#adopt(appliedIndex),
+  }
+  readonly #options: EngineOptions
+  readonly #context: Context
+  #live: Live
+  /** Received states. The log may refer to one until a checkpoint has passed its index. */
+  #staged: readonly Manifest[]
+  /** The files of replaced states that snapshots may still read. */
+  #replaced: readonly SegmentSet[] = []
+  #lastGeneration: number
+  #replacement: Replacement | null = null
+  #incoming: IncomingFiles | null = null
+  /** Installations and removals of whole states, one at a time. Never rejects. */
+  #switching: Promise<unknown> = Promise.resolve()
+  #limit = Number.POSITIVE_INFINITY
+  #isWriting = false
+  #failure: BalsaError | null = null
+  #reportFailure: (error: BalsaError) => void = () => undefined
+  #closing: Promise<void> | null = null
+
+  private constructor(options: EngineOptions, state: State, staged: readonly Manifest[]) {
+    super()
+    this.failed = new Promise((resolve) => {
+      this.#reportFailure = resolve
+    })
+    this.#options = options
+    this.#context = state.context
+    this.#staged = staged
+    this.#lastGeneration = Math.max(state.manifest.generation, ...staged.map(({ generation }) => generation))
+    this.#live = this.#run(state)
+  }
+
+  /** Opens or creates the state in the directory. Reads only manifests. @throws CORRUPT, NEWER_VERSION, IO_ERROR or DISK_FULL. */
+  static async open(options: EngineOptions): Promise<Engine> {
+    let engine: Engine | null = null
+    const context = new Context(options, (error) => {
+      if (engine !== null) engine.#fail(error)
+    })
+    const found = await findManifest(context)
+    const state = await State.open(context, found ?? (await createDirectory(context)))
+    try {
+      engine = new Engine(options, state, found === null ? [] : await removeLeftovers(context, found))
+      return engine
+    } catch (error) {
+      await state.segments.close()
+      throw error
+    }
+  }
+
+  #run(state: State): Live {
+    const { freeBytes, onCheckpoint, onReclaimed } = this.#options
+    const check = (): void => this.#throwIfFailed()
+    const checkpointer = new Checkpointer(state, {
+      check,
+      limit: () => this.#limit,
+      onCheckpoint: (ms) => {
+        onCheckpoint?.(ms)
+        this.#dropStaged()
+        reclaimer.consider()
+      },
+    })
+    const reclaimer: Reclaimer = new Reclaimer(state, checkpointer, {
+      check,
+      freeBytes: async () => freeBytes?.() ?? null,
+      onReclaimed: () => onReclaimed?.(),
+    })
+    return { state, checkpointer, reclaimer }
+  }
+
+  get appliedIndex(): number {
+    return this.#live.state.appliedIndex
+  }
+
+  get durableIndex(): number {
+    return this.#live.state.manifest.appliedIndex
+  }
+
+  get usedBytes(): number {
+    return this.#live.state.tables.usedBytes
+  }
+
+  get totalBytes(): number {
+    return Math.max(this.usedBytes, this.#live.state.segments.fileBytes)
+  }
+
+  protected reader(): TableReader {
+    return this.#usable().state.tables
+  }
+
+  write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result {
+    const { tables } = this.#beforeBatch(appliedIndex)
+    const bytesBefore = tables.changes.bytes
+    this.#isWriting = true
+    try {
+      const result = run(tables)
+      this.#afterBatch(reached?.() ?? appliedIndex, bytesBefore)
+      return result
+    } catch (error) {
+      this.#failure ??= new BalsaError('STATE_MACHINE_FAILED', `a write batch failed: ${messageOf(error)}`, { cause: error })
+      this.#context.notify()
+      throw error
+    } finally {
+      this.#isWriting = false
+    }
+  }
+
+  begin(appliedIndex: number): OpenBatch {
+    const state = this.#beforeBatch(appliedIndex)
+    const fork = new Tables(state.nodes, state.tables.freeze(), state.tables.usedBytes)
+    const time = state.segments.tick()
+    state.openBatchTime = time
+    const commit = (): void => {
+      invariant(this.#usable().state === state && state.openBatchTime === time, 'an open batch is committed once')
+      const bytesBefore = state.tables.changes.bytes
+      state.openBatchTime = null
+      state.tables.merge(fork)
+      this.#afterBatch(appliedIndex, bytesBefore)
+      this.#context.notify()
+    }
+    return Object.assign(fork, { commit })
+  }
+
+  #beforeBatch(appliedIndex: number): State {
+    const { state, checkpointer } = this.#usable()
+    invariant(!this.#isWriting && state.openBatchTime === null, 'one batch at a time')
+    invariant(appliedIndex >= state.appliedIndex, 'the applied index never goes down')
+    checkpointer.beforeBatch(appliedIndex)
+    return state
+  }
+
+  #afterBatch(appliedIndex: number, bytesBefore: number): void {
+    const { state, checkpointer, reclaimer } = this.#live
+    state.appliedIndex = appliedIndex
+    reclaimer.wrote(state.tables.changes.bytes - bytesBefore)
+    checkpointer.changed()
+  }
+
+  ready(): Promise<void> | null {
+    if (this.#hasRoom()) return null
+    const { clock } = this.#context
+    const untilMs = clock.now() + MAX_WAIT_MS
+    return this.#context.until(() => this.#hasRoom() || clock.now() > untilMs)
+  }
+
+  #hasRoom(): boolean {
+    const { state, checkpointer, reclaimer } = this.#usable()
+    return state.segments.hasRoom && !checkpointer.isBehind && !reclaimer.isBehind
+  }
+
+  limitDurability(index: number): void {
+    this.#limit = index
+    this.#usable().checkpointer.advance()
+  }
+
+  snapshot(): BackendSnapshot {
+    const { appliedIndex, nodes, tables, segments } = this.#usable().state
+    invariant(!this.#isWriting, 'no snapshot in the middle of a batch')
+    return new ReaderSnapshot(appliedIndex, new TablesReader(nodes, tables.freeze()), segments.pin())
+  }
+
+  async flush(): Promise<void> {
+    const live = this.#usable()
+    const isDurable = live.checkpointer.request()
+    await this.#context.until(() => isDurable() || this.#usable() !== live)
+  }
+
+  /** Returns the space of all garbage while batches continue. @throws UNAVAILABLE if the disk has no room to work in. */
+  defragment(): Promise<void> {
+    return this.#maintain(({ reclaimer }) => reclaimer.defragment())
+  }
+
+  /** Checks all files while batches continue. @throws CORRUPT or IO_ERROR, which fail the engine, or what `onProgress` throws. */
+  verify(onProgress?: Progress): Promise<void> {
+    return this.#maintain(({ state, reclaimer }) => scrub(state, reclaimer, () => this.#usable(), onProgress))
+  }
+
+  async #maintain(work: (live: Live) => Promise<void>): Promise<void> {
+    const live = this.#usable()
+    try {
+      await work(live)
+    } catch (error) {
+      await this.#switching
+      // The work is moot if the state has been replaced.
+      if (this.#usable() !== live) return
+      if (hasCode(error, 'CORRUPT', 'IO_ERROR')) this.#fail(error)
+      throw error
+    }
+  }
+
+  replace(): BackendReplacement {
+    this.#usable()
+    invariant(this.#replacement?.isBuilding !== true, 'one replacement at a time')
+    const state = new State(this.#context, emptyManifest(++this.#lastGeneration))
+    this.#replacement = new Replacement(state, {
+      check: () => this.#usable(),
+      install: (activate) => this.#install(async () => state, activate),
+    })
+    return this.#replacement
+  }
+
+  async #share(): Promise<SharedState> {
+    // Damaged garbage would fail the transfer; the scrub removes it.
+    await this.verify()
+    await this.flush()
+    return new OutgoingFiles(this.#usable().state)
+  }
+
+  async #receive(appliedIndex: number): Promise<IncomingState> {
+    await this.#incoming?.abort()
+    this.#usable()
+    this.#incoming = new IncomingFiles(this.#context, ++this.#lastGeneration, appliedIndex, (manifest) => {
+      this.#staged = [...this.#staged, manifest]
+    })
+    return this.#incoming
+  }
+
+  async #adopt(appliedIndex: number): Promise<boolean> {
+    this.#usable()
+    const manifest = this.#staged.findLast((each) => each.appliedIndex === appliedIndex)
+    if (manifest === undefined) return false
+    this.#staged = this.#staged.filter((each) => each !== manifest)
+    const context = this.#context
+    const activate = async (): Promise<void> => {
+      await context.retry(() => context.fileSystem.rename(context.path(stagedName(manifest.generation)), context.path(MANIFEST)))
+      await context.fileSystem.syncDirectory(context.directory)
+    }
+    await this.#install(() => State.open(context, manifest), activate)
+    return true
+  }
+
+  /** Switches to another generation. `activate` makes its manifest the current one. */
+  #install(open: () => Promise<State>, activate: () => Promise<void>): Promise<void> {
+    const installed = this.#switching.then(async () => {
+      const state = await open()
+      const old = this.#live
+      try {
+        // A late checkpoint of the old state would overwrite the new manifest.
+        await Promise.all([old.reclaimer.stop(), old.checkpointer.stop()])
+        this.#usable()
+        await activate()
+      } catch (error) {
+        await state.segments.close()
+        throw error
+      }
+      this.#live = this.#run(state)
+      this.#replacement = null
+      this.#replaced = [...this.#replaced.filter(({ isGone }) => !isGone), old.state.segments]
+      old.state.segments.discard()
+      this.#dropStaged()
+      this.#context.notify()
+    })
+    this.#switching = installed.catch((error: unknown) => this.#fail(error))
+    return installed
+  }
+
+  #dropStaged(): void {
+    const obsolete = this.#staged.filter(({ appliedIndex }) => appliedIndex <= this.durableIndex)
+    this.#staged = this.#staged.filter((manifest) => !obsolete.includes(manifest))
+    for (const name of obsolete.flatMap((manifest) => [stagedName(manifest.generation), ...segmentNames(manifest)])) {
+      // The next start removes what is left after an error.
+      this.#switching = this.#switching.then(() => this.#context.fileSystem.remove(this.#context.path(name))).catch(() => undefined)
+    }
+  }
+
+  /** `flush: false` leaves the files as a crash would. */
+  close({ flush = true }: { readonly flush?: boolean } = {}): Promise<void> {
+    this.#closing ??= this.#close(flush)
+    this.#context.notify()
+    return this.#closing
+  }
+
+  async #close(flush: boolean): Promise<void> {
+    if (!flush) this.#failure ??= stopped()
+    await this.#replacement?.abort()
+    await this.#incoming?.abort().catch(() => undefined)
+    await this.#switching
+    const { state, checkpointer, reclaimer } = this.#live
+    try {
+      await Promise.all([reclaimer.stop(), checkpointer.stop()])
+      if (this.#failure === null) await checkpointer.writeLast()
+    } finally {
+      await this.#switching
+      for (const segments of [state.segments, ...this.#replaced]) await segments.close()
+    }
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= error instanceof BalsaError ? error : new BalsaError('IO_ERROR', messageOf(error), { cause: error })
+    if (this.#closing === null) this.#reportFailure(this.#failure)
+    this.#context.notify()
+  }
+
+  #throwIfFailed(): void {
+    if (this.#failure !== null) throw this.#failure
+  }
+
+  #usable(): Live {
+    if (this.#closing !== null) throw stopped()
+    this.#throwIfFailed()
+    return this.#live
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * The manifest names one checkpoint. It is the root of all checksums, and is replaced by a rename. The file holds two copies of:
+ *
+ *     "BALSASEG" | u8 version 1 | varint generation, applied index, used bytes
+ *     for each table: u8 has root | [link (tree/node.ts)]
+ *     varint count | for each segment: varint id | u8 holds nodes | varint length | u32 CRC-32 | varint live bytes
+ *     u32 CRC-32 of all the above
+ *
+ * The generation is in the name of every segment. A state that replaces this one is built beside it, under a higher generation.
+ */
+import { bytesEqual, keyFromString, TABLES } from '@balsa/kv'
+import { newerVersion } from '@balsa/kv/internal'
+import { ByteReader, ByteWriter } from '@balsa/raft'
+import { type Context, corrupt, hasCode } from '../context.js'
+import { type Roots, readLink, writeLink } from '../tree/node.js'
+import { setU32, u32At } from './pointer.js'
+import type { SegmentInfo } from './segment.js'
+
+export interface Manifest {
+  readonly generation: number
+  readonly appliedIndex: number
+  readonly usedBytes: number
+  readonly roots: Roots
+  readonly segments: readonly SegmentInfo[]
+}
+
+export const MANIFEST = 'MANIFEST'
+export const MAGIC: Uint8Array = keyFromString('BALSASEG')
+export const MAX_MANIFEST_BYTES: number = 4 * 1024 * 1024
+const VERSION = 1
+
+export const emptyManifest = (generation: number): Manifest => ({
+  generation,
+  appliedIndex: 0,
+  usedBytes: 0,
+  roots: TABLES.map(() => null),
+  segments: [],
+})
+
+export function encodeManifest({ crc32 }: Context, manifest: Manifest): Uint8Array {
+  const writer = new ByteWriter()
+  writer.raw(MAGIC)
+  writer.u8(VERSION)
+  for (const number of [manifest.generation, manifest.appliedIndex, manifest.usedBytes]) writer.varint(number)
+  for (const root of manifest.roots) {
+    writer.boolean(root !== null)
+    if (root !== null) writeLink(writer, root)
+  }
+  writer.varint(manifest.segments.length)
+  for (const { id, holdsNodes, length, crc, liveBytes } of manifest.segments) {
+    writer.varint(id)
+    writer.boolean(holdsNodes)
+    writer.varint(length)
+    writer.u32(crc)
+    writer.varint(liveBytes)
+  }
+  writer.u32(0)
+  const bytes = writer.take()
+  setU32(bytes, bytes.length - 4, crc32(bytes.subarray(0, -4)))
+  return bytes
+}
+
+/** Returns null for anything but an intact copy. @throws NEWER_VERSION */
+export function decodeManifest({ crc32 }: Context, bytes: Uint8Array): Manifest | null {
+  const body = bytes.subarray(0, -4)
+  if (!bytesEqual(body.subarray(0, MAGIC.length), MAGIC) || crc32(body) !== u32At(bytes, body.length)) return null
+  try {
+    return parse(new ByteReader(body.subarray(MAGIC.length), 'manifest'))
+  } catch (error) {
+    if (hasCode(error, 'MALFORMED')) return null
+    throw error
+  }
+}
+
+function parse(reader: ByteReader): Manifest {
+  const version = reader.u8('version')
+  if (version > VERSION) throw newerVersion('the key/value state', `its manifest has format ${version}`)
+  const manifest = {
+    generation: reader.varint('generation'),
+    appliedIndex: reader.varint('applied index'),
+    usedBytes: reader.varint('used bytes'),
+    roots: TABLES.map(() => (reader.boolean('has root') ? readLink(reader) : null)),
+    segments: Array.from({ length: reader.count('segments') }, () => ({
+      id: reader.varint('id'),
+      holdsNodes: reader.boolean('holds nodes'),
+      length: reader.varint('length'),
+      crc: reader.u32('checksum'),
+      liveBytes: reader.varint('live bytes'),
+    })),
+  }
+  reader.end()
+  if (new Set(manifest.segments.map(({ id }) => id)).size < manifest.segments.length) reader.fail('segments', 'an id is repeated')
+  return manifest
+}
+
+/** `isIntact` is false if one of the two copies is damaged. @throws CORRUPT if both are. */
+export async function readManifest(context: Context, name: string): Promise<Manifest & { readonly isIntact: boolean }> {
+  const handle = await context.retry(() => context.fileSystem.open(context.path(name), 'read'))
+  try {
+    const bytes = await handle.read(0, Math.min(await handle.size(), 2 * MAX_MANIFEST_BYTES))
+    const [first, second] = [bytes.subarray(0, bytes.length >>> 1), bytes.subarray(bytes.length >>> 1)]
+    const manifest = decodeManifest(context, first) ?? decodeManifest(context, second)
+    if (manifest === null) throw corrupt(handle.path, 'wrong checksum')
+    return { ...manifest, isIntact: bytesEqual(first, second) }
+  } finally {
+    await handle.close()
+  }
+}
+
+/** Atomic and durable. The segments must be durable already. */
+export async function writeManifest(context: Context, name: string, manifest: Manifest): Promise<void> {
+  const { fileSystem, retry, directory } = context
+  const bytes = encodeManifest(context, manifest)
+  const temporary = context.path(`${manifest.generation}.tmp`)
+  const handle = await retry(() => fileSystem.open(temporary, 'create'))
+  try {
+    for (const position of [0, bytes.length]) await retry(() => handle.write(position, bytes))
+    await handle.datasync()
+  } finally {
+    await handle.close()
+  }
+  await retry(() => fileSystem.rename(temporary, context.path(name)))
+  await fileSystem.syncDirectory(directory)
+}

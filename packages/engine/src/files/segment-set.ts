@@ -1,0 +1,207 @@
+/**
+ * The segments of one state, and the rule for deleting them.
+ *
+ * A segment is dead once a durable checkpoint refers to none of its bytes and no later version can, because it was finished before that
+ * checkpoint's cut. A dead segment is deleted when no older reader pins it. A logical clock orders these events.
+ */
+import { invariant } from '@balsa/raft'
+import { type Context, corrupt, stopped } from '../context.js'
+import type { Pointer } from './pointer.js'
+import { Segment, type SegmentInfo, segmentName, type WriteBuffers } from './segment.js'
+
+/** Bytes with different lifetimes go to different files, so that whole files tend to die together. */
+export type Stream = 'nodes' | 'values' | 'moved'
+const STREAMS: readonly Stream[] = ['nodes', 'values', 'moved']
+
+interface Pin {
+  readonly time: number
+  /** Unknown until the next checkpoint has written the nodes that the reader shares with the live tables. */
+  lastSegment: number
+}
+
+/** Every file stays open, so files grow with the store. */
+const FILES_PER_STORE = 32
+const MAX_SEGMENT_BYTES = 2 ** 30
+
+export class SegmentSet {
+  readonly context: Context
+  readonly generation: number
+  readonly #all = new Map<number, Segment>()
+  /** With the time at which each died. */
+  readonly #dead = new Map<Segment, number>()
+  readonly #active: Record<Stream, Segment | null> = { nodes: null, values: null, moved: null }
+  readonly #buffers: WriteBuffers = { free: [], unwrittenBytes: 0 }
+  readonly #pins = new Set<Pin>()
+  #isDiscarded = false
+  #isClosed = false
+  #time = 1
+  #lastId = 0
+  #fullBytes = 0
+  #closesInFlight = 0
+  #closing: Promise<unknown> = Promise.resolve()
+
+  constructor(context: Context, generation: number, stored: readonly SegmentInfo[]) {
+    this.context = context
+    this.generation = generation
+    for (const info of stored) this.#add(info)
+  }
+
+  /** The segments that are not dead. */
+  get live(): Segment[] {
+    return [...this.#all.values()].filter((segment) => !this.#dead.has(segment))
+  }
+
+  get fileBytes(): number {
+    let bytes = 0
+    for (const segment of this.#all.values()) bytes += segment.fileBytes
+    return bytes
+  }
+
+  /** Whether every file is closed. */
+  get isGone(): boolean {
+    return this.#all.size === 0 && this.#closesInFlight === 0
+  }
+
+  /** The size at which a segment is finished. */
+  get fullBytes(): number {
+    return this.#fullBytes
+  }
+
+  /** False while writers should wait for the disk. */
+  get hasRoom(): boolean {
+    return this.#buffers.unwrittenBytes < 2 * this.context.limits.segmentBytes
+  }
+
+  tick(): number {
+    return ++this.#time
+  }
+
+  get(id: number): Segment {
+    if (this.#isClosed) throw stopped()
+    const segment = this.#all.get(id)
+    if (segment === undefined) throw corrupt(this.context.path(segmentName(this.generation, id)), 'the manifest does not list it')
+    return segment
+  }
+
+  /** Appends `copies` adjacent copies, and returns a pointer to the first. */
+  append(stream: Stream, bytes: Uint8Array, copies = 1): Pointer {
+    if (this.#isClosed) throw stopped()
+    const segment = this.#active[stream] ?? this.#begin(stream)
+    const pointer = { segment: segment.id, offset: segment.length, length: bytes.length, crc: this.context.crc32(bytes) }
+    for (let count = 0; count < copies; count++) segment.append(bytes)
+    if (segment.length >= this.#fullBytes) this.#finish(stream)
+    return pointer
+  }
+
+  /** Fills `into`, which has the pointer's length, from the first intact copy. Every node and value is read through this check. */
+  read({ segment: id, offset, crc }: Pointer, into: Uint8Array, copies = 1): void {
+    try {
+      const segment = this.get(id)
+      for (let copy = 0; copy < copies; copy++) {
+        segment.read(offset + copy * into.length, into)
+        if (this.context.crc32(into) === crc) return
+      }
+      throw corrupt(segment.path, `wrong checksum of ${into.length} bytes at offset ${offset}`)
+    } catch (error) {
+      if (!this.#isDiscarded) this.context.fail(error)
+      throw error
+    }
+  }
+
+  #add(info: SegmentInfo): Segment {
+    const segment = new Segment(this.context, this.#buffers, this.generation, info)
+    this.#all.set(info.id, segment)
+    this.#lastId = Math.max(this.#lastId, info.id)
+    this.#resize()
+    return segment
+  }
+
+  #resize(): void {
+    this.#fullBytes = Math.min(MAX_SEGMENT_BYTES, Math.max(this.context.limits.segmentBytes, this.fileBytes / FILES_PER_STORE))
+  }
+
+  #begin(stream: Stream): Segment {
+    const segment = this.#add({ id: this.#lastId + 1, holdsNodes: stream === 'nodes', length: 0, crc: 0, liveBytes: 0 })
+    segment.finishedAt = Number.POSITIVE_INFINITY
+    this.#active[stream] = segment
+    return segment
+  }
+
+  #finish(stream: Stream): void {
+    const segment = this.#active[stream]
+    if (segment === null) return
+    this.#active[stream] = null
+    segment.finishedAt = this.tick()
+    void segment.sync()
+  }
+
+  /** Finishes the segments in use that have at least `minBytes`, so that they can be reclaimed. Returns whether there were any. */
+  finishActive(minBytes = 0): boolean {
+    const streams = STREAMS.filter((stream) => (this.#active[stream]?.length ?? -1) >= minBytes)
+    for (const stream of streams) this.#finish(stream)
+    return streams.length > 0
+  }
+
+  /** Makes the segments with live bytes durable, names included, and describes them for a manifest. */
+  async sync(): Promise<SegmentInfo[]> {
+    const used = this.live.filter(({ liveBytes }) => liveBytes !== 0)
+    const synced = used.map((segment) => segment.sync())
+    const infos = used.map(({ id, holdsNodes, length, crc, liveBytes }) => ({ id, holdsNodes, length, crc, liveBytes }))
+    for (const info of infos) invariant(info.liveBytes > 0, 'the live bytes of a segment are not negative', info)
+    await Promise.all(synced)
+    const { fileSystem, directory } = this.context
+    if (used.some(({ isNamed }) => !isNamed)) await fileSystem.syncDirectory(directory)
+    for (const segment of used) segment.isNamed = true
+    return infos
+  }
+
+  /** Keeps every version that exists now readable, until the returned function is called. */
+  pin(): () => void {
+    const pin = { time: this.tick(), lastSegment: Number.POSITIVE_INFINITY }
+    this.#pins.add(pin)
+    return () => {
+      if (this.#pins.delete(pin)) this.#deleteDead()
+    }
+  }
+
+  /** Called when the checkpoint of the cut at `time` is durable. */
+  checkpointed(time: number): void {
+    for (const pin of this.#pins) if (pin.time < time) pin.lastSegment = Math.min(pin.lastSegment, this.#lastId)
+    for (const segment of this.live) if (segment.liveBytes === 0 && segment.finishedAt < time) this.#dead.set(segment, this.tick())
+    this.#deleteDead()
+  }
+
+  /** Deletes all segments, as soon as their readers have finished. */
+  discard(): void {
+    this.#isDiscarded = true
+    for (const segment of this.live) this.#dead.set(segment, this.tick())
+    this.#deleteDead()
+  }
+
+  #deleteDead(): void {
+    for (const [segment, diedAt] of this.#dead) {
+      if ([...this.#pins].some(({ time, lastSegment }) => time < diedAt && segment.id <= lastSegment)) continue
+      this.#closeSegment(segment)
+    }
+  }
+
+  #closeSegment(segment: Segment): void {
+    const remove = this.#dead.delete(segment)
+    this.#all.delete(segment.id)
+    this.#resize()
+    this.#closesInFlight += 1
+    // One at a time: removing a large file occupies a thread that the log's fsync may need.
+    this.#closing = this.#closing.then(() => segment.close({ remove })).then(() => this.#closesInFlight--)
+  }
+
+  /** Resolves when the deletions in flight have ended. */
+  async settled(): Promise<void> {
+    await this.#closing
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const segment of this.#all.values()) this.#closeSegment(segment)
+    await this.#closing
+  }
+}

@@ -1,0 +1,197 @@
+import { type FileHandle, invariant } from '@balsa/raft'
+import { type Context, corrupt, hasCode } from '../context.js'
+import { copy } from './pointer.js'
+
+/** What a manifest records about a segment. */
+export interface SegmentInfo {
+  readonly id: number
+  readonly holdsNodes: boolean
+  readonly length: number
+  /** Of the first `length` bytes, so that the scrub and a state transfer can read sequentially. */
+  readonly crc: number
+  /** Bytes that the checkpoint refers to. */
+  readonly liveBytes: number
+}
+
+/** Appended bytes that are not in the file yet. */
+interface Chunk {
+  readonly offset: number
+  readonly memory: Uint8Array
+  length: number
+}
+
+/** Shared by the segments of one state. */
+export interface WriteBuffers {
+  readonly free: Uint8Array[]
+  unwrittenBytes: number
+}
+
+const MAX_FREE_CHUNKS = 32
+const CHUNKS_PER_SLICE = 8
+
+export const segmentName = (generation: number, id: number): string => `${generation}-${id}.seg`
+
+/** One append-only file. Appends and reads are synchronous: bytes stay in memory until a background write has put them into the file. */
+export class Segment implements SegmentInfo {
+  readonly id: number
+  readonly holdsNodes: boolean
+  readonly path: string
+  length: number
+  /** Covers all appended bytes only after `sync`. */
+  crc: number
+  /** As of the newest checkpoint. */
+  liveBytes: number
+  /** Bytes after `length` that a crash has left in the file. */
+  strayBytes = 0
+  /** The logical time (see SegmentSet) from which nothing is appended. */
+  finishedAt = 0
+  /** Whether its directory entry is durable. */
+  isNamed: boolean
+  readonly #context: Context
+  readonly #buffers: WriteBuffers
+  readonly #sealed: Chunk[] = []
+  #tail: Chunk | null = null
+  #handle: FileHandle | null = null
+  #writtenLength: number
+  #syncedLength: number
+  /** File calls run one at a time. After a failure this stays rejected. */
+  #calls: Promise<void> = Promise.resolve()
+  #isClosed = false
+
+  constructor(context: Context, buffers: WriteBuffers, generation: number, info: SegmentInfo) {
+    this.#context = context
+    this.#buffers = buffers
+    this.path = context.path(segmentName(generation, info.id))
+    this.id = info.id
+    this.holdsNodes = info.holdsNodes
+    this.length = info.length
+    this.crc = info.crc
+    this.liveBytes = info.liveBytes
+    this.#writtenLength = info.length
+    this.#syncedLength = info.length
+    this.isNamed = info.length > 0
+  }
+
+  get fileBytes(): number {
+    return this.length + this.strayBytes
+  }
+
+  /** @throws CORRUPT if the file is missing or too short. What is left of it can still be read. */
+  async open(): Promise<void> {
+    const { fileSystem, retry } = this.#context
+    if (!(await fileSystem.exists(this.path))) throw corrupt(this.path, 'it is missing')
+    this.#handle = await retry(() => fileSystem.open(this.path, 'read'))
+    const size = await this.#handle.size()
+    if (size < this.length) throw corrupt(this.path, `it has ${size} of ${this.length} bytes`)
+    this.strayBytes = size - this.length
+  }
+
+  append(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length; ) {
+      this.#tail ??= { offset: this.length, memory: this.#buffers.free.pop() ?? new Uint8Array(this.#context.limits.chunkBytes), length: 0 }
+      const tail = this.#tail
+      const count = Math.min(bytes.length - at, tail.memory.length - tail.length)
+      copy(bytes, at, tail.memory, tail.length, count)
+      at += count
+      tail.length += count
+      this.length += count
+      if (tail.length === tail.memory.length) this.#seal()
+    }
+    // Many dirty pages would delay the log's next fsync.
+    if (this.length - this.#syncedLength >= this.#context.limits.segmentBytes) this.#startSync()
+  }
+
+  /** Resolves when all that was appended is durable. `length` and `crc` describe it as soon as the call returns. */
+  sync(): Promise<void> {
+    const { sectorBytes } = this.#context.limits
+    const isAppendable = this.finishedAt === Number.POSITIVE_INFINITY
+    if (isAppendable && this.length % sectorBytes !== 0) this.append(new Uint8Array(sectorBytes - (this.length % sectorBytes)))
+    if (this.length > this.#syncedLength) this.#startSync()
+    return this.#calls
+  }
+
+  #startSync(): void {
+    this.#seal()
+    this.#syncedLength = this.length
+    this.#enqueue(async () => (await this.#handle?.datasync()) ?? undefined)
+  }
+
+  #seal(): void {
+    const tail = this.#tail
+    if (tail === null) return
+    this.#tail = null
+    this.crc = this.#context.crc32(tail.memory.subarray(0, tail.length), this.crc)
+    this.#sealed.push(tail)
+    this.#buffers.unwrittenBytes += tail.length
+    this.#enqueue(() => this.#writeSealed())
+  }
+
+  #enqueue(call: () => Promise<void>): void {
+    this.#calls = this.#calls.then(() => (this.#isClosed ? undefined : call()))
+    this.#calls.catch(this.#context.fail)
+  }
+
+  async #writeSealed(): Promise<void> {
+    if (this.#sealed.length === 0) return
+    const { fileSystem, retry } = this.#context
+    this.#handle ??= await retry(() => fileSystem.open(this.path, 'create'))
+    const handle = this.#handle
+    const chunks = this.#sealed.slice(0, CHUNKS_PER_SLICE)
+    for (const { offset, memory, length } of chunks) await retry(() => handle.write(offset, memory.subarray(0, length)))
+    // A file system that waits for free space queues its writes; this call returns after them. It also ends the time slice.
+    await handle.size()
+    this.#release(chunks.length)
+  }
+
+  #release(count: number): void {
+    for (const { memory, length } of this.#sealed.splice(0, count)) {
+      this.#writtenLength += length
+      this.#buffers.unwrittenBytes -= length
+      if (this.#buffers.free.length < MAX_FREE_CHUNKS) this.#buffers.free.push(memory)
+    }
+    this.#context.notify()
+  }
+
+  /** Fills `into`. The caller verifies the bytes. */
+  read(offset: number, into: Uint8Array): void {
+    const end = offset + into.length
+    if (end > this.length) throw corrupt(this.path, `it ends before offset ${end}`)
+    if (end <= this.#writtenLength) return this.#readFile(offset, into)
+    if (offset < this.#writtenLength) this.#readFile(offset, into.subarray(0, this.#writtenLength - offset))
+    for (const chunk of this.#sealed) copyOverlap(chunk, offset, into)
+    if (this.#tail !== null) copyOverlap(this.#tail, offset, into)
+  }
+
+  #readFile(offset: number, into: Uint8Array): void {
+    const handle = this.#handle
+    if (handle === null) throw corrupt(this.path, 'it is missing')
+    invariant(handle.readSync !== undefined, 'the file system of the storage engine reads synchronously')
+    if (handle.readSync(offset, into) < into.length) throw corrupt(this.path, `it ends before offset ${offset + into.length}`)
+  }
+
+  /** Reads synced bytes without blocking; fewer if the file was truncated. The caller verifies them. */
+  async readDurable(offset: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
+    return this.#handle?.read(offset, length, memory) ?? new Uint8Array(0)
+  }
+
+  /** Drops what is not written yet. Never rejects: nothing depends on the outcome, and the next start removes a leftover file. */
+  async close({ remove }: { readonly remove: boolean }): Promise<void> {
+    this.#isClosed = true
+    await this.#calls.catch(() => undefined)
+    this.#release(this.#sealed.length)
+    const handle = this.#handle
+    this.#handle = null
+    try {
+      await handle?.close()
+      if (remove && handle !== null) await this.#context.fileSystem.remove(this.path)
+    } catch (error) {
+      if (!hasCode(error, 'IO_ERROR', 'DISK_FULL')) this.#context.fail(error)
+    }
+  }
+}
+
+function copyOverlap(chunk: Chunk, offset: number, into: Uint8Array): void {
+  const from = Math.max(offset, chunk.offset)
+  const to = Math.min(offset + into.length, chunk.offset + chunk.length)
+  if (from < to) copy(chunk.memory, from - chunk.offset, into, from - offset, to - from)
+}

@@ -1,0 +1,132 @@
+/**
+ * Decides when the tables become durable.
+ *
+ * Safety: the Raft log is the only write-ahead log, and the state must never be ahead of it. A cut is therefore written only once the
+ * durability limit has reached its applied index. Values may reach the disk earlier, but no manifest refers to them.
+ */
+import type { Timer } from '@balsa/raft'
+import { MANIFEST, writeManifest } from '../files/manifest.js'
+import type { Cut, State } from '../state.js'
+
+export interface CheckpointHooks {
+  /** The highest applied index that may become durable. */
+  limit(): number
+  /** Throws once the engine has failed. */
+  check(): void
+  onCheckpoint(ms: number): void
+}
+
+/** `change` numbers the last change that the cut contains. */
+type NumberedCut = Cut & { readonly change: number }
+
+export class Checkpointer {
+  readonly #state: State
+  readonly #hooks: CheckpointHooks
+  /** Oldest first. */
+  readonly #cuts: NumberedCut[] = []
+  #lastChange = 0
+  #cutChange = 0
+  #wantedChange = 0
+  #durableChange = 0
+  #timer: Timer | null = null
+  #running: Promise<void> | null = null
+  #isStopped = false
+
+  constructor(state: State, hooks: CheckpointHooks) {
+    this.#state = state
+    this.#hooks = hooks
+  }
+
+  /** Whether the next checkpoint is due before the previous one has ended. */
+  get isBehind(): boolean {
+    return this.#state.tables.changes.nodeBytes >= this.#state.context.limits.dirtyBytes
+  }
+
+  /** Keeps a version that a shutdown may write, if the coming batch takes the tables past the limit. */
+  beforeBatch(appliedIndex: number): void {
+    const limit = this.#hooks.limit()
+    if (appliedIndex > limit && this.#state.appliedIndex <= limit && this.#cuts.length === 0) this.#cut()
+  }
+
+  /** Called after each change of the tables. */
+  changed(): void {
+    this.#lastChange += 1
+    const { tables, context } = this.#state
+    let { nodeBytes, valueBytes } = tables.changes
+    for (const { changes } of this.#cuts) {
+      nodeBytes += changes.nodeBytes
+      valueBytes += changes.valueBytes
+    }
+    if (nodeBytes >= context.limits.dirtyBytes || valueBytes >= context.limits.slackBytes) this.request()
+    else if (!this.#isStopped) this.#timer ??= context.clock.setTimer(context.limits.maxDelayMs, () => void this.request())
+  }
+
+  /** Asks for a checkpoint of all changes so far. The returned function tells whether they are durable. */
+  request(): () => boolean {
+    const change = this.#lastChange
+    this.#wantedChange = change
+    this.#cancelTimer()
+    this.advance()
+    return () => this.#durableChange >= change
+  }
+
+  /** Starts the checkpoint that is wanted, if the limit allows it. */
+  advance(): void {
+    if (this.#running !== null || this.#isStopped || this.#wantedChange <= this.#durableChange) return
+    // A cut that waits for the log is not replaced by newer ones, or it might wait for ever.
+    if ((this.#cuts.at(-1)?.appliedIndex ?? 0) <= this.#hooks.limit() && this.#cutChange < this.#wantedChange) this.#cut()
+    const cut = this.#takeAllowed()
+    if (cut === null) return
+    this.#running = this.#write(cut).then(() => {
+      this.#running = null
+      this.advance()
+      this.#state.context.notify()
+    }, this.#state.context.fail)
+  }
+
+  #cut(): void {
+    if (this.#cutChange === this.#lastChange) return
+    this.#cutChange = this.#lastChange
+    this.#cuts.push({ ...this.#state.cut(), change: this.#lastChange })
+  }
+
+  /** The newest cut within the limit, with the changes of those before it. */
+  #takeAllowed(): NumberedCut | null {
+    const allowed = this.#cuts.splice(0, this.#cuts.findLastIndex(({ appliedIndex }) => appliedIndex <= this.#hooks.limit()) + 1)
+    const newest = allowed.pop() ?? null
+    for (const { changes } of allowed) newest?.changes.absorb(changes)
+    return newest
+  }
+
+  async #write(cut: NumberedCut): Promise<void> {
+    const { context } = this.#state
+    const startMs = context.clock.now()
+    // Leave the caller's batch first.
+    await Promise.resolve()
+    const manifest = await this.#state.prepare(cut, () => this.#hooks.check())
+    this.#hooks.check()
+    await writeManifest(context, MANIFEST, manifest)
+    this.#state.checkpointed(manifest, cut)
+    this.#durableChange = cut.change
+    this.#hooks.onCheckpoint(context.clock.now() - startMs)
+  }
+
+  #cancelTimer(): void {
+    this.#timer?.cancel()
+    this.#timer = null
+  }
+
+  /** Resolves when no checkpoint is in flight. None starts afterwards. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#cancelTimer()
+    await this.#running
+  }
+
+  /** After `stop`: writes as much as the limit allows. */
+  async writeLast(): Promise<void> {
+    this.#cut()
+    const cut = this.#takeAllowed()
+    if (cut !== null) await this.#write(cut)
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Returns disk space by emptying the segments with the most garbage.
+ *
+ * The shares below keep the files within twice the live bytes, plus a few times `slackBytes`: a pass starts at half the live bytes in
+ * garbage, copies at most a fifth of them, and, once it is late, lets writers add less than it will free.
+ */
+import { BalsaError } from '@balsa/raft'
+import { hasCode, stopped } from '../context.js'
+import type { Segment } from '../files/segment.js'
+import type { State } from '../state.js'
+import type { Checkpointer } from './checkpointer.js'
+import { Relocation } from './relocation.js'
+
+const START_SHARE = 0.5
+const COPY_SHARE = 0.2
+const WRITE_SHARE = 0.15
+/** Fuller segments are not worth copying, except in a defragmentation. */
+const MAX_FILL = 0.75
+const MAX_DEFRAGMENTED_FILL = 0.95
+/** Each start of the engine begins new files. Small ones are merged beyond this number, to bound the open descriptors. */
+const MAX_SMALL_FILES = 32
+
+export interface ReclaimHooks {
+  /** Throws once the engine has failed. */
+  check(): void
+  /** Null if unknown. */
+  freeBytes(): Promise<number | null>
+  onReclaimed(): void
+}
+
+interface Pass {
+  readonly relocation: Relocation
+  /** What writers may add until the pass ends. */
+  readonly allowance: number
+  written: number
+}
+
+const liveOf = (segments: readonly Segment[]): number => segments.reduce((sum, { liveBytes }) => sum + liveBytes, 0)
+const garbageOf = (segments: readonly Segment[]): number => segments.reduce((sum, each) => sum + each.fileBytes - each.liveBytes, 0)
+const fillOf = ({ liveBytes, fileBytes }: Segment): number => liveBytes / fileBytes
+
+export class Reclaimer {
+  readonly #state: State
+  readonly #checkpointer: Checkpointer
+  readonly #hooks: ReclaimHooks
+  #pass: Pass | null = null
+  /** Jobs run one at a time. */
+  #queue: Promise<unknown> = Promise.resolve()
+  #isScheduled = false
+  #isLate = false
+  #isStopped = false
+
+  constructor(state: State, checkpointer: Checkpointer, hooks: ReclaimHooks) {
+    this.#state = state
+    this.#checkpointer = checkpointer
+    this.#hooks = hooks
+  }
+
+  /** Whether writers must wait for the pass to advance. Half of the allowance is for the checkpoint that ends it. */
+  get isBehind(): boolean {
+    const pass = this.#pass
+    if (pass === null || !this.#isLate) return false
+    return pass.written > pass.allowance * (pass.relocation.isFinished ? 1 : pass.relocation.progress / 2)
+  }
+
+  wrote(bytes: number): void {
+    if (this.#pass !== null && this.#isLate) this.#pass.written += bytes
+  }
+
+  /** The segments whose live bytes the newest checkpoint has counted for good. */
+  get #settled(): Segment[] {
+    return this.#state.segments.live.filter(({ finishedAt }) => finishedAt < this.#state.manifestTime)
+  }
+
+  get #toleratedBytes(): number {
+    return START_SHARE * this.#state.manifest.usedBytes + this.#state.context.limits.slackBytes
+  }
+
+  /** Called after each checkpoint. */
+  consider(): void {
+    const { segments, context } = this.#state
+    if (this.#isStopped) return
+    // The store has shrunk, and a file in use is now too large to keep its garbage.
+    if (segments.finishActive(2 * segments.fullBytes)) this.#checkpointer.changed()
+    this.#isLate = garbageOf(this.#settled) > 1.2 * this.#toleratedBytes
+    if (this.#isScheduled || this.#candidates().length === 0) return
+    this.#isScheduled = true
+    const job = async (): Promise<void> => {
+      this.#isScheduled = false
+      await this.#empty(await this.#affordable(this.#candidates()))
+    }
+    this.#enqueue(job).catch((error: unknown) => hasCode(error, 'STOPPED') || context.fail(error))
+  }
+
+  #candidates(): Segment[] {
+    const settled = this.#settled
+    if (garbageOf(settled) <= this.#toleratedBytes) {
+      const small = settled.filter(({ fileBytes }) => fileBytes < this.#state.segments.fullBytes / 4)
+      return small.length > MAX_SMALL_FILES ? small : []
+    }
+    const sparse = settled.filter((segment) => fillOf(segment) <= MAX_FILL)
+    const nodes = sparse.filter(({ holdsNodes }) => holdsNodes)
+    // A pass that moves no values does not have to read every leaf.
+    return 2 * garbageOf(nodes) >= garbageOf(sparse) ? nodes : sparse
+  }
+
+  /** The emptiest candidates that one pass may copy. It must not fill the disk, because its space returns only at its end. */
+  async #affordable(candidates: readonly Segment[]): Promise<Segment[]> {
+    const room = ((await this.#hooks.freeBytes()) ?? Number.POSITIVE_INFINITY) / 2
+    const budget = COPY_SHARE * this.#state.manifest.usedBytes + this.#state.context.limits.slackBytes / 2
+    const victims: Segment[] = []
+    for (const segment of candidates.toSorted((a, b) => fillOf(a) - fillOf(b))) {
+      if (liveOf(victims) + segment.liveBytes <= (victims.length === 0 ? room : Math.min(room, budget))) victims.push(segment)
+    }
+    return victims
+  }
+
+  async #empty(victims: readonly Segment[]): Promise<void> {
+    if (victims.length === 0) return
+    const state = this.#state
+    const relocation = new Relocation(state.tables, victims, () => this.#checkpointer.changed())
+    const allowance = Math.min(MAX_FILL * garbageOf(victims), WRITE_SHARE * state.manifest.usedBytes + state.context.limits.slackBytes / 2)
+    this.#pass = { relocation, allowance, written: 0 }
+    try {
+      await state.context.inSlices(relocation.steps(), () => {
+        this.#check()
+        // An open batch has forked the tables, and its commit would undo the step.
+        return state.openBatchTime === null && state.segments.hasRoom && !this.#checkpointer.isBehind
+      })
+      await this.#checkpoint()
+      this.#hooks.onReclaimed()
+    } finally {
+      this.#pass = null
+      state.context.notify()
+    }
+  }
+
+  async #checkpoint(): Promise<void> {
+    this.#checkpointer.changed()
+    const isDurable = this.#checkpointer.request()
+    await this.#state.context.until(() => {
+      this.#check()
+      return isDurable()
+    })
+  }
+
+  /** Rewrites all segments with garbage: first values, which changes leaves, then nodes. @throws UNAVAILABLE without room to work. */
+  async defragment(): Promise<void> {
+    for (const holdsNodes of [false, true])
+      await this.rewrite((segment) => segment.holdsNodes === holdsNodes && fillOf(segment) < MAX_DEFRAGMENTED_FILL)
+  }
+
+  /** Writes a new manifest, and empties the segments that `isChosen` selects. @throws UNAVAILABLE without room to work. */
+  rewrite(isChosen: (segment: Segment) => boolean): Promise<void> {
+    const { segments } = this.#state
+    return this.#enqueue(async () => {
+      segments.finishActive()
+      await this.#checkpoint()
+      const chosen = segments.live.filter(isChosen)
+      segments.finishActive()
+      for (let left = chosen; left.length > 0; ) {
+        await segments.settled()
+        const victims = await this.#affordable(left)
+        if (victims.length === 0) throw noRoom()
+        await this.#empty(victims)
+        left = left.filter((segment) => !victims.includes(segment))
+      }
+      await segments.settled()
+    })
+  }
+
+  #enqueue(job: () => Promise<void>): Promise<void> {
+    const done = this.#queue.then(() => {
+      this.#check()
+      return job()
+    })
+    this.#queue = done.catch(() => undefined)
+    return done
+  }
+
+  #check(): void {
+    this.#hooks.check()
+    if (this.#isStopped) throw stopped()
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#state.context.notify()
+    await this.#queue
+  }
+}
+
+const noRoom = (): BalsaError =>
+  new BalsaError('UNAVAILABLE', 'there is no room on the disk to rewrite the data files', {
+    hint: 'Free twice the size of the largest data file, then try again.',
+  })

@@ -1,0 +1,77 @@
+/** Reads a durable checkpoint from its files, past the cache, and continues after damage. */
+import { type ByteString, TABLES, type Table, type TableEntry } from '@balsa/kv'
+import type { Steps } from '@balsa/kv/internal'
+import type { BalsaError } from '@balsa/raft'
+import { hasCode, type Progress } from '../context.js'
+import type { Manifest } from '../files/manifest.js'
+import { readValue } from '../tree/cell.js'
+import { Leaf } from '../tree/leaf.js'
+import type { Branch, Link, Roots } from '../tree/node.js'
+import type { NodeStore } from '../tree/node-store.js'
+import { TABLE_INDEX } from '../tree/tables-reader.js'
+
+/** `keys` entries from `from` up to, but not including, `to` cannot be read. */
+export interface Loss {
+  readonly from: ByteString
+  readonly to: ByteString | null
+  readonly keys: number
+  readonly error: BalsaError
+  /** The damaged node; or, if only the value of the key `from` is damaged, its cell. */
+  readonly place: Link | Uint8Array
+}
+
+export type Scanned = TableEntry | { readonly lost: Loss }
+
+export function* scanTable(nodes: NodeStore, roots: Roots, table: Table): Generator<Scanned, void, undefined> {
+  const root = roots[TABLE_INDEX[table]] ?? null
+  if (root !== null) yield* scanNode(nodes, root, '', null)
+}
+
+function unreadable(error: unknown): BalsaError {
+  if (hasCode(error, 'CORRUPT', 'IO_ERROR')) return error
+  throw error
+}
+
+function* scanNode(nodes: NodeStore, link: Link, from: ByteString, to: ByteString | null): Generator<Scanned, void, undefined> {
+  let node: Leaf | Branch
+  try {
+    node = nodes.read(link)
+  } catch (error) {
+    yield { lost: { from, to, keys: link.count, error: unreadable(error), place: link } }
+    return
+  }
+  if (node instanceof Leaf) {
+    const { keys, starts } = node.entries(0, link.count)
+    for (const [index, key] of keys.entries()) yield scanEntry(nodes, node, key, starts[index] as number)
+    nodes.recycle(node)
+  } else {
+    for (const [index, child] of node.children.entries())
+      yield* scanNode(nodes, child, node.separators[index - 1] ?? from, node.separators[index] ?? to)
+  }
+}
+
+function scanEntry({ segments }: NodeStore, leaf: Leaf, key: ByteString, at: number): Scanned {
+  const [start, end] = [leaf.cellStart(at), leaf.cellEnd(at)]
+  try {
+    return { key, value: readValue(segments, leaf.bytes, start, end) }
+  } catch (error) {
+    return { lost: { from: key, to: `${key}\0`, keys: 1, error: unreadable(error), place: leaf.bytes.slice(start, end) } }
+  }
+}
+
+const PROGRESS_ENTRIES = 4096
+
+/** Reads every entry, and returns their number. Throws at the first one that cannot be read. */
+export function* readEverything(nodes: NodeStore, { roots, usedBytes }: Manifest, onProgress?: Progress): Steps<number> {
+  let [entries, bytes] = [0, 0]
+  for (const table of TABLES) {
+    for (const scanned of scanTable(nodes, roots, table)) {
+      if ('lost' in scanned) throw scanned.lost.error
+      bytes += scanned.key.length + scanned.value.length
+      if (++entries % PROGRESS_ENTRIES === 0) onProgress?.(Math.min(bytes, usedBytes), usedBytes)
+      yield
+    }
+  }
+  onProgress?.(usedBytes, usedBytes)
+  return entries
+}

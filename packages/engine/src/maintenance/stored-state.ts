@@ -1,0 +1,57 @@
+import type { Table, TableReader } from '@balsa/kv'
+import { Context, type EngineFiles, type Progress } from '../context.js'
+import { findManifest } from '../files/directory.js'
+import { State } from '../state.js'
+import { readEverything, type Scanned, scanTable } from './scan.js'
+
+/** Opens the newest checkpoint for reading, even if segments are damaged or missing. Returns null if there is none. */
+export async function openStored(files: EngineFiles): Promise<State | null> {
+  const context = new Context(files)
+  const manifest = await findManifest(context)
+  return manifest === null ? null : State.open(context, manifest, { toleratesLoss: true })
+}
+
+/** The files of a stopped member, for checking and salvage. Nothing is changed. */
+export class StoredState {
+  readonly #state: State
+
+  private constructor(state: State) {
+    this.#state = state
+  }
+
+  /** Returns null if the directory holds no state. @throws CORRUPT if the manifest is lost; NEWER_VERSION; IO_ERROR. */
+  static async open(files: EngineFiles): Promise<StoredState | null> {
+    const state = await openStored(files)
+    return state === null ? null : new StoredState(state)
+  }
+
+  get appliedIndex(): number {
+    return this.#state.appliedIndex
+  }
+
+  get usedBytes(): number {
+    return this.#state.manifest.usedBytes
+  }
+
+  /** A read throws CORRUPT if it meets damage. Other reads still work afterwards. */
+  get reader(): TableReader {
+    return this.#state.tables
+  }
+
+  /** The intact entries and the losses of a table, in key order. */
+  scan(table: Table): Generator<Scanned, void, undefined> {
+    return scanTable(this.#state.nodes, this.#state.manifest.roots, table)
+  }
+
+  /** Reads every entry, and returns their number. @throws CORRUPT or IO_ERROR. */
+  async verify(onProgress?: Progress): Promise<number> {
+    const { context, nodes, manifest } = this.#state
+    // A start refuses a truncated file even if it has lost only garbage.
+    await (await State.open(context, manifest)).segments.close()
+    return context.inSlices(readEverything(nodes, manifest, onProgress))
+  }
+
+  close(): Promise<void> {
+    return this.#state.segments.close()
+  }
+}

@@ -1,0 +1,90 @@
+import type { Steps } from '@balsa/kv/internal'
+import { type Context, hasCode } from './context.js'
+import type { Manifest } from './files/manifest.js'
+import { SegmentSet } from './files/segment-set.js'
+import type { Changes } from './tree/changes.js'
+import type { Roots } from './tree/node.js'
+import { NodeStore } from './tree/node-store.js'
+import { Tables } from './tree/tables.js'
+
+/** The tables, frozen between two batches for a checkpoint. */
+export interface Cut {
+  readonly appliedIndex: number
+  readonly usedBytes: number
+  readonly roots: Roots
+  /** Since the previous cut. */
+  readonly changes: Changes
+  /** The cut accounts for every value that was appended before this logical time. */
+  readonly time: number
+}
+
+/** One generation: the tables, with the files and the cache under them. */
+export class State {
+  readonly context: Context
+  readonly segments: SegmentSet
+  readonly nodes: NodeStore
+  readonly tables: Tables
+  appliedIndex: number
+  /** The newest durable checkpoint, and the time of its cut. */
+  manifest: Manifest
+  manifestTime = 1
+  /** When the open batch began; null without one. */
+  openBatchTime: number | null = null
+
+  constructor(context: Context, manifest: Manifest) {
+    this.context = context
+    this.segments = new SegmentSet(context, manifest.generation, manifest.segments)
+    this.nodes = new NodeStore(this.segments)
+    this.tables = new Tables(this.nodes, manifest.roots, manifest.usedBytes)
+    this.appliedIndex = manifest.appliedIndex
+    this.manifest = manifest
+  }
+
+  /** Opens the segments without reading them. With `toleratesLoss`, a missing or short file fails only the reads that need it. */
+  static async open(context: Context, manifest: Manifest, { toleratesLoss = false } = {}): Promise<State> {
+    const state = new State(context, manifest)
+    for (const segment of state.segments.live) {
+      try {
+        await segment.open()
+      } catch (error) {
+        if (toleratesLoss && hasCode(error, 'CORRUPT')) continue
+        await state.segments.close()
+        throw error
+      }
+    }
+    return state
+  }
+
+  cut(): Cut {
+    const { tables, appliedIndex } = this
+    const time = this.openBatchTime ?? this.segments.tick()
+    return { appliedIndex, usedBytes: tables.usedBytes, roots: tables.freeze(), changes: tables.takeChanges(), time }
+  }
+
+  /** Appends the nodes of a cut. Cuts are written one at a time, in order. `check` cancels by throwing. */
+  writeNodes(cut: Cut, check: () => void): Promise<void> {
+    return this.context.inSlices(this.#nodeSteps(cut), () => {
+      check()
+      return this.segments.hasRoom
+    })
+  }
+
+  *#nodeSteps({ changes, roots }: Cut): Steps<void> {
+    changes.settle(this.nodes)
+    for (const root of roots) if (root !== null) yield* this.nodes.write(root)
+  }
+
+  /** Makes everything that a cut refers to durable, and returns the manifest that would switch to it. */
+  async prepare(cut: Cut, check: () => void): Promise<Manifest> {
+    await this.writeNodes(cut, check)
+    const { appliedIndex, usedBytes, roots } = cut
+    return { generation: this.segments.generation, appliedIndex, usedBytes, roots, segments: await this.segments.sync() }
+  }
+
+  /** Called once that manifest is durable. */
+  checkpointed(manifest: Manifest, { time }: Cut): void {
+    this.manifest = manifest
+    this.manifestTime = time
+    this.segments.checkpointed(time)
+  }
+}

@@ -1,0 +1,204 @@
+/**
+ * A state transfer sends the files of one checkpoint. Both sides check each segment against the manifest's checksum.
+ *
+ *     "BALSASEG" | u32 manifest length | manifest | the segments, in the manifest's order
+ */
+import { bytesEqual } from '@balsa/kv'
+import { ByteWriter, type FileHandle, type IncomingState, type SharedState } from '@balsa/raft'
+import { type Context, corrupt } from './context.js'
+import { stagedName } from './files/directory.js'
+import { decodeManifest, encodeManifest, MAGIC, MAX_MANIFEST_BYTES, type Manifest, writeManifest } from './files/manifest.js'
+import { setU32, u32At } from './files/pointer.js'
+import { type SegmentInfo, segmentName } from './files/segment.js'
+import type { State } from './state.js'
+
+const PREFIX_BYTES = MAGIC.length + 4
+
+/** Whether a transfer that starts with these bytes, at least 8 of them, comes from this engine. */
+export const isEngineTransfer = (start: Uint8Array): boolean => bytesEqual(start.subarray(0, MAGIC.length), MAGIC)
+
+/** A segment in the stream, with the checksum of the bytes that have passed. */
+interface Passing {
+  readonly info: SegmentInfo
+  checked: number
+  crc: number
+}
+
+/** Pins the newest checkpoint of a state. */
+export class OutgoingFiles implements SharedState {
+  readonly index: number
+  readonly sizeBytes: number
+  readonly #state: State
+  readonly #head: Uint8Array
+  readonly #files: readonly Passing[]
+  readonly #unpin: () => void
+  #reads = 0
+  #isClosed = false
+
+  constructor(state: State) {
+    const manifest = encodeManifest(state.context, state.manifest)
+    this.#head = new Uint8Array(PREFIX_BYTES + manifest.length)
+    this.#head.set(MAGIC)
+    setU32(this.#head, MAGIC.length, manifest.length)
+    this.#head.set(manifest, PREFIX_BYTES)
+    this.#state = state
+    this.#files = state.manifest.segments.map((info) => ({ info, checked: 0, crc: 0 }))
+    this.#unpin = state.segments.pin()
+    this.index = state.manifest.appliedIndex
+    this.sizeBytes = this.#files.reduce((sum, { info }) => sum + info.length, this.#head.length)
+  }
+
+  async read(offset: number, length: number): Promise<Uint8Array> {
+    const data = new Uint8Array(length)
+    data.set(this.#head.subarray(offset, offset + length))
+    let start = this.#head.length
+    this.#reads += 1
+    try {
+      for (const file of this.#files) {
+        const [from, to] = [Math.max(offset, start), Math.min(offset + length, start + file.info.length)]
+        if (from < to) await this.#readFile(file, from - start, data.subarray(from - offset, to - offset))
+        start += file.info.length
+      }
+    } finally {
+      this.#reads -= 1
+      if (this.#isClosed) this.close()
+    }
+    return data
+  }
+
+  async #readFile(file: Passing, offset: number, into: Uint8Array): Promise<void> {
+    const { context, segments } = this.#state
+    const segment = segments.get(file.info.id)
+    const bytes = await segment.readDurable(offset, into.length, into)
+    if (bytes !== into) into.set(bytes)
+    // The receiver starts again after a wrong checksum, so the check does too.
+    if (offset === 0) [file.checked, file.crc] = [0, 0]
+    if (offset > file.checked || offset + into.length <= file.checked) return
+    file.crc = context.crc32(into.subarray(file.checked - offset), file.crc)
+    file.checked = offset + into.length
+    if (file.checked < file.info.length || file.crc === file.info.crc) return
+    const error = corrupt(segment.path, 'wrong checksum')
+    context.fail(error)
+    throw error
+  }
+
+  close(): void {
+    this.#isClosed = true
+    if (this.#reads === 0) this.#unpin()
+  }
+}
+
+/** Stores a transfer as the files of a new generation. Invalid bytes make `finish` return false. */
+export class IncomingFiles implements IncomingState {
+  readonly #context: Context
+  readonly #generation: number
+  readonly #appliedIndex: number
+  readonly #onStaged: (manifest: Manifest) => void
+  readonly #head = new ByteWriter()
+  readonly #paths: string[] = []
+  #manifest: Manifest | null = null
+  #file: (Passing & { readonly handle: FileHandle }) | null = null
+  #unsyncedBytes = 0
+  #status: 'receiving' | 'invalid' | 'staged' = 'receiving'
+  #calls: Promise<unknown> = Promise.resolve()
+
+  constructor(context: Context, generation: number, appliedIndex: number, onStaged: (manifest: Manifest) => void) {
+    this.#context = context
+    this.#generation = generation
+    this.#appliedIndex = appliedIndex
+    this.#onStaged = onStaged
+  }
+
+  #inOrder<Result>(call: () => Promise<Result>): Promise<Result> {
+    const done = this.#calls.then(call)
+    this.#calls = done.catch(() => this.#invalidate())
+    return done
+  }
+
+  #invalidate(): void {
+    if (this.#status === 'receiving') this.#status = 'invalid'
+  }
+
+  write(data: Uint8Array): Promise<void> {
+    return this.#inOrder(async () => {
+      for (let rest = data; rest.length > 0 && this.#status === 'receiving'; )
+        rest = this.#manifest === null ? this.#takeHead(rest) : await this.#takeSegment(this.#manifest, rest)
+    })
+  }
+
+  /** Returns the bytes after the manifest. */
+  #takeHead(data: Uint8Array): Uint8Array {
+    this.#head.raw(data)
+    const head = this.#head.view()
+    const end = PREFIX_BYTES + u32At(head, MAGIC.length)
+    if (head.length >= PREFIX_BYTES && (!isEngineTransfer(head) || end > MAX_MANIFEST_BYTES)) this.#invalidate()
+    else if (head.length >= end) {
+      this.#manifest = decodeManifest(this.#context, head.subarray(PREFIX_BYTES, end))
+      if (this.#manifest?.appliedIndex !== this.#appliedIndex) this.#invalidate()
+    }
+    return head.subarray(end)
+  }
+
+  /** Returns the bytes after the end of the current segment. */
+  async #takeSegment({ segments }: Manifest, data: Uint8Array): Promise<Uint8Array> {
+    const { fileSystem, retry, crc32, limits } = this.#context
+    if (this.#file === null) {
+      const info = segments[this.#paths.length]
+      if (info === undefined) {
+        this.#invalidate()
+        return data
+      }
+      const path = this.#context.path(segmentName(this.#generation, info.id))
+      this.#file = { info, checked: 0, crc: 0, handle: await retry(() => fileSystem.open(path, 'create')) }
+      this.#paths.push(path)
+    }
+    const file = this.#file
+    const bytes = data.subarray(0, file.info.length - file.checked)
+    await retry(() => file.handle.write(file.checked, bytes))
+    file.crc = crc32(bytes, file.crc)
+    file.checked += bytes.length
+    this.#unsyncedBytes += bytes.length
+    const isComplete = file.checked === file.info.length
+    if (isComplete || this.#unsyncedBytes >= limits.segmentBytes) {
+      this.#unsyncedBytes = 0
+      await file.handle.datasync()
+    }
+    if (isComplete && file.crc !== file.info.crc) this.#invalidate()
+    if (isComplete) await this.#closeFile()
+    return data.subarray(bytes.length)
+  }
+
+  async #closeFile(): Promise<void> {
+    const file = this.#file
+    this.#file = null
+    await file?.handle.close()
+  }
+
+  finish(): Promise<boolean> {
+    return this.#inOrder(async () => {
+      if (this.#status === 'staged') return true
+      if (this.#status === 'invalid' || this.#file !== null || this.#manifest?.segments.length !== this.#paths.length) {
+        await this.#discard()
+        return false
+      }
+      const manifest = { ...this.#manifest, generation: this.#generation }
+      await this.#context.fileSystem.syncDirectory(this.#context.directory)
+      // From here on a manifest may name the files, even if writing it fails.
+      this.#paths.length = 0
+      await writeManifest(this.#context, stagedName(this.#generation), manifest)
+      this.#status = 'staged'
+      this.#onStaged(manifest)
+      return true
+    })
+  }
+
+  abort(): Promise<void> {
+    return this.#inOrder(() => this.#discard())
+  }
+
+  async #discard(): Promise<void> {
+    this.#invalidate()
+    await this.#closeFile()
+    for (const path of this.#paths.splice(0)) await this.#context.fileSystem.remove(path)
+  }
+}

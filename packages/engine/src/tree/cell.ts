@@ -1,0 +1,91 @@
+/**
+ * A cell is a value as a leaf stores it: a sequence of parts, whose contents are concatenated.
+ *
+ *     u16 length below 0xfffe | bytes          inline bytes
+ *     u16 0xffff | pointer                     bytes in a value segment
+ *     u16 0xfffe | pointer | 20 bytes          the same, with a copy of their first bytes
+ *
+ * The copy lets a put read the revisions of the old version without its value. The pointer then moves into a cell of the history, so a
+ * value is written once.
+ */
+import { MAX_TABLE_VALUE_BYTES } from '@balsa/kv'
+import { SHARED_HEAD_BYTES } from '@balsa/kv/internal'
+import { BalsaError } from '@balsa/raft'
+import { copy, POINTER_BYTES, type Pointer, pointerAt, setPointer, setU16, u16At, u32At } from '../files/pointer.js'
+import type { SegmentSet } from '../files/segment-set.js'
+
+export const TAG_BYTES = 2
+export const HEAD_BYTES: number = SHARED_HEAD_BYTES
+export const POINTER_PART_BYTES: number = TAG_BYTES + POINTER_BYTES
+const WITH_HEAD = 0xfffe
+const WITHOUT_HEAD = 0xffff
+
+export const isPointer = (bytes: Uint8Array, part: number): boolean => u16At(bytes, part) >= WITH_HEAD
+export const hasHead = (bytes: Uint8Array, part: number): boolean => u16At(bytes, part) === WITH_HEAD
+export const pointerOf = (bytes: Uint8Array, part: number): Pointer => pointerAt(bytes, part + TAG_BYTES)
+export const segmentOf = (bytes: Uint8Array, part: number): number => u32At(bytes, part + TAG_BYTES)
+
+/** The length of the part's content. */
+export const lengthOf = (bytes: Uint8Array, part: number): number =>
+  isPointer(bytes, part) ? u32At(bytes, part + TAG_BYTES + 8) : u16At(bytes, part)
+
+export function nextPart(bytes: Uint8Array, part: number): number {
+  const tag = u16At(bytes, part)
+  if (tag < WITH_HEAD) return part + TAG_BYTES + tag
+  return part + POINTER_PART_BYTES + (tag === WITH_HEAD ? HEAD_BYTES : 0)
+}
+
+export function setInlinePart(bytes: Uint8Array, part: number, content: Uint8Array, length: number): void {
+  setU16(bytes, part, length)
+  copy(content, 0, bytes, part + TAG_BYTES, length)
+}
+
+export function setPointerPart(bytes: Uint8Array, part: number, pointer: Pointer, content: Uint8Array): void {
+  setU16(bytes, part, WITH_HEAD)
+  setPointer(bytes, part + TAG_BYTES, pointer)
+  copy(content, 0, bytes, part + POINTER_PART_BYTES, HEAD_BYTES)
+}
+
+/** Copies a cell, without the head of its first part. */
+export function copyCell(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
+  if (!hasHead(from, start)) return copy(from, start, to, at, end - start)
+  copy(from, start, to, at, POINTER_PART_BYTES)
+  setU16(to, at, WITHOUT_HEAD)
+  const rest = nextPart(from, start)
+  copy(from, rest, to, at + POINTER_PART_BYTES, end - rest)
+}
+
+export function valueLength(bytes: Uint8Array, start: number, end: number): number {
+  let length = 0
+  let part = start
+  for (; part < end; part = nextPart(bytes, part)) length += lengthOf(bytes, part)
+  if (part !== end || length > MAX_TABLE_VALUE_BYTES) throw new BalsaError('CORRUPT', 'a value in the data files is malformed')
+  return length
+}
+
+/** Returns a verified copy of the value. */
+export function readValue(segments: SegmentSet, bytes: Uint8Array, start: number, end: number): Uint8Array {
+  const value = allocate(valueLength(bytes, start, end))
+  for (let part = start, at = 0; part < end; part = nextPart(bytes, part)) {
+    const length = lengthOf(bytes, part)
+    if (isPointer(bytes, part)) segments.read(pointerOf(bytes, part), length === value.length ? value : value.subarray(at, at + length))
+    else copy(bytes, part + TAG_BYTES, value, at, length)
+    at += length
+  }
+  return value
+}
+
+/** Small values share memory, because an allocation costs more than reading one. */
+const SLAB_BYTES = 16 * 1024
+let slab = new ArrayBuffer(0)
+let slabUsed = SLAB_BYTES
+
+function allocate(length: number): Uint8Array {
+  if (length === 0 || length > SLAB_BYTES / 4) return new Uint8Array(length)
+  if (slabUsed + length > SLAB_BYTES) {
+    slab = new ArrayBuffer(SLAB_BYTES)
+    slabUsed = 0
+  }
+  slabUsed += length
+  return new Uint8Array(slab, slabUsed - length, length)
+}

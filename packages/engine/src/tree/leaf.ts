@@ -1,0 +1,168 @@
+/**
+ * A leaf has the same bytes in memory and on disk: entries in key order, each key stored as its difference from the previous one.
+ *
+ *     u16 length of the prefix shared with the previous key | u16 suffix length | u16 cell length | suffix | cell (cell.ts)
+ */
+import { type ByteString, keyToString, MAX_TABLE_KEY_BYTES } from '@balsa/kv'
+import { invariant } from '@balsa/raft'
+import { copy, setU16, u16At } from '../files/pointer.js'
+
+const HEADER_BYTES = 6
+const MAX_CELL_BYTES = 0xffff
+
+/** The place of a key in a leaf: its entry, or the entry before which it belongs. */
+export class Position {
+  at = 0
+  index = 0
+  isFound = false
+  /** If it was not found: the lengths of the prefixes that it shares with the previous and the next key. */
+  sharedBefore = 0
+  sharedAfter = 0
+}
+
+/** The key of the entry that was decoded last. */
+const keyBytes = new Uint8Array(MAX_TABLE_KEY_BYTES)
+const keyViews: Uint8Array[] = Array.from({ length: 128 }, (_, length) => keyBytes.subarray(0, length))
+const decodedKey = (length: number): ByteString => keyToString(keyViews[length] ?? keyBytes.subarray(0, length))
+
+export class Leaf {
+  /** May be longer than `length`. */
+  bytes: Uint8Array
+  length = 0
+
+  constructor(capacity: number) {
+    this.bytes = new Uint8Array(capacity)
+  }
+
+  cellStart(at: number): number {
+    return at + HEADER_BYTES + u16At(this.bytes, at + 2)
+  }
+
+  /** Also the start of the next entry. */
+  cellEnd(at: number): number {
+    return this.cellStart(at) + u16At(this.bytes, at + 4)
+  }
+
+  /** Whether the bytes are `count` whole entries. */
+  isWellFormed(count: number): boolean {
+    let [at, seen, keyLength] = [0, 0, 0]
+    for (; at < this.length; at = this.cellEnd(at), seen++) {
+      const shared = u16At(this.bytes, at)
+      if (shared > keyLength) return false
+      keyLength = shared + u16At(this.bytes, at + 2)
+      if (keyLength > MAX_TABLE_KEY_BYTES) return false
+    }
+    return at === this.length && seen === count
+  }
+
+  /** Compares only the entries that differ from their predecessor where `key` does; the prefix length decides about the others. */
+  seek(key: ByteString, position: Position): void {
+    const { bytes, length } = this
+    let at = 0
+    let index = 0
+    let matched = 0
+    let same = 0
+    position.isFound = false
+    for (; at < length; at = this.cellEnd(at), index++) {
+      same = u16At(bytes, at)
+      if (same > matched) continue
+      if (same < matched) break
+      const base = at + HEADER_BYTES - same
+      const entryLength = same + u16At(bytes, at + 2)
+      const shortest = Math.min(entryLength, key.length)
+      while (same < shortest && bytes[base + same] === key.charCodeAt(same)) same++
+      const order = same < shortest ? (bytes[base + same] as number) - key.charCodeAt(same) : entryLength - key.length
+      position.isFound = order === 0
+      if (order >= 0) break
+      matched = same
+    }
+    position.at = at
+    position.index = index
+    position.sharedBefore = matched
+    position.sharedAfter = same
+  }
+
+  /** The keys and positions of the entries numbered `from` up to, but not including, `to`. */
+  entries(from: number, to: number): { readonly keys: ByteString[]; readonly starts: number[] } {
+    const keys: ByteString[] = []
+    const starts: number[] = []
+    for (let at = 0, index = 0; index < to; at = this.cellEnd(at), index++) {
+      const length = this.#decodeKey(at)
+      if (index < from) continue
+      keys.push(decodedKey(length))
+      starts.push(at)
+    }
+    return { keys, starts }
+  }
+
+  #decodeKey(at: number): number {
+    const shared = u16At(this.bytes, at)
+    const suffix = u16At(this.bytes, at + 2)
+    copy(this.bytes, at + HEADER_BYTES, keyBytes, shared, suffix)
+    return shared + suffix
+  }
+
+  /** Adds an entry for a key that `seek` did not find. The caller fills the cell. */
+  insert(key: ByteString, { at, sharedBefore, sharedAfter }: Position, cellBytes: number): void {
+    if (at < this.length) this.#reshare(at, sharedAfter, key)
+    this.#splice(at, 0, HEADER_BYTES + key.length - sharedBefore + cellBytes)
+    const { bytes } = this
+    setU16(bytes, at, sharedBefore)
+    setU16(bytes, at + 2, key.length - sharedBefore)
+    setU16(bytes, at + 4, cellBytes)
+    for (let from = sharedBefore, to = at + HEADER_BYTES; from < key.length; ) bytes[to++] = key.charCodeAt(from++)
+  }
+
+  /** Keeps the start of the cell. */
+  resizeCell(at: number, cellBytes: number): void {
+    invariant(cellBytes <= MAX_CELL_BYTES, 'a cell fits its length field')
+    this.#splice(this.cellStart(at), u16At(this.bytes, at + 4), cellBytes)
+    setU16(this.bytes, at + 4, cellBytes)
+  }
+
+  remove(key: ByteString, at: number): void {
+    const shared = u16At(this.bytes, at)
+    this.#splice(at, this.cellEnd(at) - at, 0)
+    if (at < this.length && u16At(this.bytes, at) > shared) this.#reshare(at, shared, key)
+  }
+
+  /** Moves the entries from number `index` on to the empty leaf `right`. Returns the lowest of the shortest keys that separate the two. */
+  split(index: number, right: Leaf): ByteString {
+    let [at, length] = [0, 0]
+    for (let seen = 0; seen < index; seen++, at = this.cellEnd(at)) length = this.#decodeKey(at)
+    const shared = u16At(this.bytes, at)
+    keyBytes[shared] = shared === length ? 0 : (keyBytes[shared] as number) + 1
+    const separator = decodedKey(shared + 1)
+    right.assign(this.bytes.subarray(at, this.length))
+    right.#reshare(0, 0, separator)
+    this.length = at
+    return separator
+  }
+
+  assign(bytes: Uint8Array): void {
+    this.#splice(0, this.length, bytes.length)
+    this.bytes.set(bytes)
+  }
+
+  /** Changes how much of its key an entry shares. Bytes that it no longer shares come from `neighbour`. */
+  #reshare(at: number, shared: number, neighbour: ByteString): void {
+    const added = u16At(this.bytes, at) - shared
+    if (added === 0) return
+    this.#splice(at + HEADER_BYTES, Math.max(0, -added), Math.max(0, added))
+    for (let next = 0; next < added; next++) this.bytes[at + HEADER_BYTES + next] = neighbour.charCodeAt(shared + next)
+    setU16(this.bytes, at, shared)
+    setU16(this.bytes, at + 2, u16At(this.bytes, at + 2) + added)
+  }
+
+  #splice(at: number, removed: number, added: number): void {
+    if (added === removed) return
+    const length = this.length + added - removed
+    if (length > this.bytes.length) {
+      const larger = new Uint8Array(length + (length >>> 2))
+      larger.set(this.bytes)
+      this.bytes = larger
+    }
+    if (at + removed < this.length) this.bytes.copyWithin(at + added, at + removed, this.length)
+    this.length = length
+  }
+}

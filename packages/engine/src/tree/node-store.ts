@@ -1,0 +1,163 @@
+import type { Steps } from '@balsa/kv/internal'
+import { ByteWriter } from '@balsa/raft'
+import { corrupt, type EngineLimits, hasCode } from '../context.js'
+import type { SegmentSet } from '../files/segment-set.js'
+import { Leaf } from './leaf.js'
+import { type Branch, type Link, readBranch, writeBranch } from './node.js'
+
+/** Heap bytes of a link with its separator, and of the objects around a leaf's bytes. */
+const CHILD_BYTES = 160
+const LEAF_OVERHEAD_BYTES = 256
+
+export const memoryOf = ({ node, length }: Link): number =>
+  node instanceof Leaf ? node.bytes.length + LEAF_OVERHEAD_BYTES : length + CHILD_BYTES * (node?.children.length ?? 0)
+
+/**
+ * Reads, writes and caches nodes. The cache evicts by the clock algorithm.
+ *
+ * The memory of an evicted leaf is used again, so a written leaf is valid only until the next call that loads or writes a node.
+ */
+export class NodeStore {
+  readonly segments: SegmentSet
+  readonly limits: EngineLimits
+  readonly #cached: Link[] = []
+  readonly #freeLeaves: Leaf[] = []
+  readonly #leafCapacity: number
+  readonly #writer = new ByteWriter()
+  #cachedBytes = 0
+  #hand = 0
+
+  constructor(segments: SegmentSet) {
+    this.segments = segments
+    this.limits = segments.context.limits
+    // With room for the entry that makes it split.
+    this.#leafCapacity = this.limits.leafBytes + (this.limits.leafBytes >>> 4)
+  }
+
+  leaf(link: Link): Leaf {
+    return this.#load(link) as Leaf
+  }
+
+  branch(link: Link): Branch {
+    return this.#load(link) as Branch
+  }
+
+  #load(link: Link): Leaf | Branch {
+    link.wasUsed = link.node !== null
+    if (link.node !== null) return link.node
+    const node = this.read(link)
+    link.node = node
+    this.#cache(link)
+    return node
+  }
+
+  /** Reads from the file, past the cache. */
+  read(link: Link): Leaf | Branch {
+    return link.height === 0 ? this.#readLeaf(link) : this.#readBranch(link)
+  }
+
+  #readLeaf(link: Link): Leaf {
+    const leaf = link.length > this.#leafCapacity ? new Leaf(link.length) : this.newLeaf()
+    leaf.length = link.length
+    this.segments.read(link, leaf.bytes.subarray(0, link.length))
+    if (!leaf.isWellFormed(link.count)) throw this.#malformed(link)
+    return leaf
+  }
+
+  #readBranch(link: Link): Branch {
+    const bytes = new Uint8Array(link.length)
+    this.segments.read(link, bytes, link.copies)
+    try {
+      return readBranch(bytes, link)
+    } catch (error) {
+      throw hasCode(error, 'MALFORMED') ? this.#malformed(link) : error
+    }
+  }
+
+  #malformed({ segment, offset }: Link): Error {
+    return corrupt(this.segments.get(segment).path, `the node at offset ${offset} is malformed`)
+  }
+
+  newLeaf(): Leaf {
+    return this.#freeLeaves.pop() ?? new Leaf(this.#leafCapacity)
+  }
+
+  recycle(leaf: Leaf): void {
+    if (leaf.bytes.length !== this.#leafCapacity || this.#freeLeaves.length * this.#leafCapacity > this.limits.dirtyBytes) return
+    leaf.length = 0
+    this.#freeLeaves.push(leaf)
+  }
+
+  /** A private copy of the node. A written node is taken out of the cache instead, since other versions can read it again. */
+  copyOf(link: Link): Leaf | Branch {
+    const { node } = link
+    if (node === null) return this.read(link)
+    if (link.isWritten) {
+      this.#uncache(link)
+      return node
+    }
+    if (!(node instanceof Leaf)) return { separators: node.separators.slice(), children: node.children.slice() }
+    const leaf = this.newLeaf()
+    leaf.assign(node.bytes.subarray(0, node.length))
+    return leaf
+  }
+
+  /** Appends the unwritten nodes of a frozen tree, children first, and counts them as live. */
+  *write(link: Link): Steps<void> {
+    if (link.isWritten) return
+    if (link.height === 0) return this.#writeLeaf(link)
+    const branch = link.node as Branch
+    for (const child of branch.children) {
+      if (link.height > 1) yield* this.write(child)
+      else if (!child.isWritten) this.#writeLeaf(child)
+    }
+    this.#writer.reset()
+    writeBranch(this.#writer, branch)
+    this.#append(link, this.#writer.view())
+    yield
+  }
+
+  #writeLeaf(link: Link): void {
+    const { bytes, length } = link.node as Leaf
+    this.#append(link, bytes.subarray(0, length))
+  }
+
+  #append(link: Link, bytes: Uint8Array): void {
+    link.pointTo(this.segments.append('nodes', bytes, link.copies))
+    this.segments.get(link.segment).liveBytes += link.storedBytes
+    this.#cache(link)
+  }
+
+  #cache(link: Link): void {
+    this.#evictTo(this.limits.cacheBytes)
+    link.cacheSlot = this.#cached.push(link) - 1
+    this.#cachedBytes += memoryOf(link)
+  }
+
+  #evictTo(bytes: number): void {
+    while (this.#cachedBytes > bytes) {
+      this.#hand = (this.#hand + 1) % this.#cached.length
+      const link = this.#cached[this.#hand] as Link
+      const { wasUsed } = link
+      link.wasUsed = false
+      if (!wasUsed) this.evict(link)
+    }
+  }
+
+  #uncache(link: Link): void {
+    const last = this.#cached.pop() as Link
+    if (last !== link) {
+      last.cacheSlot = link.cacheSlot
+      this.#cached[link.cacheSlot] = last
+    }
+    this.#cachedBytes -= memoryOf(link)
+    link.node = null
+  }
+
+  /** Frees the memory of a written node. */
+  evict(link: Link): void {
+    const { node } = link
+    if (node !== null) this.#uncache(link)
+    if (node instanceof Leaf) this.recycle(node)
+  }
+}

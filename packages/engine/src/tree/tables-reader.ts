@@ -1,0 +1,118 @@
+import {
+  type ByteString,
+  type CountedKeys,
+  Page,
+  perTable,
+  TABLES,
+  type Table,
+  type TableEntry,
+  type TableRange,
+  type TableReader,
+} from '@balsa/kv'
+import { readValue } from './cell.js'
+import { type Leaf, Position } from './leaf.js'
+import { childIndex, type Link, type Roots } from './node.js'
+import type { NodeStore } from './node-store.js'
+
+export const TABLE_INDEX: Readonly<Record<Table, number>> = perTable((table) => TABLES.indexOf(table))
+
+/** Receives the entries of a range. */
+interface Visitor {
+  readonly reverse: boolean
+  /** How many more entries it accepts. */
+  left: number
+  visit(key: ByteString, leaf: Leaf, at: number): void
+}
+
+const position = new Position()
+
+/** Reads one version of the tables. */
+export class TablesReader implements TableReader {
+  readonly nodes: NodeStore
+  readonly roots: (Link | null)[]
+
+  constructor(nodes: NodeStore, roots: Roots) {
+    this.nodes = nodes
+    this.roots = [...roots]
+  }
+
+  get(table: Table, key: ByteString): Uint8Array | undefined {
+    let link = this.roots[TABLE_INDEX[table]] ?? null
+    if (link === null) return undefined
+    while (link.height > 0) {
+      const branch = this.nodes.branch(link)
+      link = branch.children[childIndex(branch, key)] as Link
+    }
+    const leaf = this.nodes.leaf(link)
+    leaf.seek(key, position)
+    return position.isFound ? this.#value(leaf, position.at) : undefined
+  }
+
+  #value(leaf: Leaf, at: number): Uint8Array {
+    return readValue(this.nodes.segments, leaf.bytes, leaf.cellStart(at), leaf.cellEnd(at))
+  }
+
+  page(table: Table, range: TableRange, limit: number, maxBytes?: number): readonly TableEntry[] {
+    const page = new Page(limit, maxBytes)
+    const visitor: Visitor = {
+      reverse: range.reverse === true,
+      left: limit,
+      visit: (key, leaf, at) => {
+        if (!page.add({ key, value: this.#value(leaf, at) })) visitor.left = 0
+      },
+    }
+    this.#walk(this.roots[TABLE_INDEX[table]] ?? null, range.from, range.to, visitor)
+    return page.entries
+  }
+
+  keys(table: Table, { from, to, reverse = false }: TableRange, limit: number): readonly ByteString[] {
+    const keys: ByteString[] = []
+    this.#walk(this.roots[TABLE_INDEX[table]] ?? null, from, to, { reverse, left: limit, visit: (key) => void keys.push(key) })
+    return keys
+  }
+
+  /** Links carry counts, so a range of any size costs two descents. */
+  countSome(table: Table, { from, to }: TableRange): CountedKeys {
+    const root = this.roots[TABLE_INDEX[table]] ?? null
+    return { keys: root === null ? 0 : Math.max(0, this.#rank(root, to) - this.#rank(root, from)), rest: null }
+  }
+
+  /** The number of keys below `bound`. */
+  #rank(link: Link, bound: ByteString | null): number {
+    if (bound === null) return link.count
+    if (bound === '') return 0
+    if (link.height === 0) {
+      this.nodes.leaf(link).seek(bound, position)
+      return position.index
+    }
+    const branch = this.nodes.branch(link)
+    const index = childIndex(branch, bound)
+    let rank = 0
+    for (let before = 0; before < index; before++) rank += (branch.children[before] as Link).count
+    return rank + this.#rank(branch.children[index] as Link, bound)
+  }
+
+  #walk(link: Link | null, from: ByteString, to: ByteString | null, visitor: Visitor): void {
+    if (link === null) return
+    if (link.height === 0) return this.#walkLeaf(link, this.#rank(link, from), this.#rank(link, to), visitor)
+    const branch = this.nodes.branch(link)
+    const first = childIndex(branch, from)
+    const last = to === null ? branch.children.length - 1 : childIndex(branch, to)
+    for (let step = 0; step <= last - first && visitor.left > 0; step++) {
+      const index = visitor.reverse ? last - step : first + step
+      this.#walk(branch.children[index] as Link, index === first ? from : '', index === last ? to : null, visitor)
+    }
+  }
+
+  #walkLeaf(link: Link, from: number, to: number, visitor: Visitor): void {
+    const count = Math.min(to - from, visitor.left)
+    if (count <= 0) return
+    const leaf = this.nodes.leaf(link)
+    const { keys, starts } = visitor.reverse ? leaf.entries(to - count, to) : leaf.entries(from, from + count)
+    for (let step = 0; step < count && visitor.left > 0; step++) {
+      const index = visitor.reverse ? count - 1 - step : step
+      visitor.left -= 1
+      visitor.visit(keys[index] as ByteString, leaf, starts[index] as number)
+    }
+  }
+}

@@ -1,0 +1,129 @@
+import { type ByteString, demandEntry, perTable, type Table } from '@balsa/kv'
+import type { SharingBatch } from '@balsa/kv/internal'
+import { invariant } from '@balsa/raft'
+import { copy } from '../files/pointer.js'
+import {
+  copyCell,
+  HEAD_BYTES,
+  hasHead,
+  isPointer,
+  lengthOf,
+  nextPart,
+  POINTER_PART_BYTES,
+  segmentOf,
+  setInlinePart,
+  setPointerPart,
+  TAG_BYTES,
+  valueLength,
+} from './cell.js'
+import { Changes } from './changes.js'
+import type { Roots } from './node.js'
+import type { NodeStore } from './node-store.js'
+import { TABLE_INDEX, TablesReader } from './tables-reader.js'
+import { TreeEditor, type Version } from './tree-editor.js'
+
+/** Values of the other tables are rewritten often and never move to the history, so longer ones stay inline. */
+const OTHER_INLINE_FACTOR = 8
+const MAX_SCRATCH_BYTES = 2 * 1024 * 1024
+
+/** A version of the tables that can be changed. */
+export class Tables extends TablesReader implements SharingBatch, Version {
+  owner: object = {}
+  changes: Changes = new Changes()
+  /** Bytes of all leaves and values. */
+  usedBytes: number
+  readonly editors: Readonly<Record<Table, TreeEditor>> = perTable((table) => new TreeEditor(this, TABLE_INDEX[table]))
+  #scratch = new Uint8Array(0)
+  #scratchView = this.#scratch
+
+  constructor(nodes: NodeStore, roots: Roots, usedBytes: number) {
+    super(nodes, roots)
+    this.usedBytes = usedBytes
+  }
+
+  /** Returns the roots of the present content, which no later change will touch. */
+  freeze(): Roots {
+    this.owner = {}
+    return [...this.roots]
+  }
+
+  takeChanges(): Changes {
+    const { changes } = this
+    this.changes = new Changes()
+    return changes
+  }
+
+  /** Takes over the content of a version that was forked from this one. This one must not have changed since. */
+  merge(fork: Tables): void {
+    this.roots.splice(0, this.roots.length, ...fork.freeze())
+    this.usedBytes = fork.usedBytes
+    this.changes.absorb(fork.takeChanges())
+  }
+
+  put(table: Table, key: ByteString, value: Uint8Array): void {
+    demandEntry(key, value)
+    const editor = this.editors[table]
+    if (editor.seek(key)) this.#countValues(editor, -1)
+    const inlineBytes = this.nodes.limits.inlineBytes * (table === 'current' ? 1 : OTHER_INLINE_FACTOR)
+    if (value.length <= inlineBytes) {
+      editor.resize(TAG_BYTES + value.length)
+      setInlinePart(editor.leaf.bytes, editor.cellStart, value, value.length)
+    } else {
+      editor.resize(POINTER_PART_BYTES + HEAD_BYTES)
+      setPointerPart(editor.leaf.bytes, editor.cellStart, this.nodes.segments.append('values', value), value)
+      this.changes.valueBytes += value.length
+      this.#countValues(editor, 1)
+    }
+    editor.finish()
+  }
+
+  delete(table: Table, key: ByteString): void {
+    const editor = this.editors[table]
+    if (!editor.seek(key)) return
+    this.#countValues(editor, -1)
+    editor.remove()
+  }
+
+  scratch(bytes: number): Uint8Array | undefined {
+    if (bytes > MAX_SCRATCH_BYTES) return undefined
+    if (bytes > this.#scratch.length) this.#scratch = new Uint8Array(2 * bytes)
+    if (bytes !== this.#scratchView.length) this.#scratchView = this.#scratch.subarray(0, bytes)
+    return this.#scratchView
+  }
+
+  readHead(key: ByteString, head: Uint8Array): number | undefined {
+    const editor = this.editors.current
+    if (!editor.seek(key)) return undefined
+    const { cellStart, cellEnd } = editor
+    const { bytes } = editor.leaf
+    const length = valueLength(bytes, cellStart, cellEnd)
+    copy(bytes, cellStart + (hasHead(bytes, cellStart) ? POINTER_PART_BYTES : TAG_BYTES), head, 0, Math.min(HEAD_BYTES, length))
+    return length
+  }
+
+  extendHistory(block: ByteString, bytes: Uint8Array, length: number, currentKey: ByteString | null): void {
+    const { history, current } = this.editors
+    const kept = history.seek(block) ? history.cellEnd - history.cellStart : 0
+    const inlineEnd = kept + TAG_BYTES + length
+    if (currentKey === null) history.resize(inlineEnd)
+    else {
+      invariant(current.seek(currentKey), 'a value that moves to the history exists')
+      const { leaf, cellStart, cellEnd } = current
+      history.resize(inlineEnd + cellEnd - cellStart - (hasHead(leaf.bytes, cellStart) ? HEAD_BYTES : 0))
+      copyCell(leaf.bytes, cellStart, cellEnd, history.leaf.bytes, history.cellStart + inlineEnd)
+      this.#countValues(current, 1)
+    }
+    setInlinePart(history.leaf.bytes, history.cellStart + kept, bytes, length)
+    history.finish()
+  }
+
+  /** Adds or removes one reference to each value that the editor's cell points to. */
+  #countValues({ leaf: { bytes }, cellStart, cellEnd }: TreeEditor, sign: 1 | -1): void {
+    for (let part = cellStart; part < cellEnd; part = nextPart(bytes, part)) {
+      if (!isPointer(bytes, part)) continue
+      const change = sign * lengthOf(bytes, part)
+      this.changes.countValue(segmentOf(bytes, part), change)
+      this.usedBytes += change
+    }
+  }
+}

@@ -1,0 +1,182 @@
+import type { ByteString } from '@balsa/kv'
+import type { Changes } from './changes.js'
+import { Leaf, Position } from './leaf.js'
+import { type Branch, childIndex, countOf, Link } from './node.js'
+import { memoryOf, type NodeStore } from './node-store.js'
+
+/** The version of the tables that an editor changes. */
+export interface Version {
+  readonly nodes: NodeStore
+  readonly roots: (Link | null)[]
+  readonly changes: Changes
+  /** Replaced when the version is frozen. Nodes with another owner are copied before they change. */
+  readonly owner: object
+  usedBytes: number
+}
+
+/** Nodes with long keys grow beyond their usual size, so that a tree of such keys stays shallow. */
+const MIN_KEYS_PER_NODE = 8
+const NO_LEAF = new Leaf(0)
+
+/**
+ * Changes one copy-on-write B+ tree: `seek` a key, change its entry, then `finish`.
+ *
+ * Nodes are stored at their actual length, so a sparse node wastes no disk space. They are removed when empty, and never merged.
+ */
+export class TreeEditor {
+  /** The private leaf that `seek` has reached. */
+  leaf: Leaf = NO_LEAF
+  readonly position: Position = new Position()
+  readonly #version: Version
+  readonly #table: number
+  /** By height: the links from the leaf up to the root, and the child taken at each branch. */
+  readonly #path: Link[] = []
+  readonly #taken: number[] = []
+  #key: ByteString | null = null
+
+  constructor(version: Version, table: number) {
+    this.#version = version
+    this.#table = table
+  }
+
+  get cellStart(): number {
+    return this.leaf.cellStart(this.position.at)
+  }
+
+  get cellEnd(): number {
+    return this.leaf.cellEnd(this.position.at)
+  }
+
+  /** Makes the path to the key private. Returns whether the key exists. Free for the same key again. */
+  seek(key: ByteString): boolean {
+    const { roots, owner } = this.#version
+    const root = roots[this.#table] ?? null
+    if (key === this.#key && root?.owner === owner) return this.position.isFound
+    this.#key = key
+    if (root === null) {
+      NO_LEAF.seek(key, this.position)
+      return false
+    }
+    let link = this.#own(root)
+    roots[this.#table] = link
+    this.#path.length = link.height + 1
+    while (link.height > 0) {
+      const branch = link.node as Branch
+      const index = childIndex(branch, key)
+      this.#path[link.height] = link
+      this.#taken[link.height] = index
+      link = this.#own(branch.children[index] as Link)
+      branch.children[index] = link
+    }
+    this.#path[0] = link
+    this.leaf = link.node as Leaf
+    this.leaf.seek(key, this.position)
+    return this.position.isFound
+  }
+
+  #own(link: Link): Link {
+    const { owner, changes, nodes } = this.#version
+    if (link.owner === owner) return link
+    const copy = this.#link(link.height, link.count, nodes.copyOf(link))
+    copy.wasUsed = true
+    changes.replaced(link)
+    return copy
+  }
+
+  #link(height: number, count: number, node: Leaf | Branch): Link {
+    const link = new Link(height, count, node, this.#version.owner)
+    this.#version.changes.nodeBytes += memoryOf(link)
+    return link
+  }
+
+  /** Gives the key a cell of this length, which keeps the start of the old one. The caller fills it. */
+  resize(cellBytes: number): void {
+    const version = this.#version
+    if (version.roots[this.#table] === null) this.#plant()
+    const { leaf, position } = this
+    const { length, bytes } = leaf
+    if (position.isFound) leaf.resizeCell(position.at, cellBytes)
+    else {
+      leaf.insert(this.#key as ByteString, position, cellBytes)
+      position.isFound = true
+      for (const link of this.#path) link.count += 1
+    }
+    version.usedBytes += leaf.length - length
+    if (leaf.bytes !== bytes) version.changes.nodeBytes += leaf.bytes.length - bytes.length
+  }
+
+  #plant(): void {
+    this.leaf = this.#version.nodes.newLeaf()
+    const root = this.#link(0, 0, this.leaf)
+    this.#version.roots[this.#table] = root
+    this.#path.length = 0
+    this.#path.push(root)
+  }
+
+  /** Splits the leaf if it has become too large. */
+  finish(): void {
+    const { leaf } = this
+    const { nodes } = this.#version
+    const link = this.#path[0] as Link
+    const maxBytes = Math.max(nodes.limits.leafBytes, MIN_KEYS_PER_NODE * (this.#key as ByteString).length)
+    if (link.count < 2 || (leaf.length <= maxBytes && link.count <= nodes.limits.fanout)) return
+    const index = splitIndex(link.count, this.position.index)
+    const right = nodes.newLeaf()
+    const { length } = leaf
+    const separator = leaf.split(index, right)
+    this.#version.usedBytes += leaf.length + right.length - length
+    this.#addSibling(link, separator, this.#link(0, link.count - index, right))
+    this.#key = null
+  }
+
+  #addSibling(left: Link, separator: ByteString, right: Link): void {
+    const height = left.height + 1
+    const parent = this.#path[height]
+    left.count -= right.count
+    if (parent === undefined) {
+      this.#version.roots[this.#table] = this.#link(height, left.count + right.count, { separators: [separator], children: [left, right] })
+      return
+    }
+    const { separators, children } = parent.node as Branch
+    const taken = this.#taken[height] as number
+    separators.splice(taken, 0, separator)
+    children.splice(taken + 1, 0, right)
+    const { fanout, leafBytes } = this.#version.nodes.limits
+    if (children.length <= Math.min(fanout, Math.max(MIN_KEYS_PER_NODE, (4 * leafBytes) / separator.length))) return
+    const index = splitIndex(children.length, taken + 1)
+    const sibling = { separators: separators.splice(index), children: children.splice(index) }
+    this.#addSibling(parent, separators.pop() as ByteString, this.#link(height, countOf(sibling.children), sibling))
+  }
+
+  /** Removes the entry that `seek` has found. */
+  remove(): void {
+    const { leaf } = this
+    const { length } = leaf
+    leaf.remove(this.#key as ByteString, this.position.at)
+    this.#version.usedBytes += leaf.length - length
+    this.#key = null
+    for (const link of this.#path) link.count -= 1
+    if (leaf.length === 0) this.#removeEmptyNodes()
+  }
+
+  #removeEmptyNodes(): void {
+    const { roots, nodes, changes } = this.#version
+    changes.nodeBytes -= memoryOf(this.#path[0] as Link)
+    nodes.recycle(this.leaf)
+    const parent = this.#path.find(({ count }) => count > 0)
+    if (parent === undefined) {
+      roots[this.#table] = null
+      return
+    }
+    const { separators, children } = parent.node as Branch
+    const taken = this.#taken[parent.height] as number
+    children.splice(taken, 1)
+    separators.splice(Math.max(0, taken - 1), 1)
+    let root = roots[this.#table] as Link
+    while (root.height > 0 && (root.node as Branch).children.length === 1) root = this.#own((root.node as Branch).children[0] as Link)
+    roots[this.#table] = root
+  }
+}
+
+/** Keys often arrive in ascending order. Splitting off only the newest entry then leaves full nodes behind. */
+const splitIndex = (count: number, changed: number): number => (changed === count - 1 ? changed : count >>> 1)
