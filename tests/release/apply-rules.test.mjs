@@ -1,17 +1,14 @@
 // @ts-check
-/** At cluster version 1, this build and release 0.1.0 turn the same log into the same results, hash and state stream. */
+/** At a release's cluster version, this build and that release turn the same log into the same results, hash and state stream. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import * as current from '../../packages/kv/dist/index.js'
 import { SeededRandom } from '../../packages/raft/dist/index.js'
-import { releasedBuild } from './released-build.mjs'
+import { RELEASES, releasedBuild } from './released-build.mjs'
 
 /** @typedef {Parameters<current.KvStateMachine['applyAtOnce']>[0][number]} Entry */
-
-/** @type {typeof current} */
-const released = await import(pathToFileURL(join(releasedBuild().root, 'packages/kv/dist/index.js')).href)
 
 /** @param {(limit: number) => number} below @param {number} index @returns {current.Command} */
 function commandOf(below, index) {
@@ -46,17 +43,22 @@ async function streamOf(machine) {
   return Buffer.concat(chunks)
 }
 
-test('random commands (seed 1)', async () => {
-  const random = new SeededRandom(1)
-  const below = (/** @type {number} */ limit) => Math.floor(random.next() * limit)
-  const [ours, theirs] = [new current.KvStateMachine(), new released.KvStateMachine()]
-  for (let index = 1, timeMs = 0; index <= 5000; index++, timeMs += below(80) === 0 ? 3000 : below(10)) {
-    const command = commandOf(below, index)
-    const entry = /** @type {Entry} */ ({ index, term: 1 + (index >> 9), timeMs, command: current.encodeCommand(command) })
-    assert.deepEqual(entry.command, released.encodeCommand(command))
-    for (const machine of [ours, theirs]) machine.applyAtOnce([entry])
-    assert.equal(ours.stateHash, theirs.stateHash, `at index ${index}`)
-    if (index % 500 === 0) assert.ok((await streamOf(ours)).equals(await streamOf(theirs)), `state at index ${index}`)
-  }
-  assert.ok(ours.revision > 1000)
-})
+for (const release of RELEASES)
+  test(`random commands beside ${release} (seed 1)`, async () => {
+    /** @type {typeof current} */
+    const released = await import(pathToFileURL(join(releasedBuild(release).root, 'packages/kv/dist/index.js')).href)
+    /** @type {current.Command} */
+    const epoch = { type: 'epoch', clusterVersion: 2, id: 7, maxHistoryBytes: 500_000, restarted: false }
+    const random = new SeededRandom(1)
+    const below = (/** @type {number} */ limit) => Math.floor(random.next() * limit)
+    const [ours, theirs] = [new current.KvStateMachine(), new released.KvStateMachine()]
+    for (let index = 1, timeMs = 0; index <= 5000; index++, timeMs += below(80) === 0 ? 3000 : below(10)) {
+      const command = release === '0.2.0' && index === 2 ? epoch : commandOf(below, index)
+      const entry = /** @type {Entry} */ ({ index, term: 1 + (index >> 9), timeMs, command: current.encodeCommand(command) })
+      assert.deepEqual(entry.command, released.encodeCommand(command))
+      for (const machine of [ours, theirs]) machine.applyAtOnce([entry])
+      assert.equal(ours.stateHash, theirs.stateHash, `at index ${index}`)
+      if (index % 500 === 0) assert.ok((await streamOf(ours)).equals(await streamOf(theirs)), `state at index ${index}`)
+    }
+    assert.ok(ours.revision > 1000)
+  })
