@@ -1,9 +1,10 @@
 import type { DurableState } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { Backend } from '../backend/backend.js'
 import { encodeReference } from './snapshot-codec.js'
 
 /** What survives the process, as the replica sees it: the tables of a backend, and snapshots that refer to them. */
-export function durableState(backend: Backend): DurableState {
+export function durableState(backend: Backend, clusterVersion: () => number): DurableState {
   const { transfer } = backend
   return {
     ...(transfer === undefined ? {} : { transfer }),
@@ -12,6 +13,9 @@ export function durableState(backend: Backend): DurableState {
     },
     get sizeBytes() {
       return backend.usedBytes
+    },
+    get needsWholeSnapshots() {
+      return !hasRule(clusterVersion(), 'engineFiles')
     },
     ready: () => backend.ready(),
     logDurable: (index) => backend.limitDurability(index),

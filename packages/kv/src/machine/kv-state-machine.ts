@@ -110,7 +110,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#take(loadMachine(this.#backend))
     this.#store = this.#newStore()
     this.#reads = new StoreReads(this.#store, this.#pacing, this.#options)
-    this.durable = this.#backend.persistent ? durableState(this.#backend) : null
+    this.durable = this.#backend.persistent ? durableState(this.#backend, () => this.clusterVersion) : null
     this.watches = this.#newHub(options.watch ?? {})
     this.#snapshotAfterBytes = options.snapshotAfterBytes ?? Number.POSITIVE_INFINITY
   }

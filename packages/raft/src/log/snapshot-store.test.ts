@@ -41,6 +41,17 @@ describe('local snapshots', () => {
     expect([file.length, crc32(file)]).toEqual([meta.sizeBytes, meta.checksum])
   })
 
+  it('replace one at the same index only on request', async () => {
+    const disk = new MemoryFileSystem()
+    const { snapshots } = await openStorage(disk)
+    const first = await snapshots.write(describeSnapshot(7, 2), chunksOf(Uint8Array.of(1)))
+    expect(await snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))).toEqual(first)
+    const meta = await snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES), true)
+    expect(await snapshotFiles(disk)).toHaveLength(1)
+    disk.crash('lost')
+    expect(await stateOf(await openStorage(disk), meta)).toEqual(BYTES)
+  })
+
   it('split what is larger than a megabyte, and may be empty', async () => {
     const storage = await openStorage()
     const large = new Uint8Array(2_500_000).fill(3)

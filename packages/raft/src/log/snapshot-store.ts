@@ -130,13 +130,13 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   /** See SnapshotStore. When a newer one was installed in the meantime, that one is returned and this one dropped. */
-  write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null): Promise<SnapshotMeta> {
-    return this.#exclusively(() => this.#write(description, chunks))
+  write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace = false): Promise<SnapshotMeta> {
+    return this.#exclusively(() => this.#write(description, chunks, replace))
   }
 
-  async #write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null): Promise<SnapshotMeta> {
+  async #write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace = false): Promise<SnapshotMeta> {
     const before = this.latest
-    if (before !== null && before.index >= description.index) return before
+    if (before !== null && (replace ? before.index > description.index : before.index >= description.index)) return before
     const { fileSystem } = this.#options
     if (await fileSystem.exists(this.#path(LOCAL_NAME))) await fileSystem.remove(this.#path(LOCAL_NAME))
     return this.#place(await this.#writeFile(LOCAL_NAME, description, chunks), LOCAL_NAME)
@@ -161,7 +161,7 @@ export class FileSnapshotStore implements SnapshotStore {
     const path = this.#path(installedName(meta))
     await fileSystem.rename(this.#path(from), path)
     await fileSystem.syncDirectory(directory)
-    const older = this.#installed
+    const older = this.#installed.filter((snapshot) => snapshot.path !== path)
     this.#installed = [{ meta, path, readers: 0, inTransfer: false, begun: false, verified: Promise.resolve() }]
     for (const snapshot of older.reverse()) {
       if (snapshot.readers > 0 || snapshot.inTransfer) this.#installed.unshift(snapshot)

@@ -38,9 +38,10 @@ export interface SnapshotStore {
   readonly latest: SnapshotMeta | null
   /**
    * Writes a local snapshot; durable and installed when it resolves. Older files go once nobody reads them. Without chunks it is a witness'
-   * snapshot: no state, 0 bytes and checksum 0, also when it is found again at the next start.
+   * snapshot: no state, 0 bytes and checksum 0, also when it is found again at the next start. With `replace` it takes the place of a
+   * snapshot at the same index.
    */
-  write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null): Promise<SnapshotMeta>
+  write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace?: boolean): Promise<SnapshotMeta>
   /** The state machine's bytes of an installed snapshot, verified chunk by chunk; throws CORRUPT (fatal). */
   readState(meta: SnapshotMeta): AsyncIterable<Uint8Array>
   /** Raw bytes of the file for a transfer. Fails with COMPACTED (refused) when the file is gone. */

@@ -67,4 +67,9 @@ export interface DurableState {
   reference(index: LogIndex): AsyncIterable<Uint8Array>
   /** How a peer that needs all of the state gets it as it is. Absent: it gets a snapshot. All members have it, or none. */
   readonly transfer?: StateTransfer
+  /**
+   * True while a peer, or this member after a rollback, may be unable to read the state's files. Snapshots then hold the whole state
+   * instead of a reference, and peers get a snapshot. `transfer` still receives.
+   */
+  readonly needsWholeSnapshots?: boolean
 }

@@ -159,11 +159,12 @@ export class Driver<Result> {
     this.taker = new SnapshotTaker({ core, storage, machine, policy, applyLoop: this.applyLoop, hooks: { ...hooks, taken } })
     const catchUp = (): Promise<unknown> =>
       new Promise((resolve, reject) => this.applyLoop.whenAtRest(({ index }) => void state?.flush(index).then(resolve, reject)))
+    const isEnabled = (): boolean => state?.needsWholeSnapshots !== true
     const sharing =
       state?.transfer === undefined
         ? null
-        : new StateSharing({ transfer: state.transfer, core, storage, clock, random: ports.random, catchUp })
-    const sending = { ...hooks, wholeInsteadOf: (meta: SnapshotMeta): Promise<unknown> | null => this.taker.wholeInsteadOf(meta) }
+        : new StateSharing({ transfer: state.transfer, core, storage, clock, random: ports.random, catchUp, isEnabled })
+    const sending = { ...hooks, wholeInsteadOf: (meta: SnapshotMeta): Promise<SnapshotMeta> | null => this.taker.wholeInsteadOf(meta) }
     this.#sender = new SnapshotSender(storage, clock, limits.snapshotBytesPerSecond, sending, sharing)
     this.#receiver = new SnapshotReceiver(storage, hooks, state)
     const request = (ref: number, target: MemberId): void => this.request({ type: 'transfer', ref, target })

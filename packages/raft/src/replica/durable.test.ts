@@ -250,6 +250,54 @@ describe('a durable state that travels as it is', () => {
     return { cluster, leader, away }
   }
 
+  const needWholeSnapshots = (member: TestMember): unknown => Object.assign(machineOf(member).durable, { needsWholeSnapshots: true })
+
+  it('goes as a snapshot while it needs whole snapshots', async () => {
+    const { cluster, leader, away } = await withOneBehind()
+    needWholeSnapshots(leader)
+    await cluster.restart(away)
+    await sameWords(cluster, words(0, 60))
+    expect(stateIn(away.disk)).toContain('w59')
+    await cluster.close()
+  })
+
+  it('goes as a snapshot from a leader that has applied nothing since it received the state', async () => {
+    const cluster = await new Durables(true).open(5, SMALL_LOG)
+    const leader = await cluster.leader()
+    const [next, away, other, last] = cluster.members.filter((member) => member !== leader) as [
+      TestMember,
+      TestMember,
+      TestMember,
+      TestMember,
+    ]
+    for (const member of [next, away]) await cluster.crash(member)
+    await write(cluster, leader, ...words(0, 60))
+    await cluster.restart(next)
+    await sameWords(cluster, words(0, 60))
+    expect(stateIn(next.disk)).toBe(`@${next.replica.status().appliedIndex}`)
+    needWholeSnapshots(next)
+    for (const member of [other, last]) await cluster.crash(member)
+    await cluster.restart(away)
+    machineOf(away).refuses = true
+    await cluster.run(leader.replica.transferLeadership(next.id))
+    await sameWords(cluster, words(0, 60))
+    expect((await cluster.leader()).id).toBe(next.id)
+    expect(stateIn(away.disk)).toContain('w59')
+    await cluster.close()
+  })
+
+  it('writes whole snapshots in proportion to the log, not to the square of the state', async () => {
+    const cluster = await new Durables(true).open(1)
+    const leader = await cluster.leader()
+    needWholeSnapshots(leader)
+    let bytes = 0
+    leader.replica.on('snapshot', ({ meta }) => void (bytes += meta.sizeBytes))
+    await write(cluster, leader, ...words(0, 100).map((word) => word.padEnd(1000)))
+    expect(bytes).toBeGreaterThan(50_000)
+    expect(bytes).toBeLessThan(250_000)
+    await cluster.close()
+  })
+
   it('is written into no file on the way, and belongs to the new member as if it had applied all of it', async () => {
     const { cluster, leader, away } = await withOneBehind()
     let adoptions = 0

@@ -52,7 +52,7 @@ const LOG_COST = 4
  *
  * With a durable state, compaction copies nothing: the state is flushed, and the snapshot refers to it. The state itself goes into a file
  * only for somebody else: a peer that needs a snapshot, or the service. A reference lies one entry below what is applied, so that there is
- * always room for a whole one above it.
+ * always room for a whole one above it. While the state `needsWholeSnapshots`, every snapshot is whole.
  */
 export class SnapshotTaker<Result> {
   readonly #core: ConsensusCore
@@ -69,8 +69,10 @@ export class SnapshotTaker<Result> {
   #snapshotIndex: LogIndex
   /** Estimate of what was applied since then: without progress no new snapshot, however long the tail behind it is. */
   #bytesSince = 0
-  /** Snapshots of this life that hold the state. Of older ones that is not known. */
-  readonly #whole = new Set<LogIndex>()
+  /** The checksums, by index, of the snapshots that are known to hold the state. */
+  readonly #whole = new Map<LogIndex, number>()
+  /** The next whole snapshot may replace a reference at the same index. */
+  #mayReplace = false
 
   constructor(options: {
     readonly core: ConsensusCore
@@ -111,16 +113,26 @@ export class SnapshotTaker<Result> {
   }
 
   get #refers(): boolean {
-    return !this.#core.isWitness && this.#durable !== null
+    return !this.#core.isWitness && this.#durable !== null && this.#durable.needsWholeSnapshots !== true
   }
 
   get #durable(): DurableState | null {
     return this.#machine.durable ?? null
   }
 
-  /** Null when this snapshot holds the state; otherwise resolves when there is a newer one that does. Rejects as `take`. */
-  wholeInsteadOf(meta: SnapshotMeta): Promise<unknown> | null {
-    return this.#durable === null || this.#whole.has(meta.index) ? null : this.take()
+  /** Null when this snapshot holds the state; otherwise resolves to one that does. Rejects as `take`. */
+  wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
+    if (this.#durable === null || this.#isWhole(meta)) return null
+    return this.take().then((latest) => {
+      if (this.#isWhole(latest)) return latest
+      // The reference to a received state lies at the applied index, and this leader may need the peer to commit anything newer.
+      this.#mayReplace = true
+      return this.#awaitWhole(latest.index)
+    })
+  }
+
+  #isWhole({ index, checksum }: SnapshotMeta): boolean {
+    return this.#whole.get(index) === checksum
   }
 
   /** The leader's snapshot replaced the state. */
@@ -139,8 +151,8 @@ export class SnapshotTaker<Result> {
     const index = this.#applyLoop.appliedIndex
     const latest = this.#storage.snapshots.latest
     if (latest !== null && latest.index >= index) {
-      // References lie below what is applied: this one holds the state.
-      this.#whole.add(latest.index)
+      // References lie below what is applied, unless the state was received as it is.
+      if (this.#durable?.transfer === undefined) this.#whole.set(latest.index, latest.checksum)
       return Promise.resolve(latest)
     }
     if (index === ZERO_INDEX) return Promise.reject(new BalsaError('INVALID', 'nothing is applied yet: there is nothing to snapshot'))
@@ -149,6 +161,11 @@ export class SnapshotTaker<Result> {
         new BalsaError('UNAVAILABLE', 'cannot take a snapshot: this member has not applied a cluster configuration yet'),
       )
     }
+    return this.#awaitWhole(index)
+  }
+
+  #awaitWhole(index: LogIndex): Promise<SnapshotMeta> {
+    if (this.#stopped) return Promise.reject(stopped())
     return new Promise((resolve, reject) => {
       this.#waiters.push({ index, resolve, reject })
       if (!this.#writing) this.#request('whole')
@@ -176,6 +193,8 @@ export class SnapshotTaker<Result> {
     // What is kept for slow followers, or not committed yet, stays whatever is done: only half a limit of progress makes a new one worth
     // it.
     if (logBytes <= maxLogBytes || this.#bytesSince < maxLogBytes / 2) return false
+    // A durable state can be far larger than the limit. Copying it at fixed intervals would make the total I/O quadratic.
+    if (this.#durable?.needsWholeSnapshots === true && this.#bytesSince < (this.#storage.snapshots.latest?.sizeBytes ?? 0)) return false
     const sending = this.#core.peers().some((peer) => peer.state === 'snapshot')
     return !sending || logBytes > TRANSFER_PATIENCE * maxLogBytes
   }
@@ -204,14 +223,17 @@ export class SnapshotTaker<Result> {
     // Nobody who closes waits for the flush: when the log has failed, what makes the state durable may never come.
     durable.flush(index).then(
       () => {
-        if (!this.#stopped) this.#finish('reference', this.#storage.snapshots.write(description, durable.reference(before.index)))
+        if (!this.#stopped)
+          this.#finish('reference', this.#storage.snapshots.write(description, durable.reference(before.index)), before.index)
       },
       (error: unknown) => this.#failed(error),
     )
   }
 
   #write({ index, term, timeMs }: Cut): void {
-    if (this.#stopped || index <= this.#snapshotIndex) return
+    const replace = this.#mayReplace && index === this.#snapshotIndex
+    this.#mayReplace = false
+    if (this.#stopped || (index <= this.#snapshotIndex && !replace)) return
     this.#writing = true
     this.#bytesSince = 0
     const configuration = this.#core.configurationAt(index)
@@ -222,12 +244,13 @@ export class SnapshotTaker<Result> {
       this.#hooks.failed(machineFailure('snapshot', error))
       return
     }
-    this.#finish('whole', this.#storage.snapshots.write({ index, term, timeMs, configuration }, chunks))
+    this.#finish('whole', this.#storage.snapshots.write({ index, term, timeMs, configuration }, chunks, replace), index)
   }
 
-  #finish(kind: Kind, writing: Promise<SnapshotMeta>): void {
+  #finish(kind: Kind, writing: Promise<SnapshotMeta>, index: LogIndex): void {
     const written = writing.then(
-      (meta) => this.#written(meta, kind),
+      // A write that a received snapshot has overtaken returns that one, which may be a reference.
+      (meta) => this.#written(meta, meta.index === index ? kind : 'reference'),
       (error: unknown) => this.#failed(error),
     )
     this.#hooks.track(written)
@@ -290,7 +313,7 @@ export class SnapshotTaker<Result> {
   #covered(meta: SnapshotMeta, kind: Kind): void {
     if (meta.index > this.#snapshotIndex) this.#snapshotIndex = meta.index
     if (kind === 'reference') return
-    this.#whole.add(meta.index)
+    this.#whole.set(meta.index, meta.checksum)
     this.#serve(meta)
   }
 

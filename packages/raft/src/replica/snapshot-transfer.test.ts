@@ -17,9 +17,9 @@ const hooks = {
   input: (input: Input): void => void inputs.push(input),
   failed: (error: unknown): void => void failures.push(error),
   track: (): void => undefined,
-  wholeInsteadOf: (): Promise<unknown> | null => whole,
+  wholeInsteadOf: (): Promise<never> | null => whole,
 }
-let whole: Promise<unknown> | null
+let whole: Promise<never> | null
 const peer = asMemberId(2)
 
 beforeEach(() => {

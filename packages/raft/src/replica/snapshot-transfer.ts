@@ -22,7 +22,7 @@ export interface TransferHooks {
 
 export interface SendingHooks extends TransferHooks {
   /** Null when this snapshot holds the state; otherwise settles when there may be a newer one that does. */
-  wholeInsteadOf(meta: SnapshotMeta): Promise<unknown> | null
+  wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null
 }
 
 /** To one peer in one turn: a millisecond or two for encoding, checksum and socket. */
@@ -68,7 +68,7 @@ export class SnapshotSender {
       this.#preparing.add(peer)
       const done = prepared.finally(() => this.#preparing.delete(peer)).catch((error: unknown) => this.#hooks.failed(error))
       // Nobody who closes waits for a share: it begins when the state is durable, which may never come when the log has failed.
-      if (this.#sharing === null) this.#hooks.track(done)
+      if (this.#sharing?.isEnabled() !== true) this.#hooks.track(done)
       return
     }
     const waiting = this.#waitingFor(request)
@@ -121,13 +121,16 @@ export class SnapshotSender {
     }
     // The core begins anew, with the newest snapshot.
     const again = (): void => tell({ type: 'snapshotReadFailed', peer })
-    if (this.#sharing !== null) {
+    if (this.#sharing?.isEnabled() === true) {
       return this.#sharing
         .open(peer)
         .then((offered) => (offered === null ? again() : tell({ type: 'snapshotOffered', peer, meta: offered })))
     }
     const whole = this.#hooks.wholeInsteadOf(meta)
-    return whole === null ? null : whole.then(again, again)
+    // The core does not learn of a snapshot that replaced another at the same index.
+    const offer = (taken: SnapshotMeta): void =>
+      taken.index === meta.index && !isSameSnapshot(taken, meta) ? tell({ type: 'snapshotOffered', peer, meta: taken }) : again()
+    return whole === null ? null : whole.then(offer, again)
   }
 
   async #send(peer: MemberId, waiting: Piece[]): Promise<void> {

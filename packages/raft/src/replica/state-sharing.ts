@@ -20,6 +20,8 @@ interface Shared {
 
 /** The own durable state, held open for the peers that are being sent it: one moment of it for each. */
 export class StateSharing {
+  /** False while peers must get a snapshot instead. */
+  readonly isEnabled: () => boolean
   readonly #transfer: StateTransfer
   readonly #core: ConsensusCore
   readonly #storage: Storage
@@ -38,7 +40,9 @@ export class StateSharing {
     readonly random: Random
     /** The state takes note of everything that is applied, also of entries that are no commands. */
     readonly catchUp: () => Promise<unknown>
+    readonly isEnabled?: () => boolean
   }) {
+    this.isEnabled = parts.isEnabled ?? (() => true)
     this.#transfer = parts.transfer
     this.#core = parts.core
     this.#storage = parts.storage

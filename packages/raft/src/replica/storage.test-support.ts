@@ -201,13 +201,13 @@ export class TestStorage implements Storage, SnapshotStore {
     return this.disk.snapshot?.meta ?? null
   }
 
-  async write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null): Promise<SnapshotMeta> {
+  async write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace = false): Promise<SnapshotMeta> {
     const taken: Uint8Array[] = []
     for await (const chunk of chunks ?? []) taken.push(chunk)
     if (this.writeGate !== null) await this.writeGate
     const bytes = joined(taken)
     const meta = { ...description, sizeBytes: bytes.length, checksum: chunks === null ? 0 : checksumOf(bytes) }
-    if (meta.index > (this.latest?.index ?? 0)) this.disk.snapshot = { meta, chunks: taken }
+    if (meta.index + Number(replace) > (this.latest?.index ?? 0)) this.disk.snapshot = { meta, chunks: taken }
     return meta
   }
 

@@ -34,6 +34,9 @@ export class ObservedMachine implements StateMachine {
       get sizeBytes() {
         return durable.sizeBytes
       },
+      get needsWholeSnapshots() {
+        return durable.needsWholeSnapshots === true
+      },
       logDurable: (index) => durable.logDurable(index),
       flush: (index) => durable.flush(index),
       reference: (index) => {
