@@ -31,8 +31,8 @@ export const elections = [
     patches: [
       [
         'raft/core/state',
-        'if (sequence > this.#persistedSequence)\n            this.#held',
-        "if (sequence > this.#persistedSequence && !(message.type === 'requestVoteResponse' && message.to !== this.id))\n            this.#held",
+        'if (sequence > this.#persistedSequence)\n            this.#hold',
+        "if (sequence > this.#persistedSequence && !(message.type === 'requestVoteResponse' && message.to !== this.id))\n            this.#hold",
       ],
     ],
     swarm: ['deposed', 'churn', 'elections', 'default'],
@@ -43,8 +43,8 @@ export const elections = [
     patches: [
       [
         'raft/core/state',
-        'if (sequence > this.#persistedSequence)\n            this.#held',
-        "if (sequence > this.#persistedSequence && !(message.type === 'requestVoteResponse' && message.to === this.id))\n            this.#held",
+        'if (sequence > this.#persistedSequence)\n            this.#hold',
+        "if (sequence > this.#persistedSequence && !(message.type === 'requestVoteResponse' && message.to === this.id))\n            this.#hold",
       ],
       [
         'raft/core/state',

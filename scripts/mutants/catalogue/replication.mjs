@@ -233,13 +233,7 @@ export const replication = [
   {
     key: 'B18',
     title: 'answered heartbeats repair nothing',
-    patches: [
-      [
-        'raft/core/replication',
-        "    progress.probeSent = false;\n    if (progress.state === 'probe') {",
-        "    if (progress.state !== 'snapshot')\n        return;\n    if (progress.state === 'probe') {",
-      ],
-    ],
+    patches: [['raft/core/replication', 'probeAgain(state, progress);\n    }', '}\n    else if (true) return;']],
     swarm: ['network', 'default'],
   },
   {
@@ -262,7 +256,7 @@ export const replication = [
     patches: [
       [
         'raft/core/replication',
-        'askBehindWindow(state, progress);\n        else\n            replicate(state, progress, stalled);',
+        'sendEmptyAppend(state, progress);\n        else\n            replicate(state, progress, stalled);',
         'void 0;\n        else\n            replicate(state, progress, false);',
       ],
     ],

@@ -114,6 +114,11 @@ export class RaftCore {
     this.#state.health = health
   }
 
+  /** While its disk is stalled, a follower reports itself as slow, and a leader transfers leadership if the others can do without it. */
+  reportStall(isStalled: boolean): void {
+    this.#state.isDiskStalled = isStalled
+  }
+
   termAt(index: LogIndex): Term | null {
     return this.#state.log.termAt(index)
   }

@@ -130,6 +130,6 @@ export function handleHeartbeat(state: CoreState, message: Heartbeat): void {
   state.commitTo(message.commit)
   // A read's confirmation does not wait for a disk; the term it carries does (see CoreState.send).
   const { id, term } = state
-  const health = state.isDiskFull ? ({ health: 'slow', diskFull: true } as const) : { health: state.health }
+  const health = state.isDiskFull ? ({ health: 'slow', diskFull: true } as const) : { health: state.isDiskStalled ? 'slow' : state.health }
   state.send({ type: 'heartbeatResponse', from: id, to: message.from, term, round: message.round, stamp: stampOf(state), ...health })
 }

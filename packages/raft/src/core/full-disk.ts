@@ -5,12 +5,12 @@ import type { CoreState, Leadership } from './state.js'
 import { mayLead, startTransfer } from './transfer.js'
 
 /** No caller waits for this transfer; the references of callers start at 1. */
-const NO_CALLER = 0
+export const NO_CALLER = 0
 
-const isReachable = (state: CoreState, peer: Progress): boolean => state.nowMs - peer.lastContactMs < state.options.electionTimeoutMs
+export const isReachable = (state: CoreState, peer: Progress): boolean => state.nowMs - peer.lastContactMs < state.options.electionTimeoutMs
 
 /** Members with a full disk report themselves as slow. If all of them are full, the leader stays and keeps serving reads. */
-const canTakeOver = (state: CoreState, peer: Progress): boolean =>
+export const canTakeOver = (state: CoreState, peer: Progress): boolean =>
   mayLead(state, peer.id) && peer.health !== 'slow' && isReachable(state, peer)
 
 /** Whether a reachable voter is full, and the reachable voters with space are no quorum. */

@@ -222,6 +222,8 @@ describe('5.3 leaders', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1] }).lead()
     lone.outbox()
     lone.receive(heartbeatAnswer(2, 2))
+    expect(appends(lone)).toMatchObject([{ to: 2, prevLogIndex: 2, entries: [] }])
+    lone.receive(ackFrom(2, 2, 2))
     expect(appends(lone)).toMatchObject([{ to: 2, prevLogIndex: 2, entries: [{ index: 3 }] }])
   })
 

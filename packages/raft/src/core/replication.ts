@@ -8,6 +8,7 @@ import { confirmRound } from './read-index.js'
 import { advanceCommit, notifyCommit } from './leader.js'
 import { answerCame, awaitAnswer } from './retry.js'
 import { beginSnapshot, continueSnapshot } from './snapshot-sending.js'
+import { transferIfStalled } from './stalled-disk.js'
 import type { CoreState, Leadership } from './state.js'
 import { advanceTransfer } from './transfer.js'
 import { entriesTo, lastIndexFor } from './witness.js'
@@ -208,6 +209,7 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
   replicate(state, progress, false)
   if (!news) return
   if (progress.toldCommit < Math.min(progress.matchIndex, state.commitIndex)) notifyCommit(state, leadership)
+  transferIfStalled(state, leadership, progress)
   advanceTransfer(state, leadership)
 }
 
@@ -250,26 +252,36 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
   progress.health = message.health
   progress.isDiskFull = message.diskFull === true
   handOverIfFull(state, leadership, progress)
+  transferIfStalled(state, leadership, progress)
   if (progress.state === 'snapshot') {
     continueSnapshot(state, progress)
     return
   }
-  progress.probeSent = false
   if (progress.state === 'probe') {
-    replicate(state, progress, true)
+    probeAgain(state, progress)
   } else if (progress.matchIndex < lastIndexFor(state, progress)) {
     // Heart-beats get through, yet something is unanswered. An append that is long under way may be lost: an empty one behind it is
     // refused then, which shows where to go on.
     const stalled = state.nowMs - progress.lastAppendMs >= state.options.heartbeatIntervalMs
     const isFull = progress.windowFull(state.options.maxInflightMessages, state.options.maxInflightBytes)
-    if (stalled && isFull) askBehindWindow(state, progress)
+    if (stalled && isFull) sendEmptyAppend(state, progress)
     else replicate(state, progress, stalled)
   }
   advanceTransfer(state, leadership)
 }
 
+/**
+ * An unanswered probe may still be crossing a slow link, or waiting for the follower's disk. An empty append finds the matching index just
+ * as well. Only a network that is declared to lose messages (`retryMs`) gets the entries again.
+ */
+function probeAgain(state: CoreState, progress: Progress): void {
+  if (progress.probeSent && state.options.retryMs === 0) return sendEmptyAppend(state, progress)
+  progress.probeSent = false
+  replicate(state, progress, true)
+}
+
 /** Without entries: a peer whose disk hangs answers heart-beats all the same, and holds in memory whatever it is sent. */
-function askBehindWindow(state: CoreState, progress: Progress): void {
+function sendEmptyAppend(state: CoreState, progress: Progress): void {
   const prevLogIndex = asIndex(progress.nextIndex - 1)
   const prevLogTerm = state.log.termAt(prevLogIndex)
   if (prevLogTerm === null) beginSnapshot(state, progress)

@@ -62,6 +62,14 @@ interface HeldMessage {
   readonly message: Message
 }
 
+const acknowledgedIndex = (message: Message): number => (message.type === 'appendEntriesResponse' ? message.matchIndex : 0)
+
+const repeats = ({ sequence, message }: HeldMessage, { sequence: earlierSequence, message: earlier }: HeldMessage): boolean =>
+  sequence === earlierSequence &&
+  message.type === earlier.type &&
+  message.to === earlier.to &&
+  acknowledgedIndex(message) === acknowledgedIndex(earlier)
+
 /**
  * All memory of one member's core. The rooms of the core (election, leader, follower, reads, snapshot, transfer) are functions over
  * it; nothing here decides anything about the protocol.
@@ -99,6 +107,7 @@ export class CoreState {
 
   /** What the driver has measured of the own disk and event loop. */
   health: Health = 'unknown'
+  isDiskStalled = false
 
   electionDeadlineMs = Infinity
   /** When voters that have not answered are asked again; Infinity when none are. */
@@ -252,8 +261,14 @@ export class CoreState {
   /** Sends once everything that stands in memory now is durable. */
   sendAfterPersist(message: Message): void {
     const sequence = this.#isDirty ? this.#sequence + 1 : this.#sequence
-    if (sequence > this.#persistedSequence) this.#held.push({ sequence, message })
+    if (sequence > this.#persistedSequence) this.#hold({ sequence, message })
     else this.#release(message)
+  }
+
+  /** A disk may stall for days while heartbeats keep arriving, so each response then replaces the one that it repeats. */
+  #hold(held: HeldMessage): void {
+    if (this.isDiskStalled) this.#held = this.#held.filter((earlier) => !repeats(held, earlier))
+    this.#held.push(held)
   }
 
   #release(message: Message): void {

@@ -5,6 +5,9 @@
  * - applied, when it applies an entry with that index and term;
  * - refused, when the leader refused it, or when the applied log shows that it is not and never will be there;
  * - unknown otherwise: a snapshot skipped the index, or no leader emerged in time to settle the log.
+ *
+ * An unacknowledged command may be lost, or still be crossing a slow link. To find out, the origin sends a numbered barrier behind it on
+ * the same lane. It retransmits the command only if the barrier returns and the acknowledgement does not.
  */
 import { BalsaError } from '../errors.js'
 import { Fifo } from '../fifo.js'
@@ -22,6 +25,8 @@ const MAX_MESSAGE_BYTES = 256 * 1024
 /** A command ends as unknown when a leader that is still heard does not acknowledge it for this long. */
 export const ACKNOWLEDGE_TIMEOUT_MS = 30_000
 const MAX_RESEND_BACKOFF = 8
+/** Retransmitting this much costs no more than a barrier. */
+const TRIVIAL_BYTES = 128
 
 export interface Caller<Result> {
   resolve(applied: { readonly index: LogIndex; readonly term: Term; readonly result: Result }): void
@@ -36,6 +41,8 @@ export interface OutboundCommand<Result> {
   index: number
   sentAtMs: number
   resendAtMs: number
+  /** The first barrier behind its latest transmission. */
+  barrier: number
 }
 
 export interface OutboxOptions {
@@ -63,6 +70,9 @@ export class ForwardOutbox<Result> {
   #floor = 1
   #resendAtMs = Infinity
   #giveUpAtMs = Infinity
+  #nextBarrier = 1
+  #returnedBarrier = 0
+  #needsBarrier = false
 
   constructor(options: OutboxOptions) {
     this.options = options
@@ -84,7 +94,16 @@ export class ForwardOutbox<Result> {
   }
 
   add(payload: Uint8Array, caller: Caller<Result>): OutboundCommand<Result> {
-    const command: OutboundCommand<Result> = { payload, caller, stage: 'queued', sequence: 0, index: 0, sentAtMs: 0, resendAtMs: 0 }
+    const command: OutboundCommand<Result> = {
+      payload,
+      caller,
+      stage: 'queued',
+      sequence: 0,
+      index: 0,
+      sentAtMs: 0,
+      resendAtMs: 0,
+      barrier: 0,
+    }
     this.#queue.push(command)
     this.#queuedBytes += payload.length
     this.#pending++
@@ -104,6 +123,22 @@ export class ForwardOutbox<Result> {
     }
     const { term, stream } = this.options
     return inBatches(commands).map((batch) => ({ type: 'forward', term, stream, floor: this.#floor, commands: batch }))
+  }
+
+  /** The number of the barrier to send behind the messages just taken, or null. */
+  takeBarrier(): number | null {
+    if (!this.#needsBarrier) return null
+    this.#needsBarrier = false
+    return this.#nextBarrier++
+  }
+
+  barrierReturned(barrier: number, nowMs: number): void {
+    if (barrier <= this.#returnedBarrier) return
+    for (const command of this.#sent.values()) {
+      // The leader may hold a command briefly to batch it, so its acknowledgement can follow the barrier.
+      if (command.barrier > this.#returnedBarrier && command.barrier <= barrier) command.resendAtMs = nowMs + this.options.resendMs / 2
+    }
+    this.#returnedBarrier = barrier
   }
 
   /** Call it instead of `takeMessages` while the origin does not follow this leader in this term. */
@@ -191,6 +226,7 @@ export class ForwardOutbox<Result> {
     command.stage = 'sent'
     command.sequence = this.#nextSequence++
     command.sentAtMs = nowMs
+    command.barrier = this.#nextBarrier
     command.resendAtMs = nowMs + this.options.resendMs
     this.#resendAtMs = Math.min(this.#resendAtMs, command.resendAtMs)
     this.#sent.set(command.sequence, command)
@@ -208,9 +244,11 @@ export class ForwardOutbox<Result> {
         this.fail(command, unknownOutcome(`the leader did not acknowledge the forwarded command within ${ACKNOWLEDGE_TIMEOUT_MS} ms`))
       } else if (nowMs >= command.resendAtMs) {
         command.resendAtMs = nowMs + Math.min(ageMs, MAX_RESEND_BACKOFF * resendMs)
-        overdue.push(command)
+        if (command.barrier <= this.#returnedBarrier || this.#sentBytes <= TRIVIAL_BYTES) overdue.push(command)
+        else this.#needsBarrier = true
       }
     }
+    for (const command of overdue) command.barrier = this.#nextBarrier
     return overdue.sort((a, b) => a.sequence - b.sequence)
   }
 

@@ -4,6 +4,8 @@ export interface Connection {
   write(bytes: Uint8Array): void
   /** Bytes queued and not yet handed to the network. */
   readonly bufferedBytes: number
+  /** Makes the next connection to this endpoint start at another of its name's addresses. Returns false if there is no other. */
+  skipAddress?(): boolean
   close(): void
 }
 

@@ -85,6 +85,7 @@ export class ApplyLoop<Result> {
   #atWork = false
   /** Another step is on its way (a batch, a disk read, the next turn). */
   #busy = false
+  #waitsForDisk = false
   #restoring = false
   #stopped = false
   /** Commands were left out, as a witness does. */
@@ -133,6 +134,11 @@ export class ApplyLoop<Result> {
   /** True when the state machine is at rest and holds exactly everything up to `appliedIndex`. */
   get atRest(): boolean {
     return !this.#atWork
+  }
+
+  /** The next batch waits for the state's disk, or for entries from the log. Time inside the state machine does not count. */
+  get waitsForDisk(): boolean {
+    return this.#waitsForDisk
   }
 
   /** Everything up to `index` may be applied. */
@@ -184,8 +190,10 @@ export class ApplyLoop<Result> {
     const ready = this.#machine.durable?.ready?.() ?? null
     if (ready !== null) {
       this.#busy = true
+      this.#waitsForDisk = true
       // Nobody who closes waits for this: when the log has failed, what makes the state durable may never come.
       void this.#goOnWith(ready, () => {
+        this.#waitsForDisk = false
         this.#busy = false
         this.pump()
       })
@@ -204,8 +212,10 @@ export class ApplyLoop<Result> {
 
   #readBatch(from: LogIndex, to: LogIndex): void {
     this.#busy = true
+    this.#waitsForDisk = true
     const read = this.#storage.readEntries(from, to, this.#limits.maxApplyBytes)
     this.#await(read, (entries) => {
+      this.#waitsForDisk = false
       this.#busy = false
       // A snapshot that arrived meanwhile covers what was asked for.
       if (this.#restore === null) {

@@ -57,13 +57,13 @@ describe('automatic transfer', () => {
     await cluster.close()
   })
 
-  it('a disk that has stopped altogether: the same', async () => {
+  it('a disk that has stopped altogether loses leadership before the policy acts', async () => {
     const seen = await observed()
     const { cluster, leader, moves, elected, work } = seen
     await work(35_000)
     leader.storage.manual = true
-    await work(20_000)
-    expect(moves.map(({ outcome }) => outcome)).toEqual(['begun', 'done'])
+    await work(4000)
+    expect([moves, leader.replica.role]).toEqual([[], 'follower'])
     await work(60_000)
     expect(elected).toHaveLength(1)
     leader.storage.complete()

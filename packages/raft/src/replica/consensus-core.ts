@@ -40,6 +40,8 @@ export interface ConsensusCore {
   peers(): readonly PeerProgress[]
   /** What was measured of the own disk and event loop, for the leader. */
   reportHealth(health: Health): void
+  /** Whether this member's disk has stopped responding. */
+  reportStall?(isStalled: boolean): void
   /**
    * The latest moment of which it is known that a state with everything up to `applied` holds all that was committed then; or -Infinity.
    */

@@ -22,8 +22,10 @@ import { PeerCalls } from './peer-calls.js'
 import { forPeer } from './peer-versions.js'
 import { type DescribeMember, ProposalTable } from './proposals.js'
 import { ReadTable } from './reads.js'
+import { routeReplicaMessage } from './replica-routing.js'
 import { SnapshotTaker } from './snapshot-taking.js'
 import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.js'
+import { StallMonitor } from './stall-monitor.js'
 import { StateSharing } from './state-sharing.js'
 import { TransferTable } from './transfers.js'
 import { Vigil } from './vigil.js'
@@ -68,6 +70,7 @@ export class Driver<Result> {
   readonly changes: ChangeTable
   readonly applyLoop: ApplyLoop<Result>
   readonly taker: SnapshotTaker<Result>
+  readonly stalls: StallMonitor
   /** Messages of peers that could not be decoded, or were not for this member. */
   droppedMessages = 0
   readonly #clock: Clock
@@ -170,6 +173,7 @@ export class Driver<Result> {
     const request = (ref: number, target: MemberId): void => this.request({ type: 'transfer', ref, target })
     const parts = { core, clock, events: this.events, transfers: this.transfers, request }
     this.#automatic = slowness === null ? null : new AutomaticTransfer(parts, slowness)
+    this.stalls = new StallMonitor(this, clock, options)
   }
 
   set unfit(reason: string | null) {
@@ -254,6 +258,7 @@ export class Driver<Result> {
     this.#inbox = []
     this.#requests = []
     this.applyLoop.stop()
+    this.stalls.stop()
     this.taker.stop(cause)
     this.#sender.stop()
     this.#receiver.stop()
@@ -277,7 +282,8 @@ export class Driver<Result> {
   #receive(from: MemberId, bytes: Uint8Array): void {
     if (!this.#running) return
     try {
-      if (isReplicaMessage(bytes) && this.#options.versions.max >= REPLICA_MESSAGE_VERSION) return this.#receiveForReplica(from, bytes)
+      if (isReplicaMessage(bytes) && this.#options.versions.max >= REPLICA_MESSAGE_VERSION)
+        return routeReplicaMessage(this, from, decodeReplicaMessage(bytes))
       const message = decodeMessage(bytes)
       if (message.from === from && message.to === this.core.id) this.input({ type: 'message', message })
       else this.droppedMessages++
@@ -286,14 +292,6 @@ export class Driver<Result> {
       if (error instanceof BalsaError && error.family === 'refused') this.droppedMessages++
       else this.fail(error)
     }
-  }
-
-  #receiveForReplica(from: MemberId, bytes: Uint8Array): void {
-    const message = decodeReplicaMessage(bytes)
-    if (message.type === 'forward') this.forwardReceiver.receive(from, message)
-    else if (message.type === 'forwardResponse') this.forwardSender.acknowledge(from, message, this.applyLoop.appliedIndex)
-    else return this.calls.receive(from, message)
-    this.schedule()
   }
 
   readonly #turn = (): void => {
@@ -316,6 +314,7 @@ export class Driver<Result> {
       this.forwardSender.flush(nowMs)
       this.forwardReceiver.flush()
       this.#automatic?.turned(nowMs)
+      this.stalls.update()
       // Not beside commands: the threads that write them need the processors.
       const mayPoll = this.#options.busyPolling && this.#vigil.isKept(this.reads.pending, nowMs)
       if (mayPoll && this.proposals.pending === 0) this.#clock.stayAwake?.(AWAKE_MS)
@@ -451,6 +450,7 @@ export class Driver<Result> {
   #persist(effect: PersistEffect): Promise<void> | null {
     this.#transport.flush?.()
     this.#automatic?.writeBegan(this.#clock.now())
+    this.stalls.writeBegan()
     const durable = this.#storage.persist(effect)
     this.#durableEnd?.begun(effect)
     if (durable === null) {
@@ -479,6 +479,7 @@ export class Driver<Result> {
 
   #persisted(sequence: number): void {
     this.#automatic?.writeEnded(this.#clock.now())
+    this.stalls.writeEnded()
     this.#durableEnd?.ended()
     this.input({ type: 'persisted', sequence })
   }

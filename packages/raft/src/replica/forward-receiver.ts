@@ -1,7 +1,8 @@
 import { BalsaError } from '../errors.js'
+import { barrierResponse } from '../forwarding/barrier.js'
 import { ForwardInbox, type InboundCommand } from '../forwarding/inbox.js'
 import { formatId, type MemberId, type Term } from '../types.js'
-import { encodeReplicaMessage, type Forward, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
+import { type Call, encodeReplicaMessage, type Forward, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
 import type { ForwardingParts } from './forward-sender.js'
 
 /** Connects the leader's inbox to the proposal queue and the transport. */
@@ -41,6 +42,11 @@ export class ForwardReceiver<Result> {
     for (const { to, response } of this.#inbox.takeResponses()) {
       this.#parts.transport.send(to, 'append', encodeReplicaMessage(response), REPLICA_MESSAGE_VERSION)
     }
+  }
+
+  /** On the lane of the responses, so that it overtakes none. */
+  returnBarrier(to: MemberId, barrier: Call): void {
+    this.#parts.transport.send(to, 'append', encodeReplicaMessage(barrierResponse(barrier)), REPLICA_MESSAGE_VERSION)
   }
 
   #admit(inbox: ForwardInbox, command: InboundCommand): void {

@@ -1,9 +1,16 @@
 import type { BalsaError } from '../errors.js'
+import { barrierRequest } from '../forwarding/barrier.js'
 import { type Caller, ForwardOutbox, type OutboundCommand, unknownOutcome } from '../forwarding/outbox.js'
 import type { Clock, Random, Timer } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
 import type { Entry, LogIndex, MemberId } from '../types.js'
-import { encodeReplicaMessage, type ForwardResponse, newStreamId, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
+import {
+  type CallResponse,
+  encodeReplicaMessage,
+  type ForwardResponse,
+  newStreamId,
+  REPLICA_MESSAGE_VERSION,
+} from '../wire/replica-messages.js'
 import { type CallGuards, type CallOptions, cancelled, cancelledUnknown, type CancelReason, type Guard, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { ResolvedReplicaOptions } from './options.js'
@@ -64,20 +71,40 @@ export class ForwardSender<Result> {
 
   /** Sends what is due. The driver calls it once a turn, so commands that arrive together share a message. */
   flush(nowMs: number): void {
-    const { core, transport } = this.#parts
+    const { core } = this.#parts
     while (this.#outboxes.length > 1 && this.#outboxes[0]?.pending === 0) this.#outboxes.shift()
     for (const outbox of this.#outboxes) {
       if (outbox.pending === 0 && outbox.queuedBytes === 0) continue
       const { leader, term } = outbox.options
       if (core.leaderId === leader && core.term === term) {
-        for (const message of outbox.takeMessages(nowMs)) {
-          transport.send(leader, 'append', encodeReplicaMessage(message), REPLICA_MESSAGE_VERSION)
-        }
+        this.#transmit(outbox, nowMs)
       } else {
         outbox.leaderGone(nowMs, core.commitIndex, () => refusalError('NO_LEADER', null, () => ({})))
       }
       this.#wakeAt(outbox.deadlineMs, nowMs)
     }
+  }
+
+  #transmit(outbox: ForwardOutbox<Result>, nowMs: number): void {
+    const { transport } = this.#parts
+    const { leader, stream } = outbox.options
+    for (const message of outbox.takeMessages(nowMs)) {
+      transport.send(leader, 'append', encodeReplicaMessage(message), REPLICA_MESSAGE_VERSION)
+    }
+    const barrier = outbox.takeBarrier()
+    if (barrier !== null) transport.send(leader, 'append', encodeReplicaMessage(barrierRequest(stream, barrier)), REPLICA_MESSAGE_VERSION)
+  }
+
+  /** Returns false if the response belongs to an ordinary peer call. */
+  barrierReturned({ stream, sequence }: CallResponse): boolean {
+    const outbox = this.#outboxes.find(({ options }) => options.stream === stream)
+    outbox?.barrierReturned(sequence, this.#parts.clock.now())
+    return outbox !== undefined
+  }
+
+  /** Ends every pending command, because this member cannot apply it. Those already sent have an unknown outcome. */
+  abandon(refusal: BalsaError): void {
+    for (const outbox of this.#outboxes) outbox.stop(refusal, unknownOutcome(refusal.message))
   }
 
   acknowledge(from: MemberId, response: ForwardResponse, appliedIndex: LogIndex): void {

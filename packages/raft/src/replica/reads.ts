@@ -172,11 +172,16 @@ export class ReadTable {
 
   stop(cause?: unknown): void {
     const error = stopped(cause)
+    this.refuseLinearizable(error)
+    for (let read = this.#stale.shift(); read !== undefined; read = this.#stale.shift()) this.fail(read, error)
+  }
+
+  /** Fails every read that waits for the leader or for the apply loop. */
+  refuseLinearizable(error: BalsaError): void {
     const all = [...this.#queue, ...this.#asked.values().flat(), ...this.#confirmed.flatMap(({ reads }) => reads)]
     this.#queue = []
     this.#asked = new NumberMap()
     this.#confirmed = []
-    for (let read = this.#stale.shift(); read !== undefined; read = this.#stale.shift()) all.push(read)
     for (const read of all) this.fail(read, error)
   }
 

@@ -24,12 +24,15 @@ import type { PeerCallHandler } from './peer-calls.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
 import { SessionProposer } from './session-proposer.js'
+import type { Stall } from './stall-monitor.js'
 import { startMachine } from './start-place.js'
 import { type AgedAnswer, type ReadOptions, requireReadOptions, tooStale } from './read-options.js'
 
 export interface PeerReplication extends PeerProgress {
   /** Entries that this peer is not known to have on disk. */
   readonly lag: number
+  /** Present while the peer reports that its disk is stalled. */
+  readonly stalled?: true
 }
 
 /** How this member sees itself and the cluster, at one moment. */
@@ -55,6 +58,8 @@ export interface ReplicaStatus {
   readonly pendingReads: number
   /** Messages of peers that were malformed or not for this member, since the start. */
   readonly droppedMessages: number
+  /** Present while this member's disk is stalled. */
+  readonly stalled?: true
 }
 
 export interface CloseOptions {
@@ -155,8 +160,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * @example
    * const { index, result } = await replica.propose(command, { timeoutMs: 5000 })
    * @throws Refused (never applied): NOT_LEADER (with `leaderId`, `leaderName` and `leaderAddress`), NO_LEADER, OVERLOADED, INVALID,
-   * TOO_LARGE, TRANSFER_IN_PROGRESS, STOPPED, ABORTED, DEADLINE, SUPERSEDED. Unknown (may be applied): LEADERSHIP_LOST,
-   * OUTCOME_UNKNOWN.
+   * TOO_LARGE, TRANSFER_IN_PROGRESS, STOPPED, ABORTED, DEADLINE, SUPERSEDED, UNAVAILABLE (see {@link stall}). Unknown (may be applied):
+   * LEADERSHIP_LOST, OUTCOME_UNKNOWN.
    */
   propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Proposed<Result>> {
     if (this.#session === null || !isBytes(command)) return reservedPrefix(command) ?? this.#submit(command, options)
@@ -168,6 +173,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
     const { forwardSender, proposals } = this.#driver
     const leader = (options?.forward ?? this.#forwarding) ? forwardSender.target : null
+    if (leader !== null && this.stall?.refusal) return Promise.reject(this.stall.refusal)
     const proposed = leader === null ? proposals.add(command, options) : forwardSender.add(leader, command, options)
     this.#driver.schedule()
     return proposed as Promise<Proposed<Value>>
@@ -207,7 +213,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   /**
    * Resolves when this member has applied everything that was committed anywhere before the call; a `query` in the same turn is then
    * linearizable (thesis, section 6.4). Works on every member; costs no log write.
-   * Refused: NO_LEADER, NOT_LEADER (leadership changed), OVERLOADED, STOPPED, ABORTED, DEADLINE.
+   * Refused: NO_LEADER, NOT_LEADER (leadership changed), OVERLOADED, UNAVAILABLE (see {@link stall}), STOPPED, ABORTED, DEADLINE.
    */
   readIndex(options: CallOptions = {}): Promise<LogIndex> {
     return this.#read(options, (index) => index)
@@ -251,8 +257,22 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return nowMs - core.freshAsOfMs(applyLoop.appliedIndex, nowMs)
   }
 
+  /**
+   * Null unless this member's disk has made no progress for two seconds. A stalled leader transfers leadership. A stalled follower that
+   * falls behind fails its proposals and linearizable reads, so that callers can use another member.
+   */
+  get stall(): Stall | null {
+    return this.#driver.stalls.current
+  }
+
+  /** Calls `listener` when a {@link stall} begins, and with null when it ends, until disposed. */
+  onStall(listener: (stall: Stall | null) => void): Disposable {
+    return this.#driver.stalls.subscribe(listener)
+  }
+
   #read<T>(options: CallOptions, ready: (index: LogIndex) => T): Promise<T> {
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
+    if (this.stall?.refusal) return Promise.reject(this.stall.refusal)
     const read = this.#driver.reads.add(options, ready)
     this.#driver.schedule()
     return read
@@ -370,7 +390,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   status(): ReplicaStatus {
-    const { core, applyLoop, reads, droppedMessages } = this.#driver
+    const { core, applyLoop, reads, stalls, droppedMessages } = this.#driver
     const { lastIndex } = core
     return {
       state: this.#state,
@@ -384,11 +404,16 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       lastIndex,
       snapshotIndex: core.snapshotMeta?.index ?? ZERO_INDEX,
       configuration: core.configuration,
-      peers: core.peers().map((peer) => ({ ...peer, lag: Math.max(0, lastIndex - peer.matchIndex) })),
+      peers: core.peers().map((peer) => ({
+        ...peer,
+        lag: Math.max(0, lastIndex - peer.matchIndex),
+        ...(stalls.isPeerStalled(peer.id) ? { stalled: true } : {}),
+      })),
       logBytes: this.#ports.storage.logBytes,
       pendingProposals: this.pendingProposals,
       pendingReads: reads.pending,
       droppedMessages,
+      ...(stalls.current === null ? {} : { stalled: true }),
     }
   }
 
@@ -434,9 +459,9 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
         await this.readIndex(options)
         return
       } catch (error) {
-        const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED'].includes(error.code)
+        const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED', 'UNAVAILABLE'].includes(error.code)
         if (!temporary) throw error
-        if (error.code === 'OVERLOADED') {
+        if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {
           // The refused read itself causes a turn, so waiting for the next one would spin.
           await new Promise<void>((resolve) => void this.#ports.clock.setTimer(this.#electionTimeoutMs / 10, resolve))
           continue

@@ -67,7 +67,7 @@ export class SessionProposer<Result> {
       mayBeApplied ||= error.family === 'unknown'
       if (error.code === 'SESSION_EXPIRED') return !mayBeApplied
       if (error.code === 'NOT_LEADER') return options.forward === true
-      return error.family === 'unknown' || isLeaderChange(error) || (mayBeApplied && error.code === 'OVERLOADED')
+      return error.family === 'unknown' || isLeaderChange(error) || (mayBeApplied && ['OVERLOADED', 'UNAVAILABLE'].includes(error.code))
     }
     try {
       return await retryCall(clock, options, attempt, shouldRetry)

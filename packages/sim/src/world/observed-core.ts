@@ -222,6 +222,10 @@ export class ObservedCore implements ConsensusCore {
     this.inner.reportHealth(health)
   }
 
+  reportStall(isStalled: boolean): void {
+    this.inner.reportStall(isStalled)
+  }
+
   freshAsOfMs(applied: LogIndex, nowMs: number): number {
     return this.inner.freshAsOfMs(applied, nowMs)
   }

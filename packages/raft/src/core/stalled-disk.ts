@@ -1,0 +1,19 @@
+/** A leader whose disk has stopped responding. Safety is not involved: it only starts an ordinary leadership transfer. */
+import { canTakeOver, isReachable, NO_CALLER } from './full-disk.js'
+import type { Progress } from './progress.js'
+import { quorumValue } from './quorum.js'
+import type { CoreState, Leadership } from './state.js'
+import { startTransfer } from './transfer.js'
+
+/**
+ * Called when `peer` has responded. The leader cannot record a vote, so the peers with working disks must be a quorum without it.
+ * Otherwise it stays, and keeps serving reads.
+ */
+export function transferIfStalled(state: CoreState, leadership: Leadership, peer: Progress): void {
+  if (!state.isDiskStalled || leadership.transfer !== null || peer.matchIndex < state.commitIndex || !canTakeOver(state, peer)) return
+  const firstUnwritten = Math.min(state.log.stableIndex + 1, state.log.lastIndex)
+  const isWriting = (other?: Progress): boolean =>
+    other !== undefined && other.matchIndex >= firstUnwritten && other.health !== 'slow' && isReachable(state, other)
+  if (!isWriting(peer) || quorumValue(state.configuration, (id) => Number(isWriting(leadership.progress.get(id)))) === 0) return
+  startTransfer(state, leadership, { type: 'transfer', ref: NO_CALLER, target: peer.id })
+}

@@ -1,0 +1,174 @@
+/**
+ * Detects a disk that has stopped responding. Heartbeats cannot show that, because a member answers them from memory.
+ *
+ * A stalled member reports the stall to its core, its listeners and its leader. It refuses calls only once it has also fallen behind the
+ * cluster. Until then it either still serves them from memory, or the whole cluster waits for disks and a retry would only add work.
+ */
+import { BalsaError } from '../errors.js'
+import type { Clock, Timer } from '../ports/clock.js'
+import type { MemberId } from '../types.js'
+import type { ApplyLoop } from './apply-loop.js'
+import type { ConsensusCore } from './consensus-core.js'
+import type { ForwardSender } from './forward-sender.js'
+import type { ResolvedReplicaOptions } from './options.js'
+import type { PeerCalls } from './peer-calls.js'
+import type { ReadTable } from './reads.js'
+
+const CHECK_MS = 500
+/** Counting checks instead of elapsed time keeps a paused process from blaming its disk. */
+const STALLED_AFTER_CHECKS = 4
+/** How much older than usual the state of a stalled follower may be. The usual age is up to three heartbeat intervals. */
+const MAX_LAG_MS = 1000
+
+/** A peer call, because a member that cannot persist the current term may send no Raft message in it. */
+const REPORT_METHOD = 'balsa.stalled'
+const REPORT_VALID_MS = 3 * CHECK_MS
+const EMPTY = new Uint8Array(0)
+
+/** Why a member makes no progress. */
+export interface Stall {
+  readonly reason: string
+  /** Set while the cluster advances without this member: the error for its forwarded proposals and linearizable reads. */
+  readonly refusal: BalsaError | null
+}
+
+interface Monitored {
+  readonly core: ConsensusCore
+  readonly calls: PeerCalls
+  readonly reads: ReadTable
+  readonly applyLoop: Pick<ApplyLoop<unknown>, 'appliedIndex' | 'waitsForDisk'>
+  readonly forwardSender: Pick<ForwardSender<unknown>, 'abandon'>
+}
+
+/** Counts the consecutive checks that found an activity waiting at the same position. Null is the position of one that does not wait. */
+class Standstill {
+  #position: number | null = null
+  #checks = 0
+
+  check(position: number | null): void {
+    this.#checks = position !== null && position === this.#position ? this.#checks + 1 : 0
+    this.#position = position
+  }
+
+  isStalledAt(position: number | null): boolean {
+    return position === this.#position && this.#checks >= STALLED_AFTER_CHECKS
+  }
+}
+
+export class StallMonitor {
+  readonly #member: Monitored
+  readonly #clock: Clock
+  readonly #options: ResolvedReplicaOptions
+  readonly #log = new Standstill()
+  readonly #apply = new Standstill()
+  readonly #reportedAtMs = new Map<MemberId, number>()
+  readonly #listeners = new Set<(stall: Stall | null) => void>()
+  #writesBegun = 0
+  #writesEnded = 0
+  #current: Stall | null = null
+  /** Runs only while something waits for the disk. */
+  #timer: Timer | null = null
+  #stopped = false
+
+  constructor(member: Monitored, clock: Clock, options: ResolvedReplicaOptions) {
+    this.#member = member
+    this.#clock = clock
+    this.#options = options
+    member.calls.handle(REPORT_METHOD, (_request, from) => {
+      this.#reportedAtMs.set(from, clock.now())
+      return EMPTY
+    })
+  }
+
+  get current(): Stall | null {
+    return this.#current
+  }
+
+  subscribe(listener: (stall: Stall | null) => void): Disposable {
+    this.#listeners.add(listener)
+    return { [Symbol.dispose]: () => void this.#listeners.delete(listener) }
+  }
+
+  /** Known only to the leader. */
+  isPeerStalled(id: MemberId): boolean {
+    return this.#clock.now() - (this.#reportedAtMs.get(id) ?? -Infinity) < REPORT_VALID_MS
+  }
+
+  writeBegan(): void {
+    this.#writesBegun++
+  }
+
+  writeEnded(): void {
+    this.#writesEnded++
+  }
+
+  /** Called after each turn of the driver. */
+  update(): void {
+    if (this.#current !== null && this.#reason() === null) this.#change(null)
+    if (this.#timer !== null || this.#stopped || (this.#logPosition ?? this.#applyPosition) === null) return
+    this.#timer = this.#clock.setTimer(CHECK_MS, this.#check)
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#timer?.cancel()
+  }
+
+  get #logPosition(): number | null {
+    return this.#writesBegun > this.#writesEnded ? this.#writesEnded : null
+  }
+
+  get #applyPosition(): number | null {
+    const { waitsForDisk, appliedIndex } = this.#member.applyLoop
+    return waitsForDisk ? appliedIndex : null
+  }
+
+  readonly #check = (): void => {
+    this.#timer = null
+    this.#log.check(this.#logPosition)
+    this.#apply.check(this.#applyPosition)
+    const reason = this.#reason()
+    if (reason !== null) this.#stalled(reason)
+    this.update()
+  }
+
+  #reason(): string | null {
+    const isLogStalled = this.#log.isStalledAt(this.#logPosition)
+    if (!isLogStalled && !this.#apply.isStalledAt(this.#applyPosition)) return null
+    // A full disk has its own rules (core/full-disk.ts), under which the member serves reads for as long as it is up to date.
+    if (this.#options.core.disk?.isFull === true) return this.#isBehind() ? 'no space is left' : null
+    const waiting = isLogStalled ? 'a write to the log' : 'applying the log'
+    return `${waiting} has waited for more than ${(STALLED_AFTER_CHECKS * CHECK_MS) / 1000} s`
+  }
+
+  #isBehind(): boolean {
+    const { core, applyLoop } = this.#member
+    if (core.leaderId === null || core.leaderId === core.id) return false
+    const nowMs = this.#clock.now()
+    return nowMs - core.freshAsOfMs(applyLoop.appliedIndex, nowMs) > MAX_LAG_MS + 3 * this.#options.core.heartbeatIntervalMs
+  }
+
+  #stalled(reason: string): void {
+    const { core, calls, reads, forwardSender } = this.#member
+    const refusal = this.#isBehind() ? stalledError(reason) : null
+    this.#change({ reason, refusal })
+    // A lost report is repeated by the next check.
+    if (core.leaderId !== null) calls.call(core.leaderId, REPORT_METHOD, EMPTY, { timeoutMs: CHECK_MS }).catch(() => undefined)
+    if (refusal === null) return
+    reads.refuseLinearizable(refusal)
+    // The session of `exactlyOnce` lives in this process, so its commands could not be retried safely anywhere else.
+    if (!this.#options.exactlyOnce) forwardSender.abandon(refusal)
+  }
+
+  #change(stall: Stall | null): void {
+    const isNews = (stall === null) !== (this.#current === null)
+    this.#current = stall
+    if (!isNews) return
+    this.#member.core.reportStall?.(stall !== null)
+    // Deferred, so that a listener that throws cannot stop the replica.
+    for (const listener of this.#listeners) this.#clock.defer(() => listener(stall))
+  }
+}
+
+const stalledError = (reason: string): BalsaError =>
+  new BalsaError('UNAVAILABLE', `this member's disk is stalled: ${reason}`, { hint: 'Use another member, and check the disk of this one.' })
