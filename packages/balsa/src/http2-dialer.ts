@@ -1,8 +1,9 @@
 import { connect as connectHttp2, type ClientHttp2Session, type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
-import { connect as connectTcp } from 'node:net'
+import { connect as connectTcp, type LookupFunction } from 'node:net'
 import type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '@balsa/client'
 import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
 import { messageOf } from '@balsa/raft'
+import { rotatingLookup } from './rotating-lookup.js'
 
 /** Bytes that a server may send on one stream before they are read: what a slow reader of a watch costs. */
 const STREAM_WINDOW_BYTES = 256 * 1024
@@ -12,6 +13,7 @@ const SESSION_MEMORY_MIB = 256
 /** HTTP/2 of Node.js for clients. It is somebody else's, complete, and fast enough for one that talks to few servers. */
 export class NodeHttp2Dialer implements Http2Dialer {
   readonly #tls: TlsOptions
+  readonly #lookup = rotatingLookup()
 
   constructor(tls: TlsOptions = {}) {
     this.#tls = tls
@@ -19,7 +21,7 @@ export class NodeHttp2Dialer implements Http2Dialer {
 
   dial(endpoint: string, handlers: Http2SessionHandlers): Http2Session {
     const text = /^https?:\/\//.test(endpoint) ? endpoint : `http://${endpoint}`
-    if (URL.canParse(text)) return new NodeSession(new URL(text), this.#tls, handlers)
+    if (URL.canParse(text)) return new NodeSession(new URL(text), this.#tls, this.#lookup, handlers)
     setImmediate(() => handlers.onClose(`${endpoint} is not an address`))
     return { open: (_fields, stream) => deadStream(stream, 'no connection'), ping: () => undefined, close: () => undefined }
   }
@@ -34,14 +36,15 @@ class NodeSession implements Http2Session {
   #failure: string | null = null
   #isClosed = false
 
-  constructor(url: URL, tls: TlsOptions, handlers: Http2SessionHandlers) {
+  constructor(url: URL, tls: TlsOptions, lookup: LookupFunction, handlers: Http2SessionHandlers) {
     const plain = url.protocol === 'http:'
     const host = url.hostname.replace(/^\[(.*)\]$/, '$1')
     this.#session = connectHttp2(url, {
       settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
       maxSessionMemory: SESSION_MEMORY_MIB,
+      lookup,
       ...secureContextOptions(tls),
-      ...(plain ? { createConnection: () => connectTcp({ host, port: Number(url.port || 80), noDelay: true }) } : {}),
+      ...(plain ? { createConnection: () => connectTcp({ host, port: Number(url.port || 80), noDelay: true, lookup }) } : {}),
     })
     this.#session.on('error', (error: Error) => this.#failed(error))
     const closed = (): void => {

@@ -190,7 +190,9 @@ describe('finding the leader', () => {
     const client = cluster.client()
     await cluster.settle(client.put('first', 'v'))
     let writes = 0
-    cluster.script(() => (++writes === 1 ? 'ignore' : { executeAfterMs: writes <= 40 ? 100 * writes : 0 }))
+    cluster.script(({ type }) =>
+      type === 'status' ? 'serve' : ++writes === 1 ? 'ignore' : { executeAfterMs: writes <= 40 ? 100 * writes : 0 },
+    )
     const [lost, ...others] = Array.from({ length: 40 }, (_, at) => client.put(`k${at}`, 'v'))
     await cluster.settle(Promise.all(others))
     expect(writes).toBe(40)
@@ -215,7 +217,12 @@ describe('finding the leader', () => {
     cluster.leader = 'b:1'
     const before = cluster.member('a:1').requests.length
     expect(await cluster.settle(client.append('k', '1'))).toMatchObject({ valueBytes: 2 })
-    expect(cluster.member('a:1').requests.length - before).toBe(1)
+    expect(
+      cluster
+        .member('a:1')
+        .requests.slice(before)
+        .map(({ type }) => type),
+    ).toEqual(['write', 'status'])
   })
 
   const attemptsIn10s = async (arrange: (cluster: ScriptedCluster) => void): Promise<number> => {

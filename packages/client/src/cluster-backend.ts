@@ -22,6 +22,7 @@ import { ReplacementDetector } from './history/replacement-detector.js'
 import { SeenHistory } from './history/seen-history.js'
 import { LeaderFinder } from './leader-finder.js'
 import type { LoginMemory } from './login.js'
+import { LEAST_BYTES_PER_MS, MemberPinger } from './member-pinger.js'
 
 export interface ClusterBackendOptions {
   readonly endpoints: readonly string[]
@@ -47,6 +48,8 @@ const FINAL: ReadonlySet<ErrorCode> = new Set([
 ])
 /** The member is the right one to ask, only not now. */
 const LATER: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'MEMBERSHIP_PENDING'])
+/** The member cannot serve, but another one behind the same name may. */
+const UNHEALTHY: ReadonlySet<ErrorCode> = new Set(['UNAVAILABLE', 'NO_LEADER', 'STOPPED', 'DEADLINE', 'TOO_STALE'])
 /** What the leader says of a change, and would say again. */
 const FINAL_FOR_CHANGES: ReadonlySet<ErrorCode> = new Set([
   'MEMBER_EXISTS',
@@ -63,14 +66,13 @@ const NEVER_AGAIN_MS = 24 * 3_600_000
 const DEAD_AFTER_TIMEOUTS = 3
 /** A member answers every request within five seconds, if only that its time is over: at the default this is a little longer. */
 const LOST_AFTER_TIMEOUTS = 12
-/** A thin line takes so much of a command: it is not repeated earlier, nor given up. 4 Mbit/s. */
-const LEAST_BYTES_PER_MS = 512
 /** A client in use asks so often who the members are. */
 const LEARN_EVERY_MS = 30_000
 
 interface GuardedConnection extends PooledConnection {
   readonly connection: ServerConnection
   readonly guard: NativeGuard
+  readonly pinger: MemberPinger
 }
 
 /** A cluster over the network: a connection to each member that is needed, and the search for the leader. */
@@ -118,7 +120,8 @@ export class ClusterBackend implements StoreBackend {
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
     const pinned = request.type === 'status' ? request.endpoint : null
     const endpoint = pinned ?? this.#finder.target
-    const { connection, guard } = this.#connections.to(endpoint)
+    const member = this.#connections.to(endpoint)
+    const { connection, guard, pinger } = member
     // A stale read succeeds anywhere: it says nothing about who leads.
     const provesLeader = request.type === 'write' || request.type === 'admin' || (isRead(request) && request.consistency !== 'stale')
     const isChange = request.type === 'admin' && changes(request.admin)
@@ -131,8 +134,9 @@ export class ClusterBackend implements StoreBackend {
         handlers.onAnswer(withVersions(answer, connection))
         if (provesLeader) this.#refresh(connection)
       },
-      onError: (error) => handlers.onError(error, this.#retryAfterMs(endpoint, error, pinned !== null, isChange)),
+      onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, pinned !== null, isChange)),
     })
+    if (request.type === 'write') pinger.writeSent()
     // Not before the request was handed over: that itself counts as progress when nothing else was under way.
     const beganMs = this.#options.clock.now()
     const leaving = { own: commandBytes(request), all: connection.commandBytes }
@@ -141,20 +145,21 @@ export class ClusterBackend implements StoreBackend {
       hasTimedOut = true
       if (isChange) return NEVER_AGAIN_MS
       const isWorkedOn = this.#options.clock.now() - sent.workingMs() < this.#options.attemptTimeoutMs
-      return isWorkedOn ? null : this.#silent(connection, Math.max(beganMs, sent.workingMs()), leaving)
+      return isWorkedOn ? null : this.#silent(member, Math.max(beganMs, sent.workingMs()), leaving)
     }
     const cancel = (): boolean => {
       const isUnsent = sent.cancel()
-      if (!isChange && !hasTimedOut) this.#abandon(connection, beganMs, leaving)
+      if (!isChange && !hasTimedOut) this.#abandon(member, beganMs, leaving)
       return isUnsent
     }
     return { cancel, silent }
   }
 
   /** Attempts that end before their timeout count together as one that timed out. */
-  #abandon(connection: ServerConnection, beganMs: number, leaving: { readonly own: number; readonly all: number }): void {
+  #abandon(member: GuardedConnection, beganMs: number, leaving: { readonly own: number; readonly all: number }): void {
+    const { connection } = member
     if (connection.lastProgressMs > beganMs) return
-    if (this.#abandoned.add(connection.endpoint, beganMs, this.#options.clock.now())) this.#silent(connection, beganMs, leaving)
+    if (this.#abandoned.add(connection.endpoint, beganMs, this.#options.clock.now())) this.#silent(member, beganMs, leaving)
   }
 
   /** What a member says of the others: a client outlives the members that it was told of. */
@@ -176,7 +181,8 @@ export class ClusterBackend implements StoreBackend {
 
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
     const endpoint = this.#finder.target
-    const { connection, guard } = this.#connections.to(endpoint)
+    const member = this.#connections.to(endpoint)
+    const { connection, guard, pinger } = member
     const { clock } = this.#options
     let heardMs = clock.now()
     const sent = connection.watch(request, credit, {
@@ -185,12 +191,13 @@ export class ClusterBackend implements StoreBackend {
         guard.noteEvents(request, watched)
         handlers.onEvents(watched)
       },
-      onError: (error) => handlers.onError(error, this.#retryAfterMs(endpoint, error, false, false)),
+      onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, false, false)),
     })
+    pinger.watchOpened()
     const silent = (): number => {
       // A watch is silent for long: that others were answered in the first moments of it says nothing.
       const sinceMs = Math.max(heardMs, clock.now() - this.#options.attemptTimeoutMs)
-      return this.#silent(connection, sinceMs, { own: 0, all: 0 }) ?? 0
+      return this.#silent(member, sinceMs, { own: 0, all: 0 }) ?? 0
     }
     return { ...sent, silent }
   }
@@ -219,6 +226,7 @@ export class ClusterBackend implements StoreBackend {
       onClosed: () => {
         if (guard.isVerified) this.#listener?.onDisconnect()
         guard.close()
+        pinger.close()
         onClosed()
       },
       credentials: (challenge) => login.credentials(endpoint, challenge),
@@ -231,9 +239,11 @@ export class ClusterBackend implements StoreBackend {
       onVerified: () => this.#detector.verified(endpoint),
       onForeign: (error) => this.#foreign(endpoint, memberId, error),
     })
+    const pinger = new MemberPinger(connection, clock, this.#options.attemptTimeoutMs)
     return {
       connection,
       guard,
+      pinger,
       get usable() {
         return connection.usable
       },
@@ -259,21 +269,30 @@ export class ClusterBackend implements StoreBackend {
     this.#detector.foreign(endpoint, error, wasMember && this.#members.length > 1)
   }
 
-  #retryAfterMs(endpoint: string, error: BalsaError, pinned: boolean, isChange: boolean): number | null {
+  #retryAfterMs({ connection, pinger }: GuardedConnection, error: BalsaError, pinned: boolean, isChange: boolean): number | null {
     if (this.#closed || FINAL.has(error.code) || (pinned && error.code === 'CLUSTER_MISMATCH')) return null
     // A change whose outcome is unknown is not repeated: the second attempt could not be told from another change.
     if (isChange && (error.family !== 'refused' || FINAL_FOR_CHANGES.has(error.code))) return null
     const nowMs = this.#options.clock.now()
     if (error.code === 'TRANSFER_IN_PROGRESS' && !pinned) return this.#finder.transferring(nowMs)
     if (pinned || LATER.has(error.code)) return this.#finder.later()
-    return this.#finder.failed(endpoint, error.leaderAddress, nowMs)
+    // The write has timed out in the leader's log. Only the leader can match a retry with that entry.
+    if (error.code === 'OUTCOME_UNKNOWN' && pinger.isLeading && connection.endpoint === this.#finder.target) return this.#finder.later()
+    if (UNHEALTHY.has(error.code)) connection.tryNextAddress()
+    return this.#finder.failed(connection.endpoint, error.leaderAddress, nowMs)
   }
 
   /** `leaving`: bytes of the request, and of all that had to leave by then. */
-  #silent(connection: ServerConnection, beganMs: number, leaving: { readonly own: number; readonly all: number }): number | null {
+  #silent(
+    { connection, pinger }: GuardedConnection,
+    beganMs: number,
+    leaving: { readonly own: number; readonly all: number },
+  ): number | null {
     const { clock, attemptTimeoutMs } = this.#options
     const nowMs = clock.now()
     if (connection.isPasswordChecked) return null
+    // An open connection loses nothing: a working member has the write, and will respond to it.
+    if (leaving.own > 0 && pinger.isWorking && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs) return null
     const unheardMs = nowMs - connection.lastProgressMs
     // Over a thin line a repetition would be in its own way.
     const isAnswering = unheardMs < attemptTimeoutMs
@@ -283,7 +302,7 @@ export class ClusterBackend implements StoreBackend {
     if (isAnswering && connection.lastProgressMs > beganMs && !connection.closed)
       return connection.endpoint === this.#finder.target && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs ? null : 0
     const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / LEAST_BYTES_PER_MS
-    if (unheardMs >= deadAfterMs) connection.close('requests on this connection timed out')
+    if (unheardMs >= deadAfterMs && !pinger.isWorking) connection.close('requests on this connection timed out')
     return this.#finder.failed(connection.endpoint, undefined, nowMs)
   }
 }

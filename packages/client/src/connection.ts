@@ -20,6 +20,7 @@ import {
   errorFromWire,
   type HistoryCheckpoint,
   MAX_MEMBER_FRAME_BYTES,
+  type MemberStatus,
   type ReadMode,
   type ServerResponse,
   type StoreAnswer,
@@ -142,6 +143,9 @@ export class ServerConnection {
   /** When the answer began of which a part is there. */
   #partSinceMs = 0
   #commandBytes = 0
+  #lastHeardMs = -Infinity
+  #ping: { readonly id: number; readonly onResponse: (status: MemberStatus | null) => void } | null = null
+  #isLeaving = false
 
   constructor(options: ServerConnectionOptions) {
     this.#options = options
@@ -182,9 +186,9 @@ export class ServerConnection {
     return this.#closed
   }
 
-  /** False once no more requests can be numbered: it should be replaced when it is idle. */
+  /** False once no more requests can be numbered, or after `tryNextAddress`: it should be replaced when it is idle. */
   get usable(): boolean {
-    return !this.#closed && this.#nextId < LAST_ID
+    return !this.#closed && !this.#isLeaving && this.#nextId < LAST_ID
   }
 
   get #bufferedBytes(): number {
@@ -214,6 +218,34 @@ export class ServerConnection {
   /** Of all commands that are not answered. */
   get commandBytes(): number {
     return this.#commandBytes
+  }
+
+  /** When the last bytes of any kind arrived. */
+  get lastHeardMs(): number {
+    return this.#lastHeardMs
+  }
+
+  get hasWatches(): boolean {
+    return this.#watches.size + this.#waitingWatches.size > 0
+  }
+
+  /** Asks for the member's status (null if it refuses), which does not count as progress. Returns false until the login is done. */
+  ping(onResponse: (status: MemberStatus | null) => void): boolean {
+    if (this.#welcome === null || this.#loginId !== 0 || this.#nextId >= LAST_ID) return false
+    if (this.#ping !== null) return true
+    this.#ping = { id: this.#nextId++, onResponse }
+    this.#sendNow({ type: 'status', id: this.#ping.id })
+    return true
+  }
+
+  /** If the endpoint's name has other addresses, leaves new requests to a connection to the next one. */
+  tryNextAddress(): void {
+    if (this.usable) this.#isLeaving = this.#connection?.skipAddress?.() ?? false
+    this.#closeIfReplaced()
+  }
+
+  #closeIfReplaced(): void {
+    if (!this.usable && this.#pending.size + this.#waiting.size + this.#watches.size === 0) this.close('the connection was replaced')
   }
 
   /** At most one of the handlers is called, once; never before this returns. */
@@ -354,6 +386,7 @@ export class ServerConnection {
 
   #received(bytes: Uint8Array): void {
     if (this.#closed) return
+    this.#lastHeardMs = this.#options.clock.now()
     try {
       this.#decoder.push(bytes)
       for (let body = this.#decoder.next(); body !== null && !this.#closed; body = this.#decoder.next())
@@ -368,7 +401,7 @@ export class ServerConnection {
     if (bufferedBytes > 0 && bufferedBytes <= bytes.length) this.#partSinceMs = this.#options.clock.now()
     if (this.isReceiving) this.#lastProgressMs = this.#options.clock.now()
     this.#sendWaiting()
-    if (!this.usable && this.#pending.size + this.#waiting.size + this.#watches.size === 0) this.close('its request ids are used up')
+    this.#closeIfReplaced()
   }
 
   #response(response: ServerResponse): void {
@@ -380,6 +413,11 @@ export class ServerConnection {
       return
     }
     if (response.id === this.#loginId) return this.#loggedIn(response)
+    const ping = this.#ping
+    if (response.id === ping?.id) {
+      this.#ping = null
+      return ping.onResponse(response.type === 'status' ? response.status : null)
+    }
     const watch = this.#watches.get(response.id)
     if (watch !== undefined) return this.#watched(watch, response)
     const pending = this.#pending.get(response.id)
@@ -484,6 +522,7 @@ export class ServerConnection {
     if (this.#closed) return
     this.#closed = true
     this.#connectTimer?.cancel()
+    this.#connection?.skipAddress?.()
     this.#connection?.close()
     const lost = new BalsaError('OUTCOME_UNKNOWN', `the connection was lost before the answer: ${reason.message}`, { cause: reason })
     // A reason that says nothing about the request itself, such as another cluster's welcome, still means that it was not sent.

@@ -63,7 +63,7 @@ describe('over a thin line', () => {
     const { cluster, client, member, before } = await inUse()
     member.script = () => ({ answerAfterMs: (member.requests.length - before) * 190 })
     await cluster.settle(Promise.all(Array.from({ length: 10 }, (_, at) => client.put(`${at}`, value))))
-    expect([member.requests.length - before, member.connectionsSeen]).toEqual([10, 1])
+    expect([member.requests.slice(before).filter(({ type }) => type === 'write').length, member.connectionsSeen]).toEqual([10, 1])
   })
 
   it('an answer of etcd that arrives is waited for, and asked for once', async () => {

@@ -118,6 +118,23 @@ describe('TcpDialer', () => {
     expect(tried).toEqual(['silent', 'refusing', '127.0.0.1', '127.0.0.1'])
   })
 
+  it('leaves an address that accepts connections when the client asks for it', async () => {
+    const [, port] = (await bench.listen()).split(':')
+    const clock = new CountingClock()
+    const resolver = new Resolver(clock, (_, answer) => answer({ addresses: ['first', 'second'] }))
+    const tried: string[] = []
+    const connect: Connect = (target, onReady) => {
+      tried.push(target.host)
+      return connectPlain({ ...target, host: '127.0.0.1' }, onReady)
+    }
+    const dialer = new TcpDialer({ clock, resolver, connect })
+    for (const host of ['name', 'name', 'name', '127.0.0.1']) {
+      await new Promise<void>((onOpen) => dialled.push(dialer.dial(`${host}:${port}`, { onOpen, onData: () => {}, onClose: () => {} })))
+      expect(dialled.at(-1)?.skipAddress?.()).toBe(host === 'name')
+    }
+    expect(tried).toEqual(['first', 'second', 'first', '127.0.0.1'])
+  })
+
   it('reaches a name within one attempt although its first address drops packets', async () => {
     const [, port] = (await bench.listen((socket) => socket.pipe(socket))).split(':')
     const resolver = new Resolver(new CountingClock(), (_, answer) => answer({ addresses: ['silent', '127.0.0.1'] }))

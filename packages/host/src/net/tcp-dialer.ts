@@ -62,6 +62,11 @@ export class TcpDialer implements Dialer {
     beginAt(at + 1)
     const socket = this.#connect({ host, port: target.port, name: target.host }, () => {
       beginAt(at)
+      connection.skipAddress = () => {
+        // A newer connection may have moved on already.
+        if (this.#first.get(formatAddress(target)) === at) beginAt(at + 1)
+        return addresses.length > 1
+      }
       connection.ready()
     })
     const next = (): void => this.#try(connection, target, addresses, from, tried + 1)
@@ -81,6 +86,7 @@ class TcpConnection implements Connection {
   #flushScheduled = false
   #reported = false
   closed = false
+  skipAddress = (): boolean => false
 
   constructor(clock: Clock, handlers: ConnectionHandlers) {
     this.#clock = clock
