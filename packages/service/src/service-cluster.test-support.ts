@@ -21,6 +21,7 @@ export interface TestMember {
   readonly service: MemberService
   readonly replica: KvReplica
   readonly machine: KvStateMachine
+  readonly fileSystem: MemoryFileSystem
 }
 
 export const memberOf = (id: number) => ({ id: asMemberId(id), name: `n${id}`, address: `peer:${id}`, clientAddress: `client:${id}` })
@@ -44,8 +45,9 @@ export class ServiceCluster {
   async open(number: number, initialMembers: readonly number[], maxClusterVersion = 2): Promise<TestMember> {
     const { clock, random } = this
     const { id, clientAddress } = memberOf(number)
+    const fileSystem = new MemoryFileSystem()
     const storage = await DurableStorage.open({
-      fileSystem: new MemoryFileSystem(),
+      fileSystem,
       directory: '/data',
       crc32,
       identity: { clusterId: 7, memberId: id },
@@ -64,7 +66,7 @@ export class ServiceCluster {
       firstCommand,
     })
     service = new MemberService({ replica, machine, clock, random, crc32, clusterId: 7, dialer: this.streams.dialer() })
-    const member = { service, replica, machine }
+    const member = { service, replica, machine, fileSystem }
     this.streams.listen(clientAddress, (connection) => member.service.accept(connection))
     this.members.push(member)
     return member

@@ -19,6 +19,8 @@
  *     alarm     as in the state (mvcc/alarms.ts) | u8 by hand
  *     row       member | u8 role | u8 stage | varint replaces (0 = nobody) | varint rounds | varint lag | u8 healthy | varint heardMsAgo
  *               | u8 sending
+ *
+ * A row that is not healthy, has heardMsAgo 0 and is not probed means a stalled disk. Older clients show such a member as silent.
  */
 import { asMemberId, type ByteReader, type ByteWriter, type Member, type MembershipChange } from '@balsa/raft'
 import type { HashMark } from '../machine/hash-marks.js'
@@ -60,8 +62,10 @@ export interface MemberDetail {
   readonly rounds: number
   /** Entries that it is not known to have on disk. */
   readonly lag: number
-  /** The leader has heard from it within two election timeouts. */
+  /** The leader has heard from it within two election timeouts, and its disk is not stalled. */
   readonly healthy: boolean
+  /** Present while the member runs, but its disk makes no progress. */
+  readonly stalled?: true
   /** Time since the leader last heard it. */
   readonly heardMsAgo: number
   /** The replication mode: `probe` finds the index where the logs match, and `snapshot` sends the whole state. */
@@ -268,7 +272,7 @@ function writeView(writer: ByteWriter, view: MembersView): void {
     writer.varint(member.lag)
     writer.boolean(member.healthy)
     writer.varint(member.heardMsAgo)
-    writer.u8(SENDING.indexOf(member.sending))
+    writer.u8(SENDING.indexOf(member.stalled && member.sending === 'probe' ? 'replicate' : member.sending))
   }
 }
 
@@ -291,7 +295,7 @@ function readRow(reader: ByteReader): MemberDetail {
   const role = readMembershipRole(reader)
   const stage = STAGES[reader.u8('stage')] ?? reader.fail('stage', 'unknown')
   const replaces = reader.varint('replaces')
-  return {
+  const row: MemberDetail = {
     ...member,
     role,
     stage,
@@ -302,4 +306,5 @@ function readRow(reader: ByteReader): MemberDetail {
     heardMsAgo: reader.varint('heardMsAgo'),
     sending: SENDING[reader.u8('sending')] ?? reader.fail('sending', 'unknown'),
   }
+  return !row.healthy && row.heardMsAgo === 0 && row.sending !== 'probe' ? { ...row, stalled: true } : row
 }

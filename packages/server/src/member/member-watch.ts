@@ -11,7 +11,7 @@ const TRANSFER_TEXTS = {
   failed: 'leadership transfer failed; retrying later',
 } as const
 
-type Watched = Pick<Replica, 'on' | 'status' | 'id'>
+type Watched = Pick<Replica, 'on' | 'status' | 'id'> & Partial<Pick<Replica, 'onStall'>>
 
 /** Counts and logs what the replica tells. Answers the set of connected peers, which it keeps current. */
 export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): ReadonlySet<MemberId> {
@@ -43,6 +43,10 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
     if (outcome !== 'begun') metrics.automaticTransfers.increment({ outcome })
     const fields = { target: withNames(replica.status().configuration, String(target)), reason }
     logger.warn(fields, TRANSFER_TEXTS[outcome])
+  })
+  replica.onStall?.((stall) => {
+    if (stall === null) logger.info({}, 'the disk has recovered')
+    else logger.warn({ reason: stall.reason }, 'the disk is stalled')
   })
   replica.on('peer', ({ id, up }) => {
     if (up) peersUp.add(id)

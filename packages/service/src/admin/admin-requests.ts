@@ -1,4 +1,4 @@
-import type { AdminAnswer, AdminRequest, AlarmDetail, AlarmsView, HashMark, MemberDetail, MemberStatus, MembersView } from '@balsa/kv'
+import type { AdminAnswer, AdminRequest, AlarmDetail, AlarmsView, HashMark, MemberStatus, MembersView } from '@balsa/kv'
 import {
   asMemberId,
   FIRST_WIDE_ID,
@@ -9,12 +9,11 @@ import {
   type MembershipChange,
   type Random,
   type Replica,
-  type ReplicaStatus,
 } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { allAlarms } from './alarms.js'
 import type { Divergence } from '../background/divergence-watch.js'
-import { kindOf } from './member-status.js'
+import { memberDetails } from './member-details.js'
 import type { MemberStore } from '../store/member-store.js'
 
 export interface AdminRequestsOptions {
@@ -32,8 +31,6 @@ export interface AdminRequestsOptions {
   readonly divergence: () => Divergence | null
 }
 
-/** A member that the leader has not heard from for this many election timeouts is unhealthy. */
-const SILENT_AFTER_TIMEOUTS = 2
 /** Each attempt can block writes for an election timeout. */
 const TRANSFER_ATTEMPTS = 3
 
@@ -152,30 +149,16 @@ export class AdminRequests {
   }
 
   #view(): MembersView {
+    const { clock, electionTimeoutMs } = this.#options
     const { clusterId, members } = this.#options.status()
     const status = this.#options.replica.status()
-    const { id: leaderId, term, commitIndex, configuration } = status
+    const { id: leaderId, term, commitIndex } = status
     const clientAddresses = new Map(members.map((member) => [member.id, member.clientAddress]))
-    const rows = configuration.members.map((member) => ({
-      ...this.#progress(status, member.id),
-      id: member.id,
-      name: member.name,
-      address: member.address,
-      clientAddress: clientAddresses.get(member.id) ?? '',
-      role: kindOf(configuration, member.id),
-      ...stageOf(status, member.id),
+    const rows = memberDetails(status, clock.now(), electionTimeoutMs).map((row) => ({
+      ...row,
+      clientAddress: clientAddresses.get(row.id) ?? '',
     }))
     return { clusterId, leaderId, term, commitIndex, members: rows }
-  }
-
-  #progress({ id: self, peers }: ReplicaStatus, id: MemberId): Pick<MemberDetail, 'lag' | 'rounds' | 'healthy' | 'heardMsAgo' | 'sending'> {
-    const { clock, electionTimeoutMs } = this.#options
-    if (id === self) return { lag: 0, rounds: 0, healthy: true, heardMsAgo: 0, sending: 'self' }
-    const peer = peers.find((candidate) => candidate.id === id)
-    if (peer === undefined) return { lag: 0, rounds: 0, healthy: false, heardMsAgo: 0, sending: 'probe' }
-    const heardMsAgo = Math.max(0, Math.round(clock.now() - peer.lastContactMs))
-    const healthy = heardMsAgo < SILENT_AFTER_TIMEOUTS * electionTimeoutMs
-    return { lag: peer.lag, rounds: peer.rounds ?? 0, healthy, heardMsAgo, sending: peer.state }
   }
 }
 
@@ -185,14 +168,6 @@ export const drawId = (random: Random): number =>
 
 const leaves = (change: MembershipChange, id: MemberId): boolean =>
   (change.type === 'remove' || change.type === 'demote') && change.id === id
-
-function stageOf({ configuration }: ReplicaStatus, id: MemberId): Pick<MemberDetail, 'stage' | 'replaces'> {
-  const { joining, voters, learners } = configuration
-  const joins = joining.find((entry) => entry.id === id)
-  if (joins !== undefined) return { stage: 'joining', replaces: joins.replaces }
-  const leaving = joining.some(({ replaces }) => replaces === id) || !(voters.includes(id) || learners.includes(id))
-  return { stage: leaving ? 'leaving' : 'settled', replaces: null }
-}
 
 /** Log fields for a request that changes the cluster; null for one that only reads. */
 export function describeAdmin(request: AdminRequest): Readonly<Record<string, string>> | null {

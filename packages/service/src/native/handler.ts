@@ -1,4 +1,5 @@
 import type { Credentials, DecodedRequest, HistorySource, QueryCaller, ServerResponse, WatchService, Welcome } from '@balsa/kv'
+import type { MemberStore } from '../store/member-store.js'
 
 /** A request that gets exactly one response. */
 export type MemberRequest = Extract<DecodedRequest, { readonly type: 'get' | 'query' | 'write' | 'status' | 'admin' | 'history' }>
@@ -7,7 +8,7 @@ export type MemberAnswer = Extract<
   { readonly type: 'value' | 'answer' | 'result' | 'status' | 'admin' | 'history' | 'error' }
 >
 
-export interface MemberWatches extends WatchService {
+export interface MemberWatches extends WatchService, Pick<MemberStore, 'onBehind'> {
   /** Without a leader the member's state grows stale, and its watchers cannot tell. */
   hasLeader(): boolean
 }

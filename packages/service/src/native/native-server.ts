@@ -36,6 +36,7 @@ export class NativeServer implements SessionHost {
   #leaderSeenMs = 0
   /** Runs only while there are sessions. */
   #sweeper: Timer | null = null
+  #unsubscribe: (() => void) | undefined
 
   constructor(options: NativeServerOptions) {
     this.clock = options.clock
@@ -55,6 +56,7 @@ export class NativeServer implements SessionHost {
     if (this.#sessions.size === 0) {
       this.#leaderSeenMs = this.clock.now()
       this.#sweeper = sweepEvery(this.clock, this.limits.sweepIntervalMs, () => this.#sweep())
+      this.#unsubscribe = this.#handler.watching.onBehind?.((error) => this.#endWatches(error))
     }
     this.#sessions.add(session)
     return session
@@ -66,7 +68,7 @@ export class NativeServer implements SessionHost {
 
   closed(session: ClientSession): void {
     this.#sessions.delete(session)
-    if (this.#sessions.size === 0) this.#sweeper?.cancel()
+    if (this.#sessions.size === 0) this.#stopTimers()
   }
 
   /** Ends the connections whose credentials an authentication change has invalidated. */
@@ -82,8 +84,13 @@ export class NativeServer implements SessionHost {
 
   close(): void {
     this.draining = true
-    this.#sweeper?.cancel()
+    this.#stopTimers()
     for (const session of this.#sessions) session.end()
+  }
+
+  #stopTimers(): void {
+    this.#sweeper?.cancel()
+    this.#unsubscribe?.()
   }
 
   readonly #flush = (): void => {

@@ -84,6 +84,7 @@ export class MemberRequests implements RequestHandler {
         await store.readWithAge({ type: 'stats' }, { consistency: fresh ? 'linearizable' : 'stale', untilMs: this.#deadline() })
       },
       hasLeader: () => store.status().leaderId !== null,
+      onBehind: (listener) => store.onBehind?.(listener) ?? (() => undefined),
     }
   }
 

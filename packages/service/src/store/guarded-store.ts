@@ -14,7 +14,7 @@ import {
   type Watches,
   type WatchRequest,
 } from '@balsa/kv'
-import type { AgedAnswer } from '@balsa/raft'
+import type { AgedAnswer, BalsaError } from '@balsa/raft'
 import type { ClientCommand, MemberStore, ReadOptions, WriteOptions } from './member-store.js'
 import { excessOf, type RequestLimits } from './request-limits.js'
 
@@ -88,6 +88,10 @@ export class GuardedStore implements MemberStore {
 
   status(): MemberStatus {
     return this.#store.status()
+  }
+
+  onBehind(listener: (error: BalsaError) => void): () => void {
+    return this.#store.onBehind?.(listener) ?? (() => undefined)
   }
 
   /**

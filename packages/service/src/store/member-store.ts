@@ -1,5 +1,5 @@
 import type { AnswerOf, Command, CommandResult, KvQuery, MemberStatus, ReadMode, Watches } from '@balsa/kv'
-import type { AgedAnswer } from '@balsa/raft'
+import type { AgedAnswer, BalsaError } from '@balsa/raft'
 
 export interface StoreCallOptions {
   /** The deadline, on the member's clock. */
@@ -47,5 +47,7 @@ export interface MemberStore {
    */
   execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult>
   readonly watches: Watches
+  /** Calls `listener` once a second while the cluster advances without this member. Returns the function that unsubscribes. */
+  onBehind?(listener: (error: BalsaError) => void): () => void
   status(): MemberStatus
 }

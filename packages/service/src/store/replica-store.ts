@@ -13,6 +13,7 @@ import {
 import { type AgedAnswer, BalsaError, type Clock, diskFullRefusal, invariant, type MemberId, type Replica } from '@balsa/raft'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
+import { type LaggingReplica, LagWatch } from './lag-watch.js'
 import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
 import { overloaded, type WriteAdmission } from './write-admission.js'
 
@@ -21,7 +22,8 @@ export interface ReplicaStoreOptions {
   readonly replica: Pick<
     Replica<CommandResult, KvQuery, KvAnswer>,
     'id' | 'term' | 'leaderId' | 'canForward' | 'readWithAge' | 'waitFor' | 'status'
-  >
+  > &
+    LaggingReplica
   readonly machine: Pick<KvStateMachine, 'watches' | 'revision' | 'admit'>
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
   readonly peers: Pick<PeerClient, 'write'>
@@ -46,6 +48,7 @@ export class ReplicaStore implements MemberStore {
   readonly memberId: number
   readonly watches: WatchHub
   readonly #options: ReplicaStoreOptions
+  readonly #lag: LagWatch
   #largeRelayed = 0
 
   constructor(options: ReplicaStoreOptions) {
@@ -53,6 +56,7 @@ export class ReplicaStore implements MemberStore {
     this.clusterId = options.clusterId
     this.memberId = options.replica.id
     this.watches = options.machine.watches
+    this.#lag = new LagWatch(options.replica, options.clock)
   }
 
   term(): number {
@@ -65,6 +69,10 @@ export class ReplicaStore implements MemberStore {
 
   status(): MemberStatus {
     return this.#options.status()
+  }
+
+  onBehind(listener: (error: BalsaError) => void): () => void {
+    return this.#lag.subscribe(listener)
   }
 
   readWithAge<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
@@ -161,9 +169,10 @@ export class ReplicaStore implements MemberStore {
     return { result }
   }
 
-  /** Rejects with DEADLINE when no time is left. */
+  /** Rejects with DEADLINE when no time is left, and at once if the client should use another member. */
   async #beforeRetry(reason: BalsaError, { untilMs }: StoreCallOptions): Promise<void> {
     const { replica, clock } = this.#options
+    if (replica.stall?.refusal) throw replica.stall.refusal
     const leftMs = untilMs - clock.now()
     if (leftMs <= 0) throw new BalsaError('DEADLINE', `no leader accepted the request in time: ${reason.message}`, { cause: reason })
     if (reason.code === 'NO_LEADER') return replica.waitFor('leader-known', { untilMs })

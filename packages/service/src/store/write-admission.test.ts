@@ -23,11 +23,11 @@ let admission: WriteAdmission
 /** What was proposed, and how it is ended. */
 let log: Map<string, (error?: BalsaError) => void>
 
-const propose = (command: Uint8Array, { untilMs }: CallOptions = {}): Promise<Proposed<CommandResult>> =>
+const propose = (command: Uint8Array, { untilMs = Infinity }: CallOptions = {}): Promise<Proposed<CommandResult>> =>
   new Promise((resolve, reject) => {
     const applied = { index: asIndex(1), term: asTerm(1), result: { type: 'advanced' } } as const
     log.set(keyToString(command), (error) => (error === undefined ? resolve(applied) : reject(error)))
-    if (untilMs !== undefined) clock.setTimer(untilMs - clock.now(), () => reject(new BalsaError('OUTCOME_UNKNOWN', 'too late')))
+    if (untilMs < Infinity) clock.setTimer(untilMs - clock.now(), () => reject(new BalsaError('OUTCOME_UNKNOWN', 'too late')))
   })
 
 beforeEach(() => {

@@ -1,6 +1,7 @@
-import type { Command, CommandResult, KvStateMachine } from '@balsa/kv'
+import type { Command, CommandResult, KvStateMachine, WriteStamp } from '@balsa/kv'
 import { BalsaError, type Clock, type Proposed, type Replica, type Timer } from '@balsa/raft'
 import type { RoutedCallOptions } from './member-store.js'
+import { PendingWrites } from './pending-writes.js'
 
 /** A write that touches at most this many keys is proposed at once. That covers puts, conditional writes, locks and elections. */
 const FEW_KEYS = 32
@@ -39,16 +40,26 @@ export class WriteAdmission {
   readonly #options: WriteAdmissionOptions
   /** The oldest first. */
   readonly #waiting = new Set<LargeWrite>()
+  readonly #pending: PendingWrites<Proposed<CommandResult>>
   #waitingBytes = 0
   #keysInFlight = 0
 
   constructor(options: WriteAdmissionOptions) {
     this.#options = options
+    this.#pending = new PendingWrites(options.clock)
   }
 
   /** As `Replica.propose`. `parsed` is the decoded command. Rejects with OVERLOADED if the write is not admitted in time. */
   propose(command: Uint8Array, options: RoutedCallOptions, parsed: Command): Promise<Proposed<CommandResult>> {
-    return this.isCheap(parsed) ? this.#options.replica.propose(command, options) : this.#wait(command, options, parsed)
+    const isAdmitted = this.isCheap(parsed) || this.#pending.has(stampOf(parsed), command)
+    return isAdmitted ? this.#proposeOnce(command, options, parsed) : this.#wait(command, options, parsed)
+  }
+
+  #proposeOnce(command: Uint8Array, options: RoutedCallOptions, parsed: Command): Promise<Proposed<CommandResult>> {
+    const { replica } = this.#options
+    const stamp = stampOf(parsed)
+    if (stamp === null) return replica.propose(command, options)
+    return this.#pending.run(stamp, command, options.untilMs, (untilMs) => replica.propose(command, { ...options, untilMs }))
   }
 
   /** Whether the write bypasses the queue. */
@@ -94,7 +105,7 @@ export class WriteAdmission {
   }
 
   async #counted({ command, parsed, untilMs, forward, reject }: LargeWrite): Promise<Proposed<CommandResult>> {
-    const { replica, machine, clock } = this.#options
+    const { machine, clock } = this.#options
     const counted = machine.keysConcerned(parsed, MAX_COUNTED_KEYS)
     // The keys may be gone by now. The minimum keeps thousands of such writes from being counted in one go.
     const keys = counted > MAX_COUNTED_KEYS ? MAX_KEYS_IN_FLIGHT : Math.max(FEW_KEYS, counted)
@@ -102,13 +113,15 @@ export class WriteAdmission {
     const timer = clock.setTimer(Math.max(0, untilMs - clock.now()), () => reject(unknown()))
     this.#keysInFlight += keys
     try {
-      return await replica.propose(command, { forward })
+      return await this.#proposeOnce(command, { untilMs: Infinity, forward }, parsed)
     } finally {
       this.#keysInFlight -= keys
       timer.cancel()
     }
   }
 }
+
+const stampOf = (command: Command): WriteStamp | null => ('stamp' in command ? command.stamp : null)
 
 export const overloaded = (): BalsaError =>
   new BalsaError('OVERLOADED', `write rejected: too many large writes (over ${FEW_KEYS} keys each) are queued`, {

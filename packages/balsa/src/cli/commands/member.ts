@@ -182,7 +182,8 @@ function roleWords({ id, role, stage, replaces, rounds }: MemberDetail, view: Me
   return `${role} (${into}, round ${rounds})`
 }
 
-function healthWords({ healthy, heardMsAgo, sending }: MemberDetail): string {
+function healthWords({ healthy, stalled, heardMsAgo, sending }: MemberDetail): string {
+  if (stalled) return 'disk stalled'
   if (!healthy) return heardMsAgo === 0 ? 'silent' : `silent for ${Math.max(1, Math.round(heardMsAgo / 1000))} s`
   return sending === 'snapshot' ? 'receives a snapshot' : 'healthy'
 }

@@ -17,7 +17,7 @@ import { etcdError } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { awaitTurn, firstOf, giveUp, isStill, takePlace, underName } from './queue-key.js'
 import { pairOf, pairOfEntry } from './range.js'
-import { untilEnd } from './stream-end.js'
+import { whileUpToDate } from './stream-end.js'
 
 /** v3electionpb.Election: a queue as for locks, whose keys hold what the candidates proclaim. */
 export class ElectionService {
@@ -91,7 +91,7 @@ export class ElectionService {
   /** A stream that ends for want of a leader is not cancelled: nothing else would tell the observer. */
   async #observeUntilEnd(request: LeaderRequest, sink: Sink<LeaderResponseInit>): Promise<void> {
     const end = new AbortController()
-    await untilEnd(this.#member, sink, this.observe(request, sink, end.signal)).finally(() => end.abort())
+    await whileUpToDate(this.#member, sink, this.observe(request, sink, end.signal)).finally(() => end.abort())
   }
 
   /** Not being the leader (any more) is no error. */

@@ -66,6 +66,7 @@ export class EtcdFront implements HttpFront {
         resetBurst: MAX_CONCURRENT_STREAMS,
         ...options.grpcLimits,
       },
+      onUnhealthy: (listener) => options.store.onBehind?.(listener),
       onError: (error, path) => {
         logger.error({ path, ...errorFields(error) }, 'request failed with an internal error')
         return statusOfError(error)

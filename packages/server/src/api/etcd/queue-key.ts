@@ -13,7 +13,7 @@ import {
   type RangeRequest,
 } from '@balsa/kv'
 import type { Caller } from './endpoint.js'
-import { etcdError, statusOfCode } from './errors.js'
+import { etcdError, statusOfCode, statusOfError } from './errors.js'
 import { grantDrawn } from './lease-service.js'
 import type { EtcdMember } from './member.js'
 import { resultOf } from './range.js'
@@ -144,11 +144,13 @@ async function deletionOf(member: EtcdMember, entry: KeyEntry, revision: number,
   const request = { key, rangeEnd: EMPTY, startRevision: revision + 1, previous: false, noPut: true, noDelete: false }
   let look = (): void => {}
   let forget = (): void => {}
+  let unsubscribe: (() => void) | undefined
   const watcher = member.store.watches.open(request, () => look())
   try {
     await new Promise<void>((resolve, reject) => {
       forget = member.onStop(() => reject(etcdError('stopped')))
       caller.onCancelled(reject)
+      unsubscribe = member.store.onBehind?.((error) => reject(statusOfError(error)))
       look = () => {
         if (watcher.pull(1) !== null) resolve()
       }
@@ -156,6 +158,7 @@ async function deletionOf(member: EtcdMember, entry: KeyEntry, revision: number,
     })
   } finally {
     forget()
+    unsubscribe?.()
     watcher.close()
   }
 }

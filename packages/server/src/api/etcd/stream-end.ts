@@ -1,5 +1,5 @@
 import type { Caller } from './endpoint.js'
-import { etcdError } from './errors.js'
+import { etcdError, statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'
 
 /**
@@ -18,5 +18,18 @@ export async function untilEnd(member: EtcdMember, caller: Caller, work: Promise
     await Promise.race([work, end])
   } finally {
     for (const each of forget) each()
+  }
+}
+
+/** As `untilEnd`, for work that waits for this member to apply the log. It ends with a retriable status if the member falls behind. */
+export async function whileUpToDate(member: EtcdMember, caller: Caller, work: Promise<void>): Promise<void> {
+  let unsubscribe: (() => void) | undefined
+  const behind = new Promise<never>((_, reject) => {
+    unsubscribe = member.store.onBehind?.((error) => reject(statusOfError(error)))
+  })
+  try {
+    await untilEnd(member, caller, Promise.race([work, behind]))
+  } finally {
+    unsubscribe?.()
   }
 }

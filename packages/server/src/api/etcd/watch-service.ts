@@ -9,7 +9,7 @@ import { bidi, type Endpoint, type Sink } from './endpoint.js'
 import { ETCD_ERRORS } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { isEmptyRange } from './range.js'
-import { untilEnd } from './stream-end.js'
+import { whileUpToDate } from './stream-end.js'
 import { Watch, WatchStream } from './watch-stream.js'
 
 /** etcdserverpb.Watch */
@@ -28,7 +28,7 @@ export class WatchService {
   async watch(requests: AsyncIterable<WatchRequest>, sink: Sink<WatchResponseInit>): Promise<void> {
     const stream = new WatchStream(this.#member, sink)
     try {
-      await untilEnd(this.#member, sink, Promise.race([stream.failed, this.#listen(requests, stream, sink).then(forEver)]))
+      await whileUpToDate(this.#member, sink, Promise.race([stream.failed, this.#listen(requests, stream, sink).then(forEver)]))
     } finally {
       stream.close()
     }

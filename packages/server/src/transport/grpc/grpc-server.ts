@@ -27,6 +27,8 @@ export interface GrpcServerOptions {
   readonly serveHttp?: ((connection: Duplex) => void) | undefined
   /** What a handler threw that is no GrpcError: for a log, and to give it a status of its own. Default: UNKNOWN without the text. */
   readonly onError?: (error: unknown, path: string) => GrpcError | undefined
+  /** Subscribes to the moments at which clients should reconnect, so that a load balancer or DNS name can send them elsewhere. */
+  readonly onUnhealthy?: (listener: () => void) => (() => void) | undefined
   /** A connection has ended: error code of HTTP/2 (0 regular), and the reason in words. */
   readonly onConnectionEnd?: (end: { readonly code: number; readonly reason: string; readonly remoteAddress: string }) => void
 }
@@ -61,6 +63,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   readonly #host: CallHost
   readonly #transports = new Set<Http2Transport>()
   #dirty: Http2Transport[] = []
+  #unsubscribe: (() => void) | undefined
   #sweeper: Timer | null = null
   #draining = false
   #httpRequests = 0
@@ -96,7 +99,10 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     })
     const transport = new Http2Transport(socket, connection, this.#clock, this.#limits, this)
     this.#transports.add(transport)
-    if (this.#transports.size === 1) this.#sweeper = sweepEvery(this.#clock, this.#limits.sweepIntervalMs, () => this.#sweep())
+    if (this.#transports.size === 1) {
+      this.#sweeper = sweepEvery(this.#clock, this.#limits.sweepIntervalMs, () => this.#sweep())
+      this.#unsubscribe = this.#options.onUnhealthy?.(() => this.#sendGoaway())
+    }
     if (this.#draining) connection.drain()
     if (firstBytes !== undefined) transport.receive(Buffer.from(firstBytes.buffer, firstBytes.byteOffset, firstBytes.length))
     transport.touch()
@@ -132,15 +138,13 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     if (end !== null) this.#options.onConnectionEnd?.({ ...end, remoteAddress: remote.address })
     if (this.#transports.size > 0) return
     this.#sweeper?.cancel()
+    this.#unsubscribe?.()
     for (const resolve of this.#whenEmpty.splice(0)) resolve()
   }
 
   async drain(timeoutMs: number): Promise<void> {
     this.#draining = true
-    for (const transport of this.#transports) {
-      transport.connection.drain()
-      transport.touch()
-    }
+    this.#sendGoaway()
     let timer: Timer | null = null
     await Promise.race([this.#empty(), new Promise<void>((resolve) => (timer = this.#clock.setTimer(timeoutMs, resolve)))])
     ;(timer as Timer | null)?.cancel()
@@ -153,6 +157,13 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
       transport.touch()
     }
     await this.#empty()
+  }
+
+  #sendGoaway(): void {
+    for (const transport of this.#transports) {
+      transport.connection.drain()
+      transport.touch()
+    }
   }
 
   #empty(): Promise<void> {

@@ -1,0 +1,28 @@
+import { Client } from '@balsa/client'
+import { crc32, type Dialer } from '@balsa/raft'
+import type { ServiceCluster, TestMember } from './service-cluster.test-support.js'
+
+/** Holds every fsync of these members until the returned function is called. */
+export function holdSyncs(...members: readonly TestMember[]): () => void {
+  let release = (): void => undefined
+  const held = new Promise<void>((resolve) => (release = resolve))
+  for (const { fileSystem } of members) fileSystem.beforeSync = () => held
+  return release
+}
+
+/** A client of all members that starts at `first`, with a count of the bytes that it sends. */
+export function countedClient({ clock, random, streams, members }: ServiceCluster, first: TestMember) {
+  const sent = { bytes: 0 }
+  const dialer: Dialer = {
+    dial(endpoint, handlers) {
+      const connection = streams.dialer().dial(endpoint, handlers)
+      const write = (bytes: Uint8Array): void => {
+        sent.bytes += bytes.length
+        connection.write(bytes)
+      }
+      return { write, bufferedBytes: 0, close: () => connection.close() }
+    },
+  }
+  const endpoints = [first, ...members].map(({ replica }) => `client:${replica.id}`)
+  return { client: Client.open({ endpoints, dialer, clock, random, crc32 }), sent }
+}

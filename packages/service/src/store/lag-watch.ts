@@ -1,0 +1,47 @@
+import { BalsaError, type Clock, type Replica, type Timer } from '@balsa/raft'
+import { sweepEvery } from '../flow/sweeper.js'
+
+const CHECK_MS = 1000
+/** For causes other than a stalled disk, such as a slow link or a state transfer. */
+const MAX_LAG_MS = 4000
+
+export type LaggingReplica = Pick<Replica, 'id' | 'leaderId'> & Partial<Pick<Replica, 'stall' | 'ageMs'>>
+
+/** Tells watches and lock waiters, which have no deadline, that the cluster advances without this member. */
+export class LagWatch {
+  readonly #replica: LaggingReplica
+  readonly #clock: Clock
+  readonly #listeners = new Set<(error: BalsaError) => void>()
+  /** Runs only while there are listeners. */
+  #timer: Timer | null = null
+  #wasLagging = false
+
+  constructor(replica: LaggingReplica, clock: Clock) {
+    this.#replica = replica
+    this.#clock = clock
+  }
+
+  subscribe(listener: (error: BalsaError) => void): () => void {
+    this.#listeners.add(listener)
+    this.#timer ??= sweepEvery(this.#clock, CHECK_MS, () => this.#check())
+    return () => {
+      this.#listeners.delete(listener)
+      if (this.#listeners.size > 0) return
+      this.#timer?.cancel()
+      this.#timer = null
+      this.#wasLagging = false
+    }
+  }
+
+  #check(): void {
+    const { id, leaderId, stall, ageMs = 0 } = this.#replica
+    const isLagging = leaderId !== null && leaderId !== id && ageMs > MAX_LAG_MS && ageMs < Infinity
+    // After a pause or an election the state looks old for a few heartbeats, so one observation is not enough.
+    const error = stall?.refusal ?? (isLagging && this.#wasLagging ? laggingError(ageMs) : null)
+    this.#wasLagging = isLagging
+    if (error !== null) for (const listener of [...this.#listeners]) listener(error)
+  }
+}
+
+const laggingError = (ageMs: number): BalsaError =>
+  new BalsaError('UNAVAILABLE', `this member is ${Math.round(ageMs / 1000)} s behind the cluster`, { hint: 'Use another member.' })
