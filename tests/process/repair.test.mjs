@@ -97,8 +97,8 @@ for (const { what, folder, ending, method, isCompacted = false } of [
     for (const member of cluster.members) await cluster.start(member)
     await checkAll(cluster)
     for (const member of cluster.members) {
-      // Once two members are repaired they are a majority, and the third may reset instead.
-      await checkRepaired(cluster, member, isCompacted ? '(patch|reset)' : method)
+      // Once one member is repaired, the others may fetch its state instead.
+      await checkRepaired(cluster, member, isCompacted ? '(patch|fetch)' : method)
       if (!isCompacted) assert.ok(readdirSync(join(member.dataDir, folder)).some((name) => name.endsWith(`${ending}.damaged`)))
     }
   })
@@ -115,8 +115,8 @@ test('a value is damaged on the running leader while a follower needs the whole 
   const leader = await until(() => cluster.leader(), { what: 'a leader' })
   damage(join(leader.dataDir, 'tables'), '.mdb', valueOf(5))
   await cluster.start(lagging)
-  // The others are a majority only once the follower has the state. If that takes long, the value is patched first.
-  await checkRepaired(cluster, leader, '(patch|reset)')
+  // If the healthy member is slow to send its state, the value is patched first.
+  await checkRepaired(cluster, leader, '(patch|fetch)')
   await checkAll(cluster)
   assert.doesNotMatch(readFileSync(lagging.logFile, 'utf8'), /storage is corrupt/)
 })

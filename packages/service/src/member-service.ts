@@ -93,6 +93,8 @@ export class MemberService {
     this.#leaderDuty = leaderDuty(settings)
     this.#duties = background ? startDuties(settings, this.store, peers, this.#leaderDuty) : null
     this.#tracker = background ? new ReadinessTracker(replica) : null
+    // A member that was away may come back with another history, and must not serve it until the next periodic comparison.
+    void this.#tracker?.first.then(() => this.#duties?.compare())
     void replica.closed.then(() => this.#duties?.stop())
   }
 
@@ -138,9 +140,19 @@ export class MemberService {
     )
   }
 
-  /** The applied state, for a backup. */
-  snapshot(): AsyncIterable<Uint8Array> {
-    return this.#settings.machine.snapshotAtRest()
+  /** The applied state, for a backup. Fails with CORRUPT, also midway, once a majority contradicts this member. */
+  async *snapshot(): AsyncIterable<Uint8Array> {
+    this.#refuseIfDiverged()
+    for await (const chunk of this.#settings.machine.snapshotAtRest()) {
+      yield chunk
+      this.#refuseIfDiverged()
+    }
+  }
+
+  #refuseIfDiverged(): void {
+    const { divergence } = this
+    if (divergence?.suspect !== 'this') return
+    throw new BalsaError('CORRUPT', `cannot take a backup: ${divergence.text}`, { hint: 'Take it from another member.' })
   }
 
   status(): MemberStatus {
@@ -159,7 +171,9 @@ export class MemberService {
   get readiness(): Readiness {
     const { current } = this.#readinessTracker
     const { divergence } = this
-    return current.ready && divergence?.suspect === 'this' ? { ready: false, reason: divergence.text } : current
+    if (divergence?.suspect === 'this') return { ready: false, reason: divergence.text }
+    const hasAlarm = current.ready && this.#settings.machine.alarms.some(({ kind }) => kind === 'corrupt')
+    return hasAlarm ? { ready: false, reason: 'a CORRUPT alarm is raised' } : current
   }
 
   /** Resolves when the member is first ready. Never settles if it stops before that. */

@@ -213,13 +213,13 @@ export const durability = [
   {
     key: 'F5e',
     title: 'a rolled-back directory is accepted',
-    patches: [['raft/repair/guarded-transport', 'if (isBeyond(remembered, this.#startedAt))', 'if (false)']],
+    patches: [['raft/repair/guarded-transport', 'if (rollback !== null)', 'if (false)']],
     swarm: ['repair'],
   },
   {
     key: 'F5f',
     title: 'a damaged member serves no entries to other damaged members',
-    patches: [['raft/repair/session', "if (message?.kind === 'fetch')", 'if (false)']],
+    patches: [['raft/repair/session', "if (message.kind === 'fetch')", 'if (false)']],
     swarm: ['repair'],
   },
   {

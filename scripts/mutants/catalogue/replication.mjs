@@ -83,7 +83,7 @@ export const replication = [
         'if (prevLogIndex > state.commitIndex && term !== message.prevLogTerm) {',
         'if (prevLogIndex > state.log.lastIndex) {',
       ],
-      ['raft/core/follower', 'invariant(term === null || term === message.prevLogTerm,', 'invariant(true,'],
+      ['raft/core/follower', 'if (term !== null && term !== message.prevLogTerm)', 'if (false)'],
     ],
     swarm: ['deposed', 'churn', 'elections', 'default', 'network'],
   },

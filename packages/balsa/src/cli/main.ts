@@ -157,6 +157,10 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
       does: 'compare the surviving members, then ask for confirmation',
       line: 'balsactl recover --data-dir n2.balsa --data-dir n3.balsa',
     },
+    {
+      does: 'start in place from volume snapshots; repeat for every member',
+      line: 'balsactl recover --accept-rollback --data-dir n1.balsa',
+    },
     { does: 'only show the plan', line: 'balsactl recover --data-dir n3.balsa --dry-run' },
     {
       does: "confirm with the old cluster's ID, for scripts",
@@ -167,6 +171,7 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
     .option('--data-dir <directory>', 'data directory of a stopped member; repeat for each survivor', collect)
     .option('--dry-run', 'show the plan and change nothing')
     .option('--yes <cluster>', "skip the prompt; takes the old cluster's ID, as the plan shows it")
+    .option('--accept-rollback', 'keep the cluster and its members, after restoring all of them from volume snapshots')
     .option('--force', 'proceed even if a quorum survives, or from a learner')
     .option('--bump-revision <n>', 'add n to the revision, so that no revision is used twice')
     .option('--mark-compacted', 'compact at the new revision, so that watchers list again')

@@ -45,7 +45,7 @@ const compare = (a: StoreSurvey, b: StoreSurvey): number => a.lastTerm - b.lastT
 
 /** A rolled-back member votes for nobody, and one that was reset only for logs that reach its vote floor. */
 const mayVoteFor = ({ identity: { repair } }: StoreSurvey, candidate: StoreSurvey): boolean =>
-  repair === undefined || (repair.stage === 'catchUp' && candidate.lastTerm >= repair.term)
+  repair === undefined || repair.stage === 'restored' || (repair.stage === 'catchUp' && candidate.lastTerm >= repair.term)
 
 const notRecoverable = (message: string, hint: string): BalsaError => new BalsaError('NOT_RECOVERABLE', message, { hint })
 

@@ -24,7 +24,7 @@ export async function findSurvivors(directories: readonly string[], force: boole
   for (const directory of directories) await requireMember(directory)
   const stores = directories.map((directory) => ({ fileSystem, directory, crc32 }))
   const survivors: Survivor[] = []
-  const broken: { directory: string; damage: BalsaError; isRepairable: boolean }[] = []
+  const broken: { directory: string; damage: BalsaError; isRepairable: boolean; fetchesFrom?: number }[] = []
   for (const store of stores) {
     const { directory } = store
     const others = stores.filter((other) => other !== store)
@@ -32,10 +32,12 @@ export async function findSurvivors(directories: readonly string[], force: boole
     if (found.damage === null) survivors.push({ directory, survey: found.survey })
     else broken.push({ directory, ...found, isRepairable: found.isRepairable || (await hasCopies(directory, directories)) })
   }
-  const repairable = broken.filter(({ isRepairable }) => isRepairable)
+  const sources = survivors.filter(({ survey }) => survey.holdsData && survey.identity.repair?.stage !== 'lost')
+  const reach = Math.max(0, ...sources.map(({ survey }) => survey.lastIndex))
+  const repairable = broken.filter(({ isRepairable, fetchesFrom = Infinity }) => isRepairable || fetchesFrom <= reach)
   if (repairable.length > 0 && !(force && survivors.length > 0)) {
     throw new BalsaError('NOT_RECOVERABLE', `the members can repair this damage themselves: ${describe(repairable)}`, {
-      hint: 'Start all of them as they are. Run recover again only if they do not become ready.',
+      hint: 'Start all of them as they are. Run recover again only if they do not become ready; --force leaves out the damaged ones.',
     })
   }
   const [first] = broken

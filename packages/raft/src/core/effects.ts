@@ -22,6 +22,8 @@ export type Input =
   | { readonly type: 'propose'; readonly proposals: readonly Proposal[] }
   /** Every connection to this peer has broken: a hint that its process is gone, and no proof. */
   | { readonly type: 'peerLost'; readonly peer: MemberId }
+  /** A peer in `senderTerm` knows that this entry is committed, and needs this member to apply it (repair/fetch.ts). */
+  | { readonly type: 'commitHint'; readonly index: LogIndex; readonly term: Term; readonly senderTerm: Term }
   /** Wants an index whose application makes a local read linearizable. */
   | { readonly type: 'read'; readonly ref: number }
   /** Wants another membership. Answered when the whole change is committed, a joint configuration left included. */
@@ -174,6 +176,8 @@ export interface RecoveredState {
   readonly strippedFrom?: LogIndex | null
   /** Set after a log reset: a log covers everything that this member ever acknowledged only if it has an entry of at least this term. */
   readonly voteFloor?: Term
+  /** The term in which this log was copied, if the whole cluster restarts from copies (repair/accept-rollback.ts). */
+  readonly restoredTerm?: Term
   /** The newest entries, contiguous up to lastIndex, as many as are worth keeping in memory (may be empty). */
   readonly tail: readonly Entry[]
 }

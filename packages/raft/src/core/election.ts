@@ -229,9 +229,14 @@ export function handleVoteResponse(state: CoreState, message: RequestVoteRespons
   countVotes(state)
 }
 
+/** A witness is left out: if its log is the longest, it votes for no member that could lead. */
+function hasEveryVote({ configuration: { voters, votersOutgoing, witnesses }, votes }: CoreState): boolean {
+  return [...voters, ...votersOutgoing].every((id) => votes.get(id) === true || witnesses.includes(id))
+}
+
 function countVotes(state: CoreState): void {
   const result = voteResult(state.configuration, state.votes)
-  if (result === 'pending') return
+  if (result === 'pending' || (result === 'won' && state.needsEveryVote && !hasEveryVote(state))) return
   if (result === 'lost') {
     becomeFollower(state, state.term, null, 'a majority refused')
   } else if (state.role === 'preCandidate') {

@@ -1,7 +1,8 @@
 import { invariant } from '../errors.js'
 import type { Entry, LogIndex } from '../types.js'
 import { asIndex, EntryType, ZERO_TERM } from '../types.js'
-import { followLeader } from './election.js'
+import type { Input } from './effects.js'
+import { becomeFollower, followLeader } from './election.js'
 import { adoptConfiguration, configurationChanged } from './leader.js'
 import { LostLogError } from './lost-log.js'
 import type { AppendEntries, AppendRejection, Heartbeat } from './messages.js'
@@ -36,12 +37,7 @@ export function handleAppend(state: CoreState, message: AppendEntries): void {
     return
   }
   // What is committed here is the same everywhere, also where it is compacted away: only what lies above needs a look.
-  invariant(term === null || term === message.prevLogTerm, 'every later leader holds what is committed', {
-    prevLogIndex,
-    prevLogTerm: message.prevLogTerm,
-    term,
-    commitIndex: state.commitIndex,
-  })
+  if (term !== null && term !== message.prevLogTerm) throw contradiction(prevLogIndex, term, message.prevLogTerm)
   const unseen = firstDifference(state, message)
   if (unseen !== null) replaceFrom(state, entries.slice(unseen))
   const lastNew = asIndex(prevLogIndex + entries.length)
@@ -49,6 +45,10 @@ export function handleAppend(state: CoreState, message: AppendEntries): void {
   state.commitTo(asIndex(Math.min(message.leaderCommit, lastNew)))
   respond(state, message, lastNew, null)
 }
+
+/** A majority has elected a leader that lacks a committed entry, which takes rolled-back disks. This member's history has ended. */
+const contradiction = (index: LogIndex, own: number, leaders: number): LostLogError =>
+  new LostLogError(`this member has diverged: its committed entry ${index} has term ${own}, but the leader's has term ${leaders}`, 'peer')
 
 /** Position of the first entry that is not here already; null when all are. An old message thus never cuts off newer entries. */
 function firstDifference(state: CoreState, { prevLogIndex, entries }: AppendEntries): number | null {
@@ -63,12 +63,7 @@ function firstDifference(state: CoreState, { prevLogIndex, entries }: AppendEntr
     const term = state.log.termAt(entry.index)
     if (term === entry.term) continue
     if (entry.index > state.commitIndex) return i
-    invariant(term === null, 'committed entries are never replaced', {
-      index: entry.index,
-      term,
-      other: entry.term,
-      commitIndex: state.commitIndex,
-    })
+    if (term !== null) throw contradiction(entry.index, term, entry.term)
   }
   return null
 }
@@ -117,6 +112,14 @@ function respond(state: CoreState, message: AppendEntries, matchIndex: LogIndex,
   // An acknowledgement promises that the entries are on disk; a refusal promises nothing.
   if (rejected === null) state.sendAfterPersist(response)
   else state.send(response)
+}
+
+/** By log matching, a log that has a committed entry is committed up to it. A leader finds that out by itself. */
+export function handleCommitHint(state: CoreState, { index, term, senderTerm }: Extract<Input, { type: 'commitHint' }>): void {
+  if (state.role === 'leader' || index <= state.commitIndex || state.log.termAt(index) !== term) return
+  // A leader of an earlier term may lack the entry.
+  if (senderTerm > state.term) becomeFollower(state, senderTerm, null, `a peer is in term ${senderTerm}`)
+  state.commitTo(index)
 }
 
 export function handleHeartbeat(state: CoreState, message: Heartbeat): void {

@@ -85,14 +85,14 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1, 3))
     expect(lone.core.commitIndex).toBe(3)
-    expect(() => lone.receive(appendFrom(3, 2, { prev: [1, 1], terms: [2] }))).toThrow(expect.objectContaining({ code: 'INVARIANT' }))
+    expect(() => lone.receive(appendFrom(3, 2, { prev: [1, 1], terms: [2] }))).toThrow(expect.objectContaining({ code: 'CORRUPT' }))
   })
 
   it('a consistency check that fails on a committed entry stops the member [B9]', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1, 3))
     for (const index of [2, 3]) {
-      expect(() => lone.receive(appendFrom(3, 2, { prev: [index, 2], terms: [2] }))).toThrow(expect.objectContaining({ code: 'INVARIANT' }))
+      expect(() => lone.receive(appendFrom(3, 2, { prev: [index, 2], terms: [2] }))).toThrow(expect.objectContaining({ code: 'CORRUPT' }))
     }
   })
 

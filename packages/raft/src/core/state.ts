@@ -135,6 +135,7 @@ export class CoreState {
   /** A transfer that this member gave its leadership up for, until it knows who leads. */
   handedOver: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number } | null = null
 
+  #restoredTerm: Term | null
   #hardStateDirty = false
   #durableTerm: Term
   #sequence = 0
@@ -179,6 +180,7 @@ export class CoreState {
     this.#durableTerm = this.term
     this.votedFor = isBehind ? null : hardState.votedFor
     this.voteFloor = recovered.voteFloor ?? ZERO_TERM
+    this.#restoredTerm = recovered.restoredTerm ?? null
     this.log = new LogView(recovered)
     this.snapshotMeta = recovered.snapshot
     this.strippedFrom = recovered.strippedFrom ?? null
@@ -228,6 +230,11 @@ export class CoreState {
     return membership.activeIndex > commitIndex && isVoter(membership.at(asIndex(membership.activeIndex - 1)), this.id)
   }
 
+  /** The log is a restored copy without an entry of a new leader. See repair/accept-rollback.ts. */
+  get needsEveryVote(): boolean {
+    return this.#restoredTerm !== null && !(this.log.lastTerm === this.term && this.term > this.#restoredTerm)
+  }
+
   setTerm(term: Term, votedFor: MemberId | null): void {
     invariant(
       term > this.term || (term === this.term && (this.votedFor === null || this.votedFor === votedFor)),
@@ -239,6 +246,7 @@ export class CoreState {
         before: this.votedFor,
       },
     )
+    if (!this.needsEveryVote) this.#restoredTerm = null
     this.term = term
     this.votedFor = votedFor
     this.#hardStateDirty = true

@@ -10,7 +10,7 @@ import {
   handleVoteResponse,
   leaderMayBeGone,
 } from './election.js'
-import { handleAppend, handleHeartbeat } from './follower.js'
+import { handleAppend, handleCommitHint, handleHeartbeat } from './follower.js'
 import { ownLogGrew, propose, tickLeader } from './leader.js'
 import type { Message, MessageType } from './messages.js'
 import type { Progress } from './progress.js'
@@ -102,6 +102,7 @@ const everyRole = {
     state.appliedIndex = index
     forgetApplied(state)
   },
+  commitHint: handleCommitHint,
   snapshotTaken: handleSnapshotTaken,
   snapshotReceived: (state, { meta }) => handleSnapshotReceived(state, meta),
 } satisfies Partial<{ [T in InputType]: InputHandler<T> }>

@@ -87,7 +87,7 @@ export class DurableStorage implements Storage {
    */
   static async open(given: DurableStorageOptions): Promise<DurableStorage> {
     const { fileSystem, identity, crc32 } = given
-    const { incarnation, directory, home, isNew, voteFloor } = await locate(given)
+    const { incarnation, directory, home, isNew, restrictions } = await locate(given)
     const walDirectory = given.walDirectory === given.directory ? undefined : given.walDirectory
     if (isNew && walDirectory !== undefined) {
       await refuseForeignLog(fileSystem, walDirectory)
@@ -118,7 +118,7 @@ export class DurableStorage implements Storage {
     const newState = (meta: SnapshotMeta, hardState: LogHead['hardState']): LogState => new LogState(headAt(meta, hardState))
     const hooks = { install: (meta: SnapshotMeta) => snapshots.install(meta), latest: () => snapshots.latest }
     return new DurableStorage(options, {
-      recovered: { ...describe(state, snapshots.latest, log, baseConfiguration()), ...(voteFloor === undefined ? {} : { voteFloor }) },
+      recovered: { ...describe(state, snapshots.latest, log, baseConfiguration()), ...restrictions },
       tail: state.cache.read(state.cache.firstIndex, state.lastIndex, Number.POSITIVE_INFINITY) ?? [],
       snapshots,
       tornAt: log?.tornAt ?? null,
@@ -192,7 +192,7 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   readonly home: number
   readonly incarnation: number
   readonly isNew: boolean
-  readonly voteFloor?: Term | undefined
+  readonly restrictions?: { readonly voteFloor?: Term; readonly restoredTerm?: Term }
 }> {
   await fileSystem.makeDirectory(directory)
   // A name that a killed process left behind may not be durable yet, and what follows relies on what it sees.
@@ -201,12 +201,13 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   const stored = await readIdentity(fileSystem, directory, crc32)
   checkIdentity(identity, stored, `${directory}/${IDENTITY_NAME}`)
   const { repair } = stored
-  if (repair !== undefined && repair.stage !== 'catchUp') {
-    throw new LostLogError(`${directory} lacks log records that this member had acknowledged, and its repair is not complete`, 'local')
+  if (repair?.stage === 'lost' || repair?.stage === 'reset') {
+    throw new LostLogError(`${directory} has lost log records or has diverged from the cluster, and its repair is not complete`, 'local')
   }
   const home = homeOf(directory, stored.home)
   if (home !== directory) await fileSystem.syncDirectory(home)
-  return { directory: home, home: stored.home, incarnation: stored.incarnation, isNew: false, voteFloor: repair?.term }
+  const restrictions = repair === undefined ? {} : repair.stage === 'restored' ? { restoredTerm: repair.term } : { voteFloor: repair.term }
+  return { directory: home, home: stored.home, incarnation: stored.incarnation, isNew: false, restrictions }
 }
 
 /** What a recovery from a lost quorum left behind: the old store, or the beginning of a new one that never came to count. */

@@ -43,7 +43,7 @@ const FIRST_TERM = asTerm(1)
 export async function foundFromState(options: FoundOptions): Promise<void> {
   const { fileSystem, directory, crc32, identity, incarnation, configuration, segmentBytes = DEFAULT_SEGMENT_BYTES } = options
   if ((await findIdentity(fileSystem, directory, crc32)) !== null) {
-    throw new BalsaError('DATA_DIRECTORY', `${directory} belongs to a member already`, { hint: 'Use an empty directory.' })
+    throw new BalsaError('DATA_DIRECTORY', `${directory} belongs to a member already`, { hint: 'Keep it, and use a new directory.' })
   }
   const home = await makeHome(fileSystem, directory, HOME)
   const index = asIndex(options.state.index)

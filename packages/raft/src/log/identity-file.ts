@@ -6,8 +6,9 @@
  * given). Log and snapshots stand beside the file when `home` is 0, else in the folder `store-<home>`: a recovery from a lost quorum
  * builds a whole new store in a folder of its own and then replaces this file, so that there is only the old one or only the new one.
  *
- * During a repair a trailer follows, under the same checksum: u8 stage (1 lost, 2 reset, 3 catch-up), and from stage 2 on u64 term |
- * u64 leader | configuration. Release 0.1.0 accepts exactly 40 bytes, so it refuses a directory whose votes it would not restrict.
+ * During a repair a trailer follows, under the same checksum: u8 stage (1 lost, 2 reset, 3 catch-up, 4 restored). Stages 2 and 3 add
+ * u64 term | u64 leader | configuration, and stage 4 adds u64 term. Release 0.1.0 accepts exactly 40 bytes and 0.2.0 only stages 1 to 3,
+ * so each refuses a directory whose elections it would not restrict.
  */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -25,7 +26,7 @@ const FORMAT_VERSION = 2
 const FILE_BYTES = 40
 const MAX_FILE_BYTES = 1024 * 1024
 
-const STAGES = ['lost', 'reset', 'catchUp'] as const
+const STAGES = ['lost', 'reset', 'catchUp', 'restored'] as const
 const TRAILER_FIXED_BYTES = 17
 
 /** What a new, empty log starts with. `leader` leads `term`; see repair/fence.ts. */
@@ -35,8 +36,14 @@ export interface ResetPoint {
   readonly configuration: Configuration
 }
 
-/** `lost`: the log must not be used. `reset`: it is being replaced. `catchUp`: the new log has no entry of `term` yet. */
-export type RepairRecord = { readonly stage: 'lost' } | (ResetPoint & { readonly stage: 'reset' | 'catchUp' })
+/**
+ * `lost`: the log must not be used. `reset`: it is being replaced. `catchUp`: the new log has no entry of `term` yet. `restored`: the
+ * directory is a copy taken in `term`, and has no entry of a new leader yet (repair/accept-rollback.ts).
+ */
+export type RepairRecord =
+  | { readonly stage: 'lost' }
+  | (ResetPoint & { readonly stage: 'reset' | 'catchUp' })
+  | { readonly stage: 'restored'; readonly term: Term }
 
 export interface StoredIdentity extends Identity {
   /** Which data directory of the member this is; 0 when it was made without. */
@@ -107,6 +114,11 @@ function encodeTrailer(repair: RepairRecord | undefined): Uint8Array {
   if (repair === undefined) return new Uint8Array(0)
   const stage = STAGES.indexOf(repair.stage) + 1
   if (repair.stage === 'lost') return Uint8Array.of(stage)
+  if (repair.stage === 'restored') {
+    const bytes = new Uint8Array(9).fill(stage, 0, 1)
+    setU64(viewOf(bytes), 1, repair.term)
+    return bytes
+  }
   const configuration = encodeConfiguration(repair.configuration)
   const bytes = new Uint8Array(TRAILER_FIXED_BYTES + configuration.length)
   bytes[0] = stage
@@ -120,6 +132,7 @@ function decodeTrailer(bytes: Uint8Array, path: string): RepairRecord {
   const stage = STAGES[(bytes[0] ?? 0) - 1]
   if (stage === undefined) throw newerVersion(path, `unknown repair stage ${bytes[0]}`)
   if (stage === 'lost') return { stage }
+  if (stage === 'restored') return { stage, term: asTerm(getU64(viewOf(bytes), 1)) }
   const configuration = configurationAt(bytes.subarray(TRAILER_FIXED_BYTES), path)
   return { stage, term: asTerm(getU64(viewOf(bytes), 1)), leader: asMemberId(getU64(viewOf(bytes), 9)), configuration }
 }

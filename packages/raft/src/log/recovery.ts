@@ -21,6 +21,8 @@ export interface RecoveryOptions {
   readonly crc32: Crc32
   readonly cacheBytes: number
   readonly snapshot: SnapshotMeta | null
+  /** For a repair that will supply the snapshot: accepts a log that starts at any index. */
+  readonly startsAnywhere?: boolean
 }
 
 export interface RecoveredLog {
@@ -248,7 +250,7 @@ class Recovery {
         )
       }
     }
-    const isCovered = head.lastIndex <= (this.#options.snapshot?.index ?? 0)
+    const isCovered = this.#options.startsAnywhere === true || head.lastIndex <= (this.#options.snapshot?.index ?? 0)
     if (!goesOn || (this.#missing !== null && isCovered)) {
       if (before !== null) this.#applyHardState(head.hardState, where)
       this.#missing = isCovered ? null : this.#missingBefore(segment, head, where)
@@ -314,7 +316,7 @@ class Recovery {
 
   /** An entry whose predecessor's term is unknown cannot be checked against others: the snapshot stands in for it. */
   #dropUnanchored(state: LogState, snapshot: SnapshotMeta | null): void {
-    if (state.previousTerm !== null) return
+    if (state.previousTerm !== null || this.#options.startsAnywhere === true) return
     if (snapshot === null || state.firstIndex > snapshot.index) {
       throw new BalsaError('CORRUPT', `the log begins at ${state.firstIndex} without the entry before it (${this.#end.path})`)
     }

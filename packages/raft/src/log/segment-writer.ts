@@ -121,6 +121,32 @@ export class SegmentWriter {
     return writer
   }
 
+  /** Atomically writes a whole log as the segment with the given number. */
+  static async writeLog(
+    options: WriterOptions,
+    head: LogHead,
+    { segment, nextSequence, entries }: { readonly segment: number; readonly nextSequence: number; readonly entries: readonly Entry[] },
+  ): Promise<void> {
+    const segments = [{ number: segment - 1, salt: 0, capacity: 0, headLastIndex: 0, readers: 0 }]
+    const records = entries.map((entry): LogRecord => ({ type: 'entry', entry }))
+    const redo = records.length === 0 ? null : { batch: 1, sequence: nextSequence, tail: head, records }
+    const writer = new SegmentWriter(options, {
+      segments,
+      positions: new PositionIndex(),
+      offset: 0,
+      nextBatch: 1,
+      nextSequence,
+      tail: head,
+      redo,
+    })
+    try {
+      await writer.startSegment(head, { redo })
+      writer.mark()
+    } finally {
+      await writer.close()
+    }
+  }
+
   /**
    * Goes on behind a recovered log. The last batch counts as recovered although it may never have been synced, so it must be durable before
    * anybody relies on it. A sync alone is not enough: after one that failed, the system shows bytes that it takes for durable and that

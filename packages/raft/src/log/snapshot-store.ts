@@ -15,12 +15,12 @@ import { fileChecksum, piecesOf, readSnapshotMeta, readSnapshotState, SnapshotFi
 import { syncOrFail } from './spare-pool.js'
 import type { SnapshotDescription, SnapshotStore } from './storage.js'
 
-const LOCAL_NAME = 'snapshot-local.tmp'
+export const LOCAL_NAME = 'snapshot-local.tmp'
 const INSTALLED_NAME = /^snapshot-(\d{16})-(\d{16})\.snap$/
 const PART_NAME = /^snapshot-(\d{16})-\d{16}-\d+-[0-9a-f]{8}\.part$/
 
 const digits = (value: number): string => String(value).padStart(16, '0')
-const installedName = (meta: { readonly index: number; readonly term: number }): string =>
+export const installedName = (meta: { readonly index: number; readonly term: number }): string =>
   `snapshot-${digits(meta.index)}-${digits(meta.term)}.snap`
 const partName = (meta: SnapshotMeta): string =>
   `snapshot-${digits(meta.index)}-${digits(meta.term)}-${meta.sizeBytes}-${meta.checksum.toString(16).padStart(8, '0')}.part`

@@ -2,15 +2,24 @@
 import type { BalsaError } from '../errors.js'
 import { LostLogError } from '../core/lost-log.js'
 import { type StoreOptions, type StoreSurvey, surveyStore } from '../log/survey.js'
+import { findIntactLog } from './fetch.js'
 import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
 import { nextPatch, restoreBatch } from './patch.js'
 import { findRebuildSource, verifySnapshot } from './rebuild.js'
-import { salvageEntries } from './salvage.js'
+import { salvageEntries, salvageMembership } from './salvage.js'
+import { planTrim } from './trim.js'
 
 export type Diagnosis =
   | { readonly damage: null; readonly survey: StoreSurvey }
   /** `isRepairable`: without a leader, from its own files or from the logs of the other stores. */
-  | { readonly damage: BalsaError; readonly isRepairable: boolean }
+  | {
+      readonly damage: BalsaError
+      readonly isRepairable: boolean
+      /** Its readable log names no other member. */
+      readonly isAlone?: boolean
+      /** Set if its log is intact: it can fetch the state from a healthy member whose log reaches this index. */
+      readonly fetchesFrom?: number
+    }
 
 /**
  * `verifyState` checks the state machine's own files and returns their applied index, or null if there are none. It throws CORRUPT
@@ -32,8 +41,13 @@ export async function diagnoseStore(
     throw new LostLogError(`${store.directory}: the state is at index ${applied}, but the log ends at ${survey.lastIndex}`, 'local')
   } catch (damage) {
     if (!isDamage(damage)) throw damage
-    const isLost = damage instanceof LostLogError || files?.identity.repair?.stage === 'lost'
-    return { damage, isRepairable: files !== null && !isLost && (await isRepairable(files, others)) }
+    if (files === null) return { damage, isRepairable: false }
+    const isAlone = (await salvageMembership(files)).newest?.members.length === 1
+    if (damage instanceof LostLogError || files.identity.repair?.stage === 'lost') return { damage, isRepairable: false, isAlone }
+    const log = await findIntactLog(files)
+    const canTrim = isAlone && (await planTrim(files, (await verifyState(0).catch(nullIfDamaged)) ?? 0)) !== null
+    const fetches = log === null ? {} : { fetchesFrom: log.need.minIndex }
+    return { damage, isRepairable: canTrim || (await isRepairable(files, others)), isAlone, ...fetches }
   }
 }
 

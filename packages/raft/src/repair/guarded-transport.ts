@@ -6,25 +6,16 @@
  * log stood at this start, durable records are gone. A peer's other messages wait for its answer, so a member never forms a quorum
  * with a peer that knows better. Delaying or dropping a message is always safe.
  */
-import { LostLogError } from '../core/lost-log.js'
 import { BalsaError, messageOf } from '../errors.js'
-import { writeIdentity } from '../log/identity-file.js'
+import { type RepairRecord, writeIdentity } from '../log/identity-file.js'
 import type { DurablePosition } from '../log/segment-writer.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { Lane, Transport, TransportHandlers, VersionRange } from '../ports/transport.js'
-import { formatId, type Member, type MemberId } from '../types.js'
+import type { Member, MemberId } from '../types.js'
 import { type DiskSpace, isDiskFull } from './disk-space.js'
 import type { MemberFiles } from './files.js'
-import {
-  decodeRepairMessage,
-  isRepairMessage,
-  type Position,
-  REPAIR_VERSION,
-  type RepairMessage,
-  sendRepairMessage,
-  tryDecode,
-} from './messages.js'
-import { NOWHERE, savePositions } from './peer-positions.js'
+import { decodeRepairMessage, isRepairMessage, type Position, type RepairMessage, sendRepairMessage, tryDecode } from './messages.js'
+import { detectRollback, isBeyond, NOWHERE, savePositions } from './peer-positions.js'
 import { FetchServer } from './salvage.js'
 
 /** Least time between two reports, and between two saves. An idle cluster does neither. */
@@ -32,7 +23,12 @@ const REPORT_MS = 250
 const SAVE_MS = 2000
 const MAX_HELD_MESSAGES = 8
 
-const isBeyond = (a: Position, b: Position): boolean => (a.term - b.term || a.sequence - b.sequence) > 0
+/** Whether the log has made the election restriction in the identity file unnecessary. */
+function isRedundant(repair: RepairRecord | undefined, { term, lastTerm }: DurablePosition): boolean {
+  // The first entry of the floor's term is committed, and is never truncated.
+  if (repair?.stage === 'catchUp') return lastTerm >= repair.term
+  return repair?.stage === 'restored' && lastTerm === term && term > repair.term
+}
 
 interface GuardParts {
   readonly files: MemberFiles
@@ -41,6 +37,7 @@ interface GuardParts {
   readonly durable: DurablePosition
   readonly positions: Map<MemberId, Position>
   readonly space: DiskSpace
+  readonly minPeerVersion: number
 }
 
 export class GuardedTransport implements Transport {
@@ -54,8 +51,8 @@ export class GuardedTransport implements Transport {
   readonly #held = new Map<MemberId, Uint8Array[]>()
   #handlers: TransportHandlers | null = null
   #peers: readonly MemberId[] = []
-  #ownVersion: number = REPAIR_VERSION
-  #voteFloor: number
+  #ownVersion = Infinity
+  #repair: RepairRecord | undefined
   #reportedSequence = 0
   #reportPause: Timer | null = null
   #nextSave: Timer | null = null
@@ -67,8 +64,7 @@ export class GuardedTransport implements Transport {
     this.#parts = parts
     this.#server = new FetchServer(parts.files, inner, false)
     this.#startedAt = { ...parts.durable }
-    const { repair } = parts.files.identity
-    this.#voteFloor = repair?.stage === 'catchUp' ? repair.term : Infinity
+    this.#repair = parts.files.identity.repair
     if (inner.peerVersion !== undefined) this.peerVersion = inner.peerVersion.bind(inner)
   }
 
@@ -113,14 +109,19 @@ export class GuardedTransport implements Transport {
 
   /** A peer of unknown version counts as new. The transport drops what the peer cannot read. */
   #supports(peer: MemberId): boolean {
-    return Math.min(this.#ownVersion, this.peerVersion?.(peer) ?? REPAIR_VERSION) >= REPAIR_VERSION
+    return Math.min(this.#ownVersion, this.peerVersion?.(peer) ?? Infinity) >= this.#parts.minPeerVersion
   }
 
   /** Reports the position to a peer that has answered, and asks any other. */
   #contact(peer: MemberId): void {
     if (!this.#supports(peer)) return
-    const { nonce, durable } = this.#parts
-    sendRepairMessage(this.#inner, peer, this.#agreed.has(peer) ? { kind: 'position', position: durable } : { kind: 'recall', nonce })
+    const { nonce, durable, minPeerVersion } = this.#parts
+    sendRepairMessage(
+      this.#inner,
+      peer,
+      this.#agreed.has(peer) ? { kind: 'position', position: durable } : { kind: 'recall', nonce },
+      minPeerVersion,
+    )
   }
 
   readonly #report = (): void => {
@@ -136,11 +137,10 @@ export class GuardedTransport implements Transport {
     this.#endRepair()
   }
 
-  /** A durable entry of the floor's term makes the floor redundant: the first entry of that term is committed, and is never truncated. */
   #endRepair(): void {
     const { fileSystem, directory, identity, crc32 } = this.#parts.files
-    if (this.#parts.durable.lastTerm < this.#voteFloor) return
-    this.#voteFloor = Infinity
+    if (!isRedundant(this.#repair, this.#parts.durable)) return
+    this.#repair = undefined
     this.#write(() => writeIdentity(fileSystem, directory, { ...identity, repair: undefined }, crc32))
   }
 
@@ -166,12 +166,8 @@ export class GuardedTransport implements Transport {
   }
 
   #judge(peer: MemberId, remembered: Position): void {
-    if (isBeyond(remembered, this.#startedAt)) {
-      const text = ({ term, sequence }: Position): string => `term ${term}, record ${sequence}`
-      const found = `its log ended at ${text(this.#startedAt)}, but member ${formatId(peer)} has seen it at ${text(remembered)}`
-      this.#handlers?.onExpelled?.(new LostLogError(`${this.#parts.files.directory} is an older copy or has lost writes: ${found}`, 'peer'))
-      return
-    }
+    const rollback = detectRollback(this.#parts.files.directory, this.#startedAt, peer, remembered)
+    if (rollback !== null) return this.#handlers?.onExpelled?.(rollback)
     this.#agreed.add(peer)
     this.#contact(peer)
     for (const bytes of this.#held.get(peer) ?? []) this.#handlers?.onMessage(peer, bytes)

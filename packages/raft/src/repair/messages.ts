@@ -53,7 +53,12 @@ export const isRepairMessage = (bytes: Uint8Array): boolean => bytes[0] === TYPE
 
 export const drawNonce = (random: Random): number => Math.floor(random.next() * 2 ** 48)
 
-export function sendRepairMessage(transport: Pick<Transport, 'send'>, to: MemberId, message: RepairMessage): void {
+export function sendRepairMessage(
+  transport: Pick<Transport, 'send'>,
+  to: MemberId,
+  message: RepairMessage,
+  version: number = REPAIR_VERSION,
+): void {
   const writer = new ByteWriter()
   writer.u8(TYPE)
   writer.u8(KINDS.indexOf(message.kind))
@@ -63,7 +68,7 @@ export function sendRepairMessage(transport: Pick<Transport, 'send'>, to: Member
   if (message.kind === 'fetch') writer.varint(message.count)
   if (message.kind === 'fetched') writeFetched(writer, message)
   if ('from' in message) writer.bytes(message.values ?? new Uint8Array(0))
-  transport.send(to, message.kind === 'fetched' ? 'append' : 'control', writer.take(), REPAIR_VERSION)
+  transport.send(to, message.kind === 'fetched' ? 'append' : 'control', writer.take(), version)
 }
 
 export function writePosition(writer: ByteWriter, { term, sequence }: Position): void {

@@ -5,9 +5,10 @@
  *
  * It is evidence, not a promise. A stale or missing row only weakens rollback detection, so an unreadable file counts as empty.
  */
+import { LostLogError } from '../core/lost-log.js'
 import { viewOf } from '../log/record.js'
 import { readFile, replaceFile } from '../log/replace-file.js'
-import { asMemberId, type MemberId } from '../types.js'
+import { asMemberId, formatId, type MemberId } from '../types.js'
 import { ByteReader, ByteWriter } from '../wire/bytes.js'
 import type { MemberFiles } from './files.js'
 import { type Position, readPosition, writePosition } from './messages.js'
@@ -17,6 +18,16 @@ const FORMAT = 1
 
 /** The position of a peer that has never reported. */
 export const NOWHERE: Position = { term: 0, sequence: 0 }
+
+export const isBeyond = (a: Position, b: Position): boolean => (a.term - b.term || a.sequence - b.sequence) > 0
+
+/** The error for a log that ended at `own` although `peer` remembers more, or null. */
+export function detectRollback(directory: string, own: Position, peer: MemberId, remembered: Position): LostLogError | null {
+  if (!isBeyond(remembered, own)) return null
+  const text = ({ term, sequence }: Position): string => `term ${term}, record ${sequence}`
+  const found = `its log ended at ${text(own)}, but member ${formatId(peer)} has seen it at ${text(remembered)}`
+  return new LostLogError(`${directory} is an older copy or has lost writes: ${found}`, 'peer')
+}
 
 const headOf = ({ identity }: MemberFiles): number[] => [FORMAT, identity.clusterId, identity.incarnation]
 

@@ -31,8 +31,12 @@ export async function findRebuildSource(files: MemberFiles): Promise<'snapshot' 
 /** Reads the log and the whole snapshot. Returns whether the snapshot holds the state. Throws CORRUPT, MISSING_SEGMENT (fatal). */
 export async function verifySnapshot(files: MemberFiles): Promise<boolean> {
   const { snapshot } = await readStore(files)
-  if (snapshot === null) return false
-  const handle = await files.fileSystem.open(snapshot.path, 'read')
+  return snapshot !== null && holdsState(files, snapshot.path)
+}
+
+/** Reads a whole snapshot file. Returns false for a reference. Throws CORRUPT (fatal). */
+export async function holdsState(files: MemberFiles, path: string): Promise<boolean> {
+  const handle = await files.fileSystem.open(path, 'read')
   try {
     let bytes = 0
     for await (const chunk of readSnapshotState(handle, files.crc32)) bytes += chunk.length

@@ -2,6 +2,7 @@
 import {
   alignToSector,
   BATCH_HEADER_BYTES,
+  type BatchHeader,
   configurationAt,
   type DecodedRecord,
   decodeBatchHeader,
@@ -44,29 +45,49 @@ export function intactHeader(bytes: Uint8Array, path: string, crc32: Crc32): Seg
   }
 }
 
+export interface SalvagedSegment {
+  readonly number: number
+  readonly bytes: Uint8Array
+  /** Its header is intact, and the file has its full length. */
+  readonly isComplete: boolean
+  /** The intact batch headers and marks. */
+  readonly batches: readonly BatchHeader[]
+}
+
+/** Oldest first, one segment in memory at a time. */
+export async function* salvageSegments({ fileSystem, logDirectory, crc32, identity }: MemberFiles): AsyncGenerator<SalvagedSegment> {
+  for (const number of segmentNumbers(await fileSystem.list(logDirectory))) {
+    const path = `${logDirectory}/${segmentName(number)}`
+    const bytes = await readFile(fileSystem, path)
+    const { salt = identity.incarnation >>> 0, capacity } = intactHeader(bytes, path, crc32) ?? {}
+    const batches: BatchHeader[] = []
+    for (let offset = FIRST_BATCH_OFFSET; offset < bytes.length; offset += SECTOR_BYTES) {
+      const header = decodeBatchHeader(bytes, offset, crc32)
+      if (header?.segment !== number || header.salt !== salt || header.offset !== offset) continue
+      batches.push(header)
+      offset = alignToSector(offset + BATCH_HEADER_BYTES + header.bodyBytes) - SECTOR_BYTES
+    }
+    yield { number, bytes, isComplete: capacity === bytes.length, batches }
+  }
+}
+
 /** Visits heads and the wanted entries in the order of writing. `wants` sees unverified fields, which saves most checksums. */
 async function scan(
   files: MemberFiles,
   wants: (index: number, type: number) => boolean,
   visit: (record: LogRecord) => void,
 ): Promise<void> {
-  const { fileSystem, logDirectory, crc32, identity } = files
-  for (const segment of segmentNumbers(await fileSystem.list(logDirectory))) {
-    const path = `${logDirectory}/${segmentName(segment)}`
-    const bytes = await readFile(fileSystem, path)
+  const { crc32 } = files
+  for await (const { bytes, batches } of salvageSegments(files)) {
     const view = viewOf(bytes)
-    const salt = intactHeader(bytes, path, crc32)?.salt ?? identity.incarnation >>> 0
-    for (let offset = FIRST_BATCH_OFFSET; offset < bytes.length; offset += SECTOR_BYTES) {
-      const header = decodeBatchHeader(bytes, offset, crc32)
-      if (header?.segment !== segment || header.salt !== salt || header.offset !== offset) continue
-      const end = Math.min(bytes.length, offset + BATCH_HEADER_BYTES + header.bodyBytes)
+    for (const { offset, bodyBytes } of batches) {
+      const end = Math.min(bytes.length, offset + BATCH_HEADER_BYTES + bodyBytes)
       for (let at = offset + BATCH_HEADER_BYTES; at + ENTRY_TYPE_AT < end; at += peekRecordBytes(bytes, at) ?? end) {
         const isWanted =
           bytes[at + TYPE_AT] === RecordType.head || wants(getU64(view, at + RECORD_HEADER_BYTES), view.getUint8(at + ENTRY_TYPE_AT))
         const decoded = isWanted ? intactRecord(bytes, at, crc32) : null
         if (decoded !== null) visit(decoded.record)
       }
-      offset = alignToSector(end) - SECTOR_BYTES
     }
   }
 }

@@ -4,6 +4,8 @@
  *
  *  - `patch` (patch.ts, state-patcher.ts) restores damaged log entries or values from any peer.
  *  - `rebuild` (rebuild.ts) computes the state again from the local log or snapshot.
+ *  - `trim` (trim.ts) drops damaged entries that a single node has already applied.
+ *  - `fetch` (fetch.ts) keeps the log and copies the state of any healthy peer.
  *  - `reset` (fence.ts) starts over with an empty log. Files are set aside only after a majority has proved that it works without them.
  */
 import type { AbortSignalLike } from '../abort-listeners.js'
@@ -14,20 +16,23 @@ import { findIdentity, type StoredIdentity, writeIdentity } from '../log/identit
 import { IncarnationTable } from '../log/incarnation-table.js'
 import type { StoreOptions } from '../log/survey.js'
 import type { Clock, Random } from '../ports/clock.js'
+import type { DurableState } from '../ports/state-machine.js'
 import type { Transport } from '../ports/transport.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
 import { type DiskSpace, isDiskFull } from './disk-space.js'
-import { isDamage, locateFiles, type MemberFiles } from './files.js'
+import { findIntactLog, type IntactLog, installState } from './fetch.js'
+import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
 import { GuardedTransport } from './guarded-transport.js'
-import { drawNonce } from './messages.js'
+import { drawNonce, REPAIR_VERSION } from './messages.js'
 import { type DamagedBatch, nextPatch, patchBatch } from './patch.js'
 import { loadPositions } from './peer-positions.js'
 import { type RebuildOptions, rebuildState, resetLog } from './rebuild.js'
 import { salvageMembership } from './salvage.js'
 import { NO_ENTRIES, RepairSession } from './session.js'
 import type { StateDamage, StatePatcher } from './state-patcher.js'
+import { trimLog } from './trim.js'
 
-export type RepairMethod = 'patch' | 'rebuild' | 'reset'
+export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'fetch' | 'reset'
 
 export type RepairEvent =
   | { readonly type: 'damaged'; readonly error: BalsaError }
@@ -39,6 +44,8 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly clock: Clock
   readonly random: Random
   readonly statePatcher?: StatePatcher
+  /** Opens the state machine's own files for the duration of `use`. Without it, a trim relies on the snapshot alone. */
+  readonly withState?: <Result>(use: (state: DurableState | null) => Promise<Result>) => Promise<Result>
   /** Whether the member is configured as one of several. Counts only if the log no longer tells. */
   readonly expectsPeers?: boolean
   readonly maxClusterVersion?: number | undefined
@@ -49,9 +56,12 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
 
 const ROUND_MS = 250
 const REMINDER_ROUNDS = 40
-/** More rebuilds and resets than this within the window mean a failing disk or a bug. Each reset costs the cluster an election. */
+/** More repairs than this, patches aside, within the window mean a failing disk or a bug. Each reset costs the cluster an election. */
 const MAX_REPAIRS = 5
 const WINDOW_MS = 600_000
+
+const RECOVER_HINT = 'Keep every directory. Stop all members and run balsactl recover with one --data-dir for each of them.'
+const ROLLBACK_HINT = `${RECOVER_HINT} Add --accept-rollback if all of them were restored from volume snapshots.`
 
 const unrepairable = (damage: BalsaError, reason: string, hint: string): BalsaError =>
   new BalsaError(damage.code, `${damage.message}; automatic repair is not possible: ${reason}`, { cause: damage, hint })
@@ -85,17 +95,48 @@ export class SelfRepair {
     }
   }
 
-  /** Wraps the replica's transport. Writes wait for `space` from the transport's start until its close. Closes `storage` on failure. */
-  async attach(transport: Transport, storage: DurableStorage, space: DiskSpace): Promise<Transport> {
+  /**
+   * Wraps the replica's transport. Writes wait for `space` from the transport's start until its close. Peers below `minPeerVersion` take no
+   * part in rollback detection. Closes `storage` on failure.
+   */
+  async attach(
+    transport: Transport,
+    storage: DurableStorage,
+    space: DiskSpace,
+    minPeerVersion: number = REPAIR_VERSION,
+  ): Promise<Transport> {
     const { clock, random } = this.#options
     try {
       const files = await locateFiles(this.#options)
       const positions = await loadPositions(files)
-      return new GuardedTransport(transport, { files, clock, nonce: drawNonce(random), durable: storage.durablePosition, positions, space })
+      return new GuardedTransport(transport, {
+        files,
+        clock,
+        nonce: drawNonce(random),
+        durable: storage.durablePosition,
+        positions,
+        space,
+        minPeerVersion,
+      })
     } catch (error) {
       await Promise.allSettled([storage.close()])
       throw error
     }
+  }
+
+  /**
+   * Records damage that only peers can see, such as a rollback or a divergence, so that the member does not serve after a restart. Call it
+   * as soon as the replica has closed. It never rejects: the repair repeats the write and reports a failure.
+   */
+  async remember(damage: BalsaError): Promise<void> {
+    await this.#markLost(damage).catch(() => undefined)
+  }
+
+  async #markLost(damage: BalsaError | null): Promise<void> {
+    if (!(damage instanceof LostLogError) || damage.evidence !== 'peer') return
+    const { fileSystem, directory, crc32, identity } = await locateFiles(this.#options)
+    if (identity.repair?.stage === 'lost' || identity.repair?.stage === 'reset') return
+    await writeIdentity(fileSystem, directory, { ...identity, repair: { stage: 'lost' } }, crc32)
   }
 
   async #repair(damage: BalsaError, signal?: AbortSignalLike): Promise<void> {
@@ -104,9 +145,10 @@ export class SelfRepair {
     if ((await findIdentity(fileSystem, directory, crc32)) === null) {
       // An interrupted first start looks like the last remains of a store, which must not be replaced by an empty one.
       const hint =
-        'If this member has never finished starting, move the directory away and start it again. Otherwise run balsactl member replace, or restore a backup.'
+        'Keep the directory: it may hold data. If this member has never finished starting, move the directory away and start it again. Otherwise run balsactl member replace, or restore a backup.'
       throw unrepairable(damage, 'the identity file is missing', hint)
     }
+    await this.remember(damage)
     options.onEvent({ type: 'damaged', error: damage })
     this.#recent = this.#recent.filter(({ atMs }) => clock.now() - atMs < WINDOW_MS)
     const method = await this.#attempt(await locateFiles(options), damage, signal)
@@ -116,12 +158,10 @@ export class SelfRepair {
 
   async #attempt(files: MemberFiles, damage: BalsaError, signal?: AbortSignalLike): Promise<RepairMethod> {
     const options = this.#options
-    const { fileSystem, directory, crc32, identity } = files
+    const { identity } = files
     const { repair } = identity
     if (repair?.stage === 'reset') return this.#withSpace(() => resetLog(files, repair, options), signal).then(() => 'reset')
-    if (damage instanceof LostLogError && damage.evidence === 'peer') {
-      await this.#withSpace(() => writeIdentity(fileSystem, directory, { ...identity, repair: { stage: 'lost' } }, crc32), signal)
-    }
+    await this.#withSpace(() => this.#markLost(damage), signal)
     if (this.#recent.length >= MAX_REPAIRS) {
       throw unrepairable(damage, `the damage came back after ${MAX_REPAIRS} repairs`, 'Check the disk, then run balsactl member replace.')
     }
@@ -136,15 +176,17 @@ export class SelfRepair {
     const isAlone = createTransport === null || (!hasPeers && !peers.hasOthersThan([]))
     const rebuilds = this.#recent.filter(({ method }) => method === 'rebuild').length
     if (!isLost && (isAlone || rebuilds < 2) && (await this.#withSpace(() => rebuildState(files, options), signal))) return 'rebuild'
+    if (!isLost && !hasPeers && (await this.#withSpace(() => this.#trim(files), signal))) return 'trim'
     if (isAlone)
       throw unrepairable(damage, 'there is no other member', 'Keep the directory, and restore a backup with balsactl snapshot restore.')
+    const log = isLost ? null : await findIntactLog(files)
     const transport = createTransport(identity, peers)
-    const version = options.maxClusterVersion ?? PEER_PROTOCOL.max
-    transport.setVersions?.({ min: PEER_PROTOCOL.min, max: version })
-    const session = new RepairSession(files, transport, membership, drawNonce(options.random), version)
+    const ownVersion = options.maxClusterVersion ?? PEER_PROTOCOL.max
+    transport.setVersions?.({ min: PEER_PROTOCOL.min, max: ownVersion })
+    const session = new RepairSession(files, transport, { ...options, membership, ownVersion, position: log?.position ?? null })
     try {
       await session.start()
-      const method = await this.#fromPeers(files, session, batch, signal)
+      const method = await this.#fromPeers(files, session, batch, log, signal)
       if (method !== null) return method
       if (session.lacksBase) {
         throw unrepairable(damage, 'peers at cluster version 1 cannot send the lost membership', 'Run balsactl member replace.')
@@ -152,14 +194,31 @@ export class SelfRepair {
     } finally {
       await session.close()
     }
-    const hint = 'Stop all members and run balsactl recover with one --data-dir for each of them.'
-    throw unrepairable(damage, 'the healthy members are not a majority', hint)
+    throw unrepairable(damage, 'the healthy members are not a majority', isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT)
+  }
+
+  async #trim(files: MemberFiles): Promise<boolean> {
+    const { withState } = this.#options
+    const trim = (state: DurableState | null): Promise<boolean> => trimLog(files, state, this.#options)
+    return (await withState?.(trim).catch(nullIfDamaged)) ?? trim(null)
+  }
+
+  async #fetch(files: MemberFiles, session: RepairSession, log: IntactLog, signal?: AbortSignalLike): Promise<boolean> {
+    let isInstalled = false
+    for (const peer of session.stateSources) {
+      const chunks = session.states.chunks(peer, log.need, signal)
+      isInstalled ||= await installState(files, log, chunks, this.#options, (step) => this.#withSpace(step, signal))
+    }
+    // A peer may report the rollback during the transfer, and the new term would hide it from the next start.
+    await this.#withSpace(() => this.#markLost(session.rollback), signal)
+    return isInstalled
   }
 
   async #fromPeers(
     files: MemberFiles,
     session: RepairSession,
     first: DamagedBatch | null,
+    log: IntactLog | null,
     signal?: AbortSignalLike,
   ): Promise<RepairMethod | null> {
     let next = first
@@ -170,6 +229,7 @@ export class SelfRepair {
       if (values === undefined && batch === null && session.isStuck) values = await files.statePatcher?.findDamage()
       session.round(values ? { ...NO_ENTRIES, values: values.request } : batch?.request)
       await this.#pause(round, 'peers', signal)
+      if (log !== null && (await this.#fetch(files, session, log, signal))) return 'fetch'
       if (await values?.patch(session.values)) return 'patch'
       const point = session.resetPoint
       if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, session.entries), signal))) {

@@ -1,35 +1,59 @@
 /** The peer link of a member that waits for its repair. It takes no part in consensus, but serves its intact entries to others. */
 import { voteResult } from '../core/quorum.js'
-import type { BalsaError } from '../errors.js'
+import { BalsaError } from '../errors.js'
 import type { ResetPoint } from '../log/identity-file.js'
+import type { Clock, Random } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
 import { assumedVersion } from '../replica/peer-versions.js'
 import type { Configuration, Entry, MemberId } from '../types.js'
 import { decodeMessage, encodeMessage } from '../wire/message-codec.js'
+import { type Call, decodeReplicaMessage, encodeReplicaMessage, isReplicaMessage } from '../wire/replica-messages.js'
 import { Fence } from './fence.js'
 import type { MemberFiles } from './files.js'
 import {
   decodeRepairMessage,
+  drawNonce,
   type Fetch,
   type Fetched,
   isRepairMessage,
   type Position,
   REPAIR_VERSION,
+  type RepairMessage,
   sendRepairMessage,
   tryDecode,
 } from './messages.js'
-import { loadPositions, NOWHERE } from './peer-positions.js'
+import { detectRollback, loadPositions, NOWHERE } from './peer-positions.js'
 import { FetchServer, type SalvagedMembership } from './salvage.js'
+import { StateClient } from './state-client.js'
+import { STATE_METHOD } from './state-messages.js'
 
 /** An answer costs a peer a scan of its log, so a peer that has answered is asked again only every so many rounds. */
 const REFRESH_ROUNDS = 8
 /** Rounds that a patch gets, once a majority is known, before the member settles for a reset. */
 const PATCH_ROUNDS = 8
+/** The same for a fetch, while a peer may be able to send its state. A transfer takes no rounds. */
+const FETCH_ROUNDS = 40
 /** Rounds that the other damaged members get to repair themselves. */
 const HOPELESS_ROUNDS = 60
 export const NO_ENTRIES: Fetch = { kind: 'fetch', from: 0, count: 0 }
 
+interface SessionOptions {
+  readonly clock: Clock
+  readonly random: Random
+  readonly membership: SalvagedMembership
+  readonly ownVersion: number
+  /** Where the log ends if it is intact, so that only the state is needed. */
+  readonly position: Position | null
+}
+
 export class RepairSession {
+  readonly states: StateClient
+  /** Set when a peer shows that the log, although readable, is an older copy. */
+  rollback: BalsaError | null = null
+  readonly #nonce: number
+  readonly #position: Position | null
+  /** Peers whose memory agrees with this log. */
+  readonly #agreed = new Set<MemberId>()
   readonly #id: MemberId
   readonly #files: MemberFiles
   readonly #transport: Transport
@@ -45,13 +69,17 @@ export class RepairSession {
   #majorityRounds = 0
   #hopelessRounds = 0
 
-  constructor(files: MemberFiles, transport: Transport, membership: SalvagedMembership, nonce: number, ownVersion: number) {
+  constructor(files: MemberFiles, transport: Transport, options: SessionOptions) {
+    const { membership, ownVersion } = options
+    this.states = new StateClient(transport, options)
+    this.#nonce = drawNonce(options.random)
+    this.#position = ownVersion < REPAIR_VERSION ? null : options.position
     this.#id = files.identity.memberId
     this.#files = files
     this.#transport = transport
     this.#membership = membership
     this.#ownVersion = ownVersion
-    this.#fence = new Fence(this.#id, nonce)
+    this.#fence = new Fence(this.#id, this.#nonce)
     this.#server = new FetchServer(files, transport, true)
   }
 
@@ -74,16 +102,48 @@ export class RepairSession {
     this.#meet(from)
     if (isRepairMessage(bytes)) {
       const message = tryDecode(decodeRepairMessage, bytes)
-      if (message?.kind === 'fetch') this.#server.serve(from, message)
-      // A peer that has just started listens to this member only after the answer.
-      if (message?.kind === 'recall') {
-        sendRepairMessage(this.#transport, from, { ...message, kind: 'recalled', position: this.#positions.get(from) ?? NOWHERE })
-      }
-      if (message?.kind === 'fetched') this.#peers.set(from, message)
+      if (message !== null) this.#handle(from, message)
+    } else if (isReplicaMessage(bytes)) {
+      const message = tryDecode(decodeReplicaMessage, bytes)
+      if (message?.type === 'callResponse') this.states.receive(from, message)
+      // A member that began a transfer before this one found its own damage need not wait for a timeout.
+      if (message?.type === 'call') this.#refuse(from, message)
     } else {
       const message = tryDecode(decodeMessage, bytes)
       if (message?.from === from && message.to === this.#id) this.#fence.receive(message)
     }
+  }
+
+  #handle(from: MemberId, message: RepairMessage): void {
+    if (message.kind === 'fetch') this.#server.serve(from, message)
+    if (message.kind === 'fetched') this.#peers.set(from, message)
+    // A peer that has just started listens to this member only after the answer.
+    if (message.kind === 'recall') {
+      sendRepairMessage(this.#transport, from, { ...message, kind: 'recalled', position: this.#positions.get(from) ?? NOWHERE })
+    }
+    if (message.kind === 'recalled' && message.nonce === this.#nonce && this.#position !== null) {
+      this.rollback ??= detectRollback(this.#files.directory, this.#position, from, message.position)
+      this.#agreed.add(from)
+    }
+  }
+
+  #refuse(peer: MemberId, { method, stream, sequence }: Call): void {
+    if (method !== STATE_METHOD) return
+    const response = new BalsaError('UNAVAILABLE', 'cannot send the state: this member is being repaired')
+    this.#transport.send(peer, 'control', encodeReplicaMessage({ type: 'callResponse', stream, sequence, response }), REPAIR_VERSION)
+  }
+
+  /** The healthy peers that may be able to send their state. */
+  get stateSources(): MemberId[] {
+    if (this.rollback !== null) return []
+    return [...this.#agreed].filter((peer) => this.#peers.get(peer)?.isDamaged === false && !this.states.unsupported.has(peer))
+  }
+
+  /** An intact log is given up only if a majority works without it and no peer sends a state that it continues. */
+  get #keepsLog(): boolean {
+    if (this.#position === null || this.rollback !== null) return false
+    const mayFetch = [...this.#agreed].some((peer) => !this.states.unsupported.has(peer))
+    return this.#majorityRounds <= (mayFetch ? FETCH_ROUNDS : PATCH_ROUNDS)
   }
 
   /** Sends the requests of one round. Throws REMOVED or DISK_REPLACED (fatal) if the cluster has refused this member. */
@@ -92,10 +152,12 @@ export class RepairSession {
     const refreshes = ++this.#rounds % REFRESH_ROUNDS === 0
     for (const [peer, answer] of this.#peers) {
       if (refreshes || answer?.from !== request.from) sendRepairMessage(this.#transport, peer, request)
+      if (this.#position !== null && !this.#agreed.has(peer))
+        sendRepairMessage(this.#transport, peer, { kind: 'recall', nonce: this.#nonce })
     }
     if (this.#fence.hasMajority) this.#majorityRounds++
     this.#hopelessRounds = this.#lacksMajority() || this.lacksBase ? this.#hopelessRounds + 1 : 0
-    const message = this.#fence.next(!this.lacksBase && (request.count === 0 || this.#majorityRounds > PATCH_ROUNDS))
+    const message = this.#fence.next(!this.lacksBase && !this.#keepsLog && (request.count === 0 || this.#majorityRounds > PATCH_ROUNDS))
     if (message !== null) this.#transport.send(message.to, 'control', encodeMessage(message))
   }
 
@@ -151,7 +213,7 @@ export class RepairSession {
   get resetPoint(): ResetPoint | null {
     const { result } = this.#fence
     const configuration = this.#base
-    return result === null || configuration === null ? null : { ...result, configuration }
+    return result === null || configuration === null || this.#keepsLog ? null : { ...result, configuration }
   }
 
   async close(): Promise<void> {

@@ -4,6 +4,7 @@ import type { Storage } from '../log/storage.js'
 import type { Clock, Random, Timer } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
 import type { Transport } from '../ports/transport.js'
+import { StateSource } from '../repair/state-source.js'
 import type { LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { decodeMessage, encodeMessage, laneOf } from '../wire/message-codec.js'
 import { decodeReplicaMessage, isReplicaMessage, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
@@ -79,6 +80,7 @@ export class Driver<Result> {
   readonly #sender: SnapshotSender
   /** For a state machine whose state must not run ahead of the log. */
   readonly #durableEnd: DurableEnd | null
+  readonly #source: StateSource
   readonly #receiver: SnapshotReceiver
   readonly #automatic: AutomaticTransfer | null
   /** Called after every turn: for conditions that somebody waits for. */
@@ -169,6 +171,7 @@ export class Driver<Result> {
         : new StateSharing({ transfer: state.transfer, core, storage, clock, random: ports.random, catchUp, isEnabled })
     const sending = { ...hooks, wholeInsteadOf: (meta: SnapshotMeta): Promise<SnapshotMeta> | null => this.taker.wholeInsteadOf(meta) }
     this.#sender = new SnapshotSender(storage, clock, limits.snapshotBytesPerSecond, sending, sharing)
+    this.#source = new StateSource(shared, this)
     this.#receiver = new SnapshotReceiver(storage, hooks, state)
     const request = (ref: number, target: MemberId): void => this.request({ type: 'transfer', ref, target })
     const parts = { core, clock, events: this.events, transfers: this.transfers, request }
@@ -262,6 +265,7 @@ export class Driver<Result> {
     this.taker.stop(cause)
     this.#sender.stop()
     this.#receiver.stop()
+    this.#source.stop()
     this.proposals.stop(cause)
     this.forwardSender.stop(cause)
     this.forwardReceiver.close()

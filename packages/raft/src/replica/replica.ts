@@ -371,6 +371,11 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     this.#driver.unfit = reason
   }
 
+  /** Stops at once with a fatal error that was found outside the replica. `closed` resolves to it. */
+  fail(error: BalsaError): void {
+    this.#driver.fail(error)
+  }
+
   /** The highest cluster version that a member announced on a live connection (1 for release 0.1.0); null when it is not connected. */
   peerVersion(id: MemberId): number | null {
     return this.#versions.of(id)

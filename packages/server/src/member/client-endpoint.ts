@@ -83,7 +83,7 @@ export class ClientEndpoint {
       grpcLimits: options.grpcLimits,
       serveHttp: (connection) => this.#http.emit('connection', connection),
       admin: (request, call, principal) => this.#service.admin(request, call, principal),
-      snapshot: () => machine.snapshotAtRest(),
+      snapshot: () => this.#service.snapshot(),
       disk: machine.disk,
       divergence: () => this.#service.divergence,
       ready: () => this.#health.readiness().ready,

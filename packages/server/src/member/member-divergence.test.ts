@@ -1,86 +1,111 @@
+import { cp, readdir, rm } from 'node:fs/promises'
 import { KvStateMachine } from '@balsa/kv'
-import type { AppliedCommand } from '@balsa/raft'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { Member } from './member.js'
+import { type AppliedCommand, BalsaError } from '@balsa/raft'
+import { afterEach, expect, it } from 'vitest'
+import { Member } from './member.js'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
 
-/** Applies one command differently from all others, as broken memory would. */
+const bytes = (text: string) => new TextEncoder().encode(text)
+
+/** Stores one value differently from all others, as broken memory would. */
 class BreakableMachine extends KvStateMachine {
   broken = false
+  verifications = 0
+  damage: Promise<void> = Promise.resolve()
 
   override apply(batch: readonly AppliedCommand[]): ReturnType<KvStateMachine['apply']> {
-    const [first, ...rest] = batch
-    if (!this.broken || first === undefined) return super.apply(batch)
+    return super.apply(batch.map((entry) => ({ ...entry, command: this.#read(entry.command) })))
+  }
+
+  #read(command: Uint8Array): Uint8Array {
+    const at = Buffer.from(command).indexOf('first')
+    if (!this.broken || at < 0) return command
     this.broken = false
-    const command = first.command.slice()
-    command[command.length - 1] = (command[command.length - 1] ?? 0) ^ 1
-    return super.apply([{ ...first, command }, ...rest])
+    return command.with(at, 0)
+  }
+
+  override get disk() {
+    const verify = () => {
+      this.verifications++
+      return this.damage
+    }
+    return { ...super.disk, verify }
   }
 }
 
 let cluster: MemberCluster
-const machines: BreakableMachine[] = []
-const errors: string[] = []
+afterEach(() => cluster.close())
 
-beforeAll(async () => {
-  cluster = await MemberCluster.start(3, (at) => {
-    const machine = new BreakableMachine()
-    machines[at] = machine
-    const ignore = (): void => undefined
-    const error = (_fields: object, text: string): void => void errors.push(`n${at + 1}: ${text}`)
-    return { stateMachine: machine, divergenceCheckMs: 20, logger: { debug: ignore, info: ignore, warn: ignore, error } }
-  })
+async function start(size: number, isBreakable = true): Promise<void> {
+  cluster = await MemberCluster.start(size, () => ({
+    divergenceCheckMs: 50,
+    ...(isBreakable ? { stateMachine: new BreakableMachine() } : {}),
+  }))
   await cluster.ready()
-})
-afterAll(() => cluster.close())
-
-const page = async (member: Member, path: string) => {
-  const response = await fetch(`http://${member.clientAddress}${path}`)
-  return { code: response.status, text: await response.text() }
 }
 
-const put = (key: string): Promise<unknown> =>
-  cluster.leader().store.execute(
-    {
-      type: 'put',
-      stamp: null,
-      key: new TextEncoder().encode(key),
-      value: new TextEncoder().encode('value'),
-    },
-    { untilMs: performance.now() + 5000 },
-  )
+const memberAt = (at: number) => cluster.members[at]
+const machineOf = (member: Member) => cluster.options[cluster.members.indexOf(member)]?.stateMachine as BreakableMachine
+const reopen = async (at: number) => void (cluster.members[at] = await Member.start(cluster.options[at]))
+const deadline = () => ({ untilMs: performance.now() + 20_000 })
+const put = (member: Member, key: string, value: string) =>
+  member.store.execute({ type: 'put', stamp: null, key: bytes(key), value: bytes(value) }, deadline())
+const page = async (member: Member, path: string) => (await fetch(`http://${member.clientAddress}${path}`)).text()
 
-it('a member whose state machine went another way is found, named by all, and takes no more traffic', async () => {
-  await put('before')
-  await eventually(() => new Set(machines.map(({ stateHash }) => stateHash)).size === 1)
-  expect(cluster.members.map(({ divergence }) => divergence)).toEqual([null, null, null])
+async function ownerAt({ store }: Pick<Member, 'store'>): Promise<string> {
+  const { answer } = await store.readWithAge({ type: 'get', key: bytes('owner') }, deadline())
+  return answer.type === 'get' ? new TextDecoder().decode(answer.record?.value) : ''
+}
 
-  const bad = cluster.follower()
-  const machine = machines[cluster.members.indexOf(bad)]
-  if (machine === undefined) throw new Error('no machine')
-  machine.broken = true
-  await put('after')
-  await eventually(() => bad.divergence?.suspect === 'this')
-  const others = cluster.others(bad)
-  await eventually(() => others.every(({ divergence }) => divergence?.suspect === 'other'))
-  expect(others.map(({ divergence }) => divergence?.members)).toEqual([[bad.status().memberId], [bad.status().memberId]])
+const owners = () => Promise.all(cluster.members.map((member) => ownerAt(member).catch(() => null)))
 
-  const name = bad.status().name
-  expect(await page(bad, '/readyz')).toMatchObject({
-    code: 503,
-    text: expect.stringMatching(/the state differs from that of .*: this member is most likely/),
-  })
-  expect(await page(bad, '/health')).toMatchObject({ code: 503, text: '{"health":"false","reason":"ALARM CORRUPT"}' })
-  const [good] = others
-  if (good === undefined) throw new Error('no other member')
-  expect((await page(good, '/readyz')).code).toBe(200)
-  expect((await page(good, '/health')).code).toBe(200)
-  expect(await page(good, '/healthz')).toMatchObject({
-    code: 200,
-    text: expect.stringMatching(new RegExp(`^ok, but: the state differs from that of ${name} `)),
-  })
-  expect(JSON.parse((await page(good, '/status')).text)).toMatchObject({ divergence: { suspect: 'other' } })
-  expect((await page(bad, '/metrics')).text).toContain('balsa_diverged_members 2\n')
-  expect((await page(good, '/metrics')).text).toContain('balsa_diverged_members 1\n')
-  expect(errors.some((line) => line.startsWith(`${name}: DIVERGED: `))).toBe(true)
+it.each(['leader', 'follower'] as const)('a %s that the majority contradicts stops serving and fetches the state', async (role) => {
+  await start(3)
+  const bad = cluster[role]()
+  const { replica, service } = bad
+  const backup = service.snapshot()[Symbol.asyncIterator]()
+  await backup.next()
+  machineOf(bad).broken = true
+  await put(cluster.leader(), 'owner', 'first')
+  expect(await replica.closed).toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('the one that diverged') })
+  await expect(ownerAt(service)).rejects.toBeInstanceOf(BalsaError)
+  await expect(backup.next()).rejects.toMatchObject({ code: 'CORRUPT' })
+  await eventually(async () => (await owners()).every((owner) => owner === 'first'))
+  expect((await readdir(bad.dataDir)).some((name) => name.endsWith('.log.damaged'))).toBe(true)
+  await eventually(() => cluster.members.every(({ divergence }) => divergence === null))
+})
+
+it('without a majority both members report the difference and verify their data, and the damaged one repairs itself', async () => {
+  await start(2)
+  const [good, bad] = [cluster.leader(), cluster.follower()]
+  let findDamage = (): void => undefined
+  machineOf(bad).damage = new Promise((_, reject) => (findDamage = () => reject(new BalsaError('CORRUPT', 'a block is damaged'))))
+  machineOf(bad).broken = true
+  await put(good, 'owner', 'first')
+  await eventually(() => cluster.members.every((member) => machineOf(member).verifications === 1))
+  expect(await page(good, '/healthz')).toMatch(`ok, but: the state differs from that of ${bad.status().name} `)
+  expect(JSON.parse(await page(good, '/status'))).toMatchObject({ divergence: { suspect: 'unknown' } })
+  expect(await page(good, '/metrics')).toContain('balsa_diverged_members 1\n')
+  findDamage()
+  await eventually(async () => (await owners()).every((owner) => owner === 'first'))
+})
+
+it('members agree again after an unnoticed rollback has split their history', async () => {
+  await start(3, false)
+  const stop = () => Promise.all(cluster.members.map((member) => member.replica.close().then(() => member.close())))
+  const { dataDir } = memberAt(2)
+  const writeWith = async (at: number, owner: string, keys: number) => {
+    for (const each of [at, 2]) await reopen(each)
+    await put(memberAt(at), 'owner', owner)
+    for (let key = 0; key < keys; key++) await put(memberAt(at), `key${key}`, owner)
+  }
+  await stop()
+  await cp(dataDir, `${dataDir}.copy`, { recursive: true })
+  await writeWith(0, 'first', 5)
+  await stop()
+  await rm(dataDir, { recursive: true })
+  await cp(`${dataDir}.copy`, dataDir, { recursive: true })
+  await writeWith(1, 'second', 10)
+  await reopen(0)
+  await eventually(async () => (await owners()).every((owner) => owner === 'second'))
 })

@@ -152,7 +152,7 @@ describe('tables that do not belong to the log', () => {
     }
   })
 
-  it('those of another cluster are found by the hash of the state as soon as something is written', async () => {
+  it('those of another cluster are found by the hash of the state and replaced', async () => {
     const other = await started(1, {})
     await put(sole(other), 0, 50)
     await sole(other).close()
@@ -166,8 +166,8 @@ describe('tables that do not belong to the log', () => {
     await cp(join(sole(other).dataDir, 'tables'), join(member.dataDir, 'tables'), { recursive: true })
     const back = await Member.start(optionsOf(cluster, at))
     cluster.members[at] = back
-    await put(cluster.leader(), 300, 400)
-    await eventually(() => back.divergence?.suspect === 'this')
-    expect(back.readiness.ready).toBe(false)
+    const { replica } = back
+    expect(await replica.closed).toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('diverged') })
+    await eventually(() => back.replica !== replica && back.status().keys === 200)
   })
 })

@@ -20,6 +20,8 @@ import { hasPeerPort } from './member-options.js'
 const REPAIRED: Readonly<Record<RepairMethod, string>> = {
   patch: 'repair: restored the damaged log records or values in place',
   rebuild: 'repair: rebuilding the data file from the local log; the old files are kept as *.damaged',
+  trim: 'repair: dropped damaged log entries that were already applied; no data is lost, and the old log is kept as *.damaged',
+  fetch: 'repair: kept the log and fetched the state from a peer; the old files are kept as *.damaged',
   reset: 'repair: fetching the state from the leader; the old files are kept as *.damaged',
 }
 
@@ -52,7 +54,7 @@ export class StorageHealth {
   readonly repair: SelfRepair
   readonly space: DiskSpace
   readonly #logger: Logger
-  readonly #repairs = { patch: 0, rebuild: 0, reset: 0 }
+  readonly #repairs = { patch: 0, rebuild: 0, trim: 0, fetch: 0, reset: 0 }
   #corruptions = 0
   #lastCorruption: string | null = null
   #isStateEmpty = false
@@ -143,7 +145,8 @@ export class StorageHealth {
   /** Each set of parts has new metrics. */
   exportTo(metrics: MemberMetrics): void {
     metrics.corruptions.increment({}, this.#corruptions)
-    for (const method of ['patch', 'rebuild', 'reset'] as const) metrics.repairs.increment({ method }, this.#repairs[method])
+    for (const method of ['patch', 'rebuild', 'trim', 'fetch', 'reset'] as const)
+      metrics.repairs.increment({ method }, this.#repairs[method])
     metrics.registry.collect(() => metrics.diskFull.set({}, Number(this.#isFull)))
   }
 }

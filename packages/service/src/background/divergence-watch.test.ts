@@ -22,7 +22,8 @@ function watch(size: number, marks: readonly HashMark[]) {
     everyMs: 5000,
     others: () => [...members].map((id) => ({ id: asMemberId(id), name: `n${id}` })),
     marks: () => own.marks,
-    onVerdict: (reason) => void verdicts.push(reason),
+    isMajority: (voters, withSelf) => 2 * (voters.length + Number(withSelf)) > members.size + 1,
+    onVerdict: ({ suspect }) => void verdicts.push(suspect),
     ask: (id): Promise<AdminAnswer> => {
       const answer = answers.get(`c:${id}`) ?? marks
       if (answer === 'silent') return Promise.reject(new BalsaError('UNAVAILABLE', 'nobody is there'))
@@ -58,12 +59,23 @@ describe('the watch over equal states', () => {
     for (const address of ['c:2', 'c:3']) bad.answers.set(address, GOOD)
     await bad.watched.check()
     expect(bad.watched.current).toMatchObject({ suspect: 'this', members: [2, 3] })
-    // Only who is wrong himself should not lead.
-    expect([good.verdicts, bad.verdicts]).toEqual([[null], [expect.stringMatching(/differs from that of n2 at index 5, n3/)]])
+    expect([good.verdicts, bad.verdicts]).toEqual([['other'], ['this']])
     const two = watch(2, GOOD)
     two.answers.set('c:2', [mark(5, 'bad')])
     await two.watched.check()
     expect(two.watched.current).toMatchObject({ suspect: 'unknown' })
+  })
+
+  it.each([
+    ['all three differ', 3, [[mark(5, 'x')], [mark(5, 'y')]]],
+    ['two of five differ and two are silent', 5, [[mark(5, 'x')], [mark(5, 'x')], 'silent', 'silent']],
+    ['the others agree only before the difference', 3, [[mark(1, 'a'), mark(5, 'x')], [mark(1, 'a')]]],
+  ] as const)('does not blame this member when %s', async (_, size, theirs) => {
+    const { watched, answers, verdicts } = watch(size, GOOD)
+    for (const [at, answer] of theirs.entries()) answers.set(`c:${at + 2}`, answer)
+    await watched.check()
+    await watched.check()
+    expect(verdicts).toEqual(['unknown'])
   })
 
   it('does not count for itself who agreed before the difference, and has been silent since', async () => {

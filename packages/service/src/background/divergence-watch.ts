@@ -1,6 +1,9 @@
 /**
  * Members with equal logs must have equal states. Each member periodically compares hash checkpoints with the others, so that
  * a bug or corruption is found before a leader change spreads it.
+ *
+ * A member is wrong if a majority of the voters with data agree with each other and differ from it. Differing from most members is not
+ * enough: if all states differed, every member would discard its own.
  */
 import type { AdminAnswer, HashMark } from '@balsa/kv'
 import { BalsaError, type Clock, formatId, type MemberId, type Random, type Timer } from '@balsa/raft'
@@ -19,12 +22,14 @@ export interface DivergenceWatchOptions {
   readonly everyMs: number
   /** The other members that hold data. */
   readonly others: () => readonly OtherMember[]
+  /** Whether these members, with this one if `withSelf`, are a majority of the voters that hold data. */
+  readonly isMajority: (ids: readonly MemberId[], withSelf: boolean) => boolean
   /** This member's hash checkpoints. */
   readonly marks: () => readonly HashMark[]
   /** Fetches the hashes of another member. Rejects if it does not respond in time. */
   readonly ask: (id: MemberId) => Promise<AdminAnswer>
-  /** Called after each comparison with the reason why this member should not lead, or null. */
-  readonly onVerdict: (reason: string | null) => void
+  /** Called when a divergence is found, and when its suspect changes. */
+  readonly onVerdict: (divergence: Divergence) => void
 }
 
 /** Which one is most likely wrong: the majority of the members decides, when there is one. */
@@ -40,6 +45,24 @@ export interface Divergence {
 
 /** A lasting divergence is logged again at this interval. */
 const REPEAT_MS = 10 * 60_000
+
+/** While there is no majority to decide, members compare this many times more often. */
+const UNDECIDED_SPEEDUP = 5
+
+type Marks = readonly HashMark[]
+
+/** The checkpoints that both lists have, ascending. Each hash covers all earlier ones. */
+function common(ours: Marks, theirs: Marks): { readonly index: number; readonly ours: string; readonly theirs: string }[] {
+  return ours.flatMap(({ index, hash }) =>
+    theirs.filter((mark) => mark.index === index).map((mark) => ({ index, ours: hash, theirs: mark.hash })),
+  )
+}
+
+/** Agreement from before a difference says nothing about which member is wrong. */
+function agreeSince(a: Marks, b: Marks, index: number): boolean {
+  const newest = common(a, b).at(-1)
+  return newest !== undefined && newest.index >= index && newest.ours === newest.theirs
+}
 
 interface Difference {
   readonly name: string
@@ -62,6 +85,8 @@ export class DivergenceWatch {
   readonly #differing = new Map<MemberId, Difference>()
   /** The index at which each member last agreed. */
   readonly #agreeing = new Map<MemberId, number>()
+  #isOutvoted = false
+  #reported: Suspect | undefined
   #timer: Timer | null = null
   #stopped = false
 
@@ -84,33 +109,59 @@ export class DivergenceWatch {
   }
 
   get #suspect(): Suspect {
-    // Agreement from before the divergence says nothing about which member is wrong.
+    if (this.#isOutvoted) return 'this'
     const sinceIndex = Math.min(...[...this.#differing.values()].map((difference) => difference.sinceIndex))
-    const withUs = 1 + [...this.#agreeing.values()].filter((index) => index >= sinceIndex).length
-    const against = this.#differing.size
-    if (against === withUs) return 'unknown'
-    return against > withUs ? 'this' : 'other'
+    const withUs = [...this.#agreeing].filter(([, index]) => index >= sinceIndex).map(([id]) => id)
+    return this.#options.isMajority(withUs, true) ? 'other' : 'unknown'
   }
 
   /** Members that were started together must not all ask at the same moment. */
   #schedule(): void {
     const { clock, random, everyMs } = this.#options
+    this.#timer?.cancel()
     if (this.#stopped) return
-    this.#timer = clock.setTimer(everyMs * (0.5 + random.next()), () => void this.check().then(() => this.#schedule()))
+    const meanMs = this.#reported === 'unknown' ? everyMs / UNDECIDED_SPEEDUP : everyMs
+    this.#timer = clock.setTimer(meanMs * (0.5 + random.next()), () => void this.check())
   }
 
   /** Compares once with every member. One that does not respond keeps its previous verdict. */
   async check(): Promise<void> {
     const others = this.#options.others()
     for (const id of [...this.#differing.keys(), ...this.#agreeing.keys()]) if (!others.some((other) => other.id === id)) this.#forget(id)
-    for (const other of others) {
-      if (this.#stopped) return
+    const answers = new Map<MemberId, Marks>()
+    const ask = async (other: OtherMember): Promise<void> => {
       const theirs = await this.#marksOf(other)
-      if (theirs !== null && !this.#stopped) this.#compare(other, theirs)
+      if (theirs === null || this.#stopped) return
+      answers.set(other.id, theirs)
+      this.#compare(other, theirs)
+      this.#isOutvoted = this.#contradict(answers)
+      // Once a majority has answered, a silent member must not delay the verdict.
+      if (this.#isOutvoted) this.#report()
     }
-    this.#log()
+    await Promise.all(others.map(ask))
+    this.#report()
+    this.#schedule()
+  }
+
+  /** Whether these answers show a majority with one state that differs from this member's. */
+  #contradict(answers: ReadonlyMap<MemberId, Marks>): boolean {
+    const own = this.#options.marks()
+    return [...answers].some(([peer, marks]) => {
+      const first = common(own, marks).find(({ ours, theirs }) => ours !== theirs)
+      if (first === undefined || !this.#differing.has(peer)) return false
+      const alike = [...answers].filter(([, other]) => agreeSince(marks, other, first.index)).map(([id]) => id)
+      return this.#options.isMajority(alike, false)
+    })
+  }
+
+  #report(): void {
+    if (this.#stopped) return
     const { current } = this
-    this.#options.onVerdict(current?.suspect === 'this' ? current.text : null)
+    const hasChanged = current?.suspect !== this.#reported
+    this.#reported = current?.suspect
+    this.#log(hasChanged)
+    if (this.#isOutvoted) this.stop()
+    if (hasChanged && current !== null) this.#options.onVerdict(current)
   }
 
   async #marksOf(other: OtherMember): Promise<readonly HashMark[] | null> {
@@ -126,26 +177,18 @@ export class DivergenceWatch {
 
   /** The newest common checkpoint decides, because each hash covers all earlier ones. */
   #compare({ id, name }: OtherMember, marks: readonly HashMark[]): void {
-    const theirs = new Map(marks.map(({ index, hash }) => [index, hash]))
-    const ours = this.#options.marks().findLast(({ index }) => theirs.has(index))
-    const hash = ours === undefined ? undefined : theirs.get(ours.index)
-    if (ours === undefined || hash === undefined) return
+    const newest = common(this.#options.marks(), marks).at(-1)
+    if (newest === undefined) return
+    const { index } = newest
     const known = this.#differing.get(id)
-    if (ours.hash === hash) {
-      if (known !== undefined)
-        this.#options.logger.info({ peer: formatId(id), name, index: ours.index }, 'the states of the members agree again')
+    if (newest.ours === newest.theirs) {
+      if (known !== undefined) this.#options.logger.info({ peer: formatId(id), name, index }, 'the states of the members agree again')
       this.#differing.delete(id)
-      this.#agreeing.set(id, ours.index)
+      this.#agreeing.set(id, index)
     } else {
       this.#agreeing.delete(id)
-      this.#differing.set(id, {
-        name,
-        index: ours.index,
-        sinceIndex: known?.sinceIndex ?? ours.index,
-        ours: ours.hash,
-        theirs: hash,
-        loggedAtMs: known?.loggedAtMs ?? Number.NEGATIVE_INFINITY,
-      })
+      const { sinceIndex = index, loggedAtMs = Number.NEGATIVE_INFINITY } = known ?? {}
+      this.#differing.set(id, { name, ...newest, sinceIndex, loggedAtMs })
     }
   }
 
@@ -154,12 +197,11 @@ export class DivergenceWatch {
     this.#agreeing.delete(id)
   }
 
-  /** Runs after all comparisons, when the suspect is known. */
-  #log(): void {
+  #log(isNewVerdict: boolean): void {
     const nowMs = this.#options.clock.now()
     const suspect = this.#suspect
     for (const [id, difference] of this.#differing) {
-      if (nowMs - difference.loggedAtMs < REPEAT_MS) continue
+      if (!isNewVerdict && nowMs - difference.loggedAtMs < REPEAT_MS) continue
       difference.loggedAtMs = nowMs
       const { name, index, ours, theirs } = difference
       this.#options.logger.error(

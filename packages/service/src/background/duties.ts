@@ -1,5 +1,8 @@
 import { type LeaderDuty, refusalError, Upkeep } from '@balsa/kv'
+import { type Configuration, isDamage, type MemberId } from '@balsa/raft'
+import { LostLogError } from '@balsa/raft/internal'
 import type { PeerClient } from '../peers/peer-client.js'
+import { errorFields } from '../ports/logger.js'
 import type { ServiceSettings } from '../service-options.js'
 import type { MemberStore, StoreCallOptions } from '../store/member-store.js'
 import { AutoCompaction } from './auto-compaction.js'
@@ -9,6 +12,8 @@ import { refuseOlderMembers } from './version-gate.js'
 /** Everything that a member does without being asked. */
 export interface Duties {
   divergence(): Divergence | null
+  /** Compares the state with the other members now. */
+  compare(): void
   stop(): void
 }
 
@@ -26,6 +31,7 @@ export function startDuties(settings: ServiceSettings, store: MemberStore, peers
   const duties = [leader, gate, maintenance, comparison, compactAutomatically(settings, store)]
   return {
     divergence: () => comparison?.current ?? null,
+    compare: () => void comparison?.check(),
     stop: () => {
       for (const duty of duties) duty?.stop()
     },
@@ -48,8 +54,31 @@ function compareHashes(settings: ServiceSettings, peers: PeerClient): Divergence
     },
     marks: () => machine.hashMarks,
     ask: (id) => peers.admin(id, { type: 'stateHashes' }, deadline(settings)),
-    onVerdict: (reason) => replica.reportUnfit(reason),
+    isMajority: (ids, withSelf) => isDataMajority(replica.status().configuration, withSelf ? [replica.id, ...ids] : ids),
+    onVerdict: ({ suspect, text }) => {
+      // The hash covers the commands too, so the log is as suspect as the state. This error makes the repair replace both.
+      if (suspect === 'this') replica.fail(new LostLogError(text, 'peer'))
+      if (suspect === 'unknown') void verifyData(settings)
+    },
   })
+}
+
+function isDataMajority({ voters, votersOutgoing, witnesses }: Configuration, ids: readonly MemberId[]): boolean {
+  const holds = (set: readonly MemberId[]): boolean => {
+    const withData = set.filter((id) => !witnesses.includes(id))
+    return 2 * withData.filter((id) => ids.includes(id)).length > withData.length
+  }
+  return holds(voters) && (votersOutgoing.length === 0 || holds(votersOutgoing))
+}
+
+/** Without a majority to decide, only a checksum can show which member is wrong. */
+async function verifyData({ machine, replica, logger }: ServiceSettings): Promise<void> {
+  try {
+    await machine.disk.verify?.()
+  } catch (error) {
+    if (isDamage(error)) replica.fail(error)
+    else logger.warn(errorFields(error), 'could not verify the data after a divergence')
+  }
 }
 
 function compactAutomatically(settings: ServiceSettings, store: MemberStore): AutoCompaction | null {

@@ -27,8 +27,11 @@ export class CompactionCovered implements Observer {
 
   stepped(life: Life, _core: RaftCore, input: Exclude<Input, { type: 'message' }>): void {
     if (input.type !== 'snapshotTaken') return
-    const index = this.#cuts.get(life)?.shift() ?? 0
-    if (index <= input.meta.index) return
+    const cuts = this.#cuts.get(life) ?? []
+    // States that were sent to a peer for its repair are in the list too, and never become a snapshot here.
+    const index = cuts.length === 0 ? 0 : Math.min(...cuts)
+    const own = cuts.findLastIndex((cut) => cut <= input.meta.index)
+    if (index <= input.meta.index) return void cuts.splice(0, own + 1)
     violate(
       life.member.world,
       this.name,

@@ -20,7 +20,7 @@ const INPUTS = Object.keys({
   chunkStored: true,
   snapshotReceived: true,
   peerLost: true,
-} satisfies Record<Exclude<InputType, 'message' | 'snapshotOffered'>, true>)
+} satisfies Record<Exclude<InputType, 'message' | 'snapshotOffered' | 'commitHint'>, true>)
 
 /** Rare states and moments that a batch of seeds should reach: the reachable part of the list that the simulator is specified by. */
 const STATES: readonly string[] = [

@@ -11,11 +11,13 @@ import { nameOf, planRecovery, type RecoveryPlan, roleOf, type Survivor } from '
 import { findSurvivors } from '../recovery-survivors.js'
 import { UsageError } from '../text.js'
 import { bumpCommands, type BumpFlags } from '../revision-bump.js'
+import { recoverRollback } from './recover-rollback.js'
 
 export interface RecoverFlags extends CommonFlags, BumpFlags {
   readonly dataDir?: readonly string[]
   readonly yes?: string
   readonly dryRun?: boolean
+  readonly acceptRollback?: boolean
   readonly force?: boolean
 }
 
@@ -33,8 +35,11 @@ export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
   const locks: DataDirectory[] = []
   try {
     for (const directory of directories) locks.push(await open(directory))
+    if (flags.acceptRollback === true) return await recoverRollback(directories, flags, io)
     const { survivors, damaged } = await findSurvivors(directories, flags.force === true)
     for (const { directory, reason } of damaged) io.err(`${escapeControl(`Leaving out ${directory}, which is damaged: ${reason}`)}\n`)
+    if (survivors.some(({ survey }) => survey.identity.repair?.stage === 'lost'))
+      io.err('If all members were restored from volume snapshots, use --accept-rollback instead: it keeps the cluster.\n')
     const plan = planRecovery(survivors, flags.force === true)
     const commands = bumpCommands(flags, plan.kept.directory)
     if (output !== 'json') await io.out(explain(plan, survivors))
@@ -95,7 +100,7 @@ function explain(plan: RecoveryPlan, survivors: readonly Survivor[]): string {
 Cluster ${formatId(plan.clusterId)}: ${plan.quorum}
 Keep ${escapeControl(kept.directory)} (${name}): ${plan.reason}.
 May be lost: ${plan.loss} Writes with an unknown outcome may take effect.
-What will happen: ${escapeControl(kept.directory)} becomes a new cluster with a new id and ${name} as its only member. ${others.length === 0 ? '' : `${others.join(', ')} can join it only as new members with empty directories. `}This cannot be undone, so copy the directory first.
+What will happen: ${escapeControl(kept.directory)} becomes a new cluster with a new id and ${name} as its only member. ${others.length === 0 ? '' : `${others.join(', ')} can join it only as new members with new directories. `}This cannot be undone, so copy the directory first.
 `
 }
 
@@ -145,7 +150,7 @@ Start it as before, but without --join:
   ${startLine(plan)}
 or, if it used TLS:
   ${startLine(plan, true)}
-${warning === null ? '' : `Warning: ${warning}\n`}Then add new members, each with an empty data directory; never start the old ones again:
+${warning === null ? '' : `Warning: ${warning}\n`}Then add new members, each with a new data directory. Keep the old ones, which may hold lost writes, but never start them again:
   balsactl member add NAME PEER_ADDRESS
 `
 }

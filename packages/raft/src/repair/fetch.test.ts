@@ -1,0 +1,136 @@
+import { describe, expect, it } from 'vitest'
+import { BalsaError } from '../errors.js'
+import { surveyStore } from '../log/survey.js'
+import { RepairCluster } from './cluster.test-support.js'
+
+/** Member 1 never compacts or flushes, so after a restart it knows of no committed entry. */
+async function written(prepare: (cluster: RepairCluster) => void = () => undefined): Promise<RepairCluster> {
+  const cluster = new RepairCluster(3)
+  cluster.three[0].maxLogBytes = -1
+  prepare(cluster)
+  cluster.start()
+  await cluster.write(30)
+  await cluster.converge()
+  return cluster
+}
+
+describe('a member with a damaged state and an intact log', () => {
+  it('keeps its log, term and vote, and causes no election', async () => {
+    const cluster = await written()
+    const member = cluster.three[1].replica?.role === 'leader' ? cluster.three[2] : cluster.three[1]
+    await member.stop()
+    const { hardState, lastIndex } = await surveyStore(member.store)
+    member.isStateDamaged = true
+    member.start()
+    await cluster.converge()
+    expect(member.repairs).toEqual(['fetch'])
+    expect(await surveyStore(member.store)).toMatchObject({ hardState, lastIndex })
+  })
+
+  it.each([
+    ['the third member is down', 2],
+    ['the third member is damaged too', 3],
+  ])('needs one good copy, even with a shorter log, when %s', async (_, running) => {
+    const cluster = await written()
+    const [good, ...damaged] = cluster.three
+    await good.stop()
+    await cluster.write(1, 10)
+    await cluster.stop()
+    for (const member of damaged) member.isStateDamaged = true
+    cluster.start(cluster.members.slice(0, running))
+    await cluster.write(1)
+    await cluster.converge(cluster.members.slice(0, running))
+    expect(damaged.flatMap(({ repairs }) => repairs)).toEqual(Array(running - 1).fill('fetch'))
+  })
+
+  it('keeps its files if the only good copy ends before its log starts', async () => {
+    const cluster = await written()
+    const [good, ...damaged] = cluster.three
+    await good.stop()
+    await cluster.write(60)
+    await cluster.stop()
+    for (const member of damaged) member.isStateDamaged = true
+    cluster.start()
+    await cluster.clock.advanceAsync(20_000)
+    expect(damaged.flatMap(({ repairs }) => repairs)).toEqual([])
+    expect(await cluster.clock.settled(damaged[0].stopped)).toMatchObject({
+      code: 'CORRUPT',
+      hint: expect.stringContaining('Keep every directory'),
+    })
+    expect(damaged.map(({ isStateDamaged }) => isStateDamaged)).toEqual([true, true])
+  })
+
+  it('replaces a lost snapshot in several chunks, over a link that loses and duplicates messages', async () => {
+    const cluster = await written()
+    const [, , member] = cluster.three
+    await cluster.write(3, 400_000)
+    await member.stop()
+    for (const name of await member.fileSystem.list('/data')) if (name.endsWith('.snap')) await member.fileSystem.remove(`/data/${name}`)
+    cluster.network.conditions = { ...cluster.network.conditions, dropRate: 0.2, duplicateRate: 0.3 }
+    member.start()
+    await cluster.converge()
+    expect(member.repairs).toEqual(['fetch'])
+    expect(cluster.members.map(({ machine }) => machine.openSnapshots)).toEqual([0, 0, 0])
+  })
+
+  it('turns to another peer if the first finds damage while it sends', async () => {
+    const cluster = await written()
+    const [first, second, member] = cluster.three
+    await member.stop()
+    for (const { machine } of [first, second]) {
+      machine.snapshot = () => {
+        for (const peer of [first, second]) Reflect.deleteProperty(peer.machine, 'snapshot')
+        throw new BalsaError('CORRUPT', 'a block is damaged')
+      }
+    }
+    member.isStateDamaged = true
+    member.start()
+    await cluster.converge()
+    expect([member.repairs, first.repairs.length + second.repairs.length]).toEqual([['fetch'], 1])
+  })
+
+  it('resets if its log is an older copy', async () => {
+    const cluster = await written()
+    const [, , member] = cluster.three
+    const restore = member.copy()
+    await cluster.write(10)
+    await member.stop()
+    restore()
+    member.isStateDamaged = true
+    member.start()
+    await cluster.converge()
+    expect(member.repairs).toEqual(['reset'])
+  })
+
+  it('resets if its peers are too old to send their state', async () => {
+    const cluster = await written(({ three: [first, second] }) => void (first.maxClusterVersion = second.maxClusterVersion = 1))
+    const [, , member] = cluster.three
+    await member.stop()
+    member.isStateDamaged = true
+    member.start()
+    await cluster.converge()
+    expect(member.repairs).toEqual(['reset'])
+  })
+
+  it('keeps its log through a power loss at any step, and has the term of the sender before its snapshot', async () => {
+    const cluster = await written()
+    const [, , member] = cluster.three
+    await cluster.stop()
+    const before = await surveyStore(member.store)
+    cluster.start(cluster.members.slice(0, 2))
+    await cluster.write(1)
+    const moments: (() => void)[] = []
+    member.isStateDamaged = true
+    member.fileSystem.beforeOperation = () => void (member.repairs.length === 0 && moments.push(member.copy()))
+    member.start()
+    await cluster.converge()
+    await member.stop()
+    const outcomes = new Set<string>()
+    for (const restore of moments.concat(member.copy())) {
+      restore()
+      const { lastIndex, hardState } = await surveyStore(member.store)
+      outcomes.add(`${Math.sign(hardState.term - before.hardState.term)} ${Math.sign(lastIndex - before.lastIndex)}`)
+    }
+    expect([...outcomes]).toEqual(['0 0', '1 0', '1 1'])
+  })
+})

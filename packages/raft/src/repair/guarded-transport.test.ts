@@ -1,0 +1,36 @@
+import { expect, it } from 'vitest'
+import { openStorage } from '../log/storage-support.test-support.js'
+import { surveyStore } from '../log/survey.js'
+import { RepairCluster } from './cluster.test-support.js'
+import { locateFiles } from './files.js'
+import { resetLog } from './rebuild.js'
+
+it('the vote floor survives restarts until the member has an entry of that term', async () => {
+  const cluster = new RepairCluster(3)
+  const [reset, lagging, complete] = cluster.three
+  cluster.start()
+  await cluster.write(1)
+  await cluster.stop()
+  cluster.start([reset, complete])
+  await cluster.write(1)
+  await cluster.stop()
+  const { lastTerm, configuration } = await surveyStore(complete.store)
+  const quarantineState = async () => void (reset.platter = { index: 0, words: [] })
+  await resetLog(
+    await locateFiles(reset.store),
+    { term: lastTerm, leader: complete.id, configuration },
+    { quarantineState, segmentBytes: 8192 },
+  )
+  // The reset here has no fence, so the peer that saw the old log must not report it.
+  await complete.fileSystem.remove('/data/peer-positions')
+  for (let starts = 0; starts < 2; starts++) {
+    cluster.start([reset, lagging])
+    await cluster.clock.advanceAsync(5000)
+    expect(cluster.leader).toBeNull()
+    await cluster.stop()
+  }
+  cluster.start()
+  await cluster.converge()
+  await cluster.stop()
+  expect((await openStorage(reset.fileSystem)).recovered.voteFloor).toBeUndefined()
+})

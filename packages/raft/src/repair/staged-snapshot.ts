@@ -1,0 +1,50 @@
+/** A snapshot file that a repair writes, and that then replaces all others, newer ones too. Each call can be repeated after DISK_FULL. */
+import { SnapshotFileWriter } from '../log/snapshot-file.js'
+import { installedName, isSnapshotName, LOCAL_NAME } from '../log/snapshot-store.js'
+import type { SnapshotDescription } from '../log/storage.js'
+import type { FileHandle } from '../ports/file-system.js'
+import { type MemberFiles, QUARANTINE_SUFFIX, quarantine } from './files.js'
+
+export class StagedSnapshot {
+  readonly #files: MemberFiles
+  readonly #path: string
+  #handle: FileHandle | null = null
+  #writer: SnapshotFileWriter | null = null
+
+  constructor(files: MemberFiles) {
+    this.#files = files
+    this.#path = `${files.home}/${LOCAL_NAME}`
+  }
+
+  /** `data` has at most 1 MiB, so that it is a single write. */
+  async append(description: SnapshotDescription, data: Uint8Array): Promise<void> {
+    const { fileSystem, crc32, identity } = this.#files
+    if (this.#handle === null && (await fileSystem.exists(this.#path))) await fileSystem.remove(this.#path)
+    this.#handle ??= await fileSystem.open(this.#path, 'create')
+    this.#writer ??= new SnapshotFileWriter(this.#handle, crc32, identity.clusterId, description)
+    await this.#writer.append(data)
+  }
+
+  async finish(): Promise<void> {
+    await this.#writer?.finish()
+    await this.close()
+  }
+
+  async install(description: SnapshotDescription): Promise<void> {
+    const { fileSystem, home } = this.#files
+    const name = installedName(description)
+    if (await fileSystem.exists(this.#path)) await fileSystem.rename(this.#path, `${home}/${name}`)
+    await fileSystem.syncDirectory(home)
+    for (const old of await fileSystem.list(home)) {
+      if (old.endsWith(QUARANTINE_SUFFIX) && isSnapshotName(old.slice(0, -QUARANTINE_SUFFIX.length)))
+        await fileSystem.remove(`${home}/${old}`)
+    }
+    await quarantine(fileSystem, home, (other) => other !== name && isSnapshotName(other))
+  }
+
+  async close(): Promise<void> {
+    const handle = this.#handle
+    this.#handle = null
+    await handle?.close()
+  }
+}
