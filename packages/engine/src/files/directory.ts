@@ -6,12 +6,12 @@
  *     G.staged     the manifest of a received state that is not in use yet
  *     G.tmp        a manifest that is being written
  */
+import { quarantine, removeQuarantined } from '@balsa/raft'
 import { Context, corrupt, type EngineFiles, hasCode } from '../context.js'
 import { emptyManifest, MANIFEST, type Manifest, readManifest, writeManifest } from './manifest.js'
 import { segmentName } from './segment.js'
 
 const GENERATION_FILE = /^\d+(-\d+\.seg|\.staged|\.tmp)$/
-const DAMAGED = '.damaged'
 
 export const stagedName = (generation: number): string => `${generation}.staged`
 
@@ -63,8 +63,11 @@ export async function removeLeftovers(context: Context, current: Manifest): Prom
 
 /** Renames the files of a closed engine to `*.damaged`, so that it opens empty. It can be repeated after a crash. */
 export async function quarantineFiles(files: EngineFiles): Promise<void> {
-  const context = new Context(files)
-  const names = (await namesIn(context)).filter((name) => name === MANIFEST || GENERATION_FILE.test(name))
-  for (const name of names) await files.fileSystem.rename(context.path(name), context.path(name + DAMAGED))
-  if (names.length > 0) await files.fileSystem.syncDirectory(files.directory)
+  const names = await namesIn(new Context(files))
+  // Only the newest damaged copy is kept, so that repairs do not fill the disk. The manifest goes first, so a repetition skips this.
+  if (names.includes(MANIFEST)) {
+    await removeQuarantined(files.fileSystem, files.directory)
+    await quarantine(files.fileSystem, files.directory, (name) => name === MANIFEST)
+  }
+  if (names.length > 0) await quarantine(files.fileSystem, files.directory, (name) => GENERATION_FILE.test(name))
 }

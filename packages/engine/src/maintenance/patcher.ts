@@ -13,8 +13,8 @@ import { ByteReader, ByteWriter, type StateDamage, type StatePatcher } from '@ba
 import { type EngineFiles, hasCode } from '../context.js'
 import type { Pointer } from '../files/pointer.js'
 import type { State } from '../state.js'
-import { HEAD_BYTES, hasHead, isPointer, lengthOf, nextPart, POINTER_PART_BYTES, pointerOf, TAG_BYTES } from '../tree/cell.js'
-import { Leaf } from '../tree/leaf.js'
+import { HEAD_BYTES, hasHead, isPointer, lengthOf, nextPart, POINTER_PART_BYTES, pointerOf, readValue, TAG_BYTES } from '../tree/cell.js'
+import { Leaf, Position } from '../tree/leaf.js'
 import type { Link } from '../tree/node.js'
 import { type Loss, scanTable } from './scan.js'
 import { openStored } from './stored-state.js'
@@ -59,10 +59,10 @@ export class EnginePatcher implements StatePatcher {
 
   async copiesFor(request: Uint8Array): Promise<Uint8Array> {
     const [reader, answer] = [new ByteReader(request, 'value request'), new ByteWriter()]
-    await this.#withState(({ tables }) => {
+    await this.#withState((state) => {
       for (let count = 0; count < MAX_VALUES && reader.remaining > 0 && answer.length < MAX_MESSAGE_BYTES; count++) {
         const [table, key] = [TABLES[reader.u8('table')], reader.string('key')]
-        const value = table === undefined ? undefined : unlessDamaged(() => tables.get(table, key))
+        const value = table === undefined ? undefined : unlessDamaged(() => unverifiedValue(state, table, key))
         if (table === undefined || value === undefined) continue
         writeName(answer, table, key)
         answer.bytes(value)
@@ -152,6 +152,22 @@ function readUnverified({ segments }: State, pointer: Pointer): { path: string; 
   return { path: segment.path, bytes }
 }
 
+function unverifiedLeaf(state: State, link: Link): Leaf | null {
+  const leaf = new Leaf(0)
+  leaf.assign(readUnverified(state, link).bytes)
+  return leaf.isWellFormed(link.count) ? leaf : null
+}
+
+/** The requester checks the copy. A peer can therefore help even if another value in the same leaf or history block is damaged. */
+function unverifiedValue(state: State, table: Table, key: ByteString): Uint8Array | undefined {
+  const link = state.tables.leafOf(table, key)
+  const [leaf, position] = [link === null ? null : unverifiedLeaf(state, link), new Position()]
+  leaf?.seek(key, position)
+  if (leaf === null || !position.isFound) return undefined
+  const read = ({ segment, offset }: Pointer, into: Uint8Array): void => state.segments.get(segment).read(offset, into)
+  return readValue({ read }, leaf.bytes, leaf.cellStart(position.at), leaf.cellEnd(position.at))
+}
+
 function valuePlaces(state: State, table: Table, key: ByteString, cell: Uint8Array): DamagedPlace[] {
   const places: DamagedPlace[] = []
   for (let part = 0, at = 0; part < cell.length; at += lengthOf(cell, part), part = nextPart(cell, part)) {
@@ -167,11 +183,10 @@ function valuePlaces(state: State, table: Table, key: ByteString, cell: Uint8Arr
 /** A leaf can be restored if the damage has hit only the bytes of values: of one, or of several if the peer has changed none of them. */
 function leafPlaces(state: State, table: Table, link: Link): DamagedPlace[] {
   const { path, bytes } = readUnverified(state, link)
-  const leaf = new Leaf(0)
-  leaf.assign(bytes)
-  if (!leaf.isWellFormed(link.count)) return []
+  const leaf = unverifiedLeaf(state, link)
+  if (leaf === null) return []
   const { keys, starts } = leaf.entries(0, link.count)
-  function* guesses(copies: Copies): Generator<Uint8Array> {
+  const guesses = function* (copies: Copies): Generator<Uint8Array> {
     const all = bytes.slice()
     for (const [index, at] of starts.entries()) {
       for (const value of copies(keys[index] as ByteString)) {

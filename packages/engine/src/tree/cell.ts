@@ -64,7 +64,7 @@ export function valueLength(bytes: Uint8Array, start: number, end: number): numb
 }
 
 /** Returns a verified copy of the value. */
-export function readValue(segments: SegmentSet, bytes: Uint8Array, start: number, end: number): Uint8Array {
+export function readValue(segments: Pick<SegmentSet, 'read'>, bytes: Uint8Array, start: number, end: number): Uint8Array {
   const value = allocate(valueLength(bytes, start, end))
   for (let part = start, at = 0; part < end; part = nextPart(bytes, part)) {
     const length = lengthOf(bytes, part)

@@ -36,13 +36,19 @@ export class TablesReader implements TableReader {
     this.roots = [...roots]
   }
 
-  get(table: Table, key: ByteString): Uint8Array | undefined {
+  /** The leaf that the key belongs in; null if the table is empty. */
+  leafOf(table: Table, key: ByteString): Link | null {
     let link = this.roots[TABLE_INDEX[table]] ?? null
-    if (link === null) return undefined
-    while (link.height > 0) {
+    while (link !== null && link.height > 0) {
       const branch = this.nodes.branch(link)
       link = branch.children[childIndex(branch, key)] as Link
     }
+    return link
+  }
+
+  get(table: Table, key: ByteString): Uint8Array | undefined {
+    const link = this.leafOf(table, key)
+    if (link === null) return undefined
     const leaf = this.nodes.leaf(link)
     leaf.seek(key, position)
     return position.isFound ? this.#value(leaf, position.at) : undefined
