@@ -172,7 +172,7 @@ export class DiskPort implements FileSystem {
     scheduler.unsettled = true
     let result: T
     try {
-      this.#draw(operation, path)
+      this.draw(operation, path)
       result = effect()
     } catch (error) {
       return Promise.reject(asError(error))
@@ -295,7 +295,8 @@ export class DiskPort implements FileSystem {
     return hooks.crashHere('datasync', 2) ? never() : null
   }
 
-  #draw(operation: DiskOperation, path: string): void {
+  /** Throws if a fault is drawn for this call. */
+  draw(operation: DiskOperation, path: string): void {
     const { hooks } = this
     const { readErrorRate, writeErrorRate, full } = hooks.conditions
     const reads = operation === 'read' || operation === 'size' || operation === 'list' || operation === 'open'
@@ -331,6 +332,13 @@ class DiskHandle implements FileHandle {
 
   read(position: number, length: number): Promise<Uint8Array> {
     return this.#port.call('read', this.path, () => this.#open().read(position, length))
+  }
+
+  readSync(position: number, into: Uint8Array): number {
+    if (this.#port.owner.alive) this.#port.draw('read', this.path)
+    const bytes = this.#open().read(position, into.length)
+    into.set(bytes)
+    return bytes.length
   }
 
   write(position: number, data: Uint8Array): void {

@@ -185,13 +185,18 @@ export class SimDisk {
     this.log.refresh(new Map(), this.#namesGeneration)
   }
 
-  /** Copies the durable files. The returned function puts the copy back. */
-  checkpoint(): () => void {
-    const copies = [...this.#require(this.home).durable].map(([name, { durable }]) => ({ name, bytes: durable.read(0, durable.size) }))
+  /** Copies the durable files, or the visible ones. The returned function puts the copy back. */
+  checkpoint(view: 'durable' | 'live' = 'durable'): () => void {
+    const copies = [...this.#directories].flatMap(([path, directory]) =>
+      [...directory[view]].map(([name, file]) => ({ path, name, bytes: file[view].read(0, file[view].size) })),
+    )
     return () => {
       this.wipe()
       this.makeDirectory(this.home)
-      for (const { name, bytes } of copies) this.create(`${this.home}/${name}`).write(0, bytes)
+      for (const { path, name, bytes } of copies) {
+        this.makeDirectory(path)
+        this.create(`${path}/${name}`).write(0, bytes)
+      }
       this.kill()
     }
   }

@@ -7,7 +7,6 @@ import {
   type IncarnationTable,
   isDamage,
   SelfRepair,
-  type StatePatcher,
   type Transport,
   waitingFileSystem,
 } from '@balsa/raft'
@@ -77,26 +76,25 @@ export class SimRepair {
       directory: disk.home,
       crc32,
       clock: life.clock,
-      maxClusterVersion: life.service.replicaOptions?.maxClusterVersion,
+      maxClusterVersion: life.maxClusterVersion,
       random: random.fork(),
       segmentBytes: world.options.storage.segmentBytes,
       createTransport: ({ incarnation }, peers) => connect(incarnation, peers),
       expectsPeers: world.members.length > 1,
-      statePatcher: this.#statePatcher(life),
-      quarantineState: () => life.port.call('rename', 'tables', () => this.#quarantineState()),
+      statePatcher: tables.patcher(life),
+      quarantineState: () => this.#quarantineState(life),
       onEvent: (event) => note(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`),
     })
     const damage = this.#damage
     this.#damage = null
     this.#life = life
-    this.#hasRunAtVersion1 ||= life.service.replicaOptions?.maxClusterVersion === 1
+    this.#hasRunAtVersion1 ||= life.maxClusterVersion === 1
     this.#isRepairing = damage !== null
     if (damage !== null) {
       await repair.open(() => Promise.resolve(), { damage })
       if (life.alive) world.lifeEnded(life, null)
       return null
     }
-    tables.verify()
     const space = new DiskSpace(life.clock, (error) => note(error === null ? 'resumed after a full disk' : 'waits for disk space'))
     const attach = (transport: Transport, storage: DurableStorage): Promise<Transport> => {
       this.storage = storage
@@ -105,25 +103,8 @@ export class SimRepair {
     return { fileSystem: waitingFileSystem(life.port, space), space, attach }
   }
 
-  /** The simulated tables have no bytes, so the member's id stands for its damaged value and for the copies. */
-  #statePatcher({ port }: Life): StatePatcher {
-    const { tables, id, world } = this.#member
-    const restore = (): boolean => {
-      world.coverage.hit('repaired a value')
-      tables.isDamaged = false
-      return true
-    }
-    const patch = async (answers: readonly Uint8Array[]): Promise<boolean> =>
-      answers.some((answer) => answer[0] === id) && port.call('write', 'tables', restore)
-    return {
-      findDamage: () =>
-        port.call('read', 'tables', () => (tables.isDamaged && tables.isPatchable ? { request: Uint8Array.of(id), patch } : null)),
-      copiesFor: (request) => port.call('read', 'tables', () => request),
-    }
-  }
-
-  #quarantineState(): void {
-    this.#member.tables.wipe()
+  async #quarantineState(life: Life): Promise<void> {
+    await this.#member.tables.quarantine(life)
     if (!this.isResetting) return
     this.generation++
     this.isRolledBack = false

@@ -23,16 +23,8 @@ export async function takeImage(world: World, members: KvMembers, kind: Recreati
 
 /** Like volume snapshots of all members, taken at one moment. */
 function copyDisks(world: World): Image {
-  const files = world.members.flatMap(({ disk }) =>
-    disk.list(disk.home).map((name) => ({ disk, name, bytes: disk.file(`${disk.home}/${name}`)?.read(0, Infinity) })),
-  )
-  return async (member) => {
-    member.disk.makeDirectory(member.disk.home)
-    for (const { disk, name, bytes } of files) {
-      if (disk === member.disk && bytes !== undefined) disk.create(`${disk.home}/${name}`).write(0, bytes)
-    }
-    member.disk.kill()
-  }
+  const restores = new Map(world.members.map((member) => [member, member.disk.checkpoint('live')]))
+  return async (member) => restores.get(member)?.()
 }
 
 /** Like `snapshot save`, then `snapshot restore` on every member. */

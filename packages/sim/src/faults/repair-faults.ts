@@ -3,6 +3,7 @@ import { ByteReader } from '@balsa/raft'
 import type { SimFile } from '../disk/sim-file.js'
 import type { SimMember } from '../world/sim-member.js'
 import type { Arena } from './fault.js'
+import { damageSectors, damageValues } from './state-damage.js'
 
 const BATCH_HEADER_BYTES = 56
 /** Of an entry's record, without the payload. */
@@ -16,17 +17,27 @@ function note({ world }: Arena, victim: SimMember, fault: string): void {
   world.trace.add(world.nowMs, victim.id, `fault ${fault}`)
 }
 
-/** Damages one data file, or a different value in each. The next batch or the next start finds it. */
+/** Damages the data files of one member, or a different value on each. A read or the scrub finds it. */
 export function damageState(arena: Arena, victim: SimMember): boolean {
   if (!arena.plan.durableState) return false
   // A member that has never finished starting has no identity file, and cannot be repaired.
   const hitsAll = isPlainCluster(arena) && arena.random.bool() && arena.world.members.every(({ incarnation }) => incarnation !== 0)
-  arena.survival.isExhausted ||= hitsAll
-  for (const member of hitsAll ? arena.world.members : [victim]) {
-    member.tables.isDamaged = true
-    member.tables.isPatchable = hitsAll
-    note(arena, member, 'damaged state')
+  const { world, random } = arena
+  if (!hitsAll) {
+    const isHit = damageSectors(victim, random)
+    if (isHit) note(arena, victim, 'damaged state')
+    return isHit
   }
+  arena.survival.isExhausted = true
+  for (const member of world.members) {
+    world.crash(member, 'all states are damaged')
+    arena.restartLater(member, 1 + random.next() * 1000)
+  }
+  world.scheduler.unsettled = true
+  damageValues(world.members, random).then(
+    (victims) => victims.forEach((member) => note(arena, member, 'damaged every state')),
+    (error: unknown) => world.fail(error),
+  )
   return true
 }
 
@@ -96,14 +107,15 @@ export function rollBack(arena: Arena, victim: SimMember): boolean {
     return false
   const { sequence } = storage.durablePosition
   const { incarnation } = victim
-  const restores = [victim.disk.checkpoint(), victim.tables.checkpoint()]
+  const restore = victim.disk.checkpoint()
   const attempt = (): void => {
     if (!isPlainCluster(arena) || !arena.survival.mayLose(victim) || victim.incarnation !== incarnation) return
     const isKnown = world.members.every((peer) => peer === victim || rememberedSequence(peer, victim) > sequence + STARTUP_RECORDS)
     if (!isKnown) return arena.later(500, attempt)
     world.crash(victim, 'is rolled back')
     note(arena, victim, 'rolled back')
-    for (const restore of restores) restore()
+    restore()
+    victim.tables.wipe()
     arena.survival.isExhausted = true
     victim.repair.generation++
     victim.repair.isRolledBack = true

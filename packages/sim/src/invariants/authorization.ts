@@ -34,7 +34,7 @@ export class Authorization implements Observer {
   applied(life: Life, entry: AppliedCommand, _fingerprint: string, answer: unknown): void {
     if (entry.index <= this.#index) return
     const { world } = life.member
-    const { revision } = life.service.machine as KvStateMachine
+    const revision = (life.service?.machine as KvStateMachine | undefined)?.revision ?? 0
     // A repeated request returns its first result without writing.
     const hasWritten = revision > this.#revision
     this.#index = entry.index

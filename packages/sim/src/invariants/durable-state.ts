@@ -7,7 +7,7 @@ import { violate } from './violate.js'
  */
 export function checkBehindLog(member: SimMember, appliedIndex: number): void {
   const { lastIndex, snapshotIndex } = member.disk.durableLog()
-  if (appliedIndex <= Math.max(lastIndex, snapshotIndex) || member.damaged) return
+  if (appliedIndex <= Math.max(lastIndex, snapshotIndex) || member.damaged || !member.world.isObserved) return
   violate(
     member.world,
     'durable-state',

@@ -129,6 +129,8 @@ const STATES: readonly string[] = [
   'stopped CORRUPT',
   'stopped MISSING_SEGMENT',
   'damage found, member stays out',
+  'engine reclaimed space',
+  'engine scrubbed after damage',
   'repaired by patch',
   'repaired by rebuild',
   'repaired by reset',

@@ -249,7 +249,7 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
     network: { ...usual.network, closeHints: seed % 2 === 0 },
     disk: { ...usual.disk, syncAtOnceRate: seed % 7 < 2 ? 0.8 : 0 },
     gatherMs: seed % 5 === 0 ? GATHER_TURNS * usual.turnMs : 0,
-    durableState: profile !== 'load' && Math.floor(seed / 4) % (profile === 'late' ? 2 : 3) === 0,
+    durableState: profile !== 'load' && Math.floor(seed / 4) % 2 === 0,
   }
   if (profile === 'churn') return churned(plan, random)
   if (profile === 'leases') return leased(plan, random)

@@ -1,4 +1,4 @@
-import type { Backend, KvStateMachineOptions } from '@balsa/kv'
+import type { KvStateMachineOptions } from '@balsa/kv'
 import { messageOf, SeededRandom } from '@balsa/raft'
 import { StoreWorkload } from '../clients/store-workload.js'
 import { Workload } from '../clients/workload.js'
@@ -7,10 +7,8 @@ import { DirectClient } from '../clients/direct-client.js'
 import { Operator } from '../clients/operator.js'
 import { checkRecreation } from '../clients/recreation-workload.js'
 import { LocalReaders } from '../clients/local-readers.js'
-import { SimTables } from '../disk/sim-tables.js'
 import { Nemesis } from '../faults/nemesis.js'
 import { Survival } from '../faults/survival.js'
-import { checkBehindLog } from '../invariants/durable-state.js'
 import { checkExactlyOnce } from '../invariants/exactly-once.js'
 import { type Invariants, invariantsOf } from '../invariants/index.js'
 import { checkLinearizability } from '../invariants/linearizability.js'
@@ -137,6 +135,8 @@ class Run {
         turnMs: plan.turnMs,
       }),
       service: (life) => this.members.serviceOf(life),
+      durableState: plan.durableState,
+      maxClusterVersionOf: (id) => this.members.maxVersionOf(id),
       observers: this.#observers(),
       maxInstantEvents: MAX_INSTANT_EVENTS,
       ...(settle === undefined ? {} : { settle }),
@@ -181,7 +181,7 @@ class Run {
       requestTimeoutMs,
       forwarding: service?.forwarding ?? 'fallback',
       startsOld: service?.upgrade ?? false,
-      machine: (life) => ({ ...history, ...this.#longCommands(life), ...this.#tables(life) }),
+      machine: (life) => ({ ...history, ...this.#longCommands(life), ...(life.backend === null ? {} : { backend: life.backend }) }),
       opened: (life, replica) => this.readers.opened(life, replica),
       endsSilently: () => this.world.random.bool(),
     })
@@ -211,12 +211,6 @@ class Run {
       },
       longCommands: { keys: 0, stepKeys: 1, isTurnOver },
     }
-  }
-
-  #tables(life: Life): { readonly backend?: Backend } {
-    if (!this.plan.durableState) return {}
-    const { member, port } = life
-    return { backend: new SimTables(port, member.tables, (index) => checkBehindLog(member, index)) }
   }
 
   #activities(): Activity[] {

@@ -14,7 +14,7 @@ interface Memory {
   restoredRevision: number
 }
 
-const revisionOf = (life: Life): number => (life.service.machine as { readonly revision?: number }).revision ?? 0
+const revisionOf = (life: Life): number => (life.service?.machine as { readonly revision?: number } | undefined)?.revision ?? 0
 
 /** Recognises rare moments and counts them: whether a run reached them, nothing more. */
 export class Scenes implements Observer {

@@ -42,8 +42,6 @@ export function withServiceLoad(drawn: Plan, random: SeededRandom): Plan {
     ...(plan.calm || service.recreation !== null ? { snapshots: withLongTail(plan.snapshots) } : {}),
     // Lock waiters keep renewing and retrying after healing. A log paced to 50 entries a second would never catch up with them.
     ...(hasStore && isStarved(plan.core) ? { core: { ...plan.core, appendIntervalMs: 2 } } : {}),
-    // An image holds files only, and the simulated tables are not files.
-    durableState: plan.durableState && (service.recreation ?? 'empty') === 'empty',
     workload: { ...workload, thinkMs: Math.max(workload.thinkMs, minThinkMs) },
     ...(hasStore ? { storeThinkMs: profile === 'store' ? chaosMs / 50 : Math.max(400, chaosMs / 15) } : {}),
   }

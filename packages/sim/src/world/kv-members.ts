@@ -50,7 +50,7 @@ export class KvMembers {
   serviceOf(life: Life): Service {
     const options = this.#options
     const { streams, forwarding = 'fallback' } = options
-    const maxClusterVersion = this.maxVersionOf(life.member.id)
+    const maxClusterVersion = life.maxClusterVersion ?? MAX_CLUSTER_VERSION
     const machine = new KvStateMachine({ clock: life.clock, maxClusterVersion, ...options.machine?.(life) })
     const endpoint = `m${life.member.id}:client`
     return {

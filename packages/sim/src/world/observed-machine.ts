@@ -1,12 +1,20 @@
 import type { AppliedCommand, DurableState, IncomingState, LogIndex, SharedState, StateMachine, StateTransfer } from '@balsa/raft'
 import type { Life } from './sim-member.js'
 
+interface Moment {
+  readonly stateIndex: number
+  readonly commandIndex: number
+  readonly fingerprint: string
+}
+
 /** Tells the state of a machine apart from others; equal states must give equal texts. */
 export type Fingerprint = () => string
 
 /** A state machine, with the world looking on. Commands go in one at a time, so that the state is seen at each index. */
 export class ObservedMachine implements StateMachine {
   readonly #inner: StateMachine
+  /** For each `share` in flight, the states that it may return. */
+  readonly #sharing = new Set<Moment[]>()
   readonly #life: Life
   readonly #fingerprint: Fingerprint | null
   readonly durable: DurableState | null
@@ -51,15 +59,27 @@ export class ObservedMachine implements StateMachine {
     }
   }
 
+  #moment(): Moment {
+    return {
+      stateIndex: this.#inner.durable?.appliedIndex ?? 0,
+      commandIndex: this.#life.appliedIndex,
+      fingerprint: this.#fingerprint?.() ?? '',
+    }
+  }
+
   #observedTransfer(transfer: StateTransfer): StateTransfer {
     const life = this.#life
     const { coverage, observers } = life.member.world
-    const share = (): Promise<SharedState> => {
-      if (life.alive) {
+    const share = async (): Promise<SharedState> => {
+      const moments = [this.#moment()]
+      this.#sharing.add(moments)
+      const shared = await transfer.share().finally(() => this.#sharing.delete(moments))
+      const moment = moments.findLast(({ stateIndex }) => stateIndex <= shared.index)
+      if (life.alive && moment !== undefined) {
         coverage.hit('state shared')
-        for (const tell of observers.stateShared) tell(life, life.appliedIndex, this.#fingerprint?.() ?? '')
+        for (const tell of observers.stateShared) tell(life, moment.commandIndex, moment.fingerprint)
       }
-      return transfer.share()
+      return shared
     }
     const receive = async (index: LogIndex): Promise<IncomingState> => {
       const incoming = await transfer.receive(index)
@@ -109,6 +129,7 @@ export class ObservedMachine implements StateMachine {
     world.scheduler.activity++
     const fingerprint = this.#fingerprint?.() ?? ''
     life.appliedIndex = command.index
+    for (const moments of this.#sharing) moments.push(this.#moment())
     for (const tell of world.observers.applied) tell(life, command, fingerprint, answer[0])
   }
 
@@ -135,6 +156,7 @@ export class ObservedMachine implements StateMachine {
     world.scheduler.activity++
     // Where a restored machine stands is not known here until it applies something.
     life.appliedIndex = 0
+    for (const moments of this.#sharing) moments.push(this.#moment())
     for (const tell of world.observers.restored) tell(life, this.#fingerprint?.() ?? '')
   }
 }

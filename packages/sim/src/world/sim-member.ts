@@ -1,3 +1,4 @@
+import type { Engine } from '@balsa/engine/internal'
 import {
   asMemberId,
   type Configuration,
@@ -53,7 +54,11 @@ export class Life implements EventOwner {
   paused = false
   readonly clock: MemberClock
   readonly port: DiskPort
-  readonly service: Service
+  readonly maxClusterVersion: number | undefined
+  /** Null while it starts, and if the state ends with the process. */
+  backend: Engine | null = null
+  /** Null until its backend is open. */
+  service: Service | null
   core: ObservedCore | null = null
   replica: AnyReplica | null = null
   appliedIndex = 0
@@ -71,7 +76,9 @@ export class Life implements EventOwner {
     this.number = number
     this.clock = new MemberClock(member.world.scheduler, this, member.clockShape)
     this.port = new DiskPort(member.world.scheduler, this, member.disk, member.diskHooks)
-    this.service = member.world.options.service(this)
+    const { options } = member.world
+    this.maxClusterVersion = options.maxClusterVersionOf?.(member.id)
+    this.service = options.durableState === true ? null : options.service(this)
   }
 
   hold(event: ScheduledEvent): void {
@@ -102,7 +109,7 @@ export class SimMember {
   readonly id: MemberId
   readonly disk: SimDisk
   /** What is on it of a state that has tables of its own there. */
-  readonly tables = new DurableTables()
+  readonly tables: DurableTables = new DurableTables(this)
   readonly repair: SimRepair = new SimRepair(this)
   readonly random: SeededRandom
   readonly clockShape: ClockShape
@@ -276,6 +283,12 @@ export class SimMember {
     this.incarnation = storage.incarnation
     life.meetings = meetings
     life.space = disk.space
+    life.backend = await this.tables.open(life, disk.fileSystem)
+    if (!life.alive) return
+    void life.backend?.failed.then((error) => {
+      if (life.alive) world.lifeEnded(life, error)
+    })
+    life.service ??= options.service(life)
     const { service } = life
     const replica = await Replica.open<unknown, unknown, unknown>({
       id: this.id,

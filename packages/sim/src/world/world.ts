@@ -40,6 +40,9 @@ export interface WorldOptions {
   readonly killShare: number
   readonly clock: (member: number, random: SeededRandom) => ClockShape
   readonly service: (life: Life) => Service
+  /** Each member runs the storage engine on its disk. */
+  readonly durableState?: boolean
+  readonly maxClusterVersionOf?: (member: number) => number
   readonly observers: readonly Observer[]
   readonly settle?: Settle
   /** More events than this at one instant of virtual time count as a busy loop. Default: no limit. */
@@ -82,6 +85,7 @@ export class World {
   readonly scheduler = new Scheduler()
   readonly trace = new Trace()
   readonly coverage = new Coverage()
+  isObserved = true
   readonly tables = new Tables()
   observers: Observers
   readonly network: SimNetwork
@@ -135,6 +139,7 @@ export class World {
   }
 
   stopObserving(): void {
+    this.isObserved = false
     this.observers = observersOf([])
   }
 
@@ -226,7 +231,7 @@ export class World {
     life.alive = false
     life.member.life = null
     this.network.detach(life.member.id, life)
-    life.service.ended?.()
+    life.service?.ended?.()
   }
 
   pause(member: SimMember): void {
