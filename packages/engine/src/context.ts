@@ -66,6 +66,10 @@ export const stopped = (): BalsaError => new BalsaError('STOPPED', 'the backend 
 export const hasCode = (error: unknown, ...codes: readonly string[]): error is BalsaError =>
   error instanceof BalsaError && codes.includes(error.code)
 
+/** Reports an unreadable sector as corruption, so that it is repaired. */
+export const asDamage = (error: unknown): unknown =>
+  hasCode(error, 'IO_ERROR') ? new BalsaError('CORRUPT', `a data file is damaged: ${error.message}`, { cause: error }) : error
+
 /** The ports and limits that all parts of one engine share, and its one condition variable. */
 export class Context {
   readonly fileSystem: FileSystem

@@ -40,14 +40,15 @@ export class State {
     this.manifest = manifest
   }
 
-  /** Opens the segments without reading them. With `toleratesLoss`, a missing or short file fails only the reads that need it. */
-  static async open(context: Context, manifest: Manifest, { toleratesLoss = false } = {}): Promise<State> {
+  /** Opens the segments without reading them. For `salvage`, a missing or short file fails only the reads that need it. */
+  static async open(context: Context, manifest: Manifest, purpose: 'write' | 'check' | 'salvage' = 'write'): Promise<State> {
     const state = new State(context, manifest)
+    if (purpose === 'write') state.segments.resume()
     for (const segment of state.segments.live) {
       try {
         await segment.open()
       } catch (error) {
-        if (toleratesLoss && hasCode(error, 'CORRUPT')) continue
+        if (purpose === 'salvage' && hasCode(error, 'CORRUPT')) continue
         await state.segments.close()
         throw error
       }

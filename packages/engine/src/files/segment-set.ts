@@ -121,7 +121,19 @@ export class SegmentSet {
   }
 
   #begin(stream: Stream): Segment {
-    const segment = this.#add({ id: this.#lastId + 1, holdsNodes: stream === 'nodes', length: 0, crc: 0, liveBytes: 0 })
+    return this.#activate(stream, this.#add({ id: this.#lastId + 1, holdsNodes: stream === 'nodes', length: 0, crc: 0, liveBytes: 0 }))
+  }
+
+  /** Continues the newest segments that have room, so that short-lived processes leave no small files. Call it before they are opened. */
+  resume(): void {
+    const unfilled = this.live.filter(({ length }) => length < this.#fullBytes && length % this.context.limits.sectorBytes === 0)
+    for (const stream of STREAMS) {
+      const segment = unfilled.findLast(({ holdsNodes, finishedAt }) => holdsNodes === (stream === 'nodes') && finishedAt === 0)
+      if (segment !== undefined) this.#activate(stream, segment)
+    }
+  }
+
+  #activate(stream: Stream, segment: Segment): Segment {
     segment.finishedAt = Number.POSITIVE_INFINITY
     this.#active[stream] = segment
     return segment

@@ -1,5 +1,5 @@
 import { type FileHandle, invariant } from '@balsa/raft'
-import { type Context, corrupt, hasCode } from '../context.js'
+import { asDamage, type Context, corrupt, hasCode } from '../context.js'
 import { copy } from './pointer.js'
 
 /** What a manifest records about a segment. */
@@ -41,17 +41,19 @@ export class Segment implements SegmentInfo {
   crc: number
   /** As of the newest checkpoint. */
   liveBytes: number
-  /** Bytes after `length` that a crash has left in the file. */
-  strayBytes = 0
   /** The logical time (see SegmentSet) from which nothing is appended. */
   finishedAt = 0
   /** Whether its directory entry is durable. */
   isNamed: boolean
+  /** The scrub has met a read error here. A second one is a bad sector, which needs a repair and not just a restart. */
+  isSuspect = false
   readonly #context: Context
   readonly #buffers: WriteBuffers
   readonly #sealed: Chunk[] = []
   #tail: Chunk | null = null
   #handle: FileHandle | null = null
+  /** A crash can leave bytes after `length`. */
+  #sizeAtOpen = 0
   #writtenLength: number
   #syncedLength: number
   /** File calls run one at a time. After a failure this stays rejected. */
@@ -72,18 +74,22 @@ export class Segment implements SegmentInfo {
     this.isNamed = info.length > 0
   }
 
+  get #isAppendable(): boolean {
+    return this.finishedAt === Number.POSITIVE_INFINITY
+  }
+
   get fileBytes(): number {
-    return this.length + this.strayBytes
+    return Math.max(this.length, this.#sizeAtOpen)
   }
 
   /** @throws CORRUPT if the file is missing or too short. What is left of it can still be read. */
   async open(): Promise<void> {
     const { fileSystem, retry } = this.#context
     if (!(await fileSystem.exists(this.path))) throw corrupt(this.path, 'it is missing')
-    this.#handle = await retry(() => fileSystem.open(this.path, 'read'))
+    this.#handle = await retry(() => fileSystem.open(this.path, this.#isAppendable ? 'readwrite' : 'read'))
     const size = await this.#handle.size()
     if (size < this.length) throw corrupt(this.path, `it has ${size} of ${this.length} bytes`)
-    this.strayBytes = size - this.length
+    this.#sizeAtOpen = size
   }
 
   append(bytes: Uint8Array): void {
@@ -104,8 +110,7 @@ export class Segment implements SegmentInfo {
   /** Resolves when all that was appended is durable. `length` and `crc` describe it as soon as the call returns. */
   sync(): Promise<void> {
     const { sectorBytes } = this.#context.limits
-    const isAppendable = this.finishedAt === Number.POSITIVE_INFINITY
-    if (isAppendable && this.length % sectorBytes !== 0) this.append(new Uint8Array(sectorBytes - (this.length % sectorBytes)))
+    if (this.#isAppendable && this.length % sectorBytes !== 0) this.append(new Uint8Array(sectorBytes - (this.length % sectorBytes)))
     if (this.length > this.#syncedLength) this.#startSync()
     return this.#calls
   }
@@ -166,7 +171,12 @@ export class Segment implements SegmentInfo {
     const handle = this.#handle
     if (handle === null) throw corrupt(this.path, 'it is missing')
     invariant(handle.readSync !== undefined, 'the file system of the storage engine reads synchronously')
-    if (handle.readSync(offset, into) < into.length) throw corrupt(this.path, `it ends before offset ${offset + into.length}`)
+    try {
+      if (handle.readSync(offset, into) === into.length) return
+    } catch (error) {
+      throw this.isSuspect ? asDamage(error) : error
+    }
+    throw corrupt(this.path, `it ends before offset ${offset + into.length}`)
   }
 
   /** Reads synced bytes without blocking; fewer if the file was truncated. The caller verifies them. */

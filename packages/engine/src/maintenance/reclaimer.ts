@@ -17,7 +17,7 @@ const WRITE_SHARE = 0.15
 /** Fuller segments are not worth copying, except in a defragmentation. */
 const MAX_FILL = 0.75
 const MAX_DEFRAGMENTED_FILL = 0.95
-/** Each start of the engine begins new files. Small ones are merged beyond this number, to bound the open descriptors. */
+/** Files from when the store was smaller are merged beyond this number, to bound the open descriptors. */
 const MAX_SMALL_FILES = 32
 
 export interface ReclaimHooks {
@@ -47,6 +47,7 @@ export class Reclaimer {
   /** Jobs run one at a time. */
   #queue: Promise<unknown> = Promise.resolve()
   #isScheduled = false
+  #hasConsidered = false
   #isLate = false
   #isStopped = false
 
@@ -64,6 +65,8 @@ export class Reclaimer {
   }
 
   wrote(bytes: number): void {
+    // A short-lived process has its only checkpoint when it closes.
+    if (!this.#hasConsidered) this.consider()
     if (this.#pass !== null && this.#isLate) this.#pass.written += bytes
   }
 
@@ -80,6 +83,7 @@ export class Reclaimer {
   consider(): void {
     const { segments, context } = this.#state
     if (this.#isStopped) return
+    this.#hasConsidered = true
     // The store has shrunk, and a file in use is now too large to keep its garbage.
     if (segments.finishActive(2 * segments.fullBytes)) this.#checkpointer.changed()
     this.#isLate = garbageOf(this.#settled) > 1.2 * this.#toleratedBytes

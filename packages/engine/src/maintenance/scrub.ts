@@ -38,12 +38,17 @@ async function damagedSegments({ context, segments }: State, manifest: Manifest,
     let found = 0
     for (let offset = 0; offset < length; offset += memory.length) {
       const count = Math.min(memory.length, length - offset)
-      found = context.crc32(await segment.readDurable(offset, count, memory.subarray(0, count)), found)
+      try {
+        found = context.crc32(await segment.readDurable(offset, count, memory.subarray(0, count)), found)
+      } catch (error) {
+        if (!hasCode(error, 'IO_ERROR')) throw error
+        segment.isSuspect = true
+      }
       bytes += count
       onProgress(bytes, totalBytes)
     }
     // A removed file is readable only until the next start.
-    if (found !== crc || !(await context.fileSystem.exists(segment.path))) damaged.push(id)
+    if (found !== crc || segment.isSuspect || !(await context.fileSystem.exists(segment.path))) damaged.push(id)
   }
   return damaged
 }

@@ -1,5 +1,5 @@
 import type { Table, TableReader } from '@balsa/kv'
-import { Context, type EngineFiles, type Progress } from '../context.js'
+import { asDamage, Context, type EngineFiles, type Progress } from '../context.js'
 import { findManifest } from '../files/directory.js'
 import { State } from '../state.js'
 import { readEverything, type Scanned, scanTable } from './scan.js'
@@ -8,7 +8,7 @@ import { readEverything, type Scanned, scanTable } from './scan.js'
 export async function openStored(files: EngineFiles): Promise<State | null> {
   const context = new Context(files)
   const manifest = await findManifest(context)
-  return manifest === null ? null : State.open(context, manifest, { toleratesLoss: true })
+  return manifest === null ? null : State.open(context, manifest, 'salvage')
 }
 
 /** The files of a stopped member, for checking and salvage. Nothing is changed. */
@@ -47,8 +47,10 @@ export class StoredState {
   async verify(onProgress?: Progress): Promise<number> {
     const { context, nodes, manifest } = this.#state
     // A start refuses a truncated file even if it has lost only garbage.
-    await (await State.open(context, manifest)).segments.close()
-    return context.inSlices(readEverything(nodes, manifest, onProgress))
+    await (await State.open(context, manifest, 'check')).segments.close()
+    return context.inSlices(readEverything(nodes, manifest, onProgress)).catch((error: unknown) => {
+      throw asDamage(error)
+    })
   }
 
   close(): Promise<void> {

@@ -318,6 +318,7 @@ class DiskHandle implements FileHandle {
   readonly #file: SimFile
   readonly #readOnly: boolean
   #closed = false
+  #hasFailedRead = false
 
   constructor(port: DiskPort, path: string, file: SimFile, readOnly: boolean) {
     this.#port = port
@@ -331,11 +332,14 @@ class DiskHandle implements FileHandle {
   }
 
   read(position: number, length: number): Promise<Uint8Array> {
-    return this.#port.call('read', this.path, () => this.#open().read(position, length))
+    const read = this.#port.call('read', this.path, () => this.#open().read(position, length))
+    read.catch(() => (this.#hasFailedRead = true))
+    return read
   }
 
   readSync(position: number, into: Uint8Array): number {
-    if (this.#port.owner.alive) this.#port.draw('read', this.path)
+    // These errors are transient. To the engine, a second one in a file means a bad sector.
+    if (this.#port.owner.alive && !this.#hasFailedRead) this.#port.draw('read', this.path)
     const bytes = this.#open().read(position, into.length)
     into.set(bytes)
     return bytes.length

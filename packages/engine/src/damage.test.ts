@@ -1,0 +1,168 @@
+import { keyFromString, TABLES, type TableReader } from '@balsa/kv'
+import { MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { describe, expect, test } from 'vitest'
+import { hasCode } from './context.js'
+import { ALL, dump, filesOf, fill, forSeeds, idle, open, pathsOf, pick, randomKey, send, textOf } from './engine.test-support.js'
+import { EnginePatcher } from './maintenance/patcher.js'
+import { StoredState } from './maintenance/stored-state.js'
+
+async function closedStore(options = {}) {
+  const fileSystem = new MemoryFileSystem()
+  const engine = await open(fileSystem, options)
+  await fill(engine, new SeededRandom(7), 40)
+  const content = dump(engine)
+  await engine.close()
+  return { fileSystem, content }
+}
+
+/** One of: a flipped bit, zeros, noise, intact bytes from elsewhere (a stale or misdirected write), truncation, removal. */
+async function corrupt(fileSystem: MemoryFileSystem, random: SeededRandom) {
+  const paths = await pathsOf(fileSystem)
+  const path = pick(random, paths)
+  const { length } = fileSystem.contents(path)
+  const [at, kind] = [random.int(length), random.int(8)]
+  if (kind < 3) return fileSystem.flipBit(path, at, random.int(8))
+  if (kind === 3) return random.bool() ? fileSystem.cut(path, at) : fileSystem.remove(path)
+  const size = Math.min(length - at, pick(random, [2, 512]))
+  const other = fileSystem.contents(pick(random, paths))
+  const bytes = kind < 6 ? other.subarray(at, at + size) : new Uint8Array(size).map(() => (kind === 6 ? 0 : random.int(256)))
+  const handle = await fileSystem.open(path, 'readwrite')
+  handle.write(at, bytes)
+}
+
+async function isCorrupt(work: () => unknown) {
+  try {
+    await work()
+    return false
+  } catch (error) {
+    if (!hasCode(error, 'CORRUPT')) throw error
+    return true
+  }
+}
+
+test('1,000 corruptions under a running engine give the right answer or CORRUPT', async () => {
+  const { fileSystem: original, content } = await closedStore()
+  const model = await open(original.fork(), { limits: {} })
+  const outcomes = new Set<boolean>()
+  await forSeeds(1000, async (random) => {
+    const fileSystem = original.fork()
+    const engine = await open(fileSystem)
+    const readSome = (count: number) => {
+      for (const key of Array.from({ length: count }, () => randomKey(random))) {
+        const read = (reader: TableReader) =>
+          `${textOf(reader.get('current', key))} ${reader.countSome('current', { from: key, to: null }, 1e6).keys}`
+        if (read(engine) !== read(model)) throw new Error(`wrong answer for ${key}`)
+      }
+    }
+    readSome(random.int(5))
+    await corrupt(fileSystem, random)
+    const hasFailed = await isCorrupt(async () => {
+      readSome(10)
+      if (random.bool()) expect(dump(engine)).toBe(content)
+      await engine.verify()
+    })
+    outcomes.add(hasFailed)
+    if (hasFailed) return expect(await engine.failed).toMatchObject({ code: 'CORRUPT' })
+    // A scrub that has passed leaves files that open and are whole.
+    await engine.close()
+    expect(dump(await open(fileSystem))).toBe(content)
+  })
+  expect(outcomes.size).toBe(2)
+})
+
+test('readers end with a result or a clear error on bytes that pass the checksum', async () => {
+  const blind = { crc32: () => 0 }
+  const { fileSystem: original } = await closedStore(blind)
+  await forSeeds(300, async (random) => {
+    const fileSystem = original.fork()
+    for (const path of await pathsOf(fileSystem))
+      if (random.bool(0.3)) fileSystem.flipBit(path, random.int(fileSystem.contents(path).length), random.int(8))
+    try {
+      const engine = await open(fileSystem, blind)
+      for (const table of TABLES) engine.keys(table, { from: randomKey(random), to: null, reverse: true }, 1e6)
+      engine.get('current', randomKey(random))
+      dump(engine)
+    } catch (error) {
+      expect(error).toMatchObject({ code: expect.stringMatching(/^(CORRUPT|NEWER_VERSION)$/) })
+    }
+  })
+})
+
+test('a salvage scan returns every entry outside the ranges that it reports as lost', async () => {
+  const { fileSystem: original } = await closedStore()
+  const all = (await open(original.fork())).page('current', ALL, 1e6)
+  await forSeeds(100, async (random) => {
+    const fileSystem = original.fork()
+    const path = pick(random, await pathsOf(fileSystem))
+    fileSystem.flipBit(path, random.int(fileSystem.contents(path).length), 0)
+    const scanned = [...((await StoredState.open(filesOf(fileSystem)))?.scan('current') ?? [])]
+    const losses = scanned.flatMap((each) => ('lost' in each ? [each.lost] : []))
+    const kept = all.filter(({ key }) => !losses.some(({ from, to }) => key >= from && (to === null || key < to)))
+    expect(scanned.filter((each) => 'key' in each)).toEqual(kept)
+    expect(all.length - kept.length).toBe(losses[0]?.keys ?? 0)
+    // One bit costs at most one leaf.
+    expect(all.length - kept.length).toBeLessThanOrEqual(5)
+  })
+})
+
+test('a read error fails the engine, and the scrub reports an unreadable file as damage', async () => {
+  const { fileSystem } = await closedStore()
+  const [reading, scrubbing] = [await open(fileSystem), await open(fileSystem)]
+  fileSystem.failNext({ operation: 'read', code: 'EIO', times: Infinity })
+  expect(() => dump(reading)).toThrow(/EIO/)
+  expect(await reading.failed).toMatchObject({ code: 'IO_ERROR' })
+  await expect(scrubbing.verify()).rejects.toMatchObject({ code: 'CORRUPT' })
+})
+
+test('a transfer that was changed, cut or extended is refused and leaves nothing', async () => {
+  const leader = await open((await closedStore()).fileSystem)
+  const fileSystem = new MemoryFileSystem()
+  const follower = await open(fileSystem)
+  await forSeeds(60, async (random) => {
+    const alter = (bytes: Uint8Array) => {
+      const at = random.int(pick(random, [12, 200, bytes.length]))
+      return pick(random, [bytes.with(at, (bytes[at] as number) ^ 16), bytes.subarray(0, at), Buffer.concat([bytes, Buffer.of(0)])])
+    }
+    expect(await send(leader, follower, alter)).toBe(false)
+    expect(await pathsOf(fileSystem)).toEqual(['state/MANIFEST'])
+  })
+})
+
+test('a sender notices damage that arises during a transfer', async () => {
+  const { fileSystem } = await closedStore()
+  const engine = await open(fileSystem)
+  const shared = await engine.transfer.share()
+  fileSystem.flipBit((await pathsOf(fileSystem))[0] as string, 0, 0)
+  await expect(shared.read(0, shared.sizeBytes)).rejects.toMatchObject({ code: 'CORRUPT' })
+})
+
+describe.each([
+  ['inline', 1],
+  ['separate', 20],
+])('%s values', (_, repeats) => {
+  async function member(values: Record<string, string>, damaged: string) {
+    const fileSystem = new MemoryFileSystem()
+    const engine = await open(fileSystem)
+    engine.write(1, (batch) =>
+      Object.entries(values).forEach(([key, text]) => batch.put('current', key, keyFromString(text.repeat(repeats)))),
+    )
+    await engine.close()
+    await idle()
+    for (const path of await pathsOf(fileSystem)) {
+      const at = Buffer.from(fileSystem.contents(path)).indexOf(damaged.repeat(repeats))
+      if (at >= 0) fileSystem.flipBit(path, at, 0)
+    }
+    return { fileSystem, patcher: new EnginePatcher(filesOf(fileSystem)) }
+  }
+
+  test('are restored from a damaged peer that has moved on, but never from another value', async () => {
+    const own = await member({ a: 'apple', b: 'berry', c: 'cocoa' }, 'apple')
+    const damage = await own.patcher.findDamage()
+    const patchFrom = async (peer: typeof own) => damage?.patch([await peer.patcher.copiesFor(damage.request)])
+    expect(await patchFrom(await member({ a: 'other', b: 'berry', c: 'cocoa' }, 'berry'))).toBe(false)
+    expect(await patchFrom(await member({ a: 'apple', b: 'berry', c: 'newer' }, 'berry'))).toBe(true)
+    const engine = await open(own.fileSystem)
+    await engine.verify()
+    expect(['a', 'c'].map((key) => textOf(engine.get('current', key)))).toEqual(['apple'.repeat(repeats), 'cocoa'.repeat(repeats)])
+  })
+})

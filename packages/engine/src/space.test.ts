@@ -1,0 +1,91 @@
+import { MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { expect, test } from 'vitest'
+import type { Engine } from './engine.js'
+import { diskBytes, dump, forSeeds, idle, open, pathsOf, TINY } from './engine.test-support.js'
+
+/** The default proportions, 4,096 times smaller. */
+const SLACK_BYTES = 16_384
+const limits = {
+  ...TINY,
+  leafBytes: 1024,
+  fanout: 16,
+  sectorBytes: 1,
+  segmentBytes: SLACK_BYTES / 4,
+  dirtyBytes: SLACK_BYTES,
+  slackBytes: SLACK_BYTES,
+}
+const KEYS = 600
+
+/** Writes as fast as back-pressure allows. Returns the largest size of the files. */
+async function churn(engine: Engine, random: SeededRandom, puts: number, valueBytes = 1000) {
+  let peak = 0
+  for (let count = 0; count < puts; count++) {
+    const ready = engine.ready()
+    if (ready !== null) await ready
+    const key = `key${engine.appliedIndex < KEYS ? engine.appliedIndex : random.int(KEYS)}`
+    engine.write(engine.appliedIndex + 1, (batch) => batch.put('current', key, new Uint8Array(valueBytes).fill(count)))
+    peak = Math.max(peak, engine.totalBytes)
+  }
+  return peak
+}
+
+test.each([20, 200, 1000])('under churn of %d-byte values the files stay within twice the data, plus four times the slack', (valueBytes) =>
+  forSeeds(1, async (random) => {
+    const fileSystem = new MemoryFileSystem()
+    const engine = await open(fileSystem, { limits })
+    const peak = await churn(engine, random, 8 * KEYS, valueBytes)
+    expect(Math.max(peak, await diskBytes(fileSystem))).toBeLessThan(2 * engine.usedBytes + 4 * SLACK_BYTES)
+  }),
+)
+
+test('a snapshot keeps its own files, but not those written after it', async () => {
+  const [engine, random] = [await open(new MemoryFileSystem(), { limits }), new SeededRandom(1)]
+  await churn(engine, random, KEYS)
+  const [snapshot, content, pinnedBytes] = [engine.snapshot(), dump(engine), engine.totalBytes]
+  expect(await churn(engine, random, 6 * KEYS)).toBeLessThan(pinnedBytes + 2 * engine.usedBytes + 8 * SLACK_BYTES)
+  expect(dump(snapshot)).toBe(content)
+  snapshot.close()
+  await engine.defragment()
+  expect(engine.totalBytes).toBeLessThan(1.1 * engine.usedBytes)
+})
+
+test('without free space nothing is copied, and a defragmentation is refused', async () => {
+  let freeBytes = 0
+  const engine = await open(new MemoryFileSystem(), { limits, freeBytes: async () => freeBytes })
+  await churn(engine, new SeededRandom(1), 3 * KEYS)
+  await expect(engine.defragment()).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  freeBytes = 200_000
+  await engine.defragment()
+  expect(engine.totalBytes).toBeLessThan(1.1 * engine.usedBytes)
+})
+
+test('many restarts do not leave many files', async () => {
+  const fileSystem = new MemoryFileSystem()
+  for (let life = 0; life < 100; life++) {
+    const engine = await open(fileSystem, { limits: { chunkBytes: 4096 } })
+    await churn(engine, new SeededRandom(life), 1)
+    await engine.close()
+  }
+  await idle()
+  expect((await pathsOf(fileSystem)).length).toBe(3)
+})
+
+test('the number of files is bounded while the store grows', async () => {
+  const fileSystem = new MemoryFileSystem()
+  const engine = await open(fileSystem, { limits: { ...limits, segmentBytes: 256 } })
+  for (let index = 1; index <= 3000; index++) {
+    await engine.ready()
+    engine.write(index, (batch) => batch.put('current', String(10_000 + index), new Uint8Array(300)))
+  }
+  await idle()
+  expect((await pathsOf(fileSystem)).length).toBeLessThan(100)
+})
+
+test('writers wait while the disk does not', async () => {
+  const fileSystem = new MemoryFileSystem()
+  const engine = await open(fileSystem, { limits })
+  fileSystem.beforeSync = () => new Promise(() => undefined)
+  void churn(engine, new SeededRandom(1), 10 * KEYS)
+  await idle()
+  expect(engine.appliedIndex).toBeLessThan(KEYS)
+})
