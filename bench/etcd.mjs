@@ -3,7 +3,8 @@
  * npm run bench -- etcd [options]
  *
  * Balsa beside etcd as deployed: default settings, mutual TLS, a filled store, etcd's Go client balanced over all members, alternating
- * turns. Needs Linux, curl, Debian's golang-go and golang-etcd-server-dev, and etcd on PATH or in ETCD_BIN.
+ * turns, with the other cluster paused.
+ * Needs Linux, curl, Debian's golang-go and golang-etcd-server-dev, and etcd on PATH or in ETCD_BIN.
  *
  *   --members N    of each cluster (3)
  *   --keys N       of 1 KiB, written first (100000)
@@ -67,12 +68,26 @@ async function measureIdle() {
   console.log(`idle cluster, % of a core: ${(await Promise.all(shares)).join(' / ')}`)
 }
 
+/** Runs `work` while only this cluster runs. @template T @param {typeof balsa} cluster @param {() => Promise<T>} work */
+async function alone(cluster, work) {
+  cluster.resume()
+  // The pause may have caused an election.
+  await cluster.ready()
+  return work().finally(() => cluster.pause())
+}
+
+/** @param {typeof balsa} cluster @param {string} name @param {number} round */
+const turn = (cluster, name, round) =>
+  alone(cluster, async () => {
+    if (round === 0) await cluster.load(name, WARM_UP_SECONDS)
+    return cluster.load(name, TURN_SECONDS)
+  })
+
 /** @param {string} name */
 async function measure(name) {
-  for (const cluster of [balsa, other]) await cluster.load(name, WARM_UP_SECONDS)
   /** @type {[Turn, Turn][]} */
   const turns = []
-  for (let round = 0; round < rounds; round++) turns.push([await balsa.load(name, TURN_SECONDS), await other.load(name, TURN_SECONDS)])
+  for (let round = 0; round < rounds; round++) turns.push([await turn(balsa, name, round), await turn(other, name, round)])
   const ratios = turns.map(([ours, theirs]) => ours.rate / theirs.rate)
   const row = { name, ratio: median(ratios), min: Math.min(...ratios), max: Math.max(...ratios) }
   /** @param {keyof Turn} figure @param {(values: number[]) => number} [summarize] */
@@ -89,10 +104,13 @@ async function measure(name) {
 try {
   await Promise.all([balsa.ready(), other.ready()])
   if (flags.only === ALL) await measureIdle()
+  other.pause()
   for (const cluster of [balsa, other]) {
-    await cluster.load('fill', 0)
-    await cluster.load('put:64', 10)
-    await cluster.load('get:64', 5)
+    await alone(cluster, async () => {
+      await cluster.load('fill', 0)
+      await cluster.load('put:64', 10)
+      await cluster.load('get:64', 5)
+    })
   }
   console.log('| workload | rate ratio | ops/s | p99, ms | server CPU, µs/op | memory, MiB | errors |\n|---|---|---|---|---|---|---|')
   const rows = []

@@ -55,6 +55,22 @@ export async function deployCluster({ name, command: [program = '', ...args], di
   const curl = ['--fail', '--cacert', 'ca.pem', '--cert', 'cert.pem', '--key', 'key.pem']
   return {
     cpuMs,
+    /** Bytes that the members have sent to the disk. */
+    writtenBytes: () =>
+      pids.reduce((sum, pid) => sum + Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]), 0),
+    /** Scrapes the first member. */
+    async metrics() {
+      const { out } = await execute('curl', [...curl, `${endpoints[0]}/metrics`], { cwd })
+      return (/** @type {string} */ metric) => Number(new RegExp(`^${metric} (\\S+)`, 'm').exec(out)?.[1])
+    },
+    /** Stops the processes and writes out their dirty pages, so that they take nothing from another cluster's turn. */
+    pause() {
+      for (const child of children) child.kill('SIGSTOP')
+      execFileSync('sync', ['--file-system', cwd])
+    },
+    resume() {
+      for (const child of children) child.kill('SIGCONT')
+    },
     async ready() {
       for (const url of endpoints)
         await until(async () => (await execute('curl', [...curl, `${url}/health`], { cwd })).code === 0, { what: name, intervalMs: 200 })
@@ -64,7 +80,7 @@ export async function deployCluster({ name, command: [program = '', ...args], di
       const [work = '', callers = '1'] = workload.split(':')
       const before = cpuMs()
       const flags = ['-e', endpoints.join(','), '-w', work, '-c', callers, '-s', String(seconds), '-k', String(keys), '-tls', '.']
-      const { code, out, err } = await execute(join(cwd, 'load'), flags, { cwd, timeoutMs: 400_000 })
+      const { code, out, err } = await execute(join(cwd, 'load'), flags, { cwd, timeoutMs: 400_000 + 1000 * seconds })
       if (code !== 0) throw new Error(`${workload} failed on ${name}: ${err.slice(-1000)}`)
       const { ops, seconds: took, p99, errors } = JSON.parse(out)
       await sleep(SETTLE_MS)
