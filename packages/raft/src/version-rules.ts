@@ -36,6 +36,8 @@ export const RULE_VERSIONS = {
   /** Members added through etcd's API get wide ids. */
   wideMemberIds: 2,
 
+  /** The state hash covers a long command by its CRC-32. */
+  commandChecksums: 3,
   /** The storage engine's files are the only copy of the state, and state transfer sends them. */
   engineFiles: 3,
 } as const

@@ -4,7 +4,7 @@ import { requireHere } from './require-here.js'
 type Checksum = (data: Uint8Array | string, previous?: number) => number
 
 /** Below this the call costs most, and either is as quick. */
-const LARGE_BYTES = 2048
+const LARGE_BYTES = 768
 
 /**
  * The same sum by the processor's instructions for it, which Node's zlib does not use: three times as quick. Zlib's where there is no

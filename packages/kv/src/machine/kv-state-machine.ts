@@ -287,7 +287,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       const pausing = pause()
       if (pausing !== null) await pausing
     }
-    this.#finish(entry, next.value, writes.revision)
+    this.#finish(entry, next.value, writes)
     commit((tables) => this.#save(tables, writes.cluster.version))
     this.#held = null
     this.guard.saved()
@@ -427,7 +427,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   #applyOne(writes: StoreWrites, { entry, command }: DecodedEntry): CommandResult {
     this.#prepare(writes, entry, command)
     const result = command === null ? refused('INVALID') : this.#execute(writes, command, entry.index)
-    this.#finish(entry, result, writes.revision)
+    this.#finish(entry, result, writes)
     return result
   }
 
@@ -480,13 +480,13 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     invariant(index > appliedIndex, 'commands are applied in log order, each once', { index, appliedIndex })
   }
 
-  #finish(entry: AppliedCommand, result: CommandResult, revision: number): void {
+  #finish(entry: AppliedCommand, result: CommandResult, { revision, cluster }: StoreWrites): void {
     const previousIndex = this.#appliedIndex
     this.#appliedIndex = entry.index
     this.#bytesSinceSnapshot += entry.command.length
     this.#stateHash.number(entry.index)
     this.#stateHash.number(entry.timeMs)
-    this.#stateHash.bytes(entry.command)
+    this.#stateHash.command(entry.command, cluster.version, this.#options.crc32)
     this.#stateHash.number(revision)
     hashResult(this.#stateHash, result)
     this.#hashMarks.applied(previousIndex, entry.index, () => this.#stateHash.text)

@@ -1,4 +1,4 @@
-import { BalsaError, type Clock } from '@balsa/raft'
+import { BalsaError, type Clock, type Crc32 } from '@balsa/raft'
 import type { Backend } from '../backend/backend.js'
 import type { WatchLimits } from '../watch/hub.js'
 import { MAX_CLUSTER_VERSION, MIN_CLUSTER_VERSION } from '../model/cluster-version.js'
@@ -29,6 +29,8 @@ export interface KvStateMachineOptions {
   readonly snapshotAfterBytes?: number
   /** Keeps the cluster version at or below this value, so that members can be rolled back. Default: the highest supported. */
   readonly maxClusterVersion?: number | undefined
+  /** A faster CRC-32 than the portable default, for the state hash. */
+  readonly crc32?: Crc32
   readonly watch?: WatchLimits
   /**
    * A read that is sorted by something else than keys, and has to hold more than that in memory, is refused with TOO_LARGE: keys, values

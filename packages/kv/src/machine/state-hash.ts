@@ -2,7 +2,11 @@
  * A chain of 64 bits over everything that was applied. Members whose hashes differ at the same applied index have diverged. Not
  * cryptographic: it finds bugs and memory errors, not attackers. The algorithm is part of the snapshot format.
  */
+import { type Crc32, crc32 as portableCrc32 } from '@balsa/raft'
+import { commandChecksum, hasRule } from '@balsa/raft/internal'
 
+/** Part of the algorithm. Shorter commands are hashed faster here than by a native call. */
+const CHECKSUM_FROM_BYTES = 512
 const PRIME_A = 0x9e37_79b1
 const PRIME_B = 0x85eb_ca77
 const PRIME_C = 0xc2b2_ae3d
@@ -55,6 +59,12 @@ export class StateHash {
     const b = Math.imul(this.#b ^ (word + 0x27d4_eb2f), PRIME_C)
     this.#a = ((a ^ (a >>> 15)) + b) | 0
     this.#b = ((b ^ (b >>> 13)) + Math.imul(a, PRIME_B)) | 0
+  }
+
+  command(command: Uint8Array, clusterVersion: number, crc32: Crc32 = portableCrc32): void {
+    if (command.length < CHECKSUM_FROM_BYTES || !hasRule(clusterVersion, 'commandChecksums')) return this.bytes(command)
+    this.#mix(command.length)
+    this.#mix(commandChecksum(crc32, command) | 0)
   }
 
   /** A safe integer of any sign. */

@@ -33,6 +33,7 @@
  */
 import { BalsaError, invariant } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
+import { checksumForLog, joinChecksums, LONG_COMMAND_BYTES } from './command-checksum.js'
 import {
   asIndex,
   asMemberId,
@@ -139,6 +140,8 @@ export class BatchEncoder {
   #firstSequence = 0
   /** Where the newest record starts: its checksum waits until it is known whether it is the last. */
   #newest = 0
+  /** The long payloads in the batch, whose checksums are known. */
+  #hashed: { readonly start: number; readonly length: number; readonly crc: number }[] = []
 
   constructor(crc32: Crc32, capacity: number) {
     this.#crc32 = crc32
@@ -164,6 +167,7 @@ export class BatchEncoder {
     this.#records = 0
     this.#firstSequence = firstSequence
     this.#newest = 0
+    this.#hashed = []
   }
 
   addEntry(entry: Entry): void {
@@ -175,6 +179,8 @@ export class BatchEncoder {
     view.setFloat64(body + 16, entry.timeMs, true)
     this.#bytes[body + 24] = entry.type
     this.#bytes.set(payload, body + ENTRY_HEADER_BYTES)
+    if (payload.length < LONG_COMMAND_BYTES) return
+    this.#hashed.push({ start: body + ENTRY_HEADER_BYTES, length: payload.length, crc: checksumForLog(this.#crc32, payload) })
   }
 
   addHardState(hardState: HardState): void {
@@ -224,7 +230,19 @@ export class BatchEncoder {
   #sealNewest(last: boolean): void {
     if (this.#records === 0) return
     if (last) this.#bytes[this.#newest + 9] = LAST_IN_BATCH
-    this.#view.setUint32(this.#newest, this.#crc32(this.#bytes.subarray(this.#newest + 4, this.#end)), true)
+    this.#view.setUint32(this.#newest, this.#checksumFrom(this.#newest + 4), true)
+  }
+
+  /** Of the bytes from `from` to the end of the newest record. */
+  #checksumFrom(from: number): number {
+    let at = from
+    let checksum = 0
+    for (const { start, length, crc } of this.#hashed) {
+      if (start < at) continue
+      checksum = joinChecksums(this.#crc32(this.#bytes.subarray(at, start), checksum), crc, length)
+      at = start + length
+    }
+    return at === this.#end ? checksum : this.#crc32(this.#bytes.subarray(at, this.#end), checksum)
   }
 
   /** The whole batch, filled up to a sector. */
@@ -242,7 +260,7 @@ export class BatchEncoder {
       bodyBytes: this.#end - BATCH_HEADER_BYTES,
       records: this.#records,
       firstSequence: this.#firstSequence,
-      bodyCrc: this.#crc32(this.#bytes.subarray(BATCH_HEADER_BYTES, this.#end)),
+      bodyCrc: this.#checksumFrom(BATCH_HEADER_BYTES),
     })
     return this.#bytes.subarray(0, total)
   }
