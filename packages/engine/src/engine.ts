@@ -10,9 +10,11 @@ import {
   type BackendReplacement,
   type BackendSnapshot,
   type BackendTransfer,
+  type ByteString,
   type OpenBatch,
   ReaderSnapshot,
   ReadThrough,
+  type Table,
   type TableReader,
   type WriteBatch,
 } from '@balsa/kv'
@@ -143,6 +145,11 @@ export class Engine extends ReadThrough implements Backend {
 
   protected reader(): TableReader {
     return this.#usable().state.tables
+  }
+
+  /** The length of a value, without reading it; 0 if there is none. */
+  lengthOf(table: Table, key: ByteString): number {
+    return this.#usable().state.tables.lengthOf(table, key)
   }
 
   write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result {

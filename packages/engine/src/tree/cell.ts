@@ -63,13 +63,20 @@ export function valueLength(bytes: Uint8Array, start: number, end: number): numb
   return length
 }
 
-/** Returns a verified copy of the value. */
-export function readValue(segments: Pick<SegmentSet, 'read'>, bytes: Uint8Array, start: number, end: number): Uint8Array {
+/** Returns a verified copy of the value. An outline has zeros in place of the parts that came from another cell. */
+export function readValue(
+  segments: Pick<SegmentSet, 'read'>,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  isOutline = false,
+): Uint8Array {
   const value = allocate(valueLength(bytes, start, end))
   for (let part = start, at = 0; part < end; part = nextPart(bytes, part)) {
     const length = lengthOf(bytes, part)
-    if (isPointer(bytes, part)) segments.read(pointerOf(bytes, part), length === value.length ? value : value.subarray(at, at + length))
-    else copy(bytes, part + TAG_BYTES, value, at, length)
+    if (!isPointer(bytes, part)) copy(bytes, part + TAG_BYTES, value, at, length)
+    else if (!isOutline || hasHead(bytes, part))
+      segments.read(pointerOf(bytes, part), length === value.length ? value : value.subarray(at, at + length))
     at += length
   }
   return value

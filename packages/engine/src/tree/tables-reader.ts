@@ -9,7 +9,7 @@ import {
   type TableRange,
   type TableReader,
 } from '@balsa/kv'
-import { readValue } from './cell.js'
+import { readValue, valueLength } from './cell.js'
 import { type Leaf, Position } from './leaf.js'
 import { childIndex, type Link, type Roots } from './node.js'
 import type { NodeStore } from './node-store.js'
@@ -46,16 +46,32 @@ export class TablesReader implements TableReader {
     return link
   }
 
-  get(table: Table, key: ByteString): Uint8Array | undefined {
+  /** The leaf that has the key, at `position`; null if there is no such key. */
+  #find(table: Table, key: ByteString): Leaf | null {
     const link = this.leafOf(table, key)
-    if (link === null) return undefined
+    if (link === null) return null
     const leaf = this.nodes.leaf(link)
     leaf.seek(key, position)
-    return position.isFound ? this.#value(leaf, position.at) : undefined
+    return position.isFound ? leaf : null
   }
 
-  #value(leaf: Leaf, at: number): Uint8Array {
-    return readValue(this.nodes.segments, leaf.bytes, leaf.cellStart(at), leaf.cellEnd(at))
+  get(table: Table, key: ByteString): Uint8Array | undefined {
+    const leaf = this.#find(table, key)
+    return leaf === null ? undefined : this.#value(leaf, position.at)
+  }
+
+  lengthOf(table: Table, key: ByteString): number {
+    const leaf = this.#find(table, key)
+    return leaf === null ? 0 : valueLength(leaf.bytes, leaf.cellStart(position.at), leaf.cellEnd(position.at))
+  }
+
+  historyOutline(block: ByteString): Uint8Array | undefined {
+    const leaf = this.#find('history', block)
+    return leaf === null ? undefined : this.#value(leaf, position.at, true)
+  }
+
+  #value(leaf: Leaf, at: number, isOutline = false): Uint8Array {
+    return readValue(this.nodes.segments, leaf.bytes, leaf.cellStart(at), leaf.cellEnd(at), isOutline)
   }
 
   page(table: Table, range: TableRange, limit: number, maxBytes?: number): readonly TableEntry[] {

@@ -59,7 +59,7 @@ export class TreeEditor {
     }
     let link = this.#own(root)
     roots[this.#table] = link
-    this.#path.length = link.height + 1
+    if (this.#path.length !== link.height + 1) this.#path.length = link.height + 1
     while (link.height > 0) {
       const branch = link.node as Branch
       const index = childIndex(branch, key)

@@ -2,6 +2,7 @@ import { invariant } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { OrderedMap } from '../backend/ordered-map.js'
+import type { OutlineReader } from '../backend/sharing-batch.js'
 import { EventFlag, HistoryBlock } from './history-block.js'
 import { decodeHead } from './record.js'
 import { pastKey } from './table-keys.js'
@@ -104,17 +105,17 @@ export class HistoryNotes {
   /** The first block from this key on, unless it is the one that grows. */
   firstFrom(tables: TableReader, from: ByteString): BlockNote | undefined {
     if (this.#unnoted === '' || from > this.#unnoted) return this.#finished.page(from, null, false, 1)[0]?.value
-    const [entry] = tables.page('history', { from, to: null }, 1)
-    if (entry === undefined) return undefined
-    const block = new HistoryBlock(entry.key, entry.value)
+    const [key] = tables.keys('history', { from, to: null }, 1)
+    if (key === undefined) return undefined
+    const block = blockForNames(tables, key)
     const names = namesIn(block, Number.POSITIVE_INFINITY)
-    return { key: entry.key, bytes: entry.value.length, lastRevision: block.revision, names }
+    return { key, bytes: block.length, lastRevision: block.revision, names }
   }
 
   /** Removes a block, with what names its events. Those before it have gone already. */
   remove(batch: WriteBatch, block: BlockNote): void {
     const { key } = block
-    const { past, chains } = block.names ?? namesIn(new HistoryBlock(key, valueOf(batch, key)), Number.POSITIVE_INFINITY)
+    const { past, chains } = block.names ?? namesIn(blockForNames(batch, key), Number.POSITIVE_INFINITY)
     for (const name of past) batch.delete('past', name)
     // The others of a run of appends were older, and have gone before.
     for (const name of chains) batch.delete('chains', name)
@@ -142,7 +143,16 @@ export class HistoryNotes {
   }
 }
 
-function valueOf(batch: WriteBatch, key: ByteString): Uint8Array {
+/** Leaves out the superseded values if it can: only an event that ends a run of appends needs its record to be named. */
+function blockForNames(tables: TableReader & Partial<OutlineReader>, key: ByteString): HistoryBlock {
+  const outline = tables.historyOutline?.(key)
+  let needsRecords = false
+  if (outline !== undefined)
+    for (const block = new HistoryBlock(key, outline); block.next(); ) needsRecords ||= (block.flags & EventFlag.inChains) !== 0
+  return new HistoryBlock(key, outline === undefined || needsRecords ? valueOf(tables, key) : outline)
+}
+
+function valueOf(batch: TableReader, key: ByteString): Uint8Array {
   const value = batch.get('history', key)
   invariant(value !== undefined, 'a block of the history is there until it is forgotten')
   return value

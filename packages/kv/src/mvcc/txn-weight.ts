@@ -2,6 +2,7 @@
 import { countOf } from '../backend/all-of.js'
 import type { TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
+import { valueLengthIn } from '../backend/sharing-batch.js'
 import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from './range.js'
 import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from './txn.js'
 import { MAX_TXN_OPERATIONS } from '../model/limits.js'
@@ -33,7 +34,7 @@ function readsMore(tables: TableReader, txn: Txn, mostKeys: number): boolean {
   for (const key of keysRead(tables, txn, mostKeys + 1)) {
     seen += 1
     if ((seen * GOLDEN_RATIO) % 1 >= 1 / KEYS_PER_SAMPLE) continue
-    bytes += KEYS_PER_SAMPLE * (tables.get('current', nameOf(key))?.length ?? 0)
+    bytes += KEYS_PER_SAMPLE * valueLengthIn(tables, 'current', nameOf(key))
     if (bytes > mostKeys * BYTES_OF_KEY) return true
   }
   return false
