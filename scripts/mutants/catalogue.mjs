@@ -8,6 +8,7 @@ import { elections } from './catalogue/elections.mjs'
 import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
 import { reads } from './catalogue/reads.mjs'
+import { repair } from './catalogue/repair.mjs'
 import { replication } from './catalogue/replication.mjs'
 import { safety } from './catalogue/safety.mjs'
 import { service } from './catalogue/service.mjs'
@@ -41,6 +42,7 @@ export const catalogue = [
   ...clients,
   ...safety,
   ...liveness,
+  ...repair,
   ...service,
 ]
 

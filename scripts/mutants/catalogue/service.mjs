@@ -6,13 +6,13 @@ export const service = [
     key: 'S1',
     title: 'the leader appends a retransmitted forward again',
     patches: [['raft/forwarding/inbox', 'if (known === undefined) {', 'if (true) {']],
-    swarm: ['network', 'deposed'],
+    swarm: ['replicated'],
   },
   {
     key: 'S2',
     title: 'the leader accepts a forward of an earlier term',
     patches: [['raft/forwarding/inbox', 'if (message.term !== this.term)', 'if (false)']],
-    swarm: ['deposed', 'churn'],
+    swarm: ['replicated'],
     tests: ['packages/raft/src/forwarding/inbox.test.ts'],
   },
   {

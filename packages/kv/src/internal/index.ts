@@ -2,3 +2,4 @@
 export { SHARED_HEAD_BYTES, type SharingBatch } from '../backend/sharing-batch.js'
 export { newerVersion } from '../model/cluster-version.js'
 export type { Steps } from '../scheduling/steps.js'
+export { NaiveStore } from '../conformance/naive-store.js'

@@ -7,7 +7,7 @@ import { KvStateMachine } from './kv-state-machine.js'
 import { MAX_KEPT_ANSWER_BYTES, MAX_REQUEST_BYTES, MAX_SESSION_RESULTS, MAX_VALUE_BYTES } from '../model/limits.js'
 import { PLAIN_RANGE } from '../mvcc/range.js'
 import type { KeyEntry } from '../mvcc/record.js'
-import { NaiveStore } from './naive-store.test-support.js'
+import { NaiveStore } from '../conformance/naive-store.js'
 import type { CommandResult } from '../model/result.js'
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value)
@@ -395,7 +395,8 @@ describe('against the naive store', () => {
           expect(twin.applyAtOnce([applied])).toEqual([result])
           if (result.type === 'sessionOpened' && !sessions.includes(result.session)) sessions.unshift(result.session)
           if (event === 0) machine = await copyOf(machine, 1 + (elapsedMs % 97))
-          if (event === 1) cuts.push({ chunks: machine.snapshot(), expected: naive.clone() })
+          if (event === 1)
+            cuts.push({ chunks: machine.snapshot(), expected: Object.assign(new NaiveStore(), structuredClone({ ...naive })) })
         }
         expect(dump(machine)).toEqual(naiveDump(naive))
         expect(machine.revision).toBe(naive.revision)

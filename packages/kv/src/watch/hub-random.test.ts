@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
 import type { TxnOperation } from '../mvcc/txn.js'
-import { type NaiveEvent, type NaiveRecord, NaiveStore } from '../machine/naive-store.test-support.js'
+import { type NaiveEvent, type NaiveRecord, NaiveStore } from '../conformance/naive-store.js'
 import type { StoreEvent, Watcher, WatchRequest } from './types.js'
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))

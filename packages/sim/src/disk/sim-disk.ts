@@ -202,8 +202,8 @@ export class SimDisk {
   }
 
   /** Takes a file away, as nobody should. */
-  loseFile(name: string): void {
-    const home = this.#require(this.home)
+  loseFile(name: string, directory: string = this.home): void {
+    const home = this.#require(directory)
     home.live.delete(name)
     home.durable.delete(name)
     this.#namesGeneration++

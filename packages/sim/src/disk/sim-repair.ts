@@ -28,6 +28,8 @@ export interface GuardedDisk {
 export class SimRepair {
   /** Grows whenever the log is reset or rolled back: what the member recorded before is no longer on its disk. */
   generation = 0
+  /** The generation in which the member applied a wrong command. */
+  divergedGeneration = -1
   /** The directory was rolled back, every peer can know, and the log has not been reset yet. */
   isRolledBack = false
   /** Of the newest life that opened the log. */
@@ -41,6 +43,10 @@ export class SimRepair {
 
   constructor(member: SimMember) {
     this.#member = member
+  }
+
+  get isDiverged(): boolean {
+    return this.divergedGeneration === this.generation
   }
 
   /** The log is being replaced. What is left of the old one will never be opened again. */

@@ -6,7 +6,8 @@ import { violate } from './violate.js'
 
 /**
  * After a log reset a member supports no candidate, itself included, that lacks an entry committed before the member stopped. A member
- * whose directory was rolled back acts on no message of a peer that knows it.
+ * whose directory was rolled back acts on no message of a peer that knows it. A member that has stopped because it diverged never
+ * runs on those files again.
  */
 export class DurableRepair implements Observer {
   readonly name = 'repair-keeps-promises'
@@ -18,7 +19,8 @@ export class DurableRepair implements Observer {
   }
 
   started({ member }: Life): void {
-    const { generation, isRolledBack } = member.repair
+    const { generation, isRolledBack, isDiverged } = member.repair
+    if (isDiverged) violate(member.world, 'diverged-stays-down', `member ${member.id} starts again on the files that have diverged`)
     const known = this.#members.get(member)
     if (known === undefined) this.#members.set(member, { generation, committed: 0, owed: 0 })
     else if (isRolledBack) known.owed = 0

@@ -73,10 +73,13 @@ export class DurableStart implements Observer {
         this.name,
         `member ${id} has voted for ${vote.candidate} in term ${vote.term} and starts with ${core.votedFor ?? 'no vote'}`,
       )
-    if (core.lastIndex < stableIndex)
+    // A fetched snapshot, like an installed one, replaces a log that contradicts it.
+    const isReplaced =
+      life.member.damaged && core.lastIndex === core.snapshotMeta?.index && this.#ledger.committed[stableIndex] !== stableTerm
+    if (core.lastIndex < stableIndex && !isReplaced)
       violate(world, this.name, `member ${id} starts with a log up to ${core.lastIndex}, its disk had completed ${stableIndex}`)
     const found = core.termAt(asIndex(stableIndex))
-    if (found !== null && stableTerm !== null && found !== stableTerm)
+    if (found !== null && stableTerm !== null && found !== stableTerm && !isReplaced)
       violate(world, this.name, `member ${id} starts with term ${found} at ${stableIndex}, its disk had completed term ${stableTerm} there`)
     this.#sameBytes(life, core)
     this.#promised.set(id, { term, vote, stableIndex: core.stableIndex, stableTerm: core.termAt(core.stableIndex), installing: null })

@@ -9,6 +9,7 @@ import { DurableRepair } from './durable-repair.js'
 import { DurableStart } from './durable-start.js'
 import { ElectionSafety } from './election-safety.js'
 import { FollowedLeader } from './followed-leader.js'
+import { ForwardingRules } from './forwarding.js'
 import { IndexOrder } from './index-order.js'
 import { LeaderCompleteness } from './leader-completeness.js'
 import { Ledger } from './ledger.js'
@@ -54,6 +55,7 @@ export function invariantsOf(bounds: MemoryBounds): Invariants {
     configurations,
     new ReadFreshness(ledger),
     new StaleBound(ledger),
+    new ForwardingRules(),
     new TransferQuiet(),
     new BoundedMemory(bounds),
   ]

@@ -83,7 +83,7 @@ export function hashHead({ type, timeMs }: EntryLike): number {
   return Math.imul(Math.imul(hash ^ (timeMs | 0), 0x01000193) ^ Math.floor(timeMs / 0x1_0000_0000), 0x01000193) >>> 0
 }
 
-function hashBytes({ payload }: EntryLike): number {
+export function hashBytes({ payload }: Pick<EntryLike, 'payload'>): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < payload.length; at++) hash = Math.imul(hash ^ (payload[at] ?? 0), 0x01000193)
   return hash >>> 0

@@ -14,7 +14,8 @@ export class SnapshotReplay implements Observer {
 
   /** `index` 0: the machine was restored and has applied nothing since, so where it stands is not known here. */
   snapshotBegun(life: Life, index: number, fingerprint: string | null): void {
-    if (fingerprint === null) return
+    // No other member may restore a diverged state.
+    if (fingerprint === null || life.member.repair.isDiverged) return
     this.#states.add(fingerprint)
     if (index === 0) return
     const known = this.#cuts.get(index)

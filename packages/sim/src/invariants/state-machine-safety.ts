@@ -38,6 +38,7 @@ export class StateMachineSafety implements Observer {
         `member ${id} applied entry ${index} of term ${term}; the committed one has term ${this.#ledger.committed[index]}`,
       )
     }
+    if (life.member.repair.isDiverged) return
     const known = this.#fingerprints.get(index)
     if (known === undefined) this.#fingerprints.set(index, fingerprint)
     else if (known !== fingerprint)

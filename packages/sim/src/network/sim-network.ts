@@ -117,6 +117,9 @@ export class SimNetwork {
    */
   tellsRemoved = true
 
+  /** Sees each message before any fault does. */
+  onSend: ((from: number, to: number, message: Uint8Array) => void) | null = null
+
   constructor(scheduler: Scheduler, random: SeededRandom, coverage: Coverage) {
     this.#scheduler = scheduler
     this.#random = random
@@ -186,6 +189,7 @@ export class SimNetwork {
   }
 
   send(from: number, to: number, lane: Lane, message: Uint8Array, incarnation: number): void {
+    this.onSend?.(from, to, message)
     const link = this.link(from, to)
     const random = this.#random
     const { lossRate, duplicateRate, lateCopyMs, holdRate } = this.conditions

@@ -4,6 +4,7 @@ import type { DiskConditions } from '../disk/disk-port.js'
 import type { CrashStyle } from '../disk/sim-disk.js'
 import { CALM_NETWORK, type NetworkConditions } from '../network/sim-network.js'
 import type { StreamConditions } from '../network/sim-streams.js'
+import { withFocus } from './focused-plan.js'
 import { type ServicePlan, withServiceLoad } from './service-plan.js'
 
 export const PROFILES = [
@@ -12,6 +13,10 @@ export const PROFILES = [
   'elections',
   'disk',
   'repair',
+  'diverged',
+  'refetch',
+  'replicated',
+  'model',
   'snapshots',
   'network',
   'membership',
@@ -172,9 +177,7 @@ const DISK: readonly FaultName[] = [
 ]
 
 /** Faults that a profile always has; the others are drawn. */
-const ALWAYS: Readonly<Record<Profile, readonly FaultName[]>> = {
-  swarm: [],
-  default: [],
+const ALWAYS: Readonly<Partial<Record<Profile, readonly FaultName[]>>> = {
   elections: ['partition', 'oneWay', 'crash', 'pause', 'transfer', 'handover', 'lateHandover', 'askCandidate'],
   disk: [...DISK, 'crash', 'clusterCrash'],
   snapshots: [
@@ -193,19 +196,11 @@ const ALWAYS: Readonly<Record<Profile, readonly FaultName[]>> = {
   network: NETWORK,
   membership: ['change', 'wipe', 'transfer', 'crash', 'partition'],
   churn: ['change', 'transfer', 'handover', 'crash', 'partition', 'oneWay', 'bridge', 'pause', 'filter', 'takeSnapshot'],
-  deposed: [],
-  repair: [],
   leases: ['partition', 'oneWay', 'crash', 'pause', 'transfer', 'handover', 'usurp'],
   sessions: ['clientCut', 'maroon', 'transfer', 'crash', 'takeSnapshot'],
   lone: ['crash', 'slowDisk', 'takeSnapshot'],
-  late: [],
   store: ['partition', 'crash', 'pause', 'transfer', 'clientCut', 'takeSnapshot'],
-  access: [],
   upgrade: ['partition', 'transfer', 'takeSnapshot'],
-  recreated: [],
-  calm: [],
-  drills: [],
-  load: [],
 }
 
 /** So many seeds of each profile in the swarm, out of the sum of all. */
@@ -214,6 +209,11 @@ const SHARES: Readonly<Partial<Record<Profile, number>>> = {
   default: 5,
   elections: 2,
   disk: 2,
+  repair: 2,
+  diverged: 1,
+  refetch: 1,
+  replicated: 1,
+  model: 1,
   snapshots: 1,
   network: 1,
   membership: 3,
@@ -236,7 +236,7 @@ const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profil
 export function drawPlan(seed: number, wanted: Profile): Plan {
   const random = new SeededRandom(seed)
   const profile = wanted === 'swarm' ? random.pick(SWARM) : wanted
-  return withServiceLoad(drawProfile(random, seed, profile), random)
+  return withFocus(withServiceLoad(drawProfile(random, seed, profile), random), NO_FAULTS)
 }
 
 function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan {

@@ -4,6 +4,10 @@ import { StoreWorkload } from '../clients/store-workload.js'
 import { Workload } from '../clients/workload.js'
 import { AccessWorkload } from '../clients/access-workload.js'
 import { DirectClient } from '../clients/direct-client.js'
+import { CallLoops } from '../clients/call-loops.js'
+import type { ExclusiveWorkload } from '../clients/exclusive-workload.js'
+import { ModelWorkload } from '../clients/model-workload.js'
+import { SessionWorkload } from '../clients/session-workload.js'
 import { Operator } from '../clients/operator.js'
 import { checkRecreation } from '../clients/recreation-workload.js'
 import { LocalReaders } from '../clients/local-readers.js'
@@ -15,6 +19,7 @@ import { checkLinearizability } from '../invariants/linearizability.js'
 import { checkLiveness } from '../invariants/liveness.js'
 import { Authorization, GUEST } from '../invariants/authorization.js'
 import { checkMembersServe } from '../invariants/members-serve.js'
+import { checkDivergence, checkStateLoss } from '../invariants/repair-drills.js'
 import { VersionGate } from '../invariants/version-gate.js'
 import { violate } from '../invariants/violate.js'
 import { SimStreams } from '../network/sim-streams.js'
@@ -91,6 +96,11 @@ interface Activity {
   finish(): Promise<void>
 }
 
+function exclusiveWorkload({ profile, seed }: Plan): ExclusiveWorkload | null {
+  if (profile === 'model') return new ModelWorkload(seed)
+  return profile === 'replicated' ? new SessionWorkload() : null
+}
+
 class Run {
   readonly plan: Plan
   readonly world: World
@@ -101,9 +111,11 @@ class Run {
   readonly #authorization = new Authorization()
   readonly readers: LocalReaders
   readonly nemesis: Nemesis
+  readonly #exclusive: ExclusiveWorkload | null
 
   constructor(plan: Plan, options: RunOptions) {
     this.plan = plan
+    this.#exclusive = exclusiveWorkload(plan)
     const { limits, core } = plan
     this.invariants = invariantsOf({
       // A new leader's first command is exempt from the limit.
@@ -134,7 +146,7 @@ class Run {
         rate: plan.maxDrift ** (plan.profile === 'leases' ? random.pick([-1, 1]) : 2 * random.next() - 1),
         turnMs: plan.turnMs,
       }),
-      service: (life) => this.members.serviceOf(life),
+      service: (life) => this.#exclusive?.serviceOf?.(life) ?? this.members.serviceOf(life),
       durableState: plan.durableState,
       maxClusterVersionOf: (id) => this.members.maxVersionOf(id),
       observers: this.#observers(),
@@ -168,6 +180,7 @@ class Run {
       ...invariants.all,
       ...(plan.service?.access === true ? [this.#authorization] : []),
       ...(plan.service?.upgrade === true ? [new VersionGate((id) => this.members.maxVersionOf(id))] : []),
+      ...(this.#exclusive === null ? [] : [this.#exclusive]),
       new Scenes(invariants.ledger),
     ]
   }
@@ -234,6 +247,7 @@ class Run {
     // A direct call fails while no member runs, and a calm run allows no failure.
     if (plan.calm) await world.run(RECOVERY_MS, () => world.members.every(({ running }) => running))
     this.#survey()
+    if (this.#exclusive !== null) return this.#playExclusive(this.#exclusive)
     workload.start()
     const activities = this.#activities()
     for (const activity of activities) activity.start()
@@ -251,9 +265,26 @@ class Run {
     await this.#staysQuiet()
     this.#judge(values)
     await checkMembersServe(world, this.members)
+    if (plan.profile === 'diverged') return checkDivergence(world, this.members, nemesis.random)
+    if (plan.profile === 'refetch') return checkStateLoss(world, this.members, nemesis.random)
     const recreation = plan.service?.recreation ?? null
     if (recreation === null || world.members.some(({ lost }) => lost)) await checkLiveness(world, plan, nemesis.survival, nemesis.random)
     else await checkRecreation(world, this.members, recreation, () => workload.openClient(121, Infinity))
+  }
+
+  async #playExclusive(workload: ExclusiveWorkload): Promise<void> {
+    const { world, nemesis } = this
+    const loops = new CallLoops(world, workload.name)
+    const call = workload.caller(world, this.members)
+    for (const meanPauseMs of [50, 100, 100, 200]) loops.repeat(meanPauseMs, call)
+    nemesis.start()
+    await world.run(this.plan.chaosMs)
+    loops.stop()
+    this.readers.stop()
+    nemesis.heal()
+    await loops.drain()
+    await this.#converge()
+    workload.finish?.(world)
   }
 
   #survey(): void {

@@ -28,6 +28,8 @@ export interface Observer {
   moved?(life: Life, core: RaftCore, input: Input, before: Before): void
   /** Messages of the core, before they leave; called before `effects`. */
   sends?(life: Life, core: RaftCore, messages: readonly Message[]): void
+  /** Any encoded message, as the member hands it to the network. */
+  transmits?(member: SimMember, to: number, bytes: Uint8Array): void
   /** What else the core wants done, before it is done; not called for messages alone. */
   effects?(life: Life, core: RaftCore, effects: Effects): void
   /** A command went into the state machine, which is at `fingerprint` now. */
@@ -66,6 +68,7 @@ export function observersOf(all: readonly Observer[]): Observers {
     heard: of('heard'),
     moved: of('moved'),
     sends: of('sends'),
+    transmits: of('transmits'),
     effects: of('effects'),
     applied: of('applied'),
     restored: of('restored'),

@@ -104,6 +104,9 @@ export class World {
     this.random = new SeededRandom(options.seed)
     this.observers = observersOf(options.observers)
     this.network = new SimNetwork(this.scheduler, this.random.fork(), this.coverage)
+    this.network.onSend = (from, to, bytes) => {
+      for (const tell of this.observers.transmits) tell(this.member(from), to, bytes)
+    }
     Object.assign(this.network.conditions, options.network)
     const ids = Array.from({ length: options.size }, (_, index) => index + 1)
     this.founding = foundingConfiguration(ids.map((id) => memberOf(id)))

@@ -1,5 +1,5 @@
 import { type Command, isWrite, type KeyWriteCommand, refusalOf, type WriteCommand } from '../model/command.js'
-import { MAX_VALUE_BYTES } from '../model/limits.js'
+import { LEASE_GRACE_MS, MAX_VALUE_BYTES } from '../model/limits.js'
 import type { Compare, Txn, TxnOperation } from '../mvcc/txn.js'
 import type { KeyRange, RangeRequest } from '../mvcc/range.js'
 import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js'
@@ -41,7 +41,10 @@ const lexical = (a: readonly number[], b: readonly number[]): number => {
 }
 const text = (bytes: readonly number[]): string => String.fromCharCode(...bytes)
 
-/** The same rules written down as plainly as possible: every revision is a whole copy, and nothing is shared, indexed or swept. */
+/**
+ * The reference model: the same rules written as plainly as possible. Every revision is a whole copy, and nothing is shared, indexed or
+ * swept. It chooses session and lease ids as cluster version 1 does, and has no increments.
+ */
 export class NaiveStore {
   records: Records = {}
   /** The keys after every revision. */
@@ -52,19 +55,17 @@ export class NaiveStore {
   revision = 1
   compacted = 0
   timeMs = 0
-
-  clone(): NaiveStore {
-    return Object.assign(new NaiveStore(), structuredClone({ ...this }))
-  }
+  restartedAtMs: number = Infinity
 
   apply(index: number, timeMs: number, command: Command): CommandResult {
     this.timeMs = Math.max(this.timeMs, timeMs)
     this.sessions = this.sessions.filter((session) => this.timeMs - session.lastActiveMs <= session.ttlMs)
-    for (const lease of this.overdue().slice(0, 16)) this.#endLease(lease)
+    if (command.type === 'epoch' && command.restarted) this.restartedAtMs = timeMs
+    for (const lease of this.overdue().slice(0, 16)) this.#expire(lease)
     if (command.type === 'openSession') return this.#open(index, command.ttlMs, command.clientNonce.join())
     if (command.type === 'advance' || command.type === 'space' || command.type === 'alarm' || command.type === 'auth')
       return { type: 'advanced' }
-    if (command.type === 'epoch') throw new Error('the model covers cluster version 1')
+    if (command.type === 'epoch') return { type: 'advanced' }
     if (!isWrite(command)) {
       const session = this.#touch(command.session)
       if (session === null) return refused('SESSION_EXPIRED')
@@ -192,6 +193,13 @@ export class NaiveStore {
 
   #setLease(id: bigint, ttlMs: number): void {
     this.leases = [...this.leases.filter((lease) => lease.id !== id), { id, ttlMs, deadlineMs: this.timeMs + ttlMs }]
+  }
+
+  /** A lease that was live when the cluster restarted gets a grace period. */
+  #expire(lease: NaiveLease): void {
+    const deadlineMs = this.restartedAtMs + Math.min(lease.ttlMs, LEASE_GRACE_MS)
+    if (lease.deadlineMs < this.restartedAtMs || this.timeMs > deadlineMs) this.#endLease(lease)
+    else this.leases = this.leases.map((each) => (each === lease ? { ...lease, deadlineMs } : each))
   }
 
   #endLease({ id }: NaiveLease): number {

@@ -1,0 +1,37 @@
+import type { FaultRates, Plan, Profile } from './plan.js'
+
+const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'replicated', 'model']
+
+/** These profiles end with a repair drill or run an exclusive workload. Both need a fixed membership, one version and intact disks. */
+export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
+  const { profile, seed } = drawn
+  if (!FOCUSED.includes(profile) || drawn.service === undefined) return drawn
+  const { storeThinkMs: _store, ...usual } = drawn
+  const plan: Plan = {
+    ...usual,
+    size: seed % 4 === 0 ? 5 : 3,
+    chaosMs: 8000,
+    core: { ...drawn.core, heartbeatIntervalMs: 30, electionTimeoutMs: 150, preVote: true, appendIntervalMs: 0 },
+    disk: { ...drawn.disk, slowCallRate: 0 },
+    crashPerCall: 0,
+    rates: { ...noFaults, crash: 0.5, clusterCrash: 0.1, partition: 0.4, oneWay: 0.3, transfer: 1.5, takeSnapshot: 0.3 },
+    service: { ...drawn.service, access: false, upgrade: false, maxHistoryRevisions: null },
+  }
+  if (profile === 'model') return { ...plan, durableState: true }
+  if (profile === 'replicated') return { ...plan, durableState: false, network: { ...plan.network, duplicateRate: 0.2, lateCopyMs: 3000 } }
+  const drill = {
+    ...plan,
+    chaosMs: 3000,
+    rates: { ...noFaults, crash: 0.3, transfer: 0.3 },
+    workload: { ...plan.workload, clients: 3, parallel: 1, thinkMs: 100, valueBytes: 20 },
+  }
+  // Until it finds out, a diverged leader would send its state to a follower that needs a snapshot.
+  if (profile === 'diverged') return { ...drill, snapshots: { ...plan.snapshots, trailingEntries: 50 } }
+  // Without its first segment, a log cannot rebuild the state.
+  return {
+    ...drill,
+    durableState: true,
+    snapshots: { maxLogBytes: 2000, trailingEntries: 5 },
+    storage: { ...plan.storage, segmentBytes: 4096 },
+  }
+}
