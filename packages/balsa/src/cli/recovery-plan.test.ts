@@ -71,6 +71,12 @@ describe('which survivor to keep', () => {
     expect(plan).toMatchObject({ kept: { directory: '/d1' }, loss: expect.stringContaining('(n2, n3)') })
   })
 
+  it('keeps a diverged member only if there is no other', () => {
+    const diverged = survivor(2, 3, 95, { identity: { ...survivor(2, 3, 95).survey.identity, repair: { stage: 'lost' } } })
+    expect(planRecovery([diverged, survivor(1, 3, 90)], false).kept.directory).toBe('/d1')
+    expect(planRecovery([diverged], false).kept.directory).toBe('/d2')
+  })
+
   it('counts a witness, and believes what it has seen', () => {
     const configuration = { ...of(1, 2, 3, 4, 5), witnesses: [asMemberId(5)] }
     const plan = planRecovery([survivor(1, 3, 90, { configuration }), survivor(5, 4, 95, { configuration, holdsData: false })], false)

@@ -47,6 +47,9 @@ const compare = (a: StoreSurvey, b: StoreSurvey): number => a.lastTerm - b.lastT
 const mayVoteFor = ({ identity: { repair } }: StoreSurvey, candidate: StoreSurvey): boolean =>
   repair === undefined || repair.stage === 'restored' || (repair.stage === 'catchUp' && candidate.lastTerm >= repair.term)
 
+/** It has diverged, or was rolled back. */
+const isContradicted = ({ survey }: Survivor): boolean => survey.identity.repair?.stage === 'lost'
+
 const notRecoverable = (message: string, hint: string): BalsaError => new BalsaError('NOT_RECOVERABLE', message, { hint })
 
 /**
@@ -111,7 +114,8 @@ function requireOneCluster(survivors: readonly Survivor[]): void {
 
 function choose(survivors: readonly Survivor[], force: boolean): Survivor {
   const usable = survivors.filter(({ survey }) => roleOf(survey) === 'voter' || (force && roleOf(survey) === 'learner' && survey.holdsData))
-  const [best] = usable.sort((a, b) => compare(b.survey, a.survey))
+  // A member that its peers have contradicted may have the longest log and a wrong state.
+  const [best] = usable.sort((a, b) => Number(isContradicted(a)) - Number(isContradicted(b)) || compare(b.survey, a.survey))
   if (best !== undefined) return best
   const roles = survivors.map(({ directory, survey }) => `${directory} belongs to a ${ROLE_NAMES[roleOf(survey)]}`).join(', ')
   if (survivors.some(({ survey }) => roleOf(survey) === 'learner')) {
@@ -155,6 +159,8 @@ function reasonFor({ survey, directory }: Survivor, survivors: readonly Survivor
       : `; up to index ${survey.snapshotIndex}, where its snapshot ends, it is certain that the cluster committed it`
   const log = `its last entry has term ${survey.lastTerm} at index ${survey.lastIndex}${sure}`
   if (survivors.length === 1) return log
+  if (survivors.some((other) => isContradicted(other) && compare(other.survey, survey) > 0))
+    return `the member with a longer log has diverged or was rolled back: ${log}`
   if (survivors.some((other) => compare(other.survey, survey) > 0)) return `no voter with data has a log that goes further: ${log}`
   const data = survivors.filter((other) => other.directory !== directory && other.survey.holdsData)
   const equals = data.some((other) => compare(other.survey, survey) === 0)

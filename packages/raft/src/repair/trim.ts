@@ -67,6 +67,8 @@ class LogTail {
 
   skipTo(sequence: number): void {
     const lost = Math.max(0, sequence - this.nextSequence)
+    // A lost record may have replaced them.
+    if (lost > 0) this.entries.length = 0
     this.lastIndex += lost
     this.term += lost
     this.nextSequence = sequence
