@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { clients } from './catalogue/clients.mjs'
 import { durability } from './catalogue/durability.mjs'
 import { elections } from './catalogue/elections.mjs'
+import { engine } from './catalogue/engine.mjs'
 import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
 import { reads } from './catalogue/reads.mjs'
@@ -39,6 +40,7 @@ export const catalogue = [
   ...membership,
   ...reads,
   ...durability,
+  ...engine,
   ...clients,
   ...safety,
   ...liveness,

@@ -20,6 +20,7 @@ const SECTIONS = {
   I: 'Store, watches, locks and other safety rules',
   L: 'Liveness',
   S: 'Forwarding, authorization, versions and history',
+  T: 'Storage engine',
 }
 
 /** A test is named by its file: the record has its whole title. @param {Recorded | undefined} result */

@@ -1,0 +1,81 @@
+// @ts-check
+/** Bugs in the storage engine. */
+
+/** @param {string} name */
+const test = (name) => [`packages/engine/src/${name}.test.ts`]
+
+/** @type {readonly import('../catalogue.mjs').Mutant[]} */
+export const engine = [
+  {
+    key: 'T1',
+    title: 'reads skip the checksum',
+    patches: [['engine/files/segment-set', 'this.context.crc32(into) === crc', 'true']],
+    tests: test('damage'),
+  },
+  {
+    key: 'T2',
+    title: 'segments are not fsynced before the manifest',
+    patches: [['engine/files/segment', 'this.#handle?.datasync()', 'null']],
+    swarm: ['disk', 'late'],
+  },
+  {
+    key: 'T3',
+    title: 'the names of new segments are not fsynced before the manifest',
+    patches: [['engine/files/segment-set', 'used.some(({ isNamed }) => !isNamed)', 'false']],
+    tests: test('crash'),
+  },
+  {
+    key: 'T4',
+    title: 'the manifest is renamed before it is fsynced',
+    patches: [['engine/files/manifest', 'await handle.datasync();', '']],
+    swarm: ['disk', 'late'],
+  },
+  {
+    key: 'T5',
+    title: 'a segment is deleted under a snapshot',
+    patches: [['engine/files/segment-set', 'time < diedAt && segment.id <= lastSegment', 'false']],
+    tests: test('model'),
+  },
+  {
+    key: 'T6',
+    title: 'a segment with values of an open batch is deleted',
+    patches: [['engine/state', 'this.openBatchTime ?? this.segments.tick()', 'this.segments.tick()']],
+    tests: test('model'),
+  },
+  {
+    key: 'T7',
+    title: 'a value that moves to the history is not counted as live',
+    patches: [['engine/tree/tables', 'this.#countValues(current, 1);', '']],
+    swarm: ['store'],
+  },
+  {
+    key: 'T8',
+    title: 'reclamation continues during an open batch',
+    patches: [['engine/maintenance/reclaimer', 'state.openBatchTime === null && ', '']],
+    tests: test('model'),
+  },
+  {
+    key: 'T9',
+    title: 'a received segment is not verified',
+    patches: [['engine/transfer', 'isComplete && file.crc !== file.info.crc', 'false']],
+    tests: test('damage'),
+  },
+  {
+    key: 'T10',
+    title: "a repair takes a peer's value without comparing checksums",
+    patches: [['engine/maintenance/patcher', 'this.#files.crc32(guess) === place.pointer.crc', 'true']],
+    tests: test('damage'),
+  },
+  {
+    key: 'T11',
+    title: 'writers do not wait for reclamation',
+    patches: [['engine/engine', ' && !reclaimer.isBehind', '']],
+    tests: test('space'),
+  },
+  {
+    key: 'T12',
+    title: 'a frozen node is changed in place',
+    patches: [['engine/tree/tree-editor', 'link.owner === owner', '!link.isWritten']],
+    tests: test('model'),
+  },
+]
