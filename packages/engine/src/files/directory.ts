@@ -6,8 +6,8 @@
  *     G.staged     the manifest of a received state that is not in use yet
  *     G.tmp        a manifest that is being written
  */
-import { quarantine, removeQuarantined } from '@balsa/raft'
-import { Context, corrupt, type EngineFiles, hasCode } from '../context.js'
+import { quarantine } from '@balsa/raft'
+import { type Context, corrupt, type EngineFiles, hasCode } from '../context.js'
 import { emptyManifest, MANIFEST, type Manifest, readManifest, writeManifest } from './manifest.js'
 import { segmentName } from './segment.js'
 
@@ -62,12 +62,6 @@ export async function removeLeftovers(context: Context, current: Manifest): Prom
 }
 
 /** Renames the files of a closed engine to `*.damaged`, so that it opens empty. It can be repeated after a crash. */
-export async function quarantineFiles(files: EngineFiles): Promise<void> {
-  const names = await namesIn(new Context(files))
-  // Only the newest damaged copy is kept, so that repairs do not fill the disk. The manifest goes first, so a repetition skips this.
-  if (names.includes(MANIFEST)) {
-    await removeQuarantined(files.fileSystem, files.directory)
-    await quarantine(files.fileSystem, files.directory, (name) => name === MANIFEST)
-  }
-  if (names.length > 0) await quarantine(files.fileSystem, files.directory, (name) => GENERATION_FILE.test(name))
+export async function quarantineFiles({ fileSystem, directory }: EngineFiles): Promise<void> {
+  if (await fileSystem.exists(directory)) await quarantine(fileSystem, directory, (name) => name === MANIFEST || GENERATION_FILE.test(name))
 }
