@@ -1,10 +1,8 @@
 /** The options with which `openStore`, `replicate` and `Replica.open` describe a cluster. */
 import {
-  crc32,
   formatAddress,
   type HostPort,
   isLocalHost,
-  NodeFileSystem,
   parseAddress,
   type PeerSockets,
   PLAIN_SOCKETS,
@@ -14,8 +12,8 @@ import {
   type TlsOptions,
   tlsPeerSockets,
 } from '@balsa/host'
-import { BalsaError, findIdentity, type Identity, type Member, type OptionKinds } from '@balsa/raft'
-import { clusterIdOf, DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
+import { BalsaError, type Member, type OptionKinds } from '@balsa/raft'
+import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
 
 export interface ClusterOptions {
   /** This member's name: a key of `members`, unless `joinAs` is given. */
@@ -108,17 +106,6 @@ export function requireMutualTls(option: string, tls: TlsOptions): void {
 export function peerSocketsOf({ secret, tls }: Pick<Cluster, 'secret' | 'tls'>): PeerSockets {
   if (secret !== undefined) return pskPeerSockets(secret)
   return tls === undefined ? PLAIN_SOCKETS : tlsPeerSockets({ current: tls, onChange: () => undefined })
-}
-
-/** The cluster id follows from the initial members, unless disaster recovery made a new cluster of the directory. */
-export async function clusterIdentity(dataDir: string, { token, founding, own }: Cluster): Promise<Identity> {
-  const expected = { clusterId: clusterIdOf(token, founding), memberId: own.id }
-  const stored = await findIdentity(new NodeFileSystem(), dataDir, crc32)
-  if (stored === null || stored.memberId !== own.id || stored.clusterId === expected.clusterId) return expected
-  if (stored.home > 0) return { ...expected, clusterId: stored.clusterId }
-  throw new BalsaError('IDENTITY_MISMATCH', `${dataDir} belongs to a cluster that was bootstrapped with other members or another token`, {
-    hint: 'Keep the directory, and pass the original members and clusterToken. Members that joined later are not listed in members.',
-  })
 }
 
 function readAddress(option: string, text: string): HostPort {

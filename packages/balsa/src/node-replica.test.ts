@@ -1,9 +1,10 @@
-import { rm } from 'node:fs/promises'
+import { readdir, rm, truncate } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { AppliedCommand, StateMachine } from '@balsa/raft'
+import { type AppliedCommand, BalsaError, type StateMachine } from '@balsa/raft'
+import { SILENT_LOGGER } from '@balsa/server'
 import { run } from './cli/cli.test-support.js'
 import { temporaryDirectory } from './local-cluster.test-support.js'
 import { Replica } from './node-replica.js'
@@ -132,14 +133,40 @@ describe('Replica.open', () => {
     await Promise.all(founders.map((replica) => replica.close()))
   })
 
-  it('says that the founding members stay the same', async () => {
-    await (await Replica.open(alone())).close()
-    const members = { ...alone().members, b: '127.0.0.1:1' }
-    await expect(Replica.open({ ...alone(), members })).rejects.toMatchObject({
-      code: 'IDENTITY_MISMATCH',
-      hint: expect.stringMatching(/the original members and clusterToken/),
-    })
+  it('stops at corruption without a factory, and repairs it with one', async () => {
+    const first = await Replica.open(alone())
+    await first.waitFor('is-leader')
+    await first.propose(Uint8Array.of(5))
+    await first.takeSnapshot()
+    await first.close()
+    const { dataDir } = alone()
+    for (const name of await readdir(dataDir)) if (name.endsWith('.snap')) await truncate(join(dataDir, name), 20)
+    await expect(Replica.open(alone())).rejects.toMatchObject({ code: 'CORRUPT' })
+    await using repaired = await Replica.open({ ...alone(), stateMachine: () => new Sum(), logger: SILENT_LOGGER })
+    await repaired.waitFor('caught-up')
+    expect(await repaired.read(null)).toBe(5)
   })
+
+  it.each([new BalsaError('CORRUPT', 'a bad value'), new BalsaError('IO_ERROR', 'no descriptor', { cause: { code: 'EMFILE' } })])(
+    'keeps its handlers and event streams when it reopens after $message',
+    async (error) => {
+      await using replica = await Replica.open({ ...alone(), stateMachine: () => new Sum(), logger: SILENT_LOGGER })
+      await replica.waitFor('is-leader')
+      const { term } = await replica.propose(Uint8Array.of(5))
+      replica.handlePeerCalls('echo', (request) => request)
+      const terms: number[] = []
+      const reading = (async () => {
+        for await (const event of replica.events()) if (event.type === 'role') terms.push(event.term)
+      })()
+      replica.fail(error)
+      await replica.waitFor('caught-up')
+      expect(await replica.read(null)).toBe(5)
+      expect(await replica.callPeer(replica.id, 'echo', Uint8Array.of(1))).toEqual(Uint8Array.of(1))
+      await replica.close()
+      await reading
+      expect(terms).toContain(term + 1)
+    },
+  )
 
   it('takes a time limit from now, in ms, and no deadline as the store has it', async () => {
     await using replica = await Replica.open(alone())

@@ -40,6 +40,8 @@ export const RULE_VERSIONS = {
   commandChecksums: 3,
   /** The storage engine's files are the only copy of the state, and state transfer sends them. */
   engineFiles: 3,
+  /** Peer link: members that `Replica.open` runs take part in rollback detection. */
+  replicaRollbackDetection: 3,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

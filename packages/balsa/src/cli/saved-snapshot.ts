@@ -7,6 +7,7 @@ import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
+import { BACKUP_HEADER_BYTES, backupIndex } from '../replicate/backup-format.js'
 import { isBolt } from '../restore/bolt-file.js'
 
 export const HASH_BYTES = 32
@@ -20,6 +21,8 @@ export interface SavedSnapshot {
   readonly sha256: string
   /** From etcd with authentication enabled: all members derive the token secret from the file. */
   readonly derivesSecret: boolean
+  /** A backup of `replicate`, which has no keys or revisions. */
+  readonly isReplicatedValue?: boolean
   /** The state, as a state machine reads it back. A conversion creates and removes the directory `scratch`. */
   chunks(scratch: string): AsyncIterable<Uint8Array>
 }
@@ -48,12 +51,17 @@ export async function readSaved(path: string, skipHashCheck = false): Promise<Sa
     if (!sha256.equals(end.subarray(LENGTH_BYTES))) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
     const stateBytes = Number(end.readBigUInt64BE(0))
     if (stateBytes > hashed - LENGTH_BYTES || stateBytes === 0) throw refused(path, 'is not a snapshot of Balsa or etcd', DAMAGED_HINT)
+    const index = backupIndex(first)
     return {
-      head: parsed(path, () => readSnapshotHead(first)),
+      head:
+        index === null
+          ? parsed(path, () => readSnapshotHead(first))
+          : { appliedIndex: index, revision: index, timeMs: 0, keys: 0, dataBytes: stateBytes },
+      isReplicatedValue: index !== null,
       derivesSecret: false,
       fileBytes: size,
       sha256: sha256.toString('hex'),
-      chunks: () => createReadStream(path, { end: stateBytes - 1 }),
+      chunks: () => createReadStream(path, { start: index === null ? 0 : BACKUP_HEADER_BYTES, end: stateBytes - 1 }),
     }
   } finally {
     await file.close()

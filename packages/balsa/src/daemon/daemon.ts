@@ -17,7 +17,6 @@ import {
 } from '@balsa/server'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { NodeClock } from '@balsa/host'
-import { addressKeeperOf } from './address-keeper.js'
 import { daemonHelp, daemonVersion } from './help.js'
 import { openLogTargets } from './log-output.js'
 import { startingPoint } from './starting-point.js'
@@ -131,17 +130,14 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
     'started: waiting for a leader',
   )
   const stopped = stopOnSignals(member, logger)
-  const keeper = addressKeeperOf(member, config, logger)
   void member.whenReady().then(() => {
     if (!member.readiness.ready) return
     // In the words that wrappers of etcd wait for.
     logger.info({ clients: member.clientAddress }, 'ready to serve client requests')
     process.stdout.write(`${readyLine(config, member)}\n`)
     void notifyReady(process.env['NOTIFY_SOCKET'], logger)
-    void keeper.run()
   })
   const fatal = await member.stopped
-  keeper.stop()
   if (fatal === null) return stopped
   // Its port answers /healthz with the reason until here; a supervisor should see the end of the process.
   await member.close().catch(() => undefined)

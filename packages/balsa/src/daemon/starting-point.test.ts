@@ -18,6 +18,19 @@ const base = {
 } as unknown as ServerConfig
 const row = (id: string, name: string, address: string, role: string) => ({ id, name, address, clientAddress: '', role })
 
+/** Every timer fires at once. */
+function fastClock() {
+  let nowMs = 0
+  const setTimer = (delayMs: number, callback: () => void) => {
+    const immediate = setImmediate(() => {
+      nowMs += delayMs
+      callback()
+    })
+    return { cancel: () => clearImmediate(immediate) }
+  }
+  return { now: () => nowMs, setTimer, defer: setImmediate }
+}
+
 function begin(config: ServerConfig, pages: readonly unknown[]) {
   let asked = 0
   const fileSystem = new MemoryFileSystem()
@@ -25,7 +38,7 @@ function begin(config: ServerConfig, pages: readonly unknown[]) {
     fileSystem,
     logger: { info: () => undefined, warn: () => undefined },
     get: () => Promise.resolve({ code: 200, body: JSON.stringify(pages[Math.min(asked++, pages.length - 1)]) }),
-    pause: () => Promise.resolve(),
+    clock: fastClock(),
   })
 }
 

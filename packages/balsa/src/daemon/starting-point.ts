@@ -1,88 +1,105 @@
-/** Whose data directory it is, or whose it becomes: decided once, when it is empty. */
+/** Turns the flags of `balsad` into the lifecycle's bootstrap decision. */
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { crc32, NodeFileSystem, openDataDirectory, parseAddress } from '@balsa/host'
-import {
-  BalsaError,
-  type FileSystem,
-  findIdentity,
-  foundingConfiguration,
-  type Identity,
-  type Member,
-  type MemberId,
-  messageOf,
-  refoundStore,
-  surveyStore,
-} from '@balsa/raft'
-import { formatId, type ServerConfig } from '@balsa/server'
-import { identityMismatch, joinCluster, type JoinOptions } from './join.js'
-import { refuseDataOfOthers } from '../open-storage.js'
+import { crc32, formatAddress, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
+import { probePeer } from '@balsa/host/internal'
+import { BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
+import { type BootstrapOptions, findStartingPoint, ownEntry, type PeerState, type StartingPoint } from '@balsa/raft/internal'
+import { formatId, type Logger, type ServerConfig } from '@balsa/server'
+import { type HttpAnswer, httpGet } from '../http-get.js'
 
-export interface StartingPoint {
-  readonly clusterId: number
-  readonly memberId: MemberId
-  /** What an empty directory begins with, and where else to look for members. */
-  readonly members: readonly Member[]
-}
-
-export interface StartingPointOptions extends JoinOptions {
+export interface StartingPointOptions {
+  readonly logger: Pick<Logger, 'info' | 'warn'>
+  /** For client ports. Default: no TLS. */
+  readonly tls?: TlsOptions | null
+  /** Gets a page from a client port. */
+  readonly get?: typeof httpGet
+  /** Gets the member list from a peer port. */
+  readonly getMembers?: (address: string, timeoutMs: number) => Promise<HttpAnswer>
+  readonly pause?: (ms: number) => Promise<void>
+  readonly clock?: Clock
   readonly fileSystem?: FileSystem
   readonly resolve?: (host: string) => Promise<readonly string[]>
 }
 
 /** One a second: the DNS record of a new pod appears some time after the pod starts. */
 const DNS_ATTEMPTS = 30
+const PROBE_TIMEOUT_MS = 2000
+/** A membership change takes a moment to reach every member. */
+const JOIN_TIMEOUT_MS = 6000
 
 /**
- * A directory with an identity: that one, whatever the flags say. An empty one: the founding members, or with `--join` what the running
- * cluster says. Errors (fatal): CONFIG (nowhere to join, not listed, nobody reached), DATA_DIRECTORY (it is etcd's, or half restored),
- * IDENTITY_MISMATCH (the directory is of another cluster or an earlier member than the one to join), CORRUPT, IO_ERROR.
+ * @throws CONFIG (nowhere to join, not listed, no member reached), DATA_DIRECTORY, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH (the
+ * directory is of another cluster or an earlier member than the one to join), CORRUPT or IO_ERROR.
  */
 export async function startingPoint(config: ServerConfig, options: StartingPointOptions): Promise<StartingPoint> {
-  const { logger, fileSystem = new NodeFileSystem() } = options
-  const stored = await findIdentity(fileSystem, config.dataDir, crc32)
-  if (stored !== null) {
-    if (config.join.length > 0) await checkSame(config, stored, options)
-    if (await isFoundedAnew(config, stored, fileSystem)) {
-      logger.info(
-        { clusterId: formatId(config.clusterId) },
-        'the earlier bootstrap never completed; bootstrapping again with the current flags',
-      )
-      return { clusterId: config.clusterId, memberId: config.memberId, members: config.members }
-    }
-    if (config.state === 'new' && config.clusterId !== stored.clusterId) {
-      const fields = { clusterId: formatId(stored.clusterId), memberId: formatId(stored.memberId) }
-      logger.info(fields, 'using the cluster and member ids from the data directory; the bootstrap flags are ignored')
-    }
-    return { clusterId: stored.clusterId, memberId: stored.memberId, members: config.members }
+  const plan = planOf(config, options)
+  const isEmpty = (await findIdentity(plan.fileSystem, config.dataDir, crc32)) === null
+  const start = await findStartingPoint(plan)
+  if (isEmpty && !plan.joins) await requireListedHere(config, options)
+  if (isEmpty) return start
+  if (config.join.length > 0) await checkSame(plan, start)
+  if (config.state === 'new' && config.clusterId !== start.clusterId) {
+    const fields = { clusterId: formatId(start.clusterId), memberId: formatId(start.memberId) }
+    options.logger.info(fields, 'using the cluster and member ids from the data directory; the bootstrap flags are ignored')
   }
-  await refuseDataOfOthers(config.dataDir, fileSystem)
-  if (config.state === 'existing') return { ...(await joinCluster(config, options)), members: [] }
-  await requireListedHere(config, options)
-  return { clusterId: config.clusterId, memberId: config.memberId, members: config.members }
+  return start
 }
 
-/**
- * Whoever founds a cluster may have told its members different things at first, and corrects that. A member that has seen no term yet has
- * promised nothing to anybody, and goes by the new flags: else it would be of a cluster that nobody else is of, for ever.
- */
-async function isFoundedAnew(config: ServerConfig, stored: Identity, fileSystem: FileSystem): Promise<boolean> {
-  const { clusterId, memberId, members, dataDir } = config
-  if (config.state !== 'new' || members.length < 2 || stored.memberId !== memberId || stored.clusterId === clusterId) return false
-  // Of all others the log is read once, when they start.
-  if ((await fileSystem.list(dataDir)).filter((name) => name.startsWith('wal-')).length > 1) return false
-  const directory = await openDataDirectory(dataDir)
-  try {
-    const store = { fileSystem, directory: directory.path, crc32 }
-    const { hardState, lastIndex, snapshotIndex, identity } = await surveyStore(store)
-    if (hardState.term > 0 || lastIndex > 0 || snapshotIndex > 0) return false
-    // The same as before: whoever has met this directory knows it again.
-    const { incarnation } = identity
-    await refoundStore({ ...store, identity: { clusterId, memberId }, incarnation, configuration: foundingConfiguration(members) })
-    return true
-  } finally {
-    await directory.close()
+function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapOptions {
+  const { logger, clock = new NodeClock(), fileSystem = new NodeFileSystem() } = options
+  const { name, dataDir, clusterId, memberId, members, join, peerAddresses } = config
+  const joins = config.state === 'existing'
+  const listed = members
+    .filter((member) => member.name !== name)
+    .flatMap((member) => (peerAddresses?.get(member.id) ?? [member.address]).map((address) => ({ name: member.name, address })))
+  const peers = join.length > 0 ? join.map((address) => ({ name: '', address })) : listed
+  const urls = [config.advertisePeer, ...(peerAddresses?.get(memberId) ?? []), ...(config.advertisePeerUrls ?? [])]
+  const untilMs = clock.now() + JOIN_TIMEOUT_MS
+  return {
+    kind: 'store',
+    directory: dataDir,
+    fileSystem,
+    crc32,
+    clock,
+    logger,
+    name,
+    peers,
+    joins,
+    addresses: urls.map((url) => url.replace(/^\w+:\/\//, '')),
+    initial: { clusterId, memberId, members },
+    // As in etcd, the first member of a new cluster listens without waiting for the others.
+    aloneAfterMs: joins ? Infinity : 0,
+    probe: (address) => (join.length > 0 ? askClientPort(address, options) : askPeerPort(address, joins, options)),
+    lock: () => openDataDirectory(dataDir),
+    onWaiting: (reason) => {
+      if (peers.length === 0)
+        throw new BalsaError('CONFIG', `cannot join a cluster: ${dataDir} is empty, and no other member is named`, {
+          hint: 'Set --initial-cluster or --join. To bootstrap a cluster, set --initial-cluster-state new.',
+        })
+      if (joins && clock.now() >= untilMs) throw cannotJoin(config, reason)
+    },
   }
+}
+
+function cannotJoin({ join, name, advertisePeer }: ServerConfig, reason: string): BalsaError {
+  const endpoints = join.length === 0 ? '' : ` --endpoints ${join.join(',')}`
+  const hint = reason.includes('has no member')
+    ? `First: balsactl${endpoints} member add ${name} ${advertisePeer}`
+    : 'Check that the members are running. --initial-cluster takes their peer URLs, --join their client addresses.'
+  return new BalsaError('CONFIG', `cannot join the cluster: ${reason}`, { hint })
+}
+
+const askClientPort = (endpoint: string, { get = httpGet, tls = null }: StartingPointOptions): Promise<PeerState> =>
+  probePeer(get(endpoint, '/status', PROBE_TIMEOUT_MS, tls))
+
+async function askPeerPort(address: string, joins: boolean, options: StartingPointOptions): Promise<PeerState> {
+  const state = await probePeer(options.getMembers?.(address, PROBE_TIMEOUT_MS) ?? Promise.reject(new Error('socket hang up')))
+  // Release 0.1.0 hangs up on the question. By convention its client port is the one before its peer port.
+  if (!joins || state.type !== 'unreachable' || !/hang up|ECONNRESET/.test(state.reason)) return state
+  const { host, port } = parseAddress(address)
+  const older = await askClientPort(formatAddress({ host, port: port - 1 }), options)
+  return older.type === 'running' ? older : state
 }
 
 /** As in etcd, --initial-cluster may name this member's host differently from its advertised URL if both resolve to the same address. */
@@ -108,11 +125,20 @@ async function requireListedHere({ members, memberId, advertisePeer, name }: Ser
   })
 }
 
-async function checkSame(config: ServerConfig, stored: Identity, options: StartingPointOptions): Promise<void> {
-  const problem = await identityMismatch(config, stored, options)
-  if (problem === null) return
-  const owner = `member ${formatId(stored.memberId)} of cluster ${formatId(stored.clusterId)}`
-  throw new BalsaError('IDENTITY_MISMATCH', `${config.dataDir} holds the data of ${owner}: ${problem}`, {
-    hint: 'If that member was replaced or removed, empty the directory and start again. If not, correct --join, --name or --data-dir.',
-  })
+/** Refuses a directory that the first responding member of --join contradicts. */
+async function checkSame(plan: BootstrapOptions, stored: Identity): Promise<void> {
+  for (const { address } of plan.peers) {
+    const state = await plan.probe(address)
+    if (state.type !== 'running') continue
+    const id = ownEntry(plan, state)?.id ?? stored.memberId
+    const isSameCluster = state.clusterId === stored.clusterId
+    if (isSameCluster && id === stored.memberId) return
+    const problem = isSameCluster
+      ? `the cluster knows ${plan.name} as member ${formatId(id)}`
+      : `${address} belongs to cluster ${formatId(state.clusterId)}`
+    const owner = `member ${formatId(stored.memberId)} of cluster ${formatId(stored.clusterId)}`
+    throw new BalsaError('IDENTITY_MISMATCH', `${plan.directory} holds the data of ${owner}: ${problem}`, {
+      hint: 'Correct --join, --name or --data-dir. If that member was replaced or removed, keep this directory and start on a new one.',
+    })
+  }
 }

@@ -1,5 +1,4 @@
-import { resolve } from 'node:path'
-import { formatAddress, NodeClock, NodeRandom, parseAddress } from '@balsa/host'
+import { NodeClock, NodeRandom } from '@balsa/host'
 import {
   DEFAULT_TXN_OPERATIONS,
   LocalBackend,
@@ -9,8 +8,9 @@ import {
   type MemberSummary,
   SessionStore,
 } from '@balsa/kv'
-import { BalsaError, checkOptions, type OptionKind } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
 import type { ManagementRequest } from './management.js'
+import { backupRequest, type MembershipCalls, membershipCalls } from './membership-calls.js'
 import type { OpenStoreOptions } from './store-options.js'
 
 /** One instance's view of itself and the cluster. */
@@ -52,7 +52,7 @@ export class ManagedStore extends SessionStore {
   readonly stopped: Promise<BalsaError | null>
   readonly #member: MemberHandle
   readonly #deadlineMs: number
-  readonly #isClustered: boolean
+  readonly #membership: MembershipCalls
   #end: BalsaError | null = null
 
   /** @internal */
@@ -62,7 +62,7 @@ export class ManagedStore extends SessionStore {
     super(new LocalBackend(member, ports), { ...ports, deadlineMs, maxTxnOperations })
     this.#member = member
     this.#deadlineMs = deadlineMs
-    this.#isClustered = options.members !== undefined
+    this.#membership = membershipCalls({ deadlineMs, isClustered: options.members !== undefined }, (request) => this.#manage(request))
     this.stopped = member.stopped
     void member.stopped.then((error) => (this.#end = error ?? new BalsaError('STOPPED', 'the store is closed')))
   }
@@ -80,8 +80,8 @@ export class ManagedStore extends SessionStore {
    * All members as the leader sees them, with health and replication lag.
    * @throws BalsaError NO_LEADER or UNAVAILABLE without a quorum.
    */
-  async members(options: ManagementOptions = {}): Promise<readonly MemberDetail[]> {
-    return this.#manage({ type: 'members', ...this.#call('members', options) })
+  members(options: ManagementOptions = {}): Promise<readonly MemberDetail[]> {
+    return this.#membership.members(options)
   }
 
   /**
@@ -90,47 +90,40 @@ export class ManagedStore extends SessionStore {
    * @example
    * await store.addMember('d', 'host4:7001') // then open the store on host4, with d listed in members
    */
-  async addMember(name: string, address: string, options: ManagementOptions & { readonly learner?: boolean } = {}): Promise<void> {
-    const call = this.#call('addMember', options, { learner: 'boolean' })
-    const added = { name: text('addMember: name', name), address: this.#peerAddress('addMember', address) }
-    return this.#manage({ type: 'add', ...added, learner: options.learner === true, ...call })
+  addMember(name: string, address: string, options: ManagementOptions & { readonly learner?: boolean } = {}): Promise<void> {
+    return this.#membership.addMember(name, address, options)
   }
 
   /**
    * Makes a learner a voter.
    * @throws BalsaError MEMBER_UNKNOWN, or UNAVAILABLE while the learner lags.
    */
-  async promoteMember(name: string, options: ManagementOptions = {}): Promise<void> {
-    return this.#manage({ type: 'promote', name: text('promoteMember: name', name), ...this.#call('promoteMember', options) })
+  promoteMember(name: string, options: ManagementOptions = {}): Promise<void> {
+    return this.#membership.promoteMember(name, options)
   }
 
   /**
    * Removes a member. If it is running, its store stops with REMOVED.
    * @throws BalsaError MEMBER_UNKNOWN, or QUORUM_AT_RISK (unless `force` is set) if too few of the remaining voters are alive.
    */
-  async removeMember(name: string, options: ManagementOptions & { readonly force?: boolean } = {}): Promise<void> {
-    const call = this.#call('removeMember', options, { force: 'boolean' })
-    return this.#manage({ type: 'remove', name: text('removeMember: name', name), force: options.force, ...call })
+  removeMember(name: string, options: ManagementOptions & { readonly force?: boolean } = {}): Promise<void> {
+    return this.#membership.removeMember(name, options)
   }
 
   /**
    * Lets a member that has lost its data return under the same name with an empty directory, optionally at another `address`.
    * @throws BalsaError MEMBER_UNKNOWN, or INVALID for a learner.
    */
-  async replaceMember(name: string, options: ManagementOptions & { readonly address?: string } = {}): Promise<void> {
-    const call = this.#call('replaceMember', options, { address: 'string' })
-    this.#requireCluster('replaceMember')
-    const address = options.address === undefined ? undefined : this.#peerAddress('replaceMember', options.address)
-    return this.#manage({ type: 'replace', name: text('replaceMember: name', name), address, ...call })
+  replaceMember(name: string, options: ManagementOptions & { readonly address?: string } = {}): Promise<void> {
+    return this.#membership.replaceMember(name, options)
   }
 
   /**
    * Moves the Raft leadership to the named voter, or to the most up-to-date one. It does not affect `lead` or locks.
    * @throws BalsaError MEMBER_UNKNOWN, INVALID (not a voter) or TRANSFER_FAILED.
    */
-  async transferLeadership(name?: string, options: ManagementOptions = {}): Promise<void> {
-    if (name !== undefined) text('transferLeadership: name', name)
-    return this.#manage({ type: 'transfer', name, ...this.#call('transferLeadership', options) })
+  transferLeadership(name?: string, options: ManagementOptions = {}): Promise<void> {
+    return this.#membership.transferLeadership(name, options)
   }
 
   /**
@@ -141,38 +134,11 @@ export class ManagedStore extends SessionStore {
    * const { revision } = await store.backup('./balsa.snapshot')
    */
   async backup(path: string, options: ManagementOptions & { readonly stale?: boolean } = {}): Promise<BackupInfo> {
-    const call = this.#call('backup', options, { stale: 'boolean' })
-    return this.#manage({ type: 'backup', path: resolve(text('backup: path', path)), stale: options.stale === true, ...call })
-  }
-
-  #call(name: string, options: ManagementOptions, kinds: Readonly<Record<string, OptionKind>> = {}): { timeoutMs: number } {
-    checkOptions(name, options, { deadlineMs: 'number', ...kinds })
-    const { deadlineMs = this.#deadlineMs } = options
-    if (deadlineMs <= 0) throw new BalsaError('INVALID', `${name}: deadlineMs must be greater than 0, not ${deadlineMs}`)
-    return { timeoutMs: deadlineMs }
-  }
-
-  #requireCluster(call: string): void {
-    if (this.#isClustered) return
-    throw new BalsaError('INVALID', `${call}: a single-node store has no peer port`, { hint: 'Reopen it with id and members to grow it.' })
-  }
-
-  #peerAddress(call: string, address: string): string {
-    this.#requireCluster(call)
-    try {
-      return formatAddress(parseAddress(address))
-    } catch (cause) {
-      throw new BalsaError('INVALID', `${call}: address must be "host:port", not ${JSON.stringify(address)}`, { cause })
-    }
+    return this.#manage(backupRequest(path, options, this.#deadlineMs))
   }
 
   async #manage<Result>(request: ManagementRequest): Promise<Result> {
     if (this.#end !== null) throw this.#end
     return (await this.#member.manage(request)) as Result
   }
-}
-
-function text(what: string, value: unknown): string {
-  if (typeof value === 'string' && value !== '') return value
-  throw new BalsaError('INVALID', `${what} must be a non-empty string`)
 }

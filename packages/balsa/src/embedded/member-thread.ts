@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client'
 import { crc32, NodeClock } from '@balsa/host'
+import { withoutPreloads } from '@balsa/host/internal'
 import type { LocalChannel } from '@balsa/kv'
 import { BalsaError, type Connection, type ConnectionHandlers } from '@balsa/raft'
 import type { MemberHandle } from './managed-store.js'
@@ -54,8 +55,8 @@ export class MemberThread implements MemberHandle {
     const file = useWorker ? workerFile() : null
     if (useWorker && file === null) context.warn(NO_WORKER)
     if (file === null) (await import('./serve-member.js')).serveMember(remote)
-    // The application's own flags, such as --input-type or a loader, do not suit this thread.
-    const worker = file === null ? null : new Worker(file, { workerData: remote, transferList: [remote], execArgv: [], name: 'balsa' })
+    const worker =
+      file === null ? null : new Worker(file, { workerData: remote, transferList: [remote], ...withoutPreloads(), name: 'balsa' })
     const thread = new MemberThread(control, worker, context)
     const abort = (): void => thread.#send({ type: 'abort' })
     if (context.signal.aborted) abort()

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
-import type { Logger } from '@balsa/server'
+import { type Logger, SILENT_LOGGER } from '@balsa/server'
 
 /** How the opening of a member talks to its caller. */
 export interface OpenContext {
@@ -10,34 +10,49 @@ export interface OpenContext {
   readonly warn: (message: string) => void
 }
 
+/** The default logger of a cluster member. It may wait long for peers or disk space, which must not happen silently. */
+export const errorsAsWarnings = (warn: (message: string) => void): Logger => ({
+  ...SILENT_LOGGER,
+  error: (fields, message) => warn(`${message} ${JSON.stringify(fields)}`),
+})
+
+export const DEFAULT_OPEN_TIMEOUT_MS = 30_000
 const POLL_MS = 50
 const WARN_AFTER_MS = 5000
 const HINT =
   'Start a majority of the members with the same secret or certificates, and check that they reach each other. openTimeoutMs sets the wait.'
 
-/** The waits of one `openStore` call. Whatever ends them names what the store was waiting for. */
+/** The waits of one call that opens a member. Whatever ends them names what it was waiting for. */
 export class Opening {
+  readonly #call: string
   readonly #context: OpenContext
   readonly #timeoutMs: number
   #blockedSinceMs: number | null = null
   #warned = false
 
-  constructor(context: OpenContext, timeoutMs: number) {
+  constructor(call: string, context: OpenContext, timeoutMs: number) {
+    this.#call = call
     this.#context = context
     this.#timeoutMs = timeoutMs
   }
 
-  /** Waits a moment for other members. Throws ABORTED, or DEADLINE when the opening has been blocked for too long. */
+  /** Waits a moment for other members. Throws as `check`. */
   async blocked(reason: string): Promise<void> {
+    this.check(reason)
+    await this.#pause(reason)
+  }
+
+  /** Throws ABORTED, or DEADLINE when the opening has been blocked for too long. */
+  check(reason: string): void {
+    this.#throwIfAborted(reason)
     this.#blockedSinceMs ??= performance.now()
     const waitedMs = performance.now() - this.#blockedSinceMs
     if (waitedMs >= this.#timeoutMs)
-      throw new BalsaError('DEADLINE', `openStore timed out after ${this.#timeoutMs} ms: ${reason}`, { hint: HINT })
+      throw new BalsaError('DEADLINE', `${this.#call} timed out after ${this.#timeoutMs} ms: ${reason}`, { hint: HINT })
     if (waitedMs >= WARN_AFTER_MS && !this.#warned) {
       this.#warned = true
-      this.#context.warn(`openStore is waiting: ${reason}`)
+      this.#context.warn(`${this.#call} is waiting: ${reason}`)
     }
-    await this.#pause(reason)
   }
 
   /** Waits a moment, or until `done`, for work that advances by itself and may take any time. Throws ABORTED. */
@@ -49,6 +64,11 @@ export class Opening {
   async #pause(reason: string, done?: Promise<void>): Promise<void> {
     const { signal } = this.#context
     if (!signal.aborted) await Promise.race(done === undefined ? [sleep(POLL_MS)] : [sleep(POLL_MS), done])
-    if (signal.aborted) throw new BalsaError('ABORTED', `openStore was aborted: ${reason}`, { cause: signal.reason })
+    this.#throwIfAborted(reason)
+  }
+
+  #throwIfAborted(reason: string): void {
+    const { signal } = this.#context
+    if (signal.aborted) throw new BalsaError('ABORTED', `${this.#call} was aborted: ${reason}`, { cause: signal.reason })
   }
 }

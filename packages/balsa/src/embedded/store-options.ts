@@ -9,6 +9,7 @@ import {
   readClusterOptions,
   requireMutualTls,
 } from '../cluster-options.js'
+import { DEFAULT_OPEN_TIMEOUT_MS } from './opening.js'
 
 export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'>> {
   /** Created if it is missing. One process at a time can use it. */
@@ -68,7 +69,6 @@ const OPTIONS: OptionKinds<OpenStoreOptions> = {
 }
 
 const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
-const DEFAULT_OPEN_TIMEOUT_MS = 30_000
 const HEARTBEATS_PER_TIMEOUT = 5
 /** A single node has no rival, so a short timeout only makes it open sooner. */
 const SINGLE_NODE_TIMING = { electionTimeoutMs: 50, heartbeatIntervalMs: 25 }
@@ -93,9 +93,8 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
     const value = options[name] ?? 1
     if (value <= 0) throw new BalsaError('INVALID', `openStore: ${name} must be greater than 0, not ${value}`)
   }
-  if (logger !== undefined && LOG_METHODS.some((method) => typeof logger[method] !== 'function'))
-    throw new BalsaError('INVALID', `openStore: logger must have the methods ${LOG_METHODS.join(', ')}`)
-  const cluster = CLUSTER_ONLY.some((name) => options[name] !== undefined) ? readClusterOptions(options) : null
+  requireLogger('openStore', logger, 'INVALID')
+  const cluster = clusterOrSingle(options)
   return {
     dataDir,
     cluster: cluster === null ? null : { ...cluster, joins: cluster.joins || options.join === true },
@@ -109,6 +108,15 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
       ...Object.fromEntries(TUNING.filter((name) => options[name] !== undefined).map((name) => [name, options[name]])),
     },
   }
+}
+
+/** Null for a single node. */
+export const clusterOrSingle = (options: Pick<OpenStoreOptions, keyof ClusterOptions | 'join'>): Cluster | null =>
+  CLUSTER_ONLY.some((name) => options[name] !== undefined) ? readClusterOptions(options) : null
+
+export function requireLogger(call: string, logger: Logger | undefined, code: 'INVALID' | 'CONFIG'): void {
+  if (logger !== undefined && LOG_METHODS.some((method) => typeof logger[method] !== 'function'))
+    throw new BalsaError(code, `${call}: logger must have the methods ${LOG_METHODS.join(', ')}`)
 }
 
 function readClient({ clientAddress, clientListen, clientTls: tls, insecure }: OpenStoreOptions): StoreSettings['client'] {

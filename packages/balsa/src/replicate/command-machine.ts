@@ -9,6 +9,7 @@
  * the state began, and on which commands may run.
  */
 import { type AppliedCommand, BalsaError, ByteWriter, isErrorCode, messageOf, type StateMachine } from '@balsa/raft'
+import { slowCommandReporter } from './slow-command.js'
 import { transact } from './transaction.js'
 import { decodeValue, encodeValue } from './values.js'
 
@@ -63,9 +64,9 @@ export class CommandMachine implements StateMachine<CommandResult, Reader, Uint8
   }
 
   apply(batch: readonly AppliedCommand[]): CommandResult[] {
-    return batch.map(({ command }) => {
+    return batch.map(({ command, index }) => {
       const entry = decodeValue(command) as LogEntry | undefined
-      if (entry?.[0] === 'call') return this.#call(entry[1], entry[2])
+      if (entry?.[0] === 'call') return this.#call(entry[1], entry[2], index)
       if (entry?.[0] === 'announce') return this.#announce(entry[1])
       throw new Error('the log holds an entry that this version of replicate() did not write')
     })
@@ -99,7 +100,7 @@ export class CommandMachine implements StateMachine<CommandResult, Reader, Uint8
     return { ok: true, value: encodeValue(undefined) }
   }
 
-  #call(name: string, args: readonly unknown[]): CommandResult {
+  #call(name: string, args: readonly unknown[], index: number): CommandResult {
     for (const member of this.#members.values()) {
       if (member.commands.includes(name)) continue
       const hint = 'Deploy the command to every member before calling it.'
@@ -114,12 +115,22 @@ export class CommandMachine implements StateMachine<CommandResult, Reader, Uint8
     try {
       return {
         ok: true,
-        value: transact(this.#state as never, 'write', (state) => command.call(this.#commands, state, ...(args as never[]))),
+        value: transact(
+          this.#state as never,
+          'write',
+          (state) => command.call(this.#commands, state, ...(args as never[])),
+          slowCommandReporter(name, index),
+        ),
       }
     } catch (error) {
       return failure(error)
     }
   }
+}
+
+/** A snapshot from which a new cluster starts with `state`. */
+export async function* initialSnapshot(state: unknown): AsyncGenerator<Uint8Array> {
+  yield encodeValue({ format: SNAPSHOT_FORMAT, state, members: new Map() })
 }
 
 function failure(error: unknown): CommandResult {

@@ -15,8 +15,8 @@ import {
   SessionMachine,
   type SessionOutcome,
   SessionProposer,
-  sessionTag,
 } from '@balsa/raft'
+import { REPLICATE_TAG as TAG } from '@balsa/raft/internal'
 import { configError } from '../cluster-options.js'
 import {
   CommandMachine,
@@ -47,7 +47,6 @@ export interface Program {
   readonly commands: Commands<never>
 }
 
-const TAG = sessionTag('BALSARP1')
 const MAX_PENDING = 100_000
 const DEFAULT_MAX_COMMAND_BYTES = 1024 * 1024
 /** For the member's name, the removed members and the session header. */

@@ -2,6 +2,7 @@ import { cp, readdir, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from 'test-ports'
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
+import { run } from '../cli/cli.test-support.js'
 import { temporaryDirectory } from '../local-cluster.test-support.js'
 import type { Commands } from './command-machine.js'
 import { replicate } from './replicate.js'
@@ -74,6 +75,44 @@ describe('replicate', { timeout: 60_000 }, () => {
     await expect(counter.read(({ n }) => n, { signal: AbortSignal.timeout(5) })).rejects.toMatchObject({ code: 'ABORTED' })
     expect(await counter.read(({ n }) => n, { consistency: 'stale' })).toBe(0)
     await Promise.all([expect(counter.commands.add(1)).rejects.toMatchObject({ code: 'STOPPED' }), counter.close()])
+  })
+})
+
+describe('operations', { timeout: 60_000 }, () => {
+  it('adds, promotes and removes members at a follower, and lets a name come back', async () => {
+    const place = await placesFor('a', 'b', 'c')
+    const { c: address = '', ...members } = place('c').members
+    const [a, b] = await Promise.all([open({ ...place('a'), members }, { add }), open({ ...place('b'), members }, { add })])
+    const roles = async () => (await b.members()).map(({ name, role }) => `${name} ${role}`).join()
+    await b.transferLeadership('a')
+    for (const total of [1, 2]) {
+      await b.addMember('c', address, { learner: true })
+      expect(await roles()).toBe('a voter,b voter,c learner')
+      const c = await open({ ...place('c'), dataDir: place(`c${total}`).dataDir }, { add })
+      expect(await c.commands.add(1)).toBe(total)
+      await expect.poll(() => b.promoteMember('c'), { timeout: 30_000 }).toBeUndefined()
+      await expect(b.addMember('c', '127.0.0.1:1')).rejects.toMatchObject({ code: 'MEMBER_EXISTS' })
+      await c.removeMember('c')
+      expect(await c.closed).toMatchObject({ code: 'REMOVED' })
+      await expect(c.commands.add(1)).rejects.toMatchObject({ code: 'STOPPED', hint: expect.stringContaining('addMember') })
+    }
+    await expect(a.removeMember('c')).rejects.toMatchObject({ code: 'MEMBER_UNKNOWN' })
+  })
+
+  it('writes a backup from which a cluster with other commands starts', async () => {
+    const place = await placesFor('a', 'b')
+    await using single = await replicate({ dataDir: place('old').dataDir, initial: { n: 0 }, commands: { add } })
+    await single.commands.add(3)
+    await expect(single.addMember('b', '127.0.0.1:1')).rejects.toMatchObject({ code: 'INVALID' })
+    const { path, revision } = await single.backup(place('backup').dataDir)
+    expect(revision).toBe(single.status().appliedIndex)
+    const restore = ['snapshot', 'restore', path, '--data-dir', place('a').dataDir]
+    expect(await run([...restore, '--bump-revision', '5', '--mark-compacted'])).toMatchObject({
+      err: expect.stringContaining('no revisions'),
+    })
+    expect(await run(restore)).toMatchObject({ code: 0, out: expect.stringContaining('replicate()') })
+    await open(place('a'), { double })
+    expect(await (await open(place('b'), { double })).commands.double()).toBe(6)
   })
 })
 

@@ -7,9 +7,19 @@ import { BalsaError } from '@balsa/raft'
 import { slotsOf, UndoLog } from './undo-log.js'
 import { copyAroundProxies, encodeValue, isObject, kindOf, requirePrimitiveKey, unserializable } from './values.js'
 
-/** Returns the encoded result of `run`. If that throws, or stores or returns something unserializable, the state is unchanged. */
-export function transact<State extends object>(state: State, mode: 'read' | 'write', run: (state: State) => unknown): Uint8Array {
-  return new Transaction(mode === 'write').run(state, run)
+const READS_PER_REPORT = 4096
+
+/**
+ * Returns the encoded result of `run`. If that throws, or stores or returns something unserializable, the state is unchanged.
+ * `onBusy` is called now and then while `run` keeps reading the state.
+ */
+export function transact<State extends object>(
+  state: State,
+  mode: 'read' | 'write',
+  run: (state: State) => unknown,
+  onBusy?: () => void,
+): Uint8Array {
+  return new Transaction(mode === 'write', onBusy).run(state, run)
 }
 
 function unsupported(): never {
@@ -26,9 +36,12 @@ class Transaction {
   /** The application's own objects that are now in the state, and where they were put. */
   readonly #foreign = new Set<unknown>()
   readonly #foreignSlots: [container: object, key: unknown][] = []
+  readonly #onBusy: (() => void) | undefined
+  #reads = 0
   #writable: boolean
 
-  constructor(writable: boolean) {
+  constructor(writable: boolean, onBusy?: () => void) {
+    this.#onBusy = onBusy
     this.#writable = writable
   }
 
@@ -61,6 +74,7 @@ class Transaction {
   }
 
   #view(value: unknown): unknown {
+    if (++this.#reads % READS_PER_REPORT === 0) this.#onBusy?.()
     if (!isObject(value) || this.#foreign.has(value)) return value
     const known = this.#views.get(value)
     if (known !== undefined) return known

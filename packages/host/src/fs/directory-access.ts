@@ -13,7 +13,7 @@ const OPEN_TO_OTHERS = 0o077
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
 const OWN_ENTRY =
-  /^(?:(?:identity|peers)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
+  /^(?:(?:identity|kind|peers|peer-positions)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
 const VOLUME_ENTRY =
   /^(?:lost\+found|\.(?:snapshots?|zfs|DS_Store|fseventsd|Trashes|Spotlight-V100)|System Volume Information|\$RECYCLE\.BIN)$/
 

@@ -17,16 +17,26 @@ export const diskFullRefusal = (): BalsaError =>
     hint: 'Free space on that disk; balsactl doctor names the member. Writes resume automatically.',
   })
 
-export class DiskSpace {
+/** The process or the system is out of file descriptors. The failed call has had no effect. */
+export function isOutOfDescriptors(error: unknown): error is BalsaError {
+  if (!(error instanceof BalsaError)) return false
+  const code = (error.cause as { readonly code?: unknown } | null | undefined)?.code
+  return code === 'EMFILE' || code === 'ENFILE' || isOutOfDescriptors(error.cause)
+}
+
+/** Repeats operations that fail because a resource is exhausted. */
+export class Shortage {
   readonly #clock: Clock
+  readonly #matches: (error: unknown) => error is BalsaError
   readonly #onChange: (error: BalsaError | null) => void
   readonly #sleepers = new Set<() => void>()
   #blocked = 0
   #waits = false
 
-  /** `onChange` gets the error when the first write is blocked, and null when the last one has succeeded. */
-  constructor(clock: Clock, onChange: (error: BalsaError | null) => void) {
+  /** `onChange` gets the error when the first operation is blocked, and null when the last one has succeeded. */
+  constructor(clock: Clock, onChange: (error: BalsaError | null) => void, matches: (error: unknown) => error is BalsaError) {
     this.#clock = clock
+    this.#matches = matches
     this.#onChange = onChange
   }
 
@@ -34,7 +44,7 @@ export class DiskSpace {
     return this.#blocked > 0
   }
 
-  /** True between `start` and `close`. At other times DISK_FULL reaches the caller, so that neither a start nor a stop hangs. */
+  /** True between `start` and `close`. At other times the error reaches the caller, so that neither a start nor a stop hangs. */
   get waits(): boolean {
     return this.#waits
   }
@@ -48,7 +58,7 @@ export class DiskSpace {
     for (const wake of this.#sleepers) wake()
   }
 
-  /** Runs `attempt` until it stops failing with DISK_FULL. */
+  /** Runs `attempt` until it stops failing for lack of the resource. */
   readonly retry = async <Result>(attempt: () => Result | Promise<Result>): Promise<Result> => {
     let isBlocked = false
     try {
@@ -56,7 +66,7 @@ export class DiskSpace {
         try {
           return await attempt()
         } catch (error) {
-          if (!isDiskFull(error) || !this.#waits) throw error
+          if (!this.#matches(error) || !this.#waits) throw error
           if (!isBlocked && this.#blocked++ === 0) this.#onChange(error)
           isBlocked = true
         }
@@ -77,5 +87,12 @@ export class DiskSpace {
       const timer = this.#clock.setTimer(RETRY_MS, wake)
       this.#sleepers.add(wake)
     })
+  }
+}
+
+export class DiskSpace extends Shortage {
+  /** `onChange` gets the error when the first write is blocked, and null when the last one has succeeded. */
+  constructor(clock: Clock, onChange: (error: BalsaError | null) => void) {
+    super(clock, onChange, isDiskFull)
   }
 }

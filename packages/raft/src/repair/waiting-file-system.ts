@@ -1,5 +1,5 @@
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import { type DiskSpace, isDiskFull } from './disk-space.js'
+import { type DiskSpace, isDiskFull, type Shortage } from './disk-space.js'
 
 /** A file system whose operations wait for free space instead of failing. Syncs are never repeated; see disk-space.ts. */
 export function waitingFileSystem(inner: FileSystem, space: DiskSpace): FileSystem {
@@ -12,6 +12,27 @@ export function waitingFileSystem(inner: FileSystem, space: DiskSpace): FileSyst
     rename: (from, to) => space.retry(() => inner.rename(from, to)),
     remove: (path) => space.retry(() => inner.remove(path)),
     syncDirectory: (directory) => inner.syncDirectory(directory),
+  }
+}
+
+/** A file system whose operations wait for a free file descriptor. Only opening can lack one, so no fsync is ever repeated. */
+export function waitingForDescriptors(inner: FileSystem, descriptors: Shortage): FileSystem {
+  return {
+    open: (path, mode) => descriptors.retry(() => inner.open(path, mode)),
+    list: (directory) => descriptors.retry(() => inner.list(directory)),
+    exists: (path) => inner.exists(path),
+    makeDirectory: (directory) => {
+      let attempts = 0
+      return descriptors.retry(async () => {
+        attempts++
+        await inner.makeDirectory(directory)
+        // An earlier attempt may have created the directory and then failed to open its parent for the fsync.
+        if (attempts > 1) await inner.syncDirectory(directory.slice(0, directory.lastIndexOf('/')) || '/')
+      })
+    },
+    rename: (from, to) => inner.rename(from, to),
+    remove: (path) => inner.remove(path),
+    syncDirectory: (directory) => descriptors.retry(() => inner.syncDirectory(directory)),
   }
 }
 

@@ -5,6 +5,7 @@
 import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:crypto'
 import { createRequire } from 'node:module'
 import { type MessagePort, Worker } from 'node:worker_threads'
+import { withoutPreloads } from '@balsa/host/internal'
 import { bytesEqual } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { networkOf } from '../base/remote.js'
@@ -137,7 +138,7 @@ export class Passwords {
   }
 
   #start(): Worker {
-    const worker = new Worker(`(${String(runThread)})(process.getBuiltinModule, ${KEY_BYTES})`, { eval: true })
+    const worker = new Worker(`(${String(runThread)})(process.getBuiltinModule, ${KEY_BYTES})`, { eval: true, ...withoutPreloads() })
     worker.on('message', (key: Uint8Array) => {
       const done = this.#underWay
       done?.resolve(key)

@@ -1,1 +1,4 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
+export type { EmbeddingOptions } from '../member/member-parts.js'
+export { ReplicaMetrics } from '../member/replica-metrics.js'
+export { transportLog } from '../member/member-watch.js'

@@ -1,37 +1,14 @@
-import { getHeapStatistics } from 'node:v8'
+/** Runs the store on the member lifecycle: adds the tables, the state machine, the listeners and the metrics. */
 import { resolve } from 'node:path'
-import {
-  crc32,
-  type DataDirectory,
-  type LmdbBackend,
-  NodeClock,
-  NodeFileSystem,
-  NodeRandom,
-  openDataDirectory,
-  openTables,
-  type Overgrown,
-  TcpTransport,
-  withFreePorts,
-} from '@balsa/host'
-import { KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
-import {
-  type BalsaError,
-  type Clock,
-  DurableStorage,
-  foundingConfiguration,
-  IncarnationTable,
-  type MemberId,
-  type Random,
-  type Transport,
-  waitingFileSystem,
-} from '@balsa/raft'
+import { getHeapStatistics } from 'node:v8'
+import { crc32, type DataDirectory, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
+import { nodePorts } from '@balsa/host/internal'
+import { decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
+import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
+import { Lifecycle, type MemberNetwork, type MemberPorts, type RunContext, StorageHealth } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
-import { drawId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
-import { MeteredFileSystem } from '../base/metrics/metered-ports.js'
-import { openReplica, type ReplicaHooks } from './member-replica.js'
-import { Fate, logOvergrown, watchRemoval, watchReplica } from './member-watch.js'
 import {
   advertisedClientAddress,
   advertisedPeerAddress,
@@ -41,201 +18,160 @@ import {
   type MemberSettings,
   withDefaults,
 } from './member-options.js'
+import { type ReplicaHooks, replicaOptions } from './member-replica.js'
+import { openMemberTables, tableRepairs } from './member-tables.js'
+import { exportHealth, metersOf, watchReplica } from './member-watch.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
-import { aloneAfterMs, checkName } from './own-directory.js'
-import { type StartOptions, withProbes, withSpace } from './slow-start.js'
-import { ACTIVITY, loggedDiskSpace, StorageHealth } from './storage-health.js'
-import { peerNetwork, type PeerObserver } from './peer-network.js'
+import { aloneAfterMs } from './own-directory.js'
+import { peerNetwork } from './peer-network.js'
+import { RunningMember } from './running-member.js'
+import { type StartOptions, withProbes } from './slow-start.js'
 
-/** The components below the service: data directory, log, state machine, peer transport and replica. */
-export interface Parts {
+/** What `openStore` passes to `Member.start` besides its public options. */
+export type EmbeddingOptions = Pick<MemberPorts, 'growth'>
+
+/** What lasts as long as the member, even when its parts are reopened after corruption. */
+interface MemberHost {
   readonly options: MemberSettings
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  readonly fate: Fate
   readonly health: StorageHealth
+  readonly directory: string
+}
+
+/** The components below the service: log, state machine, peer transport and replica. */
+export interface Parts extends MemberHost {
   readonly metrics: MemberMetrics
-  /** Closing it closes the tables. The host keeps the lock. */
-  readonly directory: DataDirectory
   readonly storage: DurableStorage
   readonly machine: KvStateMachine
   readonly replica: KvReplica
-  readonly transport: PeerTransport
+  /** Undefined without a peer port. */
+  readonly transport: TcpTransport | undefined
   readonly hooks: ReplicaHooks
   readonly peersUp: ReadonlySet<MemberId>
 }
 
-/** What lasts as long as the member, even when its parts are reopened after corruption. */
-export interface MemberHost {
-  readonly settings: MemberSettings
-  /** Holds the lock on the data directory. */
+export interface StartedMember {
+  readonly lifecycle: Lifecycle<Parts, RunningMember>
   readonly lock: DataDirectory
-  readonly health: StorageHealth
-  readonly clock: Clock
-  readonly random: Random
 }
 
-export interface OpenPartsOptions extends StartOptions {
-  /** The corruption that ended the previous parts. */
-  readonly damage?: BalsaError
+/** Connects the transport, which the lifecycle asks for, with the parts that are being opened. */
+interface Newest {
+  metrics?: MemberMetrics
+  transport?: TcpTransport
 }
 
-/** Locks the data directory and checks that the ports are free. */
-export async function openHost(options: MemberOptions & StartOptions): Promise<MemberHost> {
-  const settings = withDefaults(options)
-  if (settings.ports !== 'none') demandOpenFiles(openFileLimit())
-  const clock = new NodeClock()
-  const space = loggedDiskSpace(clock, settings.logger)
-  const warnings = options.logger === undefined ? {} : { onWarning: (text: string) => settings.logger.warn({}, text) }
-  const locking = {
-    get activity() {
-      return ACTIVITY[space.isFull ? 'space' : 'open']
+export async function startMember(given: MemberOptions & StartOptions & EmbeddingOptions): Promise<StartedMember> {
+  const options = withDefaults(given)
+  if (options.ports !== 'none') demandOpenFiles(openFileLimit())
+  const ports = nodePorts(options.dataDir)
+  const { logger, clusterId, memberId, walDir, maxClusterVersion, fileSystem = ports.fileSystem } = options
+  const health = new StorageHealth(ports.clock, logger)
+  const whileOpening = <Result>(work: () => Promise<Result>) => withProbes({ settings: options, clock: ports.clock }, health, work)
+  const lock = await whileOpening(() => lockDirectory(given, health))
+  const clients = hasClientPort(options) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
+  if (hasPeerPort(options)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
+  const host = { ...ports, options, logger, health, directory: lock.path }
+  const newest: Newest = {}
+  const lifecycle = new Lifecycle(
+    {
+      ...host,
+      fileSystem,
+      kind: 'store',
+      isStoreCommand,
+      identity: { clusterId, memberId },
+      name: options.name,
+      members: options.members,
+      network: hasPeerPort(options) ? networkOf(host, newest) : null,
+      growth: given.growth,
+      storage: { walDirectory: walDir === undefined ? undefined : resolve(walDir) },
+      repair: { maxClusterVersion, ...tableRepairs(fileSystem, lock.path) },
+      hidesPartialState: true,
+      waitsAtStart: given.waitForSpace,
+      signal: given.signal,
+      whileOpening,
+      open: (context) => openParts(host, context, newest),
+      serve: (parts, context) => RunningMember.start(parts, context),
     },
-    exportTo: ({ diskFull }: MemberMetrics) => diskFull.set({}, Number(space.isFull)),
-  }
-  const lock = await withProbes({ settings, clock }, locking, () =>
-    withSpace(space, options, () => space.retry(() => openDataDirectory(options.dataDir, warnings))),
+    health,
   )
-  space.close()
-  const clients = hasClientPort(settings) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
-  if (hasPeerPort(settings)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
-  const base = { settings, lock, clock, random: new NodeRandom() }
-  const host: MemberHost = {
-    ...base,
-    health: new StorageHealth(base, ({ incarnation }, peers) => createTransport(host, incarnation, peers), space),
-  }
-  return host
-}
-
-/** Opens tables and log, and starts consensus. If it fails, only the host's lock remains. */
-export function openParts(host: MemberHost, options: OpenPartsOptions = {}): Promise<Parts> {
-  const { health } = host
-  return withProbes(host, health, () => health.open(() => withSpace(health.space, options, () => openOnce(host)), options))
-}
-
-async function openOnce(host: MemberHost): Promise<Parts> {
-  const { space } = host.health
-  const { settings } = host
-  const lock = { path: host.lock.path, close: () => Promise.resolve() }
-  const metrics = createMemberMetrics()
-  const tables = {
-    onCommit: (ms: number) => metrics.backendCommit.observe(ms / 1000),
-    fileSystem: waitingFileSystem(settings.fileSystem ?? new NodeFileSystem(), space),
-    retryWhenFull: space.retry,
-    onVerified: ({ occasion, bytes, ms }: { occasion: string; bytes: number; ms: number }) =>
-      settings.logger[occasion === 'scrub' ? 'debug' : 'info']({ occasion, bytes, ms: Math.round(ms) }, 'verified the data file'),
-    onOvergrown: (overgrown: Overgrown) => logOvergrown(settings.logger, overgrown),
-  }
-  const { directory, backend } = settings.stateMachine === undefined ? await openTables(lock, tables) : { directory: lock }
   try {
-    return await openConsensus(host, metrics, directory, backend)
+    await lifecycle.start()
+    return { lifecycle, lock }
   } catch (error) {
-    // Closing must not wait for space.
-    space.close()
-    await directory.close()
+    await lock.close()
     throw error
   }
 }
 
-async function openConsensus(host: MemberHost, metrics: MemberMetrics, directory: DataDirectory, backend?: LmdbBackend): Promise<Parts> {
-  const { settings: options, clock, random, health } = host
-  const { logger } = options
-  const fate = new Fate()
-  // Also while nobody writes: what cannot go on should not look as if it did.
-  void backend?.failed.then((error) => fate.seal(error))
-  const identity = { clusterId: options.clusterId, memberId: options.memberId }
-  // Before the log is opened, because it refuses the state of a newer release.
+function isStoreCommand(command: Uint8Array): boolean {
+  try {
+    decodeCommand(command)
+    return true
+  } catch {
+    return false
+  }
+}
+
+async function lockDirectory(
+  { dataDir, logger, signal, waitForSpace }: MemberOptions & StartOptions,
+  health: StorageHealth,
+): Promise<DataDirectory> {
+  if (waitForSpace === true && signal?.aborted !== true) health.startWaiting()
+  signal?.addEventListener('abort', health.stopWaiting)
+  try {
+    return await health.space.retry(() => openDataDirectory(dataDir, { onWarning: logger && ((text) => logger.warn({}, text)) }))
+  } finally {
+    signal?.removeEventListener('abort', health.stopWaiting)
+    health.stopWaiting()
+  }
+}
+
+async function openParts(host: MemberHost, context: RunContext, newest: Newest): Promise<Parts> {
+  const { options, clock, logger, health } = host
   const { maxClusterVersion = MAX_CLUSTER_VERSION } = options
+  const metrics = createMemberMetrics()
+  newest.metrics = metrics
+  exportHealth(health, metrics)
   const heapBytes = getHeapStatistics().heap_size_limit
   if (heapBytes < 256 * 1024 * 1024)
     logger.warn(
       { heapBytes },
       'the heap limit is below 256 MB, which large commands can exhaust; set --max-old-space-size=256 or more in NODE_OPTIONS',
     )
-  const machine =
-    options.stateMachine ??
-    new KvStateMachine({ clock, maxClusterVersion, maxReadHeapBytes: heapBytes / 4, ...(backend === undefined ? {} : { backend }) })
-  let opened: KvReplica | null = null
-  // A leader goes on with its peers while its own disk works, and does not need it for a quorum.
-  const mayWait = (): boolean => opened !== null && opened.role !== 'leader'
-  const files = {
-    fileSystem: waitingFileSystem(
-      new MeteredFileSystem(options.fileSystem ?? new NodeFileSystem({ mayWait }), clock, metrics),
-      health.space,
-    ),
-    directory: directory.path,
-    crc32,
-  }
-  const storage = await DurableStorage.open({
-    ...files,
-    identity,
-    ...(options.walDir === undefined ? {} : { walDirectory: resolve(options.walDir) }),
-    incarnation: drawId(random),
-    initialConfiguration: foundingConfiguration(options.members),
-  })
-  let memory: IncarnationTable
-  try {
-    checkName(storage, options)
-    memory = await IncarnationTable.open({ ...files, clusterId: options.clusterId })
-  } catch (error) {
-    health.space.close()
-    await storage.close()
-    throw error
-  }
-  const { tornAt, incarnation } = storage
-  if (tornAt !== null)
-    logger.info(
-      { file: tornAt.path, offset: tornAt.offset },
-      'the last write before the crash was incomplete and was truncated; nothing acknowledged is lost',
-    )
-  const transport = createTransport(host, incarnation, memory, {
-    metrics: metrics.peers,
-    configuration: () => opened?.status().configuration ?? null,
-  })
-  const stillMs = !hasPeerPort(options) ? 0 : aloneAfterMs(storage, memory, advertisedPeerAddress(options))
-  if (stillMs > 0)
-    logger.info({ forMs: stillMs }, 'delaying the first election, in case this sole member has lost its disk and former peers connect')
+  const settings = { clock, crc32, maxClusterVersion, maxReadHeapBytes: heapBytes / 4 }
+  // Before the log is opened, because it refuses the state of a newer release.
+  const machine = options.stateMachine ?? new KvStateMachine({ ...settings, backend: await openMemberTables(host, context, metrics) })
   const hooks: ReplicaHooks = { service: null }
-  const replica = await openReplica(
-    { ...options, identity },
-    { clock, random, storage, stillMs, machine, metrics, health, transport, hooks },
+  const { replica, storage } = await context.startReplica(
+    replicaOptions(options, { clock, machine, metrics, hooks }),
+    metersOf(metrics, clock),
   )
-  opened = replica
   const peersUp = watchReplica(replica, metrics, logger)
-  watchRemoval(replica, fate, clock, options.electionTimeoutMs)
-  return { options, clock, random, logger, fate, health, metrics, directory, storage, machine, replica, transport, hooks, peersUp }
+  return { ...host, metrics, storage, machine, replica, transport: newest.transport, hooks, peersUp }
 }
 
-type PeerTransport = Transport & Pick<TcpTransport, 'clientAddressOf' | 'hasMoved'>
-
-const NO_NETWORK: PeerTransport = {
-  start: () => Promise.resolve(),
-  setPeers: () => undefined,
-  send: () => undefined,
-  close: () => Promise.resolve(),
-  clientAddressOf: () => '',
-  hasMoved: () => false,
-}
-
-function createTransport(
-  { settings: options, clock, random }: MemberHost,
-  incarnation: number,
-  memory: IncarnationTable,
-  observer?: PeerObserver,
-): PeerTransport {
-  if (!hasPeerPort(options)) return NO_NETWORK
-  const { clusterId, memberId } = options
-  return new TcpTransport({
-    identity: { clusterId, memberId },
-    incarnation,
-    memory,
-    ...peerNetwork(options, clock, observer),
-    clientAddress: () => (hasClientPort(options) ? advertisedClientAddress(options) : ''),
-    peerAddress: () => advertisedPeerAddress(options),
-    limits: { maxConnections: withinOpenFiles(DEFAULT_CLIENT_LIMITS, openFileLimit()).peerConnections },
-    clock,
-    random,
-    crc32,
-  })
+function networkOf({ options, clock, random }: MemberHost, newest: Newest): MemberNetwork {
+  const { clusterId, memberId, advertisePeer } = options
+  const clientAddress = hasClientPort(options) ? advertisedClientAddress(options) : ''
+  return {
+    // A listen address is no proof that the log is wrong.
+    advertise: advertisePeer === undefined ? undefined : { peer: advertisePeer, client: clientAddress },
+    aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, advertisedPeerAddress(options)),
+    createTransport: ({ incarnation, peers, view }) =>
+      (newest.transport = new TcpTransport({
+        identity: { clusterId, memberId },
+        incarnation,
+        memory: peers,
+        ...peerNetwork(options, clock, view, newest.metrics?.peers),
+        clientAddress: () => clientAddress,
+        peerAddress: () => advertisedPeerAddress(options),
+        limits: { maxConnections: withinOpenFiles(DEFAULT_CLIENT_LIMITS, openFileLimit()).peerConnections },
+        clock,
+        random,
+        crc32,
+      })),
+  }
 }

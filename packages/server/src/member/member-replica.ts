@@ -1,10 +1,10 @@
 import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/kv'
-import { type Clock, type DurableStorage, type MemberId, type Random, Replica, type Transport } from '@balsa/raft'
-import type { KvReplica, MemberService } from '@balsa/service'
+import type { Clock } from '@balsa/raft'
+import type { ReplicaSettings } from '@balsa/raft/internal'
+import type { MemberService } from '@balsa/service'
 import type { MemberSettings } from './member-options.js'
-import type { StorageHealth } from './storage-health.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
-import { meteredStateMachine, MeteredTransport } from '../base/metrics/metered-ports.js'
+import { meteredStateMachine } from '../base/metrics/metered-ports.js'
 
 /** A command is its key and value and at most this much beside them. */
 const COMMAND_OVERHEAD_BYTES = 1024
@@ -35,28 +35,12 @@ export interface ReplicaHooks {
 const isRead = ({ type }: KvQuery): boolean => type === 'get' || type === 'range' || type === 'scan' || type === 'txn'
 
 /** Consensus with the limits of a server: a member answers thousands of callers, and what one of them wants may not hold up the others. */
-export async function openReplica(
-  options: MemberSettings & { readonly identity: { readonly clusterId: number; readonly memberId: MemberId } },
-  parts: {
-    readonly clock: Clock
-    readonly random: Random
-    readonly storage: DurableStorage
-    readonly stillMs: number
-    readonly machine: KvStateMachine
-    readonly metrics: MemberMetrics
-    readonly transport: Transport
-    readonly health: StorageHealth
-    readonly hooks: ReplicaHooks
-  },
-): Promise<KvReplica> {
-  const { clock, random, storage, stillMs, machine, metrics, transport } = parts
-  return Replica.open({
-    id: options.memberId,
-    identity: options.identity,
-    clock,
-    random,
-    transport: new MeteredTransport(await parts.health.repair.attach(transport, storage, parts.health.space), metrics),
-    storage,
+export function replicaOptions(
+  options: MemberSettings,
+  parts: { readonly clock: Clock; readonly machine: KvStateMachine; readonly metrics: MemberMetrics; readonly hooks: ReplicaHooks },
+): ReplicaSettings<CommandResult, KvQuery, KvAnswer> {
+  const { clock, machine, metrics } = parts
+  return {
     stateMachine: meteredStateMachine<CommandResult, KvQuery, KvAnswer>(machine, clock, metrics, isRead),
     maxClusterVersion: machine.maxClusterVersion,
     minClusterVersion: machine.clusterVersion,
@@ -65,8 +49,6 @@ export async function openReplica(
       heartbeatIntervalMs: options.heartbeatIntervalMs,
       electionTimeoutMs: options.electionTimeoutMs,
       leaseReads: options.leaseReads,
-      disk: parts.health.space,
-      aloneAfterMs: stillMs,
       spareDelayMs: SPARE_DELAY_MS,
       absenceMs: ABSENCE_MS,
       snapshotChunkBytes: SNAPSHOT_CHUNK_BYTES,
@@ -82,5 +64,5 @@ export async function openReplica(
     busyPolling: options.busyPolling ?? true,
     ...(options.automaticTransfer ? {} : { slowness: null }),
     ...(options.maxLogBytes === undefined ? {} : { snapshots: { maxLogBytes: options.maxLogBytes } }),
-  })
+  }
 }

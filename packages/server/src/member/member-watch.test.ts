@@ -1,36 +1,11 @@
-import {
-  asIndex,
-  asMemberId,
-  BalsaError,
-  type Configuration,
-  type EventOf,
-  foundingConfiguration,
-  type LogIndex,
-  ManualClock,
-  type ReplicaEventType,
-} from '@balsa/raft'
+import { asMemberId, BalsaError, type EventOf, foundingConfiguration, type ReplicaEventType } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { withNames } from '@balsa/service'
 import { SILENT_LOGGER } from '../base/logger.js'
-import { explained, Fate, logOvergrown, transportLog, watchRemoval, watchReplica } from './member-watch.js'
+import { logOvergrown, transportLog, watchReplica } from './member-watch.js'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 
 const id = asMemberId(0xabc)
-
-describe('explained', () => {
-  it('tells how a member comes back that the others do not have any more', () => {
-    expect(explained(new BalsaError('REMOVED', 'removed'), 'n3', id, '/d')).toMatchObject({
-      code: 'REMOVED',
-      family: 'fatal',
-      hint: expect.stringMatching(/member add/),
-    })
-    const replaced = explained(new BalsaError('DISK_REPLACED', 'another disk'), 'n3', id, '/d')
-    expect(replaced).toMatchObject({ code: 'DISK_REPLACED', family: 'fatal', hint: expect.stringMatching(/member replace n3/) })
-    expect(replaced.message).toContain('/d')
-    const other = new BalsaError('DISK_FULL', 'no space')
-    expect(explained(other, 'n3', id, '/d')).toBe(other)
-  })
-})
 
 describe('logOvergrown', () => {
   it('tells when it begins, and how it has ended', async () => {
@@ -92,43 +67,6 @@ describe('watchReplica', () => {
     expect(said).toHaveLength(4)
     expect(metrics.automaticTransfers.get({ outcome: 'done' })).toBe(1)
     expect(metrics.automaticTransfers.get({ outcome: 'failed' })).toBe(1)
-  })
-})
-
-describe('watchRemoval', () => {
-  it('seals the fate once the removal is committed, and not when it is taken back', async () => {
-    const listeners = new Map<string, Set<(event: never) => void>>()
-    let commitIndex = asIndex(0)
-    const replica = {
-      id,
-      status: () => ({ commitIndex }) as never,
-      on: <T extends ReplicaEventType>(type: T, listener: (event: EventOf<T>) => void): Disposable => {
-        const set = listeners.get(type) ?? new Set()
-        listeners.set(type, set)
-        set.add(listener)
-        return { [Symbol.dispose]: () => void set.delete(listener) }
-      },
-    }
-    const tell = (event: { readonly type: string; readonly index: LogIndex; readonly configuration?: Configuration }) => {
-      for (const listener of [...(listeners.get(event.type) ?? [])]) listener(event as never)
-    }
-    const clock = new ManualClock()
-    const fate = new Fate()
-    watchRemoval(replica, fate, clock, 100)
-    const membership = (index: number, configuration: Configuration) => tell({ type: 'membership', index: asIndex(index), configuration })
-    const without: Configuration = { ...foundingConfiguration([]), removed: [id] }
-    membership(5, without)
-    membership(4, foundingConfiguration([]))
-    commitIndex = asIndex(6)
-    tell({ type: 'commit', index: commitIndex })
-    expect(clock.pending).toBe(0)
-    membership(7, without)
-    expect(clock.pending).toBe(0)
-    commitIndex = asIndex(7)
-    tell({ type: 'commit', index: commitIndex })
-    expect(clock.pending).toBe(1)
-    clock.advance(100)
-    expect(await fate.sealed).toMatchObject({ code: 'REMOVED' })
   })
 })
 

@@ -1,9 +1,11 @@
-import { sweepEvery, withNames } from '@balsa/service'
+import { withNames } from '@balsa/service'
 import type { Overgrown, TransportEvent } from '@balsa/host'
-import { BalsaError, type Clock, type FileSystem, IDENTITY_NAME, type MemberId, type Replica, type Timer } from '@balsa/raft'
+import type { Clock, MemberId, RepairMethod, Replica } from '@balsa/raft'
+import type { Meters, StorageHealth } from '@balsa/raft/internal'
 import { formatId } from '../base/ids.js'
 import { errorFields, type Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
+import { MeteredFileSystem, MeteredTransport } from '../base/metrics/metered-ports.js'
 
 const TRANSFER_TEXTS = {
   begun: 'transferring leadership because this leader is slow or unhealthy',
@@ -112,69 +114,6 @@ function logTransport(logger: Logger, event: Exclude<TransportEvent, { type: 'di
   }
 }
 
-/** What ends a member although its replica would go on. */
-export class Fate {
-  /** Resolves with the reason; never when there is none. */
-  readonly sealed: Promise<BalsaError>
-  #seal: (error: BalsaError) => void = () => undefined
-
-  constructor() {
-    this.sealed = new Promise((resolve) => {
-      this.#seal = resolve
-    })
-  }
-
-  seal(error: BalsaError): void {
-    this.#seal(error)
-  }
-}
-
-const removed = (name: string, id: MemberId, cause: BalsaError): BalsaError =>
-  new BalsaError('REMOVED', `member ${name} (${formatId(id)}) was removed from the cluster`, {
-    cause,
-    hint: 'Its id and its data directory are of no further use. To use this machine again: balsactl member add, then balsad with an empty data directory.',
-  })
-
-const replaced = (name: string, id: MemberId, dataDir: string, cause: BalsaError): BalsaError =>
-  new BalsaError(
-    'DISK_REPLACED',
-    `the other members know ${name} (${formatId(id)}) with another data directory than ${dataDir}: this one lacks its votes and acknowledged writes`,
-    {
-      cause,
-      hint: `Start it with its former data directory; if that is lost: balsactl member replace ${name}, then run the printed balsad command on an empty data directory. With openStore, call replaceMember and empty the directory.`,
-    },
-  )
-
-/**
- * The reason why a member has stopped, with what to do about it where only the member can say that: the replica knows no names and no
- * directories.
- */
-export function explained(reason: BalsaError, name: string, id: MemberId, dataDir: string): BalsaError {
-  if (reason.code === 'REMOVED') return removed(name, id, reason)
-  return reason.code === 'DISK_REPLACED' ? replaced(name, id, dataDir, reason) : reason
-}
-
-/**
- * Seals the fate of a member that reads its own removal, committed, in its log: after one more election time-out, in which a leader that
- * removed itself tells the others and whoever asked for it.
- */
-export function watchRemoval(replica: Watched, fate: Fate, clock: Clock, electionTimeoutMs: number): void {
-  let watching: Disposable | null = null
-  replica.on('membership', ({ index, configuration }) => {
-    watching?.[Symbol.dispose]()
-    watching = null
-    if (!configuration.removed.includes(replica.id)) return
-    const check = (): void => {
-      if (replica.status().commitIndex < index) return
-      watching?.[Symbol.dispose]()
-      watching = null
-      clock.setTimer(electionTimeoutMs, () => fate.seal(new BalsaError('REMOVED', 'this member was removed from the cluster')))
-    }
-    watching = replica.on('commit', check)
-    check()
-  })
-}
-
 /** Writes may wait meanwhile, and whoever looks for the reason should find it. */
 export function logOvergrown(logger: Logger, { sizeBytes, usedBytes, defragmented }: Overgrown): void {
   logger.warn({ sizeBytes, usedBytes }, 'the data file keeps growing although most of it is free: it is being defragmented')
@@ -184,22 +123,20 @@ export function logOvergrown(logger: Logger, { sizeBytes, usedBytes, defragmente
   )
 }
 
-const DIRECTORY_LOOK_MS = 1000
+export const metersOf = (metrics: MemberMetrics, clock: Clock): Meters => ({
+  fileSystem: (inner) => new MeteredFileSystem(inner, clock, metrics),
+  transport: (inner) => new MeteredTransport(inner, metrics),
+})
 
-/**
- * Seals the fate of a member whose data directory is taken away. Files that are open take writes without a name, too: it would go on
- * acknowledging what no restart finds.
- */
-export function watchDirectory(fileSystem: Pick<FileSystem, 'exists'>, directory: string, fate: Fate, clock: Clock): Timer {
-  let isLooking = false
-  const look = async (): Promise<void> => {
-    isLooking = true
-    // A disk that fails is told of by those who write.
-    const isThere = await fileSystem.exists(`${directory}/${IDENTITY_NAME}`).catch(() => true)
-    isLooking = false
-    if (isThere) return
-    const hint = 'If it was moved, start the member with the new path; if it is lost: balsactl member replace.'
-    fate.seal(new BalsaError('DATA_DIRECTORY', `${directory} was removed, emptied or moved while the member ran`, { hint }))
+/** The counts outlive a set of metrics, so they are copied at each scrape. */
+export function exportHealth(health: StorageHealth, metrics: MemberMetrics): void {
+  const copy = (): void => {
+    const { corruptions, repairs, diskFull } = health.status
+    metrics.corruptions.increment({}, corruptions - metrics.corruptions.get({}))
+    for (const method of Object.keys(repairs) as RepairMethod[])
+      metrics.repairs.increment({ method }, repairs[method] - metrics.repairs.get({ method }))
+    metrics.diskFull.set({}, Number(diskFull))
   }
-  return sweepEvery(clock, DIRECTORY_LOOK_MS, () => void (isLooking || look()))
+  copy()
+  metrics.registry.collect(copy)
 }

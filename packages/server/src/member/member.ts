@@ -1,19 +1,11 @@
 import type { Credentials, MemberStatus } from '@balsa/kv'
-import { BalsaError, type MemberId, messageOf } from '@balsa/raft'
-import { type Divergence, errorFields, type KvReplica, type MemberService, type MemberStore, type Readiness } from '@balsa/service'
+import type { BalsaError, MemberId } from '@balsa/raft'
+import type { Divergence, KvReplica, MemberService, MemberStore, Readiness } from '@balsa/service'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import type { MemberOptions } from './member-options.js'
-import type { MemberHost, OpenPartsOptions } from './member-parts.js'
+import type { StartedMember } from './member-parts.js'
 import type { RunningMember } from './running-member.js'
 import type { StartOptions } from './slow-start.js'
-
-/** The implementation is loaded on first use, so that importing this class costs an application almost nothing. */
-async function run(host: MemberHost, options: OpenPartsOptions): Promise<RunningMember> {
-  const [{ openParts }, { RunningMember }] = await Promise.all([import('./member-parts.js'), import('./running-member.js')])
-  return RunningMember.start(await openParts(host, options))
-}
-
-const isCorruption = ({ code }: BalsaError): boolean => code === 'CORRUPT' || code === 'MISSING_SEGMENT'
 
 /**
  * A cluster member as a library: what `balsad` runs. Applications that only need the store use `openStore`.
@@ -26,18 +18,15 @@ export class Member implements AsyncDisposable {
   readonly stopped: Promise<BalsaError | null>
   /** The store with unrestricted rights, for the process that runs this member. */
   readonly store: MemberStore
-  readonly #host: MemberHost
-  readonly #closeRequest = new AbortController()
-  #running: RunningMember
-  /** Resolves when `#running` has been replaced or the member has stopped. */
-  #superseded: Promise<unknown> = Promise.resolve()
+  readonly #lifecycle: StartedMember['lifecycle']
+  readonly #lock: StartedMember['lock']
   #closing: Promise<void> | null = null
 
-  private constructor(host: MemberHost, running: RunningMember) {
-    this.#host = host
-    this.#running = running
+  private constructor({ lifecycle, lock }: StartedMember) {
+    this.#lifecycle = lifecycle
+    this.#lock = lock
     this.store = delegatingStore(() => this.service.store)
-    this.stopped = this.#supervise()
+    this.stopped = lifecycle.stopped
   }
 
   /**
@@ -51,14 +40,13 @@ export class Member implements AsyncDisposable {
    * await member.whenReady()
    */
   static async start(options: MemberOptions & StartOptions): Promise<Member> {
-    const { openHost } = await import('./member-parts.js')
-    const host = await openHost(options)
-    try {
-      return new Member(host, await run(host, options))
-    } catch (error) {
-      await host.lock.close()
-      throw error
-    }
+    // Loaded on first use, so that importing this class costs an application almost nothing.
+    const { startMember } = await import('./member-parts.js')
+    return new Member(await startMember(options))
+  }
+
+  get #running(): RunningMember {
+    return this.#lifecycle.front
   }
 
   /** The request path that all protocols share. */
@@ -80,7 +68,7 @@ export class Member implements AsyncDisposable {
   }
 
   get dataDir(): string {
-    return this.#host.lock.path
+    return this.#lock.path
   }
 
   get readiness(): Readiness {
@@ -100,13 +88,13 @@ export class Member implements AsyncDisposable {
   /** Resolves when the member is first ready, or has stopped before that. */
   async whenReady(): Promise<void> {
     const running = this.#running
-    await Promise.race([running.service.whenReady(), this.#superseded])
+    await Promise.race([running.service.whenReady(), this.#lifecycle.superseded])
     if (this.#running !== running) await this.whenReady()
   }
 
   /** Whether another member has announced a different peer address than the configuration has. */
   hasMoved(id: MemberId): boolean {
-    return this.#running.parts.transport.hasMoved(id)
+    return this.#running.parts.transport?.hasMoved(id) ?? false
   }
 
   /** Whether the peer link to another member is up. */
@@ -123,48 +111,12 @@ export class Member implements AsyncDisposable {
    * Resolves when no socket, timer or file is left. Idempotent.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
+    this.#closing ??= this.#lifecycle.close().finally(() => this.#lock.close())
     return this.#closing
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
-  }
-
-  async #close(): Promise<void> {
-    this.#closeRequest.abort()
-    try {
-      await this.#running.close()
-    } finally {
-      await this.stopped
-      await this.#host.lock.close()
-    }
-  }
-
-  async #supervise(): Promise<BalsaError | null> {
-    for (;;) {
-      const next = this.#running.ended.then((error) => (error !== null && isCorruption(error) ? this.#reopen(error) : error))
-      this.#superseded = next
-      const outcome = await next
-      if (outcome === 'reopened') continue
-      if (outcome !== null) this.#host.settings.logger.error(errorFields(outcome), 'the member has stopped after a fatal error')
-      return outcome
-    }
-  }
-
-  async #reopen(damage: BalsaError): Promise<BalsaError | 'reopened'> {
-    const { signal } = this.#closeRequest
-    // A failure to close is a consequence of the corruption.
-    await this.#running.close().catch(() => undefined)
-    try {
-      signal.throwIfAborted()
-      this.#running = await run(this.#host, { damage, signal, waitForSpace: true })
-      if (signal.aborted) await this.#running.close()
-      return 'reopened'
-    } catch (cause) {
-      if (signal.aborted) return damage
-      return cause instanceof BalsaError ? cause : new BalsaError('IO_ERROR', `reopening the member failed: ${messageOf(cause)}`, { cause })
-    }
   }
 }
 

@@ -1,7 +1,7 @@
 import { asIndex, asMemberId, foundingConfiguration, type MemberId, ZERO_INDEX } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { parseConfig } from '../config/config.js'
-import { aloneAfterMs, checkName } from './own-directory.js'
+import { aloneAfterMs } from './own-directory.js'
 
 const options = (address: string) =>
   parseConfig(['--name=n1', `--initial-cluster=n1=${address}`, `--listen-peer-urls=${address}`, '--insecure'], {})
@@ -31,10 +31,4 @@ describe('a member that is alone by its log', () => {
     expect(aloneAfterMs(log, met(asMemberId(7)), '127.0.0.1:2380')).toBeGreaterThan(2000)
     expect(aloneAfterMs(log, met(local.memberId), '127.0.0.1:2380')).toBe(0)
   })
-})
-
-it('the directory of another member is refused', () => {
-  const own = options('http://10.0.0.1:2380')
-  expect(() => checkName(directory(own), own)).not.toThrow()
-  expect(() => checkName(directory(own), { ...own, name: 'n2' })).toThrow(/belongs to member n1, this is member n2/)
 })

@@ -1,21 +1,11 @@
 /** What the data directory tells a member of itself before it starts. */
 import { DEFAULT_LIMITS, isLocalHost, parseAddress } from '@balsa/host'
-import { BalsaError, type Configuration, type IncarnationTable, type Storage } from '@balsa/raft'
-import type { MemberOptions } from './member-options.js'
+import type { Configuration, IncarnationTable, Storage } from '@balsa/raft'
 
 type Recovered = Pick<Storage, 'recovered'>
 
 const configurationIn = ({ recovered }: Recovered): Configuration =>
   recovered.configurations.at(-1)?.configuration ?? recovered.baseConfiguration
-
-/** Ids follow from names only when a cluster is founded; later the log alone knows whose directory it is. */
-export function checkName(storage: Recovered, { name, memberId, dataDir }: Pick<MemberOptions, 'name' | 'memberId' | 'dataDir'>): void {
-  const own = configurationIn(storage).members.find(({ id }) => id === memberId)
-  if (own === undefined || own.name === name || own.name === '') return
-  throw new BalsaError('IDENTITY_MISMATCH', `${dataDir} belongs to member ${own.name}, this is member ${name}`, {
-    hint: 'Use the data directory of this member, or an empty one for a new member.',
-  })
-}
 
 /** Members call one that is down at least this often; the rest is for being called back, and told. */
 const HEARD_WITHIN_MS = DEFAULT_LIMITS.maxBackoffMs + 1000

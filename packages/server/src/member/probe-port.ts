@@ -1,21 +1,16 @@
 /** Answers probes on the client listeners while a member has no service: during verification, repair and a wait for disk space. */
 import { freeDiskBytes } from '@balsa/host'
 import type { Clock } from '@balsa/raft'
+import type { StorageHealth } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
-import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
+import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 import { ClientPort } from '../listener/client-port.js'
 import { createHttpServer } from '../listener/http.js'
 import { GrpcCode } from '../transport/grpc/status.js'
 import type { HttpFront } from '../transport/http-front.js'
 import type { MemberSettings } from './member-options.js'
+import { exportHealth } from './member-watch.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
-
-export interface ProbeSource {
-  /** Why the member is not ready. */
-  readonly activity: string
-  readonly status?: object
-  exportTo(metrics: MemberMetrics): void
-}
 
 /** The other series have no value yet, and a zero would mislead. */
 const KNOWN_SERIES = /^(?:# \w+ )?balsa_(?:ready|has_leader|disk_full|disk_free_bytes|corruptions_total|repairs_total)\b.*\n/gm
@@ -23,15 +18,15 @@ const SERVED_AS_USUAL: ReadonlySet<string> = new Set(['/livez', '/healthz', '/re
 
 const ignore = (): void => undefined
 
-function metricsText(source: ProbeSource, dataDir: string): string {
+function metricsText(source: StorageHealth, dataDir: string): string {
   const metrics = createMemberMetrics()
-  source.exportTo(metrics)
+  exportHealth(source, metrics)
   metrics.diskFree.set({}, freeDiskBytes(dataDir) ?? 0)
   return metrics.registry.render().match(KNOWN_SERIES)?.join('') ?? ''
 }
 
 /** One body serves as etcd's health page, as a gateway error and as a short status. */
-const unavailable = (source: ProbeSource): HttpFront => ({
+const unavailable = (source: StorageHealth): HttpFront => ({
   handle(path, query, _request, response) {
     if (SERVED_AS_USUAL.has(path)) return false
     // Manifests for etcd use these as liveness probes.
@@ -48,7 +43,7 @@ const unavailable = (source: ProbeSource): HttpFront => ({
 })
 
 /** Has the TLS settings and limits of the real port. gRPC and native connections are closed before their handshake, so clients move on. */
-export function createProbePort(settings: MemberSettings, clock: Clock, source: ProbeSource): ClientPort {
+export function createProbePort(settings: MemberSettings, clock: Clock, source: StorageHealth): ClientPort {
   const metrics = createMemberMetrics()
   const pages = {
     fatal: () => null,

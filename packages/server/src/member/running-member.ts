@@ -1,10 +1,8 @@
-import { crc32, dialerFor, NodeFileSystem } from '@balsa/host'
-import { type BalsaError, isDamage, type Timer } from '@balsa/raft'
+import { crc32, dialerFor } from '@balsa/host'
+import { type BalsaError, isDamage, type MembershipChange } from '@balsa/raft'
+import type { MemberFront, RunContext } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, MemberService, type Readiness } from '@balsa/service'
 import { Doorkeeper } from '../auth/doorkeeper.js'
-import { formatId } from '../base/ids.js'
-import { errorFields } from '../base/logger.js'
-import { explained, watchDirectory } from './member-watch.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
 import type { Parts } from './member-parts.js'
 import type { ClientEndpoint } from './client-endpoint.js'
@@ -12,22 +10,16 @@ import { VERSION } from '../base/version.js'
 import { hasClientPort } from './member-options.js'
 
 /** A member from the opening of its parts until they are closed: service, authenticator and client endpoint. */
-export class RunningMember {
+export class RunningMember implements MemberFront {
   readonly parts: Parts
   readonly service: MemberService
   readonly doorkeeper: Doorkeeper
-  /** Resolves when consensus has stopped: to null after `close`, otherwise to the fatal error. */
-  readonly ended: Promise<BalsaError | null>
-  readonly #directoryWatch: Timer
   #endpoint: ClientEndpoint | null = null
   #fatal: BalsaError | null = null
-  #closing: Promise<void> | null = null
 
   private constructor(parts: Parts) {
-    const { options, clock, replica, directory, fate } = parts
+    const { options } = parts
     this.parts = parts
-    this.#directoryWatch = watchDirectory(options.fileSystem ?? new NodeFileSystem(), directory.path, fate, clock)
-    this.ended = Promise.race([fate.sealed, replica.closed]).then((reason) => this.#end(reason))
     this.doorkeeper = new Doorkeeper({
       guard: parts.machine.guard,
       clusterId: options.clusterId,
@@ -40,16 +32,11 @@ export class RunningMember {
     parts.hooks.service = this.service
   }
 
-  /** Takes over the parts, and closes them if it cannot listen. */
-  static async start(parts: Parts): Promise<RunningMember> {
+  static async start(parts: Parts, context: RunContext): Promise<RunningMember> {
     const member = new RunningMember(parts)
-    try {
-      if (hasClientPort(parts.options)) await member.#listen()
-      return member
-    } catch (error) {
-      await member.close()
-      throw error
-    }
+    context.onClose(() => member.#close())
+    if (hasClientPort(parts.options)) await member.#listen()
+    return member
   }
 
   get clientAddress(): string {
@@ -61,44 +48,20 @@ export class RunningMember {
     return this.service.readiness
   }
 
-  close(): Promise<void> {
-    this.#closing ??= this.#close()
-    return this.#closing
+  stopping(error: BalsaError | null): void {
+    this.#fatal ??= error
+    this.service.beginShutdown()
   }
 
-  async #end(reason: BalsaError | null): Promise<BalsaError | null> {
-    const { options, directory, replica } = this.parts
-    // Closing ends the wait for space. The next start repeats that write from the log.
-    const isAbandonedWrite = this.#closing !== null && reason?.code === 'DISK_FULL'
-    const error = reason === null || isAbandonedWrite ? null : explained(reason, options.name, options.memberId, directory.path)
-    this.#fatal = error
-    this.service.beginShutdown()
-    this.#directoryWatch.cancel()
-    if (error === null) return null
-    // The error may have come from outside the replica, which would keep running.
-    await replica.close().catch(() => undefined)
-    return error
+  changeMembership(changes: readonly MembershipChange[], timeoutMs: number): Promise<unknown> {
+    return this.service.admin({ type: 'change', changes, force: false }, { untilMs: this.parts.clock.now() + timeoutMs })
   }
 
   async #close(): Promise<void> {
-    const { replica, directory, logger } = this.parts
     this.service.beginShutdown()
-    const others = replica.status().configuration.voters.length > 1
-    if (this.#fatal === null && replica.status().role === 'leader' && others) {
-      const timeoutMs = 2 * this.parts.options.electionTimeoutMs
-      await replica.transferLeadership(null, { timeoutMs }).then(
-        (successor) => logger.info({ successor: formatId(successor) }, 'leadership transferred'),
-        (error: unknown) => logger.warn(errorFields(error), 'leadership transfer failed; the other members will elect a leader'),
-      )
-    }
     await this.#endpoint?.close()
     this.service.close()
     await this.doorkeeper.close()
-    try {
-      await replica.close()
-    } finally {
-      await directory.close()
-    }
   }
 
   async #listen(): Promise<void> {
@@ -131,7 +94,7 @@ export class RunningMember {
       authenticator: this.doorkeeper,
       clientLimits: limits,
       clientAddress: () => options.advertiseClient ?? this.clientAddress,
-      peerClientAddress: (id) => transport.clientAddressOf(id),
+      peerClientAddress: (id) => transport?.clientAddressOf(id) ?? '',
       dialer: dialerFor(clock, options.clientTls?.source ?? null),
     })
   }

@@ -1,9 +1,9 @@
-/** What a member does during a start that takes long: it answers probes and waits for disk space. */
-import type { Clock, DiskSpace } from '@balsa/raft'
+/** What a member does during a start that takes long: it answers probes. */
+import type { Clock } from '@balsa/raft'
+import type { StorageHealth } from '@balsa/raft/internal'
 import { errorFields } from '../base/logger.js'
 import type { ClientPort } from '../listener/client-port.js'
 import { hasClientPort, type MemberSettings } from './member-options.js'
-import type { ProbeSource } from './probe-port.js'
 
 export interface StartOptions {
   /** Cancels a wait for peers or for disk space. */
@@ -18,7 +18,7 @@ const PROBE_DELAY_MS = 1000
 /** Answers probes until `work` ends. The client listeners are free again afterwards. */
 export async function withProbes<Result>(
   { settings, clock }: { readonly settings: MemberSettings; readonly clock: Clock },
-  source: ProbeSource,
+  source: StorageHealth,
   work: () => Promise<Result>,
 ): Promise<Result> {
   if (!hasClientPort(settings)) return work()
@@ -35,21 +35,5 @@ export async function withProbes<Result>(
     timer.cancel()
     await listening
     await port?.close()
-  }
-}
-
-/** Makes writes wait for space from now on, instead of from the start of the replica. */
-export async function withSpace<Result>(
-  space: DiskSpace,
-  { signal, waitForSpace }: StartOptions,
-  work: () => Promise<Result>,
-): Promise<Result> {
-  const giveUp = (): void => space.close()
-  if (waitForSpace === true && signal?.aborted !== true) space.start()
-  signal?.addEventListener('abort', giveUp)
-  try {
-    return await work()
-  } finally {
-    signal?.removeEventListener('abort', giveUp)
   }
 }

@@ -1,1 +1,2 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
+export { memberDetails } from '../admin/member-details.js'

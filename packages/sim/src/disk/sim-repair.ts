@@ -1,15 +1,5 @@
-import {
-  type BalsaError,
-  crc32,
-  DiskSpace,
-  type DurableStorage,
-  type FileSystem,
-  type IncarnationTable,
-  isDamage,
-  SelfRepair,
-  type Transport,
-  waitingFileSystem,
-} from '@balsa/raft'
+import { type BalsaError, type DurableStorage, isDamage } from '@balsa/raft'
+import type { MemberPorts } from '@balsa/raft/internal'
 import type { Life, SimMember } from '../world/sim-member.js'
 import { Violation } from '../world/violation.js'
 
@@ -17,14 +7,7 @@ import { Violation } from '../world/violation.js'
 const STAGE_AT = 40
 const RESET_STAGE = 2
 
-/** What one life opens its storage and replica with. */
-export interface GuardedDisk {
-  readonly fileSystem: FileSystem
-  readonly space: DiskSpace
-  attach(transport: Transport, storage: DurableStorage): Promise<Transport>
-}
-
-/** Runs the production repair code for one member. A repair takes a life of its own, because a life has one state machine. */
+/** Connects one member's simulated tables to self-repair, and judges how its lives end. */
 export class SimRepair {
   /** Grows whenever the log is reset or rolled back: what the member recorded before is no longer on its disk. */
   generation = 0
@@ -34,11 +17,10 @@ export class SimRepair {
   isRolledBack = false
   /** Of the newest life that opened the log. */
   storage: DurableStorage | null = null
+  /** The life that is ending now is followed by another one in the same process. */
+  isReopening = false
   readonly #member: SimMember
-  /** Kept in memory by the process, so a crash during the repair forgets it. */
-  #damage: BalsaError | null = null
-  #life: Life | null = null
-  #isRepairing = false
+  #life: () => Life | null = () => null
   #hasRunAtVersion1 = false
 
   constructor(member: SimMember) {
@@ -57,56 +39,33 @@ export class SimRepair {
   /** A life has ended with `error`. Returns whether the next one will attempt a repair. */
   willRepair(error: BalsaError | null): boolean {
     const { world, id } = this.#member
-    if (error?.code === 'DISK_FULL' && this.#life?.replica) {
+    if (error?.code === 'DISK_FULL' && this.#life()?.replica) {
       world.fail(new Violation('survives-full-disk', `member ${id} stopped: ${error.message}`))
     }
     if (!isDamage(error)) return false
+    // Faults come far more often than a process tolerates, so one that gives up for that reason is restarted.
+    if (this.isReopening || error.message.includes('the damage came back')) return true
     // A repair needs the identity file, which may be missing only before the first complete start.
     const excuse = this.storage === null || this.#member.wiped ? /identity file is (damaged|missing)/ : /identity file is damaged/
     const isTooOld = world.members.some(({ repair }) => repair.#hasRunAtVersion1) && error.message.includes('cluster version 1')
-    if (!this.#isRepairing) this.#damage = error
-    else if (!excuse.test(error.message) && !isTooOld)
-      world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
-    return !this.#isRepairing
+    if (!excuse.test(error.message) && !isTooOld) world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
+    return false
   }
 
-  /** Begins a life. Null if the life was spent on a repair and has ended. */
-  async begin(life: Life, connect: (incarnation: number, peers: IncarnationTable) => Transport): Promise<GuardedDisk | null> {
-    const { world, disk, tables, id, random } = this.#member
-    const note = (what: string): void => {
-      world.coverage.hit(what)
-      world.trace.add(world.nowMs, id, what)
-    }
-    const repair = new SelfRepair({
-      fileSystem: life.port,
-      directory: disk.home,
-      crc32,
-      clock: life.clock,
-      maxClusterVersion: life.maxClusterVersion,
-      random: random.fork(),
-      segmentBytes: world.options.storage.segmentBytes,
-      createTransport: ({ incarnation }, peers) => connect(incarnation, peers),
-      expectsPeers: world.members.length > 1,
-      statePatcher: tables.patcher(life),
-      quarantineState: () => this.#quarantineState(life),
-      onEvent: (event) => note(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`),
-    })
-    const damage = this.#damage
-    this.#damage = null
+  /** For a new process. `life` returns its current life. */
+  options(life: () => Life): MemberPorts['repair'] {
+    const { tables } = this.#member
+    const { maxClusterVersion } = life()
     this.#life = life
-    this.#hasRunAtVersion1 ||= life.maxClusterVersion === 1
-    this.#isRepairing = damage !== null
-    if (damage !== null) {
-      await repair.open(() => Promise.resolve(), { damage })
-      if (life.alive) world.lifeEnded(life, null)
-      return null
+    this.#hasRunAtVersion1 ||= maxClusterVersion === 1
+    return {
+      maxClusterVersion,
+      statePatcher: {
+        findDamage: () => tables.patcher(life()).findDamage(),
+        copiesFor: (request) => tables.patcher(life()).copiesFor(request),
+      },
+      quarantineState: () => this.#quarantineState(life()),
     }
-    const space = new DiskSpace(life.clock, (error) => note(error === null ? 'resumed after a full disk' : 'waits for disk space'))
-    const attach = (transport: Transport, storage: DurableStorage): Promise<Transport> => {
-      this.storage = storage
-      return repair.attach(transport, storage, space)
-    }
-    return { fileSystem: waitingFileSystem(life.port, space), space, attach }
   }
 
   async #quarantineState(life: Life): Promise<void> {

@@ -55,6 +55,7 @@ export class KvMembers {
     const endpoint = `m${life.member.id}:client`
     return {
       machine,
+      kind: 'store',
       replicaOptions: { maxClusterVersion, firstCommand: (context) => this.#running.get(life)?.service.firstCommand(context) ?? null },
       fingerprint: () => {
         const stats = machine.query({ type: 'stats' })
@@ -66,6 +67,7 @@ export class KvMembers {
         options.opened?.(life, replica)
         streams.listen(endpoint, life, (connection) => service.accept(connection, { forwarding }))
       },
+      stopping: () => this.#running.get(life)?.service.beginShutdown(),
       ended: () => {
         this.#running.delete(life)
         streams.close(endpoint, life, options.endsSilently?.() ?? false)

@@ -1,29 +1,29 @@
 import type { Engine } from '@balsa/engine/internal'
 import {
   asMemberId,
+  BalsaError,
   type Configuration,
-  crc32,
   type DiskSpace,
-  DurableStorage,
-  type Identity,
-  IncarnationTable,
+  type IncarnationTable,
+  type Member,
   type MemberId,
-  RaftCore,
-  Replica,
+  type Replica,
   type ReplicaOptions,
   type SeededRandom,
   type StateMachine,
   type Transport,
 } from '@balsa/raft'
+import type { StateKind } from '@balsa/raft/internal'
 import { type DiskConditions, type DiskHooks, type DiskOperation, DiskPort } from '../disk/disk-port.js'
 import { SimDisk } from '../disk/sim-disk.js'
 import { SimRepair } from '../disk/sim-repair.js'
 import { DurableTables } from '../disk/sim-tables.js'
 import { type ClockShape, MemberClock } from './member-clock.js'
-import { ObservedCore } from './observed-core.js'
+import type { ObservedCore } from './observed-core.js'
 import type { Refusal } from '../network/admission.js'
-import { type Fingerprint, ObservedMachine } from './observed-machine.js'
+import type { Fingerprint } from './observed-machine.js'
 import type { EventOwner, ScheduledEvent } from './scheduler.js'
+import { SimProcess } from './sim-process.js'
 import { Violation } from './violation.js'
 import type { World } from './world.js'
 
@@ -37,11 +37,15 @@ const REMOVING_FACTOR = 10
 /** What runs in one life of a member on top of consensus. */
 export interface Service {
   readonly machine: StateMachine
+  /** Default: `replica`. */
+  readonly kind?: StateKind
   /** Equal states of the machine give equal texts. Null: only the answers of members are compared. */
   readonly fingerprint: Fingerprint | null
   readonly replicaOptions?: Pick<ReplicaOptions<unknown, unknown, unknown>, 'maxClusterVersion' | 'firstCommand'>
   /** The replica runs: clients may come. */
   opened?(replica: AnyReplica): void
+  /** The member begins to stop. */
+  stopping?(): void
   /** This life is over. */
   ended?(): void
 }
@@ -61,6 +65,8 @@ export class Life implements EventOwner {
   service: Service | null
   core: ObservedCore | null = null
   replica: AnyReplica | null = null
+  /** Works on any member. Null while it starts. */
+  changeMembership: AnyReplica['changeMembership'] | null = null
   appliedIndex = 0
   /** With which disks it has met the others; null while it starts. */
   meetings: IncarnationTable | null = null
@@ -116,6 +122,9 @@ export class SimMember {
   readonly diskConditions: DiskConditions
   readonly diskHooks: DiskHooks
   readonly initialConfiguration: Configuration
+  /** What its next process is started with. */
+  flags: { readonly clusterId: number; readonly members: readonly Member[]; readonly address: string }
+  process: SimProcess | null = null
   life: Life | null = null
   lives = 0
   /** Bytes of it were damaged at rest: it may refuse to start, and its disk proves nothing. */
@@ -156,6 +165,7 @@ export class SimMember {
     this.clockShape = clockShape
     this.diskConditions = diskConditions
     this.initialConfiguration = initialConfiguration
+    this.flags = { clusterId: world.options.clusterId, members: initialConfiguration.members, address: `m${id}` }
     this.disk = new SimDisk(`/m${id}`)
     this.diskHooks = {
       random: world.random.fork(),
@@ -203,16 +213,20 @@ export class SimMember {
   #refused(life: Life, why: Refusal): void {
     const { world } = this
     if (!life.alive || life.replica === null || life.refused) return
-    life.refused = true
     world.coverage.hit(`refused by a peer ${why}`)
-    world.trace.add(world.nowMs, this.id, 'refused', 0, life.number, 0, why)
-    // Who runs it starts a removed one again, a few times.
-    if (why === 'DISK_REPLACED' || ++this.#timesRemoved > 2) this.out = true
+    this.noteRefusal(life, why)
     world.scheduler.after(0, life, () => {
       world.scheduler.unsettled = true
-      // What its disk says to that is in `closed`, too.
-      life.replica?.close().catch(() => undefined)
+      life.replica?.fail(new BalsaError(why, 'a peer has refused this member'))
     })
+  }
+
+  noteRefusal(life: Life, why: Refusal): void {
+    if (life.refused) return
+    life.refused = true
+    this.world.trace.add(this.world.nowMs, this.id, 'refused', 0, life.number, 0, why)
+    // The operator restarts a removed member a few times. Before it runs, it may have been told of a removal that is never committed.
+    if (why === 'DISK_REPLACED' || (life.replica !== null && ++this.#timesRemoved > 2)) this.out = true
   }
 
   get running(): boolean {
@@ -236,91 +250,33 @@ export class SimMember {
   }
 
   start(): void {
-    const { world } = this
     if (this.life !== null) return
+    this.process = new SimProcess(this)
+  }
+
+  /** Begins a graceful stop, as after SIGTERM. Returns false while the process is down, starting or paused. */
+  stop(): boolean {
+    this.world.scheduler.unsettled = true
+    return this.life !== null && this.process?.stop() === true
+  }
+
+  beginLife(): Life {
+    const { world } = this
     const life = new Life(this, ++this.lives)
     this.life = life
     world.trace.add(world.nowMs, this.id, 'start', 0, life.number, 0, this.disk.durableLog().describe())
     world.scheduler.unsettled = true
-    this.#open(life).catch((error: unknown) => {
-      if (life.alive) world.lifeEnded(life, error)
-    })
+    return life
   }
 
-  #connect(life: Life, incarnation: number, meetings: IncarnationTable): Transport {
+  connect(life: Life, incarnation: number, meetings: IncarnationTable): Transport {
+    if (life.alive) this.incarnation = incarnation
+    life.meetings = meetings
     return this.world.network.transport(this.id, life, {
       incarnation,
       meetings,
       accepted: (from, given) => this.#accepted(from, given),
       refused: (why) => this.#refused(life, why),
     })
-  }
-
-  async #open(life: Life): Promise<void> {
-    const { world } = this
-    const { options } = world
-    const identity: Identity = { clusterId: options.clusterId, memberId: this.id }
-    const disk = await this.repair.begin(life, (incarnation, meetings) => this.#connect(life, incarnation, meetings))
-    if (disk === null) return
-    const storage = await DurableStorage.open({
-      fileSystem: disk.fileSystem,
-      directory: this.disk.home,
-      identity,
-      initialConfiguration: this.initialConfiguration,
-      crc32,
-      incarnation: 1 + this.random.int(2 ** 31),
-      ...options.storage,
-    })
-    if (!life.alive) return
-    if (storage.tornAt !== null) world.coverage.hit('restart with a torn tail')
-    const meetings = await IncarnationTable.open({
-      fileSystem: life.port,
-      directory: this.disk.home,
-      clusterId: options.clusterId,
-      crc32,
-    })
-    if (!life.alive) return
-    this.incarnation = storage.incarnation
-    life.meetings = meetings
-    life.space = disk.space
-    life.backend = await this.tables.open(life, disk.fileSystem)
-    if (!life.alive) return
-    void life.backend?.failed.then((error) => {
-      if (life.alive) world.lifeEnded(life, error)
-    })
-    life.service ??= options.service(life)
-    const { service } = life
-    const replica = await Replica.open<unknown, unknown, unknown>({
-      id: this.id,
-      identity,
-      clock: life.clock,
-      random: this.random.fork(),
-      transport: await disk.attach(this.#connect(life, storage.incarnation, meetings), storage),
-      storage,
-      stateMachine: new ObservedMachine(service.machine, life, service.fingerprint),
-      ...service.replicaOptions,
-      core: { ...options.core, disk: disk.space },
-      snapshots: options.snapshots,
-      limits: options.limits,
-      slowness: options.slowness ?? {},
-      gatherMs: options.gatherMs ?? 0,
-      createCore: (core, recovered, nowMs) => {
-        const observed = new ObservedCore(new RaftCore(core, recovered, nowMs), life)
-        life.core = observed
-        if (life.alive) for (const tell of world.observers.started) tell(life, observed.inner)
-        return observed
-      },
-    })
-    if (!life.alive) return
-    life.replica = replica
-    replica.on('automaticTransfer', ({ outcome, target }) => {
-      world.coverage.hit(`automatic transfer ${outcome}`)
-      world.trace.add(world.nowMs, this.id, 'automatic transfer', target, 0, 0, outcome)
-    })
-    world.trace.add(world.nowMs, this.id, 'runs', 0, life.number, 0)
-    void replica.closed.then((error) => {
-      if (life.alive) world.lifeEnded(life, error)
-    })
-    service.opened?.(replica)
   }
 }

@@ -44,6 +44,10 @@ export interface WorldOptions {
   readonly durableState?: boolean
   readonly maxClusterVersionOf?: (member: number) => number
   readonly observers: readonly Observer[]
+  /** Share of a starting member's questions to its peers that get no response. Default 0.5. */
+  readonly probeLoss?: number
+  /** Receives the lifecycle's log messages. */
+  readonly log?: (message: string) => void
   readonly settle?: Settle
   /** More events than this at one instant of virtual time count as a busy loop. Default: no limit. */
   readonly maxInstantEvents?: number
@@ -281,6 +285,7 @@ export class World {
 function excused(life: Life, error: BalsaError): boolean {
   const fault = EXCUSABLE[error.code]
   if (fault !== undefined && life.excuses.has(fault)) return true
+  if (error.code === 'DATA_DIRECTORY') return life.member.wiped
   const isDamage = error.code === 'CORRUPT' || error.code === 'MISSING_SEGMENT'
   return life.member.damaged && isDamage
 }

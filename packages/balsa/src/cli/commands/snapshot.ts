@@ -109,6 +109,9 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
   const clusterVersion = Math.min(MAX_CLUSTER_VERSION, wholeNumber(flags.maxClusterVersion, '--max-cluster-version') ?? MAX_CLUSTER_VERSION)
   const bump = readBump(flags)
   const saved = await readSaved(path, flags.skipHashCheck)
+  const isValue = saved.isReplicatedValue === true
+  if (isValue && (bump.bumpRevision > 0 || bump.markCompacted))
+    throw new UsageError('a backup of replicate() has no revisions to bump or compact')
   const config = configOf(flags, saved)
   await mkdir(dirname(config.dataDir), { recursive: true })
   const present = await readdir(config.dataDir).catch(() => [])
@@ -117,7 +120,8 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
   const directory = await openDataDirectory(config.dataDir)
   try {
     const { clusterId, memberId, members } = config
-    const chunks = rebaseSnapshot(saved.chunks(join(directory.path, 'etcd-import.tmp')), { ...bump, clusterVersion })
+    const state = saved.chunks(join(directory.path, 'etcd-import.tmp'))
+    const chunks = isValue ? state : rebaseSnapshot(state, { ...bump, clusterVersion })
     await foundFromState({
       fileSystem: new NodeFileSystem(),
       directory: directory.path,
@@ -187,6 +191,8 @@ const made = (path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
 })
 
 function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, members }: ServerConfig, flags: RestoreFlags): string {
+  if (saved.isReplicatedValue === true)
+    return `${escapeControl(dataDir)} holds the restored value. Open it with replicate(), then start the other members.\n`
   const { initialCluster, initialAdvertisePeerUrls } = flags
   const member = { name, address: members.find((one) => one.name === name)?.address ?? '', clientAddress: '' }
   const secure = [initialCluster, initialAdvertisePeerUrls].some((urls) => urls !== undefined && urls.search(HTTPS) >= 0)

@@ -43,7 +43,7 @@ export function collectMetrics(metrics: MemberMetrics, sources: CollectSources):
   return stopLoop
 }
 
-function collectConsensus(metrics: MemberMetrics, status: ReplicaStatus): void {
+export function collectConsensus(metrics: MemberMetrics, status: ReplicaStatus): void {
   for (const role of ROLES) metrics.role.set({ role }, status.role === role ? 1 : 0)
   collectMembership(metrics, status)
   metrics.hasLeader.set({}, status.leaderId === null ? 0 : 1)

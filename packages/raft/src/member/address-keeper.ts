@@ -2,17 +2,21 @@
  * A member that came back under another address, or was added without a name, tells the cluster, so that the log, and everybody who reads
  * it, knows where and who it is.
  */
-import type { Clock, Member, MemberId, MembershipChange, ReplicaStatus, Timer } from '@balsa/raft'
-import { errorFields, type Logger, type Member as RunningMember } from '@balsa/server'
-import { NodeClock } from '@balsa/host'
+import type { MembershipChange } from '../core/membership-change.js'
+import { messageOf } from '../errors.js'
+import type { Clock, Timer } from '../ports/clock.js'
+import type { ReplicaStatus } from '../replica/replica.js'
+import type { Member, MemberId } from '../types.js'
+import type { MemberLogger } from './options.js'
 
 export interface AddressKeeperOptions {
   readonly clock: Clock
-  readonly logger: Pick<Logger, 'info' | 'warn'>
+  readonly logger: Pick<MemberLogger, 'info' | 'warn'>
   /** Of this member. */
   readonly status: () => Pick<ReplicaStatus, 'id' | 'configuration'>
   /** Whether another member is known to be elsewhere than the log has it. */
   readonly hasMoved: (id: MemberId) => boolean
+  /** Empty: keep the name that the log has. */
   readonly name: string
   /** Under which the other members reach this one. */
   readonly advertisePeer: string
@@ -33,7 +37,7 @@ export function addressUpdate({ status, name: ownName, advertisePeer, advertiseC
   if (own === undefined) return null
   // Where clients reach a member is told between members with every connection: the log need not know it, but must not be wrong.
   const clientAddress = own.clientAddress === '' ? '' : advertiseClient
-  const name = own.name === '' ? ownName : own.name
+  const name = ownName || own.name
   if (own.address === advertisePeer && own.clientAddress === clientAddress && own.name === name) return null
   return { ...own, name, address: advertisePeer, clientAddress }
 }
@@ -70,8 +74,8 @@ export class AddressKeeper {
       const hint =
         holder === undefined
           ? {}
-          : { hint: 'Unless that member is moving too, correct --initial-advertise-peer-urls (openStore: members) of this one.' }
-      const fields = { before, address, retryInMs, ...errorFields(error), ...hint }
+          : { hint: 'Unless that member is moving too, correct --initial-advertise-peer-urls (in an application: members) of this one.' }
+      const fields = { before, address, retryInMs, error: messageOf(error), ...hint }
       logger.warn(fields, 'updating the address of this member failed; retrying')
       this.#timer = clock.setTimer(retryInMs, () => void this.run())
     }
@@ -93,24 +97,4 @@ export class AddressKeeper {
     this.#stopped = true
     this.#timer?.cancel()
   }
-}
-
-/** A keeper that reaches the leader through the member's service. */
-export function addressKeeperOf(
-  member: RunningMember,
-  own: Pick<AddressKeeperOptions, 'name' | 'advertisePeer' | 'advertiseClient'>,
-  logger: Logger,
-): AddressKeeper {
-  const clock = new NodeClock()
-  return new AddressKeeper({
-    ...own,
-    clock,
-    logger,
-    status: () => member.replica.status(),
-    hasMoved: (id) => member.hasMoved(id),
-    admin: {
-      changeMembership: (changes, { deadlineMs }) =>
-        member.service.admin({ type: 'change', changes, force: false }, { untilMs: clock.now() + deadlineMs }),
-    },
-  })
 }

@@ -1,4 +1,4 @@
-import { asMemberId, BalsaError, foundingConfiguration, ManualClock, type MembershipChange } from '@balsa/raft'
+import { asMemberId, BalsaError, foundingConfiguration, ManualClock, type MembershipChange } from '../index.js'
 import { describe, expect, it } from 'vitest'
 import { AddressKeeper, addressUpdate } from './address-keeper.js'
 

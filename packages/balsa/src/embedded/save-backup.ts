@@ -1,0 +1,34 @@
+import { randomUUID } from 'node:crypto'
+import { lstat, open, rename, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { NodeFileSystem } from '@balsa/host'
+import { BalsaError, messageOf } from '@balsa/raft'
+import { writeBackup } from '@balsa/server'
+import { readSaved } from '../cli/saved-snapshot.js'
+import type { BackupInfo } from './managed-store.js'
+
+/** The file gets its name only when it is complete, verified and durable. */
+export async function saveBackup(path: string, state: () => AsyncIterable<Uint8Array>): Promise<BackupInfo> {
+  const existing = await lstat(path).catch(() => null)
+  if (existing?.isFile() === false) throw new BalsaError('INVALID', `backup: ${path} exists and is not a regular file`)
+  const partial = `${path}.${randomUUID()}.part`
+  try {
+    const file = await open(partial, 'wx', 0o600)
+    try {
+      const hash = await writeBackup(state(), (chunk) => file.writeFile(chunk))
+      await file.writeFile(hash)
+      await file.sync()
+    } finally {
+      await file.close()
+    }
+    const { head, fileBytes, sha256 } = await readSaved(partial)
+    await rename(partial, path)
+    await new NodeFileSystem().syncDirectory(dirname(path))
+    return { path, revision: head.revision, bytes: fileBytes, sha256 }
+  } catch (cause) {
+    await rm(partial, { force: true }).catch(() => undefined)
+    if (cause instanceof BalsaError) throw cause
+    const hint = 'Choose a writable directory with enough space. The member is not affected.'
+    throw new BalsaError('UNAVAILABLE', `backup: cannot write ${path}: ${messageOf(cause)}`, { cause, hint })
+  }
+}

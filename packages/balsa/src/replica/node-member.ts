@@ -1,0 +1,156 @@
+/** Runs any state machine on the member lifecycle, with files and TCP. `Replica.open` and `replicate` load it on first use. */
+import { crc32, type DataDirectory, formatAddress, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
+import { nodePorts, viewJson } from '@balsa/host/internal'
+import {
+  BalsaError,
+  type Configuration,
+  DEFAULT_ELECTION_TIMEOUT_MS,
+  findIdentity,
+  type RepairEvent,
+  type StoredIdentity,
+} from '@balsa/raft'
+import {
+  Lifecycle,
+  type MemberNetwork,
+  type MemberPorts,
+  type ReplicaSettings,
+  RULE_VERSIONS,
+  type StateKind,
+  StorageHealth,
+} from '@balsa/raft/internal'
+import { ABSENCE_MS, aloneAfterMs, clusterIdOf, DEFAULT_IDENTITY, type Logger, memberIdOf, soleMember } from '@balsa/server'
+import { ReplicaMetrics, transportLog } from '@balsa/server/internal'
+import type { Cluster } from '../cluster-options.js'
+import { DEFAULT_OPEN_TIMEOUT_MS, errorsAsWarnings, Opening } from '../embedded/opening.js'
+import { findPlace, type Place, peerPortFor } from '../peer-discovery.js'
+import type { OperatingOptions } from './operating-options.js'
+import { ReplicaFront } from './replica-front.js'
+import { SupervisedReplica } from './supervised-replica.js'
+
+export interface NodeMemberOptions<Result, Query, Answer> extends OperatingOptions {
+  readonly call: 'replicate' | 'Replica.open'
+  readonly kind: StateKind
+  /** Null for a single node. */
+  readonly cluster: Cluster | null
+  /** Whether `settings` returns a new state machine each time. */
+  readonly reopens: boolean
+  /** The default time limit of membership calls. */
+  readonly deadlineMs: number
+  settings(): ReplicaSettings<Result, Query, Answer>
+}
+
+type AnyOptions = Omit<NodeMemberOptions<unknown, unknown, unknown>, 'settings'>
+
+/** These calls resolve without a majority, but first give peers that start at the same time a moment to appear. */
+const ALONE_AFTER_MS = 1000
+
+export async function openNodeMember<Result, Query, Answer>(options: NodeMemberOptions<Result, Query, Answer>): Promise<SupervisedReplica> {
+  const { call, dataDir, logger } = options
+  const warn = (text: string): void =>
+    logger === undefined ? process.emitWarning(`${call}: ${dataDir}: ${text}`, 'BalsaWarning') : logger.warn({}, text)
+  const lock = await openDataDirectory(dataDir, { onWarning: warn })
+  if (options.cluster !== null) await withFreePorts(lock, options.cluster.listen)
+  try {
+    return await start(options, lock, await placeOf(options, lock.path, warn), warn)
+  } catch (error) {
+    await lock.close()
+    throw error
+  }
+}
+
+async function placeOf(options: AnyOptions, directory: string, warn: (text: string) => void): Promise<Place> {
+  const { call, kind, cluster, logger, join = false, signal = new AbortController().signal } = options
+  const opening = new Opening(call, { signal, logger, warn }, options.openTimeoutMs ?? DEFAULT_OPEN_TIMEOUT_MS)
+  // The first member of every new cluster bootstraps alone, which deserves no process warning.
+  const search = { kind, directory, opening, logger, warn: logger && warn, aloneAfterMs: join ? Infinity : ALONE_AFTER_MS }
+  const place = await findPlace(cluster && { ...cluster, joins: cluster.joins || join }, search)
+  // After `balsactl recover`, `members` still lists the lost members. Programs add their successors themselves.
+  const stored = await findIdentity(nodePorts(directory).fileSystem, directory, crc32)
+  const isRecovered = stored !== null && stored.home > 0 && stored.memberId === cluster?.own.id
+  return isRecovered ? { ...place, growth: undefined } : place
+}
+
+async function start<Result, Query, Answer>(
+  options: NodeMemberOptions<Result, Query, Answer>,
+  lock: DataDirectory,
+  { clusterId, memberId, ...place }: Place,
+  warn: (text: string) => void,
+): Promise<SupervisedReplica> {
+  const { kind, cluster, reopens, signal, deadlineMs, logger = errorsAsWarnings(warn) } = options
+  const ports = { ...nodePorts(lock.path), identity: { clusterId, memberId }, logger }
+  const health = new StorageHealth(ports.clock, logger)
+  const metrics = new ReplicaMetrics(ports.clock, health, lock.path)
+  const token = cluster?.token ?? DEFAULT_IDENTITY.token
+  let member: SupervisedReplica | null = null
+  const lifecycle = new Lifecycle<ReplicaFront, ReplicaFront>(
+    {
+      ...ports,
+      ...place,
+      kind,
+      reopens,
+      signal,
+      acceptsAnyName: memberId === cluster?.own.id,
+      network: cluster && networkOf(cluster, ports),
+      minGuardedVersion: options.call === 'Replica.open' ? RULE_VERSIONS.replicaRollbackDetection : undefined,
+      repair: options.logger === undefined ? { onEvent: (event) => warnOfRepair(event, warn) } : {},
+      checkDirectory: (configuration, stored) => requireToken(lock.path, token, configuration, stored),
+      open: async (context) => {
+        const settings = options.settings()
+        const core = { absenceMs: ABSENCE_MS, ...settings.core }
+        const { replica } = await context.startReplica(
+          { ...settings, core, addressOf: ({ clientAddress, address }) => clientAddress || address },
+          metrics.meters,
+        )
+        metrics.watch(replica, logger)
+        return new ReplicaFront(replica, { ...ports, token, electionTimeoutMs: core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS })
+      },
+      serve: (front) => {
+        member?.adopt(front.replica)
+        return front
+      },
+    },
+    health,
+  )
+  await lifecycle.start()
+  member = new SupervisedReplica({ lifecycle, lock, metrics, reopens, deadlineMs, isClustered: cluster !== null })
+  return member
+}
+
+function warnOfRepair(event: RepairEvent, warn: (text: string) => void): void {
+  if (event.type === 'waiting') warn(`the repair is waiting for ${event.for}`)
+  if (event.type === 'repaired') warn(`repaired by a ${event.method}`)
+}
+
+function networkOf(
+  cluster: Cluster,
+  ports: Pick<MemberPorts, 'identity' | 'clock' | 'random'> & { readonly logger: Logger },
+): MemberNetwork {
+  const { own, listen, founding, token } = cluster
+  // Up to 0.2.0 `members` could not change, so a program moved a member with `listen` and an update of its own, which must stay.
+  const mayBeStale = !cluster.joins && ports.identity.clusterId === clusterIdOf(token, founding) && formatAddress(listen) !== own.address
+  return {
+    advertise: mayBeStale ? undefined : { peer: own.address },
+    aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, own.address),
+    createTransport: ({ incarnation, peers, view }) =>
+      new TcpTransport({
+        ...ports,
+        crc32,
+        incarnation,
+        listen,
+        memory: peers,
+        peerAddress: () => own.address,
+        addressHints: new Map(founding.map(({ id, address }) => [id, address])),
+        sockets: peerPortFor(cluster, () => viewJson(view())).socketsFor(listen),
+        onEvent: transportLog(ports.logger),
+      }),
+  }
+}
+
+/** The ids of initial members follow from the token. Once members were removed or the cluster was restored, they prove nothing. */
+function requireToken(directory: string, token: string, { members, removed }: Configuration, { home }: StoredIdentity): void {
+  if (home > 0 || removed.length > 0 || members.length === 0) return
+  if (members.some(({ id, name }) => id === memberIdOf(token, name) || id === soleMember().memberId)) return
+  throw new BalsaError('IDENTITY_MISMATCH', `${directory} belongs to a cluster that was bootstrapped with another token`, {
+    hint: 'Keep the directory, and pass the original clusterToken.',
+  })
+}

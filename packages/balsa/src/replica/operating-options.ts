@@ -1,0 +1,67 @@
+/** The options and calls for operating a member, which `replicate` and `Replica.open` share with `openStore`. */
+import { DEFAULT_LIMITS } from '@balsa/host'
+import { BalsaError, type OptionKinds, type ReplicaOptions } from '@balsa/raft'
+import type { Logger } from '@balsa/server'
+import { configError } from '../cluster-options.js'
+import type { MembershipCalls } from '../embedded/membership-calls.js'
+import { requireLogger } from '../embedded/store-options.js'
+
+type Tuning = ReplicaOptions<unknown, unknown, unknown>
+
+export interface OperatingOptions {
+  /** Created when it is missing. Belongs to one process at a time. */
+  readonly dataDir: string
+  /** With an empty directory, wait until a running cluster lists this member, and never bootstrap a new one. Default false. */
+  readonly join?: boolean
+  /** How long an empty directory waits for a cluster to join, in ms. May be Infinity. Default 30,000. */
+  readonly openTimeoutMs?: number
+  /** Cancels the opening (ABORTED). It has no effect on an open member. */
+  readonly signal?: AbortSignal
+  /** Receives the member's log; a pino or Fastify logger fits. Default: errors and repairs become process warnings. */
+  readonly logger?: Logger
+  /** Timeouts and sizes of the consensus protocol. */
+  readonly core?: Tuning['core']
+  readonly snapshots?: Tuning['snapshots']
+  /** `maxCommandBytes`: 15 MiB at most. */
+  readonly limits?: Tuning['limits']
+}
+
+export interface OperatingCalls extends Omit<MembershipCalls, 'transferLeadership'> {
+  /** This member's consensus, peer and disk metrics in the Prometheus text format, under the same names as those of the store. */
+  metrics(): string
+}
+
+export const OPERATING_OPTIONS: OptionKinds<OperatingOptions> = {
+  dataDir: 'string',
+  join: 'boolean',
+  openTimeoutMs: 'number',
+  signal: 'signal',
+  logger: 'object',
+  core: 'object',
+  snapshots: 'object',
+  limits: 'object',
+}
+
+/** In a peer message, for the headers of thousands of commands. */
+const OVERHEAD_BYTES = 1024 * 1024
+const MAX_SENDABLE_BYTES = DEFAULT_LIMITS.maxFrameBytes - OVERHEAD_BYTES
+
+/** Throws CONFIG, DATA_DIRECTORY or ABORTED. */
+export function checkOperatingOptions(call: string, { dataDir, core, limits, logger, signal, openTimeoutMs = 1 }: OperatingOptions): void {
+  const sizes = {
+    'limits.maxCommandBytes': limits?.maxCommandBytes,
+    'core.maxMessageBytes': core?.maxMessageBytes,
+    'core.snapshotChunkBytes': core?.snapshotChunkBytes,
+  }
+  // A larger message could never be sent, and nothing after it could be committed.
+  for (const [name, bytes = 0] of Object.entries(sizes)) {
+    if (bytes > MAX_SENDABLE_BYTES)
+      throw configError(`${name} must be at most ${MAX_SENDABLE_BYTES}, not ${bytes}: that is the limit of a peer message`)
+  }
+  if (openTimeoutMs <= 0) throw configError(`openTimeoutMs must be greater than 0, not ${openTimeoutMs}`)
+  requireLogger(call, logger, 'CONFIG')
+  // An empty path would be the working directory.
+  if (!dataDir)
+    throw new BalsaError('DATA_DIRECTORY', 'no data directory is given', { hint: "Set a data directory, for example dataDir: './data'." })
+  if (signal?.aborted === true) throw new BalsaError('ABORTED', `${call} was aborted before it began`, { cause: signal.reason })
+}

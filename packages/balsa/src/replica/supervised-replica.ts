@@ -1,0 +1,156 @@
+/** One `Replica` for the application, in front of the replicas that the lifecycle opens one after another. */
+import type { DataDirectory } from '@balsa/host'
+import { BalsaError, type CallOptions, type CloseOptions, type EventStreamOptions, Replica, type ReplicaEvent } from '@balsa/raft'
+import type { Lifecycle } from '@balsa/raft/internal'
+import type { ReplicaMetrics } from '@balsa/server/internal'
+import { type MembershipCalls, membershipCalls } from '../embedded/membership-calls.js'
+import { manageMembership } from '../embedded/membership-requests.js'
+import type { OperatingCalls } from './operating-options.js'
+import type { ReplicaFront } from './replica-front.js'
+
+interface Parts {
+  readonly lifecycle: Lifecycle<ReplicaFront, ReplicaFront>
+  readonly lock: DataDirectory
+  readonly metrics: ReplicaMetrics
+  readonly reopens: boolean
+  readonly deadlineMs: number
+  readonly isClustered: boolean
+}
+
+const POLL_MS = 50
+
+export class SupervisedReplica {
+  /** During a repair its calls fail with NO_LEADER, which callers retry. Listeners and peer call handlers stay registered. */
+  readonly replica: Replica & OperatingCalls
+  readonly membership: MembershipCalls
+  readonly #parts: Parts
+  /** What each new replica has to be told, by any key. */
+  readonly #setups = new Map<unknown, (replica: Replica) => void>()
+  #current: Replica
+  #fatal: BalsaError | null = null
+
+  constructor(parts: Parts) {
+    const { lifecycle, lock } = parts
+    this.#parts = parts
+    this.#current = lifecycle.front.replica
+    this.membership = membershipCalls(parts, (request) => this.#guard(manageMembership(lifecycle.front, request)))
+    const closed = lifecycle.stopped.then(async (error) => {
+      this.#fatal = error
+      // `closed` never rejects, and the next start removes a stale lock.
+      await lock.close().catch(() => undefined)
+      return error
+    })
+    this.replica = delegate(() => this.#current, {
+      ...this.membership,
+      ...this.#overrides(),
+      closed,
+      metrics: () => parts.metrics.render(),
+    })
+  }
+
+  adopt(replica: Replica): void {
+    this.#current = replica
+    for (const setup of this.#setups.values()) setup(replica)
+  }
+
+  /** A snapshot only shortens the next start, so this gives up at a shortage and ignores failures. */
+  async trySnapshot(): Promise<void> {
+    const { space, descriptors } = this.#parts.lifecycle.health
+    let poll: NodeJS.Timeout | undefined
+    const blocked = new Promise<void>((resolve) => (poll = setInterval(() => (space.isFull || descriptors.isFull) && resolve(), POLL_MS)))
+    await Promise.race([this.#current.takeSnapshot().catch(() => undefined), blocked])
+    clearInterval(poll)
+  }
+
+  #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {
+    const { lifecycle, reopens } = this.#parts
+    return {
+      propose: (command, call) => this.#guard(this.#current.propose(command, call), call),
+      read: (query, call) => this.#guard(this.#current.read(query, call), call),
+      readWithAge: (query, call) => this.#guard(this.#current.readWithAge(query, call), call),
+      readIndex: (call) => this.#guard(this.#current.readIndex(call), call),
+      waitFor: (condition, call) => this.#waitFor(condition, call),
+      changeMembership: (changes, call) => this.#guard(lifecycle.front.forwardChange(changes, call), call),
+      transferLeadership: (target, call) => this.#guard(this.#current.transferLeadership(target, call), call),
+      on: (type, listener) => this.#subscribe((replica) => replica.on(type, listener)),
+      onStall: (listener) => this.#subscribe((replica) => replica.onStall(listener)),
+      handlePeerCalls: (method, handler) => this.#subscribe((replica) => replica.handlePeerCalls(method, handler)),
+      events: (options) => (reopens ? { [Symbol.asyncIterator]: () => this.#events(options) } : this.#current.events(options)),
+      reportUnfit: (reason) => this.#setUp('unfit', (replica) => replica.reportUnfit(reason)),
+      setMinClusterVersion: (version) => this.#setUp(version, (replica) => replica.setMinClusterVersion(version)),
+      close: (options) => this.#close(options),
+      [Symbol.asyncDispose]: () => this.#close(),
+    }
+  }
+
+  async #close(options?: CloseOptions): Promise<void> {
+    // The replica refuses new calls at once, and does the leadership transfer itself.
+    await Promise.all([this.#current.close(options), this.#parts.lifecycle.close({})]).finally(() => this.replica.closed)
+  }
+
+  #setUp(key: unknown, setup: (replica: Replica) => void): void {
+    setup(this.#current)
+    this.#setups.set(key, setup)
+  }
+
+  #subscribe(register: (replica: Replica) => Disposable): Disposable {
+    let subscription: Disposable | undefined
+    this.#setUp(register, (replica) => (subscription = register(replica)))
+    return {
+      [Symbol.dispose]: () => {
+        this.#setups.delete(register)
+        subscription?.[Symbol.dispose]()
+      },
+    }
+  }
+
+  async *#events(options: EventStreamOptions = {}): AsyncGenerator<ReplicaEvent> {
+    for (let done: Replica | null = null; options.signal?.aborted !== true; ) {
+      const replica: Replica = this.#current
+      if (replica !== done) yield* replica.events(options)
+      else if (this.#parts.lifecycle.reopensAfter(await replica.closed)) await Promise.race([pause(), this.#parts.lifecycle.superseded])
+      else return
+      done = replica
+    }
+  }
+
+  readonly #waitFor: Replica['waitFor'] = async (condition, call = {}) => {
+    const untilMs = Math.min(call.untilMs ?? Infinity, performance.now() + (call.timeoutMs ?? Infinity))
+    for (let options = call; ; options = { ...call, untilMs }) {
+      try {
+        return await this.#guard(this.#current.waitFor(condition, options), options)
+      } catch (error) {
+        if (!(error instanceof BalsaError && error.code === 'NO_LEADER')) throw error
+      }
+      await pause()
+    }
+  }
+
+  /** Says why a replica has stopped, and whether the member will be back. */
+  #guard<Value>(call: Promise<Value>, options?: CallOptions): Promise<Value> {
+    return call.catch((error: unknown) => {
+      if (!(error instanceof BalsaError) || error.code !== 'STOPPED' || !(error.cause instanceof BalsaError)) throw error
+      const cause = this.#fatal ?? error.cause
+      if (!this.#parts.lifecycle.reopensAfter(cause))
+        throw new BalsaError('STOPPED', `this replica has stopped: ${cause.message}`, { cause, hint: cause.hint ?? error.hint })
+      const code = performance.now() >= (options?.untilMs ?? Infinity) ? 'DEADLINE' : 'NO_LEADER'
+      throw new BalsaError(options?.signal?.aborted === true ? 'ABORTED' : code, 'this member is repairing its storage', { cause })
+    })
+  }
+}
+
+const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, POLL_MS))
+
+/** An object with `own`, whose other methods and getters are those of the current replica. */
+function delegate<Own extends object>(current: () => Replica, own: Own): Replica & Own {
+  const prototype = Object.create(Replica.prototype) as object
+  for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(Replica.prototype))) {
+    if (name === 'constructor') continue
+    const descriptor =
+      typeof value === 'function'
+        ? { writable: true, value: (...args: unknown[]): unknown => Reflect.apply(value, current(), args) }
+        : { get: (): unknown => Reflect.get(current(), name) }
+    Object.defineProperty(prototype, name, { ...descriptor, configurable: true })
+  }
+  return Object.assign(Object.create(prototype) as Replica, own)
+}

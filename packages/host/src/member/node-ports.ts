@@ -1,0 +1,14 @@
+import type { MemberPorts } from '@balsa/raft/internal'
+import { NodeFileSystem } from '../fs/node-file-system.js'
+import { crc32 } from '../runtime/crc32.js'
+import { NodeClock } from '../runtime/node-clock.js'
+import { NodeRandom } from '../runtime/node-random.js'
+
+/** The files, time and randomness of a member on Node.js. */
+export const nodePorts = (directory: string): Pick<MemberPorts, 'directory' | 'fileSystem' | 'crc32' | 'clock' | 'random'> => ({
+  directory,
+  fileSystem: new NodeFileSystem(),
+  crc32,
+  clock: new NodeClock(),
+  random: new NodeRandom(),
+})

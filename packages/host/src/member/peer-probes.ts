@@ -1,0 +1,79 @@
+/**
+ * How a starting member asks its peers: `GET /members` on a peer port, or `GET /status` on a client port. Ids are hexadecimal.
+ *
+ *   running    200 { clusterId, kind, established, members: [{ id, name, address, clientAddress, role, met }] }
+ *   undecided  200 { clusterId, members: [], undecided: true }
+ *   starting   503
+ *
+ * `/status` and release 0.2.0 omit `kind`, `established` and `met`. Only stores respond there.
+ */
+import type { Socket } from 'node:net'
+import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'
+import type { ClusterView, ListedMember, PeerState } from '@balsa/raft/internal'
+import type { Listener } from '../net/address.js'
+import type { PeerPort } from '../net/peer-port.js'
+import { listenAt } from '../net/sockets.js'
+
+const MAX_CONNECTIONS = 256
+
+export const viewJson = (view: ClusterView | null): object | null =>
+  view && { ...view, clusterId: formatId(view.clusterId), members: view.members.map((member) => ({ ...member, id: formatId(member.id) })) }
+
+/** Never rejects. */
+export async function probePeer(response: Promise<{ readonly code: number; readonly body: string }>): Promise<PeerState> {
+  try {
+    const { code, body } = await response
+    if (code === 503) return { type: 'starting' }
+    return code === 200 ? readState(body) : { type: 'unreachable', reason: `HTTP status ${code}` }
+  } catch (error) {
+    return { type: 'unreachable', reason: messageOf(error) }
+  }
+}
+
+type Fields = Readonly<Record<string, unknown>>
+
+function readState(body: string): PeerState {
+  try {
+    const { clusterId: id, undecided, kind = 'store', established, members } = JSON.parse(body) as Fields
+    const clusterId = readId(id)
+    if (undecided === true) return { type: 'undecided', clusterId }
+    const listed = (members as readonly Fields[]).map(readMember)
+    return { type: 'running', clusterId, kind: readString(kind), established: established !== false, members: listed }
+  } catch {
+    return { type: 'unreachable', reason: 'the response is not from a Balsa member' }
+  }
+}
+
+const readMember = ({ id, name, address, role, met }: Fields): ListedMember => ({
+  id: asMemberId(readId(id)),
+  name: readString(name),
+  address: readString(address),
+  clientAddress: '',
+  role: readString(role),
+  met: typeof met === 'boolean' ? met : undefined,
+})
+
+function readString(value: unknown): string {
+  if (typeof value !== 'string') throw new TypeError('not a string')
+  return value
+}
+
+function readId(value: unknown): number {
+  const id = Number(fromPublicId(BigInt(`0x${readString(value)}`)))
+  if (!Number.isSafeInteger(id) || id <= 0) throw new RangeError('not an id')
+  return id
+}
+
+/** Serves only probes at `listen`, until the returned function is called. */
+export async function answerProbes(port: PeerPort, listen: Listener): Promise<() => Promise<void>> {
+  const server = port.socketsFor(listen).createServer((socket) => socket.destroy())
+  const sockets = new Set<Socket>()
+  server.maxConnections = MAX_CONNECTIONS
+  server.on('connection', (socket: Socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
+  await listenAt(server, listen, 'peers')
+  return () =>
+    new Promise((resolve) => {
+      server.close(() => resolve())
+      for (const socket of sockets) socket.destroy()
+    })
+}

@@ -1,0 +1,48 @@
+/** The errors with which a cluster refuses a member. No hint advises deleting a directory: it may hold the only copy of a write. */
+import { BalsaError } from '../errors.js'
+import { formatId, type MemberId } from '../types.js'
+import type { StateKind } from './directory-kind.js'
+
+export interface Subject {
+  readonly kind: StateKind
+  readonly name: string
+  readonly id: MemberId
+  readonly directory: string
+}
+
+function replaceCall({ kind, name }: Subject): string {
+  const call = `replaceMember(${JSON.stringify(name)}) on another instance`
+  return kind === 'store' ? `balsactl member replace ${name} (with openStore: ${call})` : call
+}
+
+export function removed({ kind, name, id }: Subject, cause?: BalsaError): BalsaError {
+  const add = kind === 'store' ? 'balsactl member add (with openStore: addMember)' : 'addMember on another instance'
+  const hint = `To use this machine again: ${add}, then start it on a new data directory.`
+  return new BalsaError('REMOVED', `member ${name} (${formatId(id)}) was removed from the cluster`, { cause, hint })
+}
+
+/** `hasEntries`: the refused directory has a log of its own, so it has been part of a second history. */
+export function diskReplaced(subject: Subject, hasEntries: boolean, cause?: BalsaError): BalsaError {
+  const { name, id, directory } = subject
+  const known = `the other members know ${name} (${formatId(id)}) with another data directory than ${directory}`
+  if (!hasEntries) {
+    return new BalsaError('DISK_REPLACED', `${known}: this one lacks its votes and acknowledged writes`, {
+      cause,
+      hint:
+        `Start it with its former data directory. If that is lost: ${replaceCall(subject)}, then start it again. ` +
+        'If a majority has lost its data, keep the remaining directories and run balsactl recover.',
+    })
+  }
+  return new BalsaError('DISK_REPLACED', `${known}, and this one has log entries of its own: there may be two histories`, {
+    cause,
+    hint:
+      'Keep all data directories: each may hold the only copy of some writes. ' +
+      'Stop all members, and run balsactl recover on a directory of the history to continue. ' +
+      `If a majority still serves that history: ${replaceCall(subject)}, and give this member a new directory.`,
+  })
+}
+
+export function directoryGone(subject: Subject): BalsaError {
+  const hint = `If it was moved, start the member with the new path. If it is lost: ${replaceCall(subject)}, or restore a backup.`
+  return new BalsaError('DATA_DIRECTORY', `${subject.directory} was removed, emptied or moved while the member ran`, { hint })
+}

@@ -1,0 +1,67 @@
+import { expect, it } from 'vitest'
+import { asMemberId } from '../types.js'
+import { decide, SETTLE_MS, type StartPlan } from './bootstrap-decision.js'
+import type { ClusterView, PeerState } from './cluster-view.js'
+
+const members = ['a', 'b', 'c'].map((name, at) => ({ id: asMemberId(at + 1), name, address: `${name}:1`, clientAddress: '' }))
+const initial = { clusterId: 7, memberId: asMemberId(1), members }
+const plan: StartPlan = { kind: 'store', directory: '/d', name: 'a', addresses: ['a:1'], initial, joins: false, aloneAfterMs: Infinity }
+const voters = (met: boolean) => members.map((member) => ({ ...member, role: 'voter', met }))
+const successor = { id: asMemberId(9), name: 'a', address: 'a:1', clientAddress: '', role: 'learner', met: false }
+
+const DOWN: PeerState = { type: 'unreachable', reason: 'refused' }
+const EMPTY: PeerState = { type: 'undecided', clusterId: 7 }
+const running = (view: Partial<ClusterView> = {}): PeerState => ({
+  type: 'running',
+  clusterId: 7,
+  kind: 'store',
+  established: true,
+  members: voters(false),
+  ...view,
+})
+const decision = (b: PeerState, c: PeerState | null, own: Partial<StartPlan> = {}) =>
+  decide(
+    { ...plan, ...own },
+    members.slice(1).map((member, at) => ({ ...member, state: at === 0 ? b : c })),
+  )
+const waits = (reason: string) => ({ afterMs: Infinity, reason: expect.stringContaining(reason) })
+
+it('bootstraps at once with all members, and with a majority only after waiting for the rest', () => {
+  expect(decision(EMPTY, EMPTY)).toMatchObject({ outcome: initial, afterMs: 0 })
+  expect(decision(EMPTY, DOWN)).toMatchObject({ outcome: initial, afterMs: SETTLE_MS, unheard: [{ name: 'c' }] })
+  expect(decision(DOWN, DOWN)).toMatchObject(waits('no quorum; missing b (b:1): refused; c (c:1): refused'))
+})
+
+it('starts alone where that is allowed, but not before every probe has ended', () => {
+  expect(decision(DOWN, DOWN, { aloneAfterMs: 0 })).toMatchObject({ outcome: initial, afterMs: 0 })
+  expect(decision(running(), null, { aloneAfterMs: 0 })).toMatchObject(waits('no response yet'))
+})
+
+it('never bootstraps beside a member that has data or other options, nor when told to join', () => {
+  const other = running({ clusterId: 5, members: voters(true).slice(1) })
+  expect(decision(EMPTY, { type: 'starting' })).toMatchObject(waits('c (c:1)'))
+  expect(decision(EMPTY, other)).toMatchObject(waits("addMember('a', 'a:1')"))
+  expect(decision(EMPTY, other, { aloneAfterMs: 0 }).outcome).toMatchObject({ code: 'CONFIG' })
+  expect(decision(EMPTY, { type: 'undecided', clusterId: 5 })).toMatchObject(waits('other members'))
+  expect(decision(EMPTY, EMPTY, { joins: true })).toMatchObject(waits('no running cluster to join'))
+})
+
+it('takes the identity that a running cluster lists for its name, even if one peer lags', () => {
+  expect(decision(DOWN, running())).toMatchObject({ outcome: initial, afterMs: 0 })
+  expect(decision(DOWN, running({ clusterId: 5, members: [successor] })).outcome).toEqual({ clusterId: 5, memberId: 9, members: [] })
+  const replacing = running({ members: [...voters(true), successor] })
+  expect(decision(running({ members: voters(true) }), replacing).outcome).toEqual({ clusterId: 7, memberId: 9, members: [] })
+})
+
+it('ignores a peer with another member list that has never seen an election', () => {
+  expect(decision(DOWN, running({ clusterId: 5, established: false }), { aloneAfterMs: 0 })).toMatchObject({ outcome: initial, afterMs: 0 })
+})
+
+it.each([
+  ['DISK_REPLACED', 'another data directory', { members: voters(true) }],
+  ['REMOVED', 'was removed', { members: voters(true).slice(1) }],
+  ['CONFIG', 'other members or another token', { clusterId: 5 }],
+  ['CONFIG', 'runs a value of replicate()', { kind: 'replicate' }],
+])('refuses with %s: %s', (code, message, view) => {
+  expect(decision(DOWN, running(view)).outcome).toMatchObject({ code, message: expect.stringContaining(message) })
+})

@@ -1,0 +1,127 @@
+/** Decides from the responses of its peers whether a member without data bootstraps a cluster, joins one, waits or gives up. */
+import { BalsaError } from '../errors.js'
+import { formatId, type Identity, type Member } from '../types.js'
+import { diskReplaced, removed } from './advice.js'
+import { type ClusterView, describePeer, type ListedMember, type PeerState } from './cluster-view.js'
+import { describeKind, type StateKind } from './directory-kind.js'
+
+export interface StartingPoint extends Identity {
+  /** The initial configuration; empty for a member that joins. */
+  readonly members: readonly Member[]
+}
+
+export interface StartPlan {
+  readonly kind: StateKind
+  readonly directory: string
+  readonly name: string
+  /** This member's peer addresses, the advertised one first. */
+  readonly addresses: readonly string[]
+  /** What follows from the options alone. Without members: the id under which this member expects to be added. */
+  readonly initial: StartingPoint
+  /** Never bootstrap. */
+  readonly joins: boolean
+  /**
+   * How long to wait for a majority before starting from `initial` anyway; Infinity for never. Starting is harmless, because a minority
+   * elects no leader, and the next start decides again for a directory that has seen no election.
+   */
+  readonly aloneAfterMs: number
+}
+
+export interface Peer extends Pick<Member, 'name' | 'address'> {
+  /** Null until the first probe has ended. */
+  readonly state: PeerState | null
+}
+
+/** An outcome is acted on once it has held for `afterMs`, because a peer may be about to start or to learn of a membership change. */
+export interface Decision {
+  readonly outcome: StartingPoint | BalsaError
+  readonly afterMs: number
+  /** What the member is waiting for until then. */
+  readonly reason: string
+  /** The members that a new cluster would be bootstrapped without. */
+  readonly unheard?: readonly Peer[]
+}
+
+export const SETTLE_MS = 3000
+
+type Running = Peer & { readonly state: ClusterView }
+
+export function decide(plan: StartPlan, peers: readonly Peer[]): Decision {
+  if (peers.some(({ state }) => state === null)) return { ...withoutCluster(plan, peers), afterMs: Infinity }
+  const running = peers.flatMap(({ state, ...peer }) => (state?.type === 'running' ? [{ ...peer, state }] : []))
+  const foreign = running.find(({ state }) => state.kind !== plan.kind)
+  if (foreign !== undefined) {
+    const reason = `${describePeer(foreign)} runs ${describeKind(foreign.state.kind)}, not ${describeKind(plan.kind)}`
+    return { outcome: new BalsaError('CONFIG', reason, { hint: 'Give each of them peer ports of its own.' }), afterMs: 0, reason }
+  }
+  const informed = running.filter(
+    ({ state }) => state.members.length > 0 && (state.established || state.clusterId === plan.initial.clusterId),
+  )
+  return informed[0] === undefined ? withoutCluster(plan, peers) : (asListed(plan, informed) ?? asUnlisted(plan, informed[0]))
+}
+
+/** The entry with this member's name, or without a name at its address. During a replacement under the same name, the new one. */
+export function ownEntry({ name, addresses }: StartPlan, { members }: ClusterView): ListedMember | undefined {
+  const isHere = ({ address }: Member): boolean => addresses.includes(address)
+  const named = members.filter((member) => member.name === name)
+  // The newest entry is last. A new witness has the same role as the one that it replaces.
+  const fresh = named.filter(({ role }) => role !== 'voter')
+  // etcd's API adds a member without a name.
+  return fresh.findLast(isHere) ?? fresh.at(-1) ?? named.at(-1) ?? members.find((member) => member.name === '' && isHere(member))
+}
+
+function asListed(plan: StartPlan, running: readonly Running[]): Decision | null {
+  const { initial } = plan
+  const entries = running.flatMap(({ state }) => {
+    const entry = ownEntry(plan, state)
+    if (entry === undefined) return []
+    // A voter that has never run is an initial member. It must start with the initial configuration, which is in no log entry.
+    const isAdded = entry.role !== 'voter' || entry.met === true
+    const isHere = entry.id === initial.memberId || plan.addresses.includes(entry.address)
+    const isOwn = plan.joins || state.clusterId === initial.clusterId || (isAdded && isHere)
+    return isOwn ? [{ ...entry, clusterId: state.clusterId }] : []
+  })
+  const own = entries.find(({ role }) => role !== 'voter') ?? entries[0]
+  if (own === undefined) return null
+  const reason = `the cluster knows ${plan.name} with another data directory`
+  if (entries.some(({ id, met }) => id === own.id && met === true))
+    return { outcome: diskReplaced({ ...plan, id: own.id }, false), afterMs: SETTLE_MS, reason }
+  const isInitial = own.clusterId === initial.clusterId && own.id === initial.memberId
+  const outcome = isInitial ? initial : { clusterId: own.clusterId, memberId: own.id, members: [] }
+  // A voter has usually run before, so its replacement may be about to be listed.
+  return { outcome, afterMs: plan.joins && own.role === 'voter' && own.met === undefined ? SETTLE_MS : 0, reason }
+}
+
+function asUnlisted(plan: StartPlan, peer: Running): Decision {
+  const { name, initial, joins, aloneAfterMs, addresses } = plan
+  const { clusterId, members } = peer.state
+  const listed = members.map(describePeer).join(', ')
+  const cluster = `cluster ${formatId(clusterId)} of ${describePeer(peer)}`
+  if (ownEntry(plan, peer.state) !== undefined) {
+    const reason = `${cluster} was bootstrapped with other members or another token; it has ${listed}`
+    const hint = 'Give this member the same member list and cluster token as the others.'
+    return { outcome: new BalsaError('CONFIG', reason, { hint }), afterMs: SETTLE_MS, reason }
+  }
+  const reason = `${cluster} has no member ${name} yet, only ${listed}`
+  if (joins) return { outcome: { ...initial, clusterId, members: [] }, afterMs: aloneAfterMs, reason }
+  const hint = 'Add this member to that cluster first (addMember, or balsactl member add), or correct the member list.'
+  const outcome = clusterId === initial.clusterId ? removed({ ...plan, id: initial.memberId }) : new BalsaError('CONFIG', reason, { hint })
+  const call = `addMember('${name}', '${addresses[0]}')`
+  return { outcome, afterMs: Math.max(SETTLE_MS, aloneAfterMs), reason: `${reason}; call ${call} there` }
+}
+
+function withoutCluster({ initial: outcome, joins, aloneAfterMs }: StartPlan, peers: readonly Peer[]): Decision {
+  const missing = peers.filter(({ state }) => joins || state?.type !== 'undecided' || state.clusterId !== outcome.clusterId)
+  const why = (state: PeerState | null): string => {
+    if (state === null || state.type === 'unreachable') return state?.reason ?? 'no response yet'
+    return state.type === 'starting' || joins ? 'it is not part of a cluster yet' : 'it has other members or another clusterToken'
+  }
+  const list = missing.map((peer) => `${describePeer(peer)}: ${why(peer.state)}`).join('; ')
+  const reason = `${joins ? 'no running cluster to join' : 'no quorum'}; missing ${list}`
+  if (joins) return { outcome, afterMs: aloneAfterMs, reason }
+  if (missing.length === 0) return { outcome, afterMs: 0, reason }
+  // A bare majority waits for the rest, in case one of them brings data.
+  const isMajority = 2 * missing.length <= peers.length && missing.every(({ state }) => state?.type === 'unreachable')
+  const isAnyStarting = missing.some(({ state }) => state?.type === 'starting')
+  return { outcome, afterMs: isMajority ? SETTLE_MS : Math.max(aloneAfterMs, isAnyStarting ? SETTLE_MS : 0), reason, unheard: missing }
+}

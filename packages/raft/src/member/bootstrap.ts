@@ -1,0 +1,148 @@
+/**
+ * Finds out which member of which cluster a data directory is, or becomes. A directory that has seen an election decides by itself.
+ * For any other the peers are asked first, and nothing is written before the decision, so wrong options can simply be corrected.
+ */
+import { BalsaError } from '../errors.js'
+import { dumpLog } from '../log/dump-log.js'
+import { DEFAULT_SEGMENT_BYTES, foundLog } from '../log/durable-storage.js'
+import { findIdentity, homeOf, makeHome, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
+import { SparePool } from '../log/spare-pool.js'
+import { type StoreOptions, surveyStore } from '../log/survey.js'
+import { findLogDirectory } from '../log/wal-directory.js'
+import type { Clock } from '../ports/clock.js'
+import { type Configuration, formatId, foundingConfiguration, type Member } from '../types.js'
+import { type Decision, decide, type Peer, type StartingPoint, type StartPlan } from './bootstrap-decision.js'
+import { describePeer, type PeerState } from './cluster-view.js'
+import { requireKind } from './directory-kind.js'
+import type { MemberLogger } from './options.js'
+import { refuseForeignData } from './ownership.js'
+
+export interface BootstrapOptions extends StartPlan, StoreOptions {
+  readonly clock: Clock
+  readonly logger: Pick<MemberLogger, 'info'>
+  /** The members to ask. */
+  readonly peers: readonly Pick<Member, 'name' | 'address'>[]
+  /** Has a timeout of its own, and never rejects. */
+  probe(address: string): Promise<PeerState>
+  /** Tells peers that this member is undecided, until the returned function is called. */
+  answerProbes?(): Promise<() => Promise<void>>
+  /** Called repeatedly while there is no decision. Throws to give up. */
+  onWaiting?(reason: string): void
+  /** Reports a bootstrap without all members. Default: the log. */
+  readonly warn?: ((message: string) => void) | undefined
+  /** Locks the directory, if the caller has not. */
+  lock?(): Promise<{ close(): Promise<void> }>
+}
+
+const PROBE_INTERVAL_MS = 100
+const POLL_MS = 50
+
+/** @throws DATA_DIRECTORY, CONFIG, DISK_REPLACED, REMOVED, CORRUPT (the identity file), or what `onWaiting` throws. */
+export async function findStartingPoint(options: BootstrapOptions): Promise<StartingPoint> {
+  const { fileSystem, directory, crc32, kind, initial, peers } = options
+  const stored = await findIdentity(fileSystem, directory, crc32)
+  if (stored === null) {
+    await refuseForeignData(options)
+    return peers.length === 0 && !options.joins ? initial : discover(options)
+  }
+  const unused = peers.length === 0 ? null : await unusedConfiguration(options, stored)
+  if (unused !== null) await requireKind(options, stored, kind)
+  const corrected = unused === null ? null : await reconsider(options, stored, unused)
+  return corrected ?? { clusterId: stored.clusterId, memberId: stored.memberId, members: initial.members }
+}
+
+async function discover(options: BootstrapOptions): Promise<StartingPoint> {
+  const { logger, warn = (message: string) => logger.info({}, message) } = options
+  const stopAnswering = await options.answerProbes?.()
+  const { outcome, unheard } = await awaitDecision(options).finally(stopAnswering)
+  if (outcome instanceof BalsaError) throw outcome
+  if (outcome.members.length === 0)
+    logger.info({ clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }, 'joining the cluster')
+  if (unheard !== undefined) {
+    const risk = 'if the cluster already exists there, this starts a second, empty history'
+    warn(`bootstrapping a new cluster without having heard from ${unheard.map(describePeer).join(', ')}: ${risk}`)
+  }
+  return outcome
+}
+
+async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
+  const { clock } = options
+  const peers = options.peers.map((peer) => ({ ...peer, state: null as Peer['state'], dueMs: -Infinity }))
+  let wake = (): void => undefined
+  const refresh = async (peer: (typeof peers)[number]): Promise<void> => {
+    peer.dueMs = Infinity
+    peer.state = await options.probe(peer.address)
+    peer.dueMs = clock.now() + PROBE_INTERVAL_MS
+    wake()
+  }
+  for (let held = { afterMs: Infinity, sinceMs: 0 }; ; ) {
+    const decision = decide(options, peers)
+    if (decision.afterMs !== held.afterMs) held = { afterMs: decision.afterMs, sinceMs: clock.now() }
+    if (clock.now() - held.sinceMs >= held.afterMs) return decision
+    options.onWaiting?.(decision.reason)
+    await new Promise<void>((resolve) => {
+      const timer = clock.setTimer(POLL_MS, resolve)
+      wake = () => {
+        timer.cancel()
+        resolve()
+      }
+      for (const peer of peers) if (peer.dueMs <= clock.now()) void refresh(peer)
+    })
+  }
+}
+
+/** The configuration of a directory that has no term, vote, entry or snapshot, and so has promised nothing. Null for any other. */
+async function unusedConfiguration(store: StoreOptions, stored: StoredIdentity): Promise<Configuration | null> {
+  const { fileSystem, directory, crc32 } = store
+  if (stored.repair !== undefined) return null
+  try {
+    // The first records of a used log settle the question, without reading the rest.
+    for await (const found of dumpLog(fileSystem, await findLogDirectory(fileSystem, homeOf(directory, stored.home), stored), crc32)) {
+      if (found.type === 'record' && found.record.type !== 'head') return null
+    }
+    const { hardState, lastIndex, snapshotIndex, configuration } = await surveyStore(store)
+    return hardState.term === 0 && lastIndex === 0 && snapshotIndex === 0 ? configuration : null
+  } catch (error) {
+    // The opening reports or repairs it.
+    if (error instanceof BalsaError) return null
+    throw error
+  }
+}
+
+/** Gives an unused directory the identity that options and peers now call for: after a mistyped member list, or a refused start. */
+async function reconsider(options: BootstrapOptions, stored: StoredIdentity, unused: Configuration): Promise<StartingPoint | null> {
+  const logged = unused.members.find(({ id }) => id === stored.memberId)
+  if (logged !== undefined && logged.name !== options.name) return null
+  const peers = await Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
+  const { outcome, afterMs } = decide({ ...options, aloneAfterMs: Infinity }, peers)
+  // Only the handshake can tell whether it is this directory that the peers have met.
+  if (outcome instanceof BalsaError) return null
+  // A directory that was created to join must not turn into a new cluster because its peers are down.
+  if (afterMs > 0 && (options.joins || logged === undefined)) return null
+  if (outcome.clusterId === stored.clusterId && outcome.memberId === stored.memberId) return null
+  const lock = await options.lock?.()
+  try {
+    if ((await unusedConfiguration(options, stored)) === null) return null
+    await replaceLog(options, stored, outcome)
+  } finally {
+    await lock?.close()
+  }
+  const fields = { clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }
+  options.logger.info(fields, 'the earlier bootstrap never completed; starting again with the current options')
+  return outcome
+}
+
+/** Writes an empty log in a new folder. Replacing the identity file switches to it atomically. */
+async function replaceLog(store: StoreOptions, stored: StoredIdentity, { members, ...identity }: StartingPoint): Promise<void> {
+  const { fileSystem, crc32 } = store
+  // Unchanged, so that peers that have met this directory recognize it.
+  const { incarnation } = stored
+  const home = stored.home + 1
+  const directory = await makeHome(fileSystem, store.directory, home)
+  const segmentBytes = DEFAULT_SEGMENT_BYTES
+  const spares = new SparePool(fileSystem, directory, segmentBytes)
+  const baseConfiguration = (): Configuration => foundingConfiguration(members)
+  const { writer } = await foundLog({ fileSystem, directory, crc32, identity, incarnation, segmentBytes, spares, baseConfiguration })
+  await writer.close()
+  await writeIdentity(fileSystem, store.directory, { ...identity, incarnation, home }, crc32)
+}

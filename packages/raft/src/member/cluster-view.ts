@@ -1,0 +1,45 @@
+/** What a member tells another one that is starting. */
+import type { IncarnationTable } from '../log/incarnation-table.js'
+import type { ReplicaStatus } from '../replica/replica.js'
+import type { Configuration, Member, MemberId } from '../types.js'
+
+export interface ListedMember extends Member {
+  /** `voter`, `learner` or `witness`. */
+  readonly role: string
+  /** Whether the responder has seen a data directory of this member. Releases up to 0.2.0 do not say. */
+  readonly met?: boolean | undefined
+}
+
+export interface ClusterView {
+  readonly clusterId: number
+  /** A `StateKind`, possibly of a later release. */
+  readonly kind: string
+  /** False before the responder's first election. Until then its member list may be a mistake that is about to be corrected. */
+  readonly established: boolean
+  readonly members: readonly ListedMember[]
+}
+
+export type PeerState =
+  | { readonly type: 'unreachable'; readonly reason: string }
+  /** It is opening or repairing its directory, or waiting to join. */
+  | { readonly type: 'starting' }
+  /** Its directory is empty, and it would bootstrap this cluster. */
+  | { readonly type: 'undecided'; readonly clusterId: number }
+  | ({ readonly type: 'running' } & ClusterView)
+
+export const describePeer = ({ name, address }: Pick<Member, 'name' | 'address'>): string =>
+  name === '' ? address : `${name} (${address})`
+
+function roleOf({ witnesses, learners }: Configuration, id: MemberId): string {
+  if (witnesses.includes(id)) return 'witness'
+  return learners.includes(id) ? 'learner' : 'voter'
+}
+
+export function viewOf(clusterId: number, kind: string, { term, configuration }: ReplicaStatus, peers: IncarnationTable): ClusterView {
+  const members = configuration.members.map((member) => ({
+    ...member,
+    role: roleOf(configuration, member.id),
+    met: peers.known(member.id) !== null,
+  }))
+  return { clusterId, kind, established: term > 0, members }
+}

@@ -1,0 +1,124 @@
+/**
+ * The file `kind`: which kind of program a data directory belongs to.
+ *
+ *   JSON { kind, incarnation, owner } | newline | CRC-32 of the first line, in decimal | newline
+ *
+ * Releases up to 0.2.0 neither write nor read it. If it is missing, corrupt or of another incarnation, the kind is recognized from the
+ * snapshot or the first command in the log. Those signatures are of released formats, so they never change.
+ */
+import { BalsaError } from '../errors.js'
+import { dumpLog } from '../log/dump-log.js'
+import { homeOf, type StoredIdentity } from '../log/identity-file.js'
+import { readFile, replaceFile } from '../log/replace-file.js'
+import { readSnapshotState } from '../log/snapshot-file.js'
+import { findNewestSnapshot } from '../log/snapshot-store.js'
+import type { StoreOptions } from '../log/survey.js'
+import { nullIfDamaged } from '../repair/files.js'
+import { hasTag, sessionTag } from '../sessions/session-format.js'
+import { EntryType } from '../types.js'
+
+export type StateKind = 'store' | 'replicate' | 'replica'
+
+export interface KindOptions extends StoreOptions {
+  /** The exact test, which only the store has. Default: the first byte decides. */
+  readonly isStoreCommand?: (command: Uint8Array) => boolean
+}
+
+export interface Label {
+  readonly kind: string
+  readonly incarnation: number
+  /** The options that last passed the ownership check. With the same ones, a start need not read the log twice. */
+  readonly owner: string
+}
+
+const NAME = 'kind'
+const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
+  ['store', 'a key/value store (balsad or openStore)'],
+  ['replicate', 'a value of replicate()'],
+  ['replica', 'a custom state machine (Replica.open)'],
+])
+
+export const REPLICATE_TAG = sessionTag('BALSARP1')
+/** The encoding of `['announce',`. */
+const REPLICATE_ANNOUNCEMENT = Uint8Array.from([14, 2, 7, 10, ...new TextEncoder().encode('"announce"')])
+/** The first byte of a store command is its format. */
+const STORE_FORMATS = { min: 9, max: 13 }
+/** A store's snapshot begins with a u32 length and one of these block kinds: header or reference. */
+const STORE_BLOCKS: readonly unknown[] = [1, 5]
+
+export const describeKind = (kind: string): string => DESCRIPTIONS.get(kind) ?? `state of the kind ${JSON.stringify(kind)}`
+
+export function writeLabel({ fileSystem, directory, crc32 }: StoreOptions, label: Label): Promise<void> {
+  const line = JSON.stringify(label)
+  const encoder = new TextEncoder()
+  return replaceFile(fileSystem, directory, NAME, encoder.encode(`${line}\n${crc32(encoder.encode(line))}\n`))
+}
+
+async function readLabel({ fileSystem, directory, crc32 }: StoreOptions, { incarnation }: StoredIdentity): Promise<Label | null> {
+  const path = `${directory}/${NAME}`
+  if (!(await fileSystem.exists(path))) return null
+  const [line = '', sum] = new TextDecoder().decode(await readFile(fileSystem, path)).split('\n')
+  if (line === '' || sum !== String(crc32(new TextEncoder().encode(line)))) return null
+  const label = JSON.parse(line) as Label
+  return label.incarnation === incarnation ? label : null
+}
+
+/**
+ * Changes nothing. `isCertain` is false if the data could also be of another kind; a label might then lock its real owner out.
+ * @throws DATA_DIRECTORY, naming both kinds.
+ */
+export async function requireKind(
+  store: KindOptions,
+  stored: StoredIdentity,
+  kind: StateKind,
+): Promise<{ readonly label: Label | null; readonly isCertain: boolean }> {
+  const label = await readLabel(store, stored)
+  const possible: readonly string[] = label === null ? await recognize(store, stored) : [label.kind]
+  const [likeliest = kind] = possible
+  if (likeliest === kind || possible.includes(kind)) return { label, isCertain: likeliest === kind }
+  throw new BalsaError('DATA_DIRECTORY', `${store.directory} holds ${describeKind(likeliest)}, not ${describeKind(kind)}`, {
+    hint: 'Give each of them a data directory of its own. Nothing was changed.',
+  })
+}
+
+/** The possible kinds, the likeliest first. None if the directory holds no state. */
+async function recognize(store: KindOptions, stored: StoredIdentity): Promise<readonly StateKind[]> {
+  const home = { ...store, directory: homeOf(store.directory, stored.home) }
+  const snapshot = await snapshotHead(home, stored).catch(nullIfDamaged)
+  const sample = snapshot ?? (await firstCommand(home))
+  const hasTables = await store.fileSystem.exists(`${store.directory}/tables/CURRENT`)
+  if (sample === null) return hasTables ? ['store'] : []
+  // The tables alone prove nothing: release 0.2.0 left them behind when openStore failed on a directory of another kind.
+  if (hasTag(sample, REPLICATE_TAG) || hasTag(sample, REPLICATE_ANNOUNCEMENT)) return ['replicate']
+  const [format = 0] = sample
+  const fitsStore =
+    snapshot === null ? format >= STORE_FORMATS.min && format <= STORE_FORMATS.max : sample[3] === 0 && STORE_BLOCKS.includes(sample[4])
+  if (!fitsStore || (snapshot === null && !hasTables && store.isStoreCommand?.(sample) === false)) return ['replica']
+  // A custom state machine may use any bytes, and a restored store has no tables yet.
+  if (hasTables) return ['store']
+  return stored.home > 0 ? ['store', 'replica'] : ['replica', 'store']
+}
+
+async function snapshotHead(home: StoreOptions, identity: StoredIdentity): Promise<Uint8Array | null> {
+  const { fileSystem, directory, crc32 } = home
+  const snapshot = await findNewestSnapshot({ ...home, identity }, await fileSystem.list(directory))
+  if (snapshot === null) return null
+  const handle = await fileSystem.open(snapshot.path, 'read')
+  try {
+    const head: number[] = []
+    for await (const chunk of readSnapshotState(handle, crc32)) {
+      if (head.push(...chunk.subarray(0, REPLICATE_TAG.length)) >= REPLICATE_TAG.length) break
+    }
+    return head.length === 0 ? null : Uint8Array.from(head)
+  } finally {
+    await handle.close()
+  }
+}
+
+async function firstCommand({ fileSystem, directory, crc32 }: StoreOptions): Promise<Uint8Array | null> {
+  for await (const found of dumpLog(fileSystem, directory, crc32)) {
+    if (found.type === 'record' && found.record.type === 'entry' && found.record.entry.type === EntryType.command)
+      return found.record.entry.payload
+  }
+  return null
+}

@@ -1,0 +1,8 @@
+export { type BootstrapOptions, findStartingPoint } from './bootstrap.js'
+export { ownEntry, type StartingPoint } from './bootstrap-decision.js'
+export { type ClusterView, describePeer, type ListedMember, type PeerState } from './cluster-view.js'
+export { REPLICATE_TAG, type StateKind } from './directory-kind.js'
+export { atLeader, changesAtLeader, type LeaderCall, transfersAtLeader } from './leader-calls.js'
+export { Lifecycle } from './lifecycle.js'
+export type * from './options.js'
+export { StorageHealth, type StorageStatus } from './storage-health.js'

@@ -1,0 +1,257 @@
+/**
+ * The life of a member, for any state machine and every entry point. After `findStartingPoint` (bootstrap.ts):
+ *
+ *   claim the directory -> open -> serve -> stop
+ *                           ^        |
+ *                           +-repair-+  after corruption or divergence
+ *
+ * At most one run is open at a time, and a repair works only between two runs. A shortage of disk space or file descriptors makes file
+ * operations wait. If one ends a run all the same, the member reopens once it has passed.
+ */
+import type { AbortSignalLike } from '../abort-listeners.js'
+import { BalsaError, invariant, messageOf } from '../errors.js'
+import { isOutOfDescriptors } from '../repair/disk-space.js'
+import { isDamage } from '../repair/files.js'
+import { SelfRepair } from '../repair/self-repair.js'
+import { waitingForDescriptors } from '../repair/waiting-file-system.js'
+import type { CloseOptions } from '../replica/replica.js'
+import { AddressKeeper, type AddressKeeperOptions } from './address-keeper.js'
+import { growthChanges, refuseRivals } from './growth.js'
+import type { LifecycleOptions, MemberFront } from './options.js'
+import { claimDirectory, type LabelStep } from './ownership.js'
+import { Run } from './run.js'
+import { StorageHealth } from './storage-health.js'
+
+const GROW_TIMEOUT_MS = 30_000
+const REOPEN_PAUSE_MS = 250
+
+const ignore = (): void => undefined
+
+/** This package cannot use the platform's AbortController. */
+class StopSignal implements AbortSignalLike {
+  aborted = false
+  readonly #listeners = new Set<() => void>()
+
+  addEventListener(_type: 'abort', listener: () => void): void {
+    this.#listeners.add(listener)
+  }
+
+  removeEventListener(_type: 'abort', listener: () => void): void {
+    this.#listeners.delete(listener)
+  }
+
+  readonly abort = (): void => {
+    this.aborted = true
+    for (const listener of [...this.#listeners]) listener()
+  }
+}
+
+export class Lifecycle<Parts, Front extends MemberFront> {
+  readonly health: StorageHealth
+  /** Resolves when a started member has stopped for good: to null after `close`, otherwise to the fatal error. Never rejects. */
+  readonly stopped: Promise<BalsaError | null>
+  /** Resolves when `front` has been replaced or the member has stopped. */
+  superseded: Promise<unknown> = Promise.resolve()
+  readonly #options: LifecycleOptions<Parts, Front>
+  readonly #repair: SelfRepair
+  readonly #stop = new StopSignal()
+  #label: LabelStep = () => Promise.resolve()
+  #onStopped: (error: BalsaError | null) => void = ignore
+  #serving: { readonly run: Run; readonly front: Front } | null = null
+  #closing: Promise<void> | null = null
+
+  constructor(options: LifecycleOptions<Parts, Front>, health: StorageHealth = new StorageHealth(options.clock, options.logger)) {
+    const { directory, crc32, clock, random, network, repair } = options
+    const fileSystem = waitingForDescriptors(options.fileSystem, health.descriptors)
+    this.health = health
+    this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
+    this.#options = { ...options, fileSystem }
+    this.#repair = new SelfRepair({
+      quarantineState: () => Promise.resolve(),
+      ...repair,
+      fileSystem,
+      directory,
+      crc32,
+      clock,
+      random,
+      segmentBytes: options.storage?.segmentBytes,
+      expectsPeers: options.members.length !== 1,
+      createTransport: network && (({ incarnation }, peers) => network.createTransport({ incarnation, peers, view: () => null })),
+      onEvent: (event) => {
+        health.record(event)
+        repair?.onEvent?.(event)
+      },
+    })
+  }
+
+  /** Of the newest run. It is closed while the member repairs itself. */
+  get front(): Front {
+    return this.#current.front
+  }
+
+  get #current(): { readonly run: Run; readonly front: Front } {
+    invariant(this.#serving !== null, 'the member has started')
+    return this.#serving
+  }
+
+  /** Whether the member will open again after a run has ended with this error. */
+  reopensAfter(error: unknown): boolean {
+    return this.#options.reopens !== false && !this.#stop.aborted && (isDamage(error) || isOutOfDescriptors(error))
+  }
+
+  /** Resolves when the member takes part in consensus. Nothing stays open if it fails. */
+  async start(): Promise<void> {
+    const { signal, waitsAtStart = false } = this.#options
+    if (signal?.aborted === true) this.#stop.abort()
+    signal?.addEventListener('abort', this.#stop.abort)
+    try {
+      this.#label = await claimDirectory(this.#options)
+      await this.#open(undefined, waitsAtStart)
+      await this.#grow()
+      if (this.#stop.aborted) throw new BalsaError('ABORTED', 'the start of the member was aborted', { cause: signal?.reason })
+    } catch (error) {
+      await this.#serving?.run.close().catch(ignore)
+      throw (await this.#serving?.run.ended()) ?? error
+    } finally {
+      signal?.removeEventListener('abort', this.#stop.abort)
+    }
+    void this.#supervise().then(this.#onStopped)
+  }
+
+  /** Stops gracefully, or ends a repair. After a fatal error, it closes what the front still has open. Idempotent. */
+  close(options: CloseOptions = { transferLeadership: true }): Promise<void> {
+    this.#closing ??= this.#close(options)
+    return this.#closing
+  }
+
+  async #close(options: CloseOptions): Promise<void> {
+    const { run, front } = this.#current
+    this.#stop.abort()
+    front.stopping?.(null)
+    try {
+      await run.close(options)
+    } finally {
+      await this.stopped
+    }
+  }
+
+  async #open(damage: BalsaError | undefined, waits: boolean): Promise<void> {
+    const options = this.#options
+    const signal = this.#stop
+    const once = () => this.#openOnce(waits)
+    const repaired = () => (options.reopens === false ? once() : this.#repair.open(once, { damage, signal }))
+    signal.addEventListener('abort', this.health.stopWaiting)
+    const { run, parts } = await (options.whileOpening?.(repaired) ?? repaired()).finally(() =>
+      signal.removeEventListener('abort', this.health.stopWaiting),
+    )
+    try {
+      this.#serving = { run, front: await options.serve(parts, run) }
+    } catch (error) {
+      await run.close().catch(ignore)
+      throw error
+    }
+  }
+
+  async #openOnce(waits: boolean): Promise<{ readonly run: Run; readonly parts: Parts }> {
+    const run = new Run(this.#options, this.health, this.#repair, this.#label)
+    if (waits && !this.#stop.aborted) this.health.startWaiting()
+    try {
+      const parts = await this.#options.open(run)
+      if (this.#options.hidesPartialState === true) await this.#catchUp(run)
+      return { run, parts }
+    } catch (error) {
+      // A failure to close is a consequence of the error.
+      await run.close().catch(ignore)
+      throw error
+    }
+  }
+
+  /** A half-filled state would report keys as absent and may not have authentication enabled yet, so no client gets to see it. */
+  async #catchUp(run: Run): Promise<void> {
+    const { replica, storage } = run.consensus
+    this.health.isStatePartial ||= storage.recovered.voteFloor !== undefined
+    if (!this.health.isStatePartial) return
+    try {
+      await replica.waitFor('caught-up', { signal: this.#stop })
+    } catch (error) {
+      throw replica.status().state === 'running' ? error : ((await run.ended()) ?? error)
+    }
+    this.health.isStatePartial = false
+    this.#options.logger.info({ appliedIndex: replica.status().appliedIndex }, 'repair: complete, the member has caught up')
+  }
+
+  async #grow(): Promise<void> {
+    const { run, front } = this.#current
+    const { replica } = run.consensus
+    const { configuration } = replica.status()
+    const changes = growthChanges(this.#options, configuration)
+    if (changes.length === 0) return
+    await replica.waitFor('caught-up', { signal: this.#stop })
+    // This member already answers probes, so of two single nodes that start together at least one sees the other.
+    await refuseRivals(this.#options, configuration)
+    await front.changeMembership(changes, GROW_TIMEOUT_MS)
+  }
+
+  async #announceAddress(): Promise<void> {
+    const { network, clock, logger, name, growth, acceptsAnyName = false } = this.#options
+    if (network?.advertise === undefined) return
+    const { run, front } = this.#current
+    const { replica, transport } = run.consensus
+    await replica.waitFor('caught-up')
+    const logged = replica.status().configuration.members.find(({ id }) => id === replica.id)
+    const options: AddressKeeperOptions = {
+      clock,
+      logger,
+      name: acceptsAnyName || logged?.name === growth?.formerName ? '' : name,
+      advertisePeer: network.advertise.peer,
+      advertiseClient: network.advertise.client ?? logged?.clientAddress ?? '',
+      status: () => replica.status(),
+      hasMoved: (id) => transport.hasMoved?.(id) ?? false,
+      admin: { changeMembership: (changes, { deadlineMs }) => front.changeMembership(changes, deadlineMs) },
+    }
+    const keeper = new AddressKeeper(options)
+    void replica.closed.then(() => keeper.stop())
+    await keeper.run()
+  }
+
+  async #supervise(): Promise<BalsaError | null> {
+    for (;;) {
+      // It fails only if the replica stops first.
+      this.#announceAddress().catch(ignore)
+      const next = this.#nextRun()
+      this.superseded = next
+      const outcome = await next
+      if (outcome === 'reopened') continue
+      this.#stop.abort()
+      if (outcome === null) return null
+      const { code, message, hint, stack } = outcome
+      const fields = { code, error: message, ...(hint === undefined ? {} : { hint }), ...(code === 'INVARIANT' ? { stack } : {}) }
+      this.#options.logger.error(fields, 'the member has stopped after a fatal error')
+      return outcome
+    }
+  }
+
+  async #nextRun(): Promise<BalsaError | null | 'reopened'> {
+    const { run, front } = this.#current
+    const error = await run.ended()
+    front.stopping?.(error)
+    if (error === null || !this.reopensAfter(error)) return error
+    await run.close().catch(ignore)
+    for (let damage = isDamage(error) ? error : undefined; ; damage = undefined) {
+      if (damage === undefined) await new Promise<void>((resolve) => this.#options.clock.setTimer(REOPEN_PAUSE_MS, resolve))
+      if (this.#stop.aborted) return error
+      try {
+        this.health.descriptors.start()
+        await this.#open(damage, true)
+        if (this.#closing !== null) await this.#current.run.close()
+        return 'reopened'
+      } catch (cause) {
+        if (this.#closing !== null) return error
+        if (isOutOfDescriptors(cause)) continue
+        return cause instanceof BalsaError
+          ? cause
+          : new BalsaError('IO_ERROR', `reopening the member failed: ${messageOf(cause)}`, { cause })
+      }
+    }
+  }
+}

@@ -1,0 +1,126 @@
+/** What an entry point gives to the member lifecycle, and what it gets back. */
+import type { AbortSignalLike } from '../abort-listeners.js'
+import type { MembershipChange } from '../core/membership-change.js'
+import type { BalsaError } from '../errors.js'
+import type { DurableStorage, DurableStorageOptions } from '../log/durable-storage.js'
+import type { StoredIdentity } from '../log/identity-file.js'
+import type { IncarnationTable } from '../log/incarnation-table.js'
+import type { StoreOptions } from '../log/survey.js'
+import type { Clock, Random } from '../ports/clock.js'
+import type { FileSystem } from '../ports/file-system.js'
+import type { Transport } from '../ports/transport.js'
+import type { DiskSpace } from '../repair/disk-space.js'
+import type { SelfRepairOptions } from '../repair/self-repair.js'
+import type { ReplicaOptions } from '../replica/options.js'
+import type { Replica } from '../replica/replica.js'
+import type { Configuration, Identity, Member, MemberId } from '../types.js'
+import type { ClusterView } from './cluster-view.js'
+import type { KindOptions, StateKind } from './directory-kind.js'
+
+export type MemberLogger = Readonly<Record<'info' | 'warn' | 'error', (fields: object, message: string) => void>>
+
+export interface PeerTransport extends Transport {
+  /** Whether a peer is known to be at another address than the log says. */
+  hasMoved?(id: MemberId): boolean
+}
+
+export interface TransportParts {
+  readonly incarnation: number
+  readonly peers: IncarnationTable
+  /** What to tell a starting member that asks. Null while no replica is open. */
+  readonly view: () => ClusterView | null
+}
+
+export interface MemberNetwork {
+  /** Called for each replica and for each repair. */
+  createTransport(parts: TransportParts): PeerTransport
+  /** How long a member that is alone in its configuration waits for former peers before it elects itself. */
+  aloneAfterMs(storage: DurableStorage, peers: IncarnationTable): number
+  /** The addresses that the log should have for this member. Without them it announces nothing. */
+  readonly advertise?: { readonly peer: string; readonly client?: string } | undefined
+}
+
+export interface Growth {
+  /** The name that a single node has until it grows. */
+  readonly formerName: string
+  /** The listed peers that already run as members of some cluster. */
+  runningPeers(): Promise<readonly Pick<Member, 'name' | 'address'>[]>
+}
+
+export type ReplicaSettings<Result, Query, Answer> = Omit<
+  ReplicaOptions<Result, Query, Answer>,
+  'id' | 'identity' | 'clock' | 'random' | 'transport' | 'storage'
+>
+
+/** Lasts from one opening of the member's files until they are closed. */
+export interface RunContext {
+  /** Waits for disk space and file descriptors. */
+  readonly fileSystem: FileSystem
+  readonly space: DiskSpace
+  /** Stops the member. If the error is corruption, the member is repaired and reopened. */
+  readonly fail: (error: BalsaError) => void
+  /** Registers a step that runs when this run ends or fails to open. Steps run in reverse order. */
+  onClose(step: () => unknown): void
+  /** Opens the log and starts consensus. Must be called exactly once. */
+  startReplica<Result, Query, Answer>(
+    options: ReplicaSettings<Result, Query, Answer>,
+    meters?: Meters,
+  ): Promise<{ readonly replica: Replica<Result, Query, Answer>; readonly storage: DurableStorage }>
+}
+
+/** Wrappers that observe the log's files and the replica's messages. */
+export interface Meters {
+  fileSystem?(inner: FileSystem): FileSystem
+  transport?(inner: Transport): Transport
+}
+
+/** What serves callers on top of one replica. */
+export interface MemberFront {
+  /** The member begins to stop: with null before the leadership transfer of a graceful stop, otherwise with the fatal error. */
+  stopping?(error: BalsaError | null): void
+  /** Takes a change to the leader. */
+  changeMembership(changes: readonly MembershipChange[], timeoutMs: number): Promise<unknown>
+}
+
+type OwnRepairOptions = keyof StoreOptions | 'clock' | 'random' | 'createTransport' | 'expectsPeers' | 'segmentBytes'
+
+/** The caller holds the lock on `directory`. */
+export interface MemberPorts extends KindOptions {
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: MemberLogger
+  readonly kind: StateKind
+  readonly identity: Identity
+  readonly name: string
+  /** The id already proves whose directory it is, so another name in the log is neither refused nor corrected. */
+  readonly acceptsAnyName?: boolean
+  /** The initial members; empty for a member that joins. */
+  readonly members: readonly Member[]
+  /** Null for a single node without a peer port. */
+  readonly network: MemberNetwork | null
+  /** Lets a node that has always been alone grow into `members`. */
+  readonly growth?: Growth | undefined
+  readonly storage?: Pick<DurableStorageOptions, 'walDirectory' | 'segmentBytes' | 'cacheBytes'>
+  readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>>
+  /** Peers below this cluster version take no part in rollback detection. */
+  readonly minGuardedVersion?: number | undefined
+  /** Throws to refuse an existing directory. */
+  checkDirectory?(configuration: Configuration, stored: StoredIdentity): void
+}
+
+export interface LifecycleOptions<Parts, Front extends MemberFront> extends MemberPorts {
+  /** Opens a new state machine and calls `startReplica`. Called again after each repair. */
+  open(context: RunContext): Promise<Parts>
+  /** Starts serving callers. */
+  serve(parts: Parts, context: RunContext): Front | Promise<Front>
+  /** Runs around each opening, including its repairs. */
+  whileOpening?<Result>(work: () => Promise<Result>): Promise<Result>
+  /** False if `open` can be called only once: corruption then stops the member. Default true. */
+  readonly reopens?: boolean
+  /** Whether a repaired member catches up before it serves. Default false. */
+  readonly hidesPartialState?: boolean
+  /** Whether the first opening also waits for disk space and file descriptors. Default false: it fails. */
+  readonly waitsAtStart?: boolean | undefined
+  /** Cancels the first opening. */
+  readonly signal?: AbortSignalLike | undefined
+}

@@ -1,0 +1,80 @@
+/** Decides, before the first write, whether a data directory belongs to the member that wants to open it. */
+import { BalsaError } from '../errors.js'
+import { findIdentity, IDENTITY_NAME } from '../log/identity-file.js'
+import { checkIdentity } from '../log/recovery.js'
+import { type StoreOptions, surveyStore } from '../log/survey.js'
+import { isDiskFull } from '../repair/disk-space.js'
+import { isDamage } from '../repair/files.js'
+import type { Configuration } from '../types.js'
+import { describePeer } from './cluster-view.js'
+import { requireKind, writeLabel } from './directory-kind.js'
+import { refuseRivals } from './growth.js'
+import type { MemberPorts } from './options.js'
+
+/** For a directory without an identity. A user who expects data there must not be given an empty store. */
+export async function refuseForeignData({ fileSystem, directory }: StoreOptions): Promise<void> {
+  if (await fileSystem.exists(`${directory}/member/wal`))
+    throw new BalsaError('DATA_DIRECTORY', `${directory} holds the data of a member of etcd, which Balsa does not read`, {
+      hint: 'Give another directory, and copy the keys while etcd runs: balsactl migrate --from ETCD --to BALSA.',
+    })
+  if (await fileSystem.exists(`${directory}/store-1`))
+    throw new BalsaError('DATA_DIRECTORY', `${directory} holds an incomplete restore`, {
+      hint: 'Run balsactl snapshot restore again, or use another directory.',
+    })
+}
+
+/** Ids follow from names only at the bootstrap. Later only the log knows whose directory it is. */
+export function checkOwner(
+  { identity, name, network, growth, directory, acceptsAnyName }: MemberPorts,
+  configuration: Configuration,
+): void {
+  const { members, voters, votersOutgoing } = configuration
+  const logged = members.find(({ id }) => id === identity.memberId)?.name ?? ''
+  const isNamed = acceptsAnyName === true || ['', name, growth?.formerName].includes(logged)
+  const isAlone = voters.length > 0 && [...voters, ...votersOutgoing].every((id) => id === identity.memberId)
+  if (network === null && !(isNamed && isAlone)) {
+    const peers = members.filter(({ id }) => id !== identity.memberId).map(describePeer)
+    const listed = JSON.stringify(Object.fromEntries(members.map((member) => [member.name, member.address])))
+    const cluster = peers.length === 0 ? 'a cluster' : `a cluster with ${peers.join(', ')}`
+    throw new BalsaError('IDENTITY_MISMATCH', `${directory} is not a single node but member ${logged} of ${cluster}`, {
+      hint: `Open it with id: ${JSON.stringify(logged)}, members: ${listed}. If the others are lost, run balsactl recover.`,
+    })
+  }
+  if (isNamed) return
+  throw new BalsaError('IDENTITY_MISMATCH', `${directory} belongs to member ${logged}, this is member ${name}`, {
+    hint: 'Use the data directory of this member, or a new one for a new member.',
+  })
+}
+
+export type LabelStep = (incarnation: number) => Promise<void>
+
+/**
+ * Changes nothing. Returns the step that labels the directory once the log is open, before the first entry.
+ * @throws DATA_DIRECTORY, IDENTITY_MISMATCH, NEWER_VERSION, or CORRUPT for the identity file.
+ */
+export async function claimDirectory(ports: MemberPorts): Promise<LabelStep> {
+  const { fileSystem, directory, crc32, kind, name, network, members } = ports
+  const owner = [name, ...(network === null ? ['single'] : members.map(({ id }) => id))].join(' ')
+  const label = (incarnation: number): Promise<void> =>
+    writeLabel(ports, { kind, incarnation, owner }).catch((error: unknown) => {
+      // The next start tries again.
+      if (!isDiskFull(error)) throw error
+    })
+  const keep = (): Promise<void> => Promise.resolve()
+  const stored = await findIdentity(fileSystem, directory, crc32)
+  if (stored === null) return refuseForeignData(ports).then(() => label)
+  const found = await requireKind(ports, stored, kind)
+  checkIdentity(ports.identity, stored, `${directory}/${IDENTITY_NAME}`)
+  if (found.label?.owner === owner) return keep
+  const survey = await surveyStore(ports).catch((error: unknown) => {
+    // The opening repairs corruption, follows a WAL directory that has moved, and then checks the owner again.
+    if (isDamage(error) || (error instanceof BalsaError && error.code === 'DATA_DIRECTORY')) return null
+    throw error
+  })
+  if (survey !== null) {
+    checkOwner(ports, survey.configuration)
+    ports.checkDirectory?.(survey.configuration, stored)
+    await refuseRivals(ports, survey.configuration)
+  }
+  return found.isCertain ? label : keep
+}

@@ -1,0 +1,185 @@
+/** One opening of a member's files: it assembles log, transport and replica, watches them, and closes everything in order. */
+import { DEFAULT_ELECTION_TIMEOUT_MS } from '../core/options.js'
+import { BalsaError, invariant, messageOf } from '../errors.js'
+import { DurableStorage } from '../log/durable-storage.js'
+import { IncarnationTable } from '../log/incarnation-table.js'
+import type { Random } from '../ports/clock.js'
+import type { FileSystem } from '../ports/file-system.js'
+import type { Transport } from '../ports/transport.js'
+import { type DiskSpace, isDiskFull, isOutOfDescriptors } from '../repair/disk-space.js'
+import { isDamage } from '../repair/files.js'
+import type { SelfRepair } from '../repair/self-repair.js'
+import { waitingFileSystem } from '../repair/waiting-file-system.js'
+import { type CloseOptions, Replica } from '../replica/replica.js'
+import { formatId, foundingConfiguration } from '../types.js'
+import { directoryGone, diskReplaced, removed, type Subject } from './advice.js'
+import { viewOf } from './cluster-view.js'
+import type { MemberPorts, Meters, PeerTransport, RunContext } from './options.js'
+import { checkOwner, type LabelStep } from './ownership.js'
+import type { StorageHealth } from './storage-health.js'
+import { isGone, watchDirectory, watchRemoval } from './watches.js'
+
+interface Consensus {
+  readonly replica: Replica
+  readonly storage: DurableStorage
+  readonly transport: PeerTransport
+  readonly electionTimeoutMs: number
+}
+
+const NO_NETWORK: Transport = {
+  start: () => Promise.resolve(),
+  setPeers: () => undefined,
+  send: () => undefined,
+  close: () => Promise.resolve(),
+}
+
+/** 48 bits from two draws, since one may have only 32. Never 0. */
+const drawIncarnation = (random: Random): number => Math.floor(random.next() * 2 ** 24) * 2 ** 24 + Math.floor(random.next() * 2 ** 24) || 1
+
+export const isShortage = (error: unknown): boolean => isDiskFull(error) || isOutOfDescriptors(error)
+
+export class Run implements RunContext {
+  readonly fileSystem: FileSystem
+  readonly space: DiskSpace
+  readonly #ports: MemberPorts
+  readonly #health: StorageHealth
+  readonly #repair: SelfRepair
+  readonly #label: LabelStep
+  readonly #subject: Subject
+  readonly #steps: (() => unknown)[] = []
+  #consensus: Consensus | null = null
+  /** A failure that came before the replica existed. */
+  #earlyFailure: BalsaError | null = null
+  #closeOptions: CloseOptions = {}
+  #closing: Promise<void> | null = null
+
+  constructor(ports: MemberPorts, health: StorageHealth, repair: SelfRepair, label: LabelStep) {
+    this.#label = label
+    this.#ports = ports
+    this.#health = health
+    this.#repair = repair
+    this.#subject = { ...ports, id: ports.identity.memberId }
+    this.space = health.space
+    this.fileSystem = waitingFileSystem(ports.fileSystem, health.space)
+  }
+
+  get consensus(): Consensus {
+    invariant(this.#consensus !== null, 'the entry point has started the replica')
+    return this.#consensus
+  }
+
+  readonly fail = (error: BalsaError): void => {
+    if (this.#consensus === null) this.#earlyFailure ??= error
+    else this.#consensus.replica.fail(error)
+  }
+
+  onClose(step: () => unknown): void {
+    this.#steps.push(step)
+  }
+
+  readonly startReplica: RunContext['startReplica'] = async (options, meters = {}) => {
+    const { identity, kind, clock, random, network, logger, minGuardedVersion } = this.#ports
+    const { storage, peers } = await this.#openLog(meters)
+    const view = () => (this.#consensus === null ? null : viewOf(identity.clusterId, kind, this.#consensus.replica.status(), peers))
+    const transport = network?.createTransport({ incarnation: storage.incarnation, peers, view }) ?? NO_NETWORK
+    const guarded = await this.#repair.attach(transport, storage, this.space, minGuardedVersion)
+    const core = { aloneAfterMs: network?.aloneAfterMs(storage, peers) ?? 0, ...options.core, disk: this.space }
+    if (core.aloneAfterMs > 0) {
+      const why = 'in case this sole member has lost its disk and former peers connect'
+      logger.info({ forMs: core.aloneAfterMs }, `delaying the first election, ${why}`)
+    }
+    const ports = { clock, random, storage, transport: meters.transport?.(guarded) ?? guarded }
+    const replica = await Replica.open({ ...options, ...ports, id: identity.memberId, identity, core })
+    const { electionTimeoutMs = DEFAULT_ELECTION_TIMEOUT_MS } = core
+    this.#consensus = { replica: replica as Replica, storage, transport, electionTimeoutMs }
+    this.#watch(this.#consensus)
+    return { replica, storage }
+  }
+
+  async #openLog(meters: Meters): Promise<{ readonly storage: DurableStorage; readonly peers: IncarnationTable }> {
+    const ports = this.#ports
+    const { directory, crc32, identity } = ports
+    const files = { directory, crc32, fileSystem: waitingFileSystem(meters.fileSystem?.(ports.fileSystem) ?? ports.fileSystem, this.space) }
+    const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
+    const initial = { incarnation: drawIncarnation(ports.random), initialConfiguration: foundingConfiguration(ports.members) }
+    const storage = await DurableStorage.open({ ...files, ...ports.storage, ...initial, identity })
+    const { recovered, tornAt } = storage
+    try {
+      checkOwner(ports, recovered.configurations.at(-1)?.configuration ?? recovered.baseConfiguration)
+      await this.#label(storage.incarnation)
+    } catch (error) {
+      this.#health.stopWaiting()
+      await Promise.allSettled([storage.close()])
+      throw error
+    }
+    if (tornAt !== null) {
+      const message = 'the last write before the crash was incomplete and was truncated; nothing acknowledged is lost'
+      ports.logger.info({ file: tornAt.path, offset: tornAt.offset }, message)
+    }
+    return { storage, peers }
+  }
+
+  #watch({ replica, electionTimeoutMs }: Consensus): void {
+    const { fileSystem, directory, clock } = this.#ports
+    const { descriptors } = this.#health
+    descriptors.start()
+    replica.on('fatal', () => descriptors.close())
+    this.onClose(() => {
+      descriptors.close()
+      return replica.close(this.#closeOptions)
+    })
+    void replica.closed.then(watchDirectory(fileSystem, directory, clock, () => this.fail(directoryGone(this.#subject))))
+    void replica.closed.then(watchRemoval(replica, clock, electionTimeoutMs, () => this.fail(removed(this.#subject))))
+    if (this.#earlyFailure !== null) this.fail(this.#earlyFailure)
+  }
+
+  /** Resolves when consensus has stopped: to null after `close`, otherwise to the error, with advice that the replica cannot give. */
+  async ended(): Promise<BalsaError | null> {
+    const { replica } = this.consensus
+    const reason = await replica.closed
+    // Closing ends the wait for a shortage. Nothing was acknowledged that depends on the abandoned write.
+    if (reason === null || (this.#closing !== null && isShortage(reason))) return null
+    const { fileSystem, directory } = this.#ports
+    // A write may fail before the watch notices why.
+    if ((reason.code === 'IO_ERROR' || isDamage(reason)) && (await isGone(fileSystem, directory))) return directoryGone(this.#subject)
+    await this.#repair.remember(reason)
+    if (reason.code === 'REMOVED') return removed(this.#subject, reason)
+    return reason.code === 'DISK_REPLACED' ? diskReplaced(this.#subject, replica.status().lastIndex > 0, reason) : reason
+  }
+
+  /** Runs every step, and then throws the first failure. Idempotent. */
+  close(options: CloseOptions = {}): Promise<void> {
+    this.#closing ??= this.#close(options)
+    return this.#closing
+  }
+
+  async #close({ transferLeadership = false, ...options }: CloseOptions): Promise<void> {
+    this.#closeOptions = options
+    if (this.#consensus === null) this.#health.stopWaiting()
+    else if (transferLeadership) await this.#transferLeadership(this.#consensus)
+    const failures: unknown[] = []
+    for (const step of this.#steps.toReversed()) {
+      try {
+        const pending = step()
+        if (pending instanceof Promise) await pending
+      } catch (error) {
+        // The next start applies from the log what could not be flushed.
+        if (!isShortage(error)) failures.push(error)
+      }
+    }
+    if (failures.length > 0) throw failures[0]
+  }
+
+  async #transferLeadership({ replica, electionTimeoutMs }: Consensus): Promise<void> {
+    const { logger } = this.#ports
+    const { state, role, configuration } = replica.status()
+    if (state !== 'running' || role !== 'leader' || configuration.voters.length < 2) return
+    try {
+      const successor = await replica.transferLeadership(null, { timeoutMs: 2 * electionTimeoutMs })
+      logger.info({ successor: formatId(successor) }, 'leadership transferred')
+    } catch (error) {
+      const fields = { code: error instanceof BalsaError ? error.code : 'UNKNOWN', error: messageOf(error) }
+      logger.warn(fields, 'leadership transfer failed; the other members will elect a leader')
+    }
+  }
+}

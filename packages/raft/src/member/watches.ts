@@ -1,0 +1,53 @@
+/** Conditions that stop a member although its replica could go on. Each function returns how to cancel its watch. */
+import { IDENTITY_NAME } from '../log/identity-file.js'
+import type { Clock, Timer } from '../ports/clock.js'
+import type { FileSystem } from '../ports/file-system.js'
+import type { Replica } from '../replica/replica.js'
+
+const DIRECTORY_CHECK_MS = 1000
+
+/** False if the disk fails, which writers report. */
+export const isGone = async (fileSystem: Pick<FileSystem, 'exists'>, directory: string): Promise<boolean> =>
+  !(await fileSystem.exists(`${directory}/${IDENTITY_NAME}`).catch(() => true))
+
+/** Open files accept writes after they are deleted, so the member would go on acknowledging what no restart can find. */
+export function watchDirectory(fileSystem: Pick<FileSystem, 'exists'>, directory: string, clock: Clock, onGone: () => void): () => void {
+  let isCancelled = false
+  const check = async (): Promise<void> => {
+    const isThere = !(await isGone(fileSystem, directory))
+    if (isCancelled) return
+    if (isThere) timer = schedule()
+    else onGone()
+  }
+  const schedule = (): Timer => clock.setTimer(DIRECTORY_CHECK_MS, () => void check())
+  let timer = schedule()
+  return () => {
+    isCancelled = true
+    timer.cancel()
+  }
+}
+
+/** Reports the member's own committed removal after `delayMs`, in which a leader that removed itself tells its peers and its caller. */
+export function watchRemoval(
+  replica: Pick<Replica, 'on' | 'status' | 'id'>,
+  clock: Clock,
+  delayMs: number,
+  onRemoved: () => void,
+): () => void {
+  let commits: Disposable | null = null
+  let timer: Timer | null = null
+  const changes = replica.on('membership', ({ index, configuration }) => {
+    commits?.[Symbol.dispose]()
+    if (!configuration.removed.includes(replica.id)) return
+    const check = (): void => {
+      if (replica.status().commitIndex >= index) timer ??= clock.setTimer(delayMs, onRemoved)
+    }
+    commits = replica.on('commit', check)
+    check()
+  })
+  return () => {
+    changes[Symbol.dispose]()
+    commits?.[Symbol.dispose]()
+    timer?.cancel()
+  }
+}

@@ -1,0 +1,44 @@
+/** The log and metrics of a member that is not a store: the store's messages and series for consensus, peers and disk. */
+import { freeDiskBytes } from '@balsa/host'
+import type { Clock, Replica } from '@balsa/raft'
+import type { Meters, StorageHealth } from '@balsa/raft/internal'
+import type { Logger } from '../base/logger.js'
+import { collectConsensus } from '../base/metrics/collect.js'
+import { createMemberMetrics } from '../base/metrics/member-metrics.js'
+import { exportHealth, metersOf, watchReplica } from './member-watch.js'
+
+/** The others would always be zero. */
+const SERIES =
+  /^(?:# \w+ )?balsa_(?:role|members|has_leader|term|(?:commit|applied|snapshot)_index|log_|follower_lag|elections|pre_votes|leader_changes|automatic_transfers|peer|disk_|corruptions|repairs|snapshots_).*\n/gm
+
+export class ReplicaMetrics {
+  readonly meters: Meters
+  readonly #metrics = createMemberMetrics()
+  #collect = (): void => undefined
+
+  constructor(clock: Clock, health: StorageHealth, directory: string) {
+    const metrics = this.#metrics
+    this.meters = metersOf(metrics, clock)
+    exportHealth(health, metrics)
+    metrics.registry.collect(() => {
+      metrics.diskFree.set({}, freeDiskBytes(directory) ?? Number.NaN)
+      this.#collect()
+    })
+  }
+
+  /** Called for each replica that the member opens. */
+  watch(replica: Replica, logger: Logger): void {
+    const peersUp = watchReplica(replica, this.#metrics, logger)
+    this.#collect = () => {
+      const status = replica.status()
+      const isRunning = status.state === 'running'
+      collectConsensus(this.#metrics, isRunning ? status : { ...status, role: 'follower', leaderId: null })
+      this.#metrics.peersUp.set({}, isRunning ? peersUp.size : 0)
+    }
+  }
+
+  /** In the Prometheus text format. */
+  render(): string {
+    return this.#metrics.registry.render().match(SERIES)?.join('') ?? ''
+  }
+}

@@ -1,0 +1,209 @@
+/**
+ * One process of a simulated member: the production lifecycle on simulated ports, from the bootstrap decision to the stop. The invariants
+ * follow one state machine per `Life`, so each repair and each reopening within the process begins a new life.
+ */
+import { BalsaError, type Clock, crc32, type FileSystem, isDamage, RaftCore, type RepairEvent } from '@balsa/raft'
+import {
+  type ClusterView,
+  changesAtLeader,
+  findStartingPoint,
+  Lifecycle,
+  type MemberFront,
+  type MemberNetwork,
+  type PeerState,
+  type RunContext,
+} from '@balsa/raft/internal'
+import { ObservedCore } from './observed-core.js'
+import { ObservedMachine } from './observed-machine.js'
+import type { AnyReplica, Life, SimMember } from './sim-member.js'
+
+const PROBE_MS = 1
+/** So that the handshake, too, has to refuse a member that has lost its disk. */
+const PROBE_LOSS = 0.5
+
+/** Coverage points, by the beginning of the lifecycle's log message. */
+const NOTES = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
+
+export class SimProcess {
+  /** What the process tells a peer that is starting. */
+  view: () => ClusterView | null = () => null
+  /** Resolves to null or the error, unless the process crashes. */
+  readonly ended: Promise<unknown>
+  readonly #member: SimMember
+  #life: Life
+  /** Null until it has started. */
+  #lifecycle: Lifecycle<AnyReplica, MemberFront> | null = null
+  #hasOpened = false
+  #isStopping = false
+
+  readonly #clock: Clock = {
+    now: () => this.#life.clock.now(),
+    setTimer: (delayMs, callback) => this.#life.clock.setTimer(delayMs, callback),
+    defer: (callback) => this.#life.clock.defer(callback),
+  }
+
+  readonly #fileSystem: FileSystem = {
+    open: (path, mode) => this.#life.port.open(path, mode),
+    list: (directory) => this.#life.port.list(directory),
+    exists: (path) => this.#life.port.exists(path),
+    makeDirectory: (directory) => this.#life.port.makeDirectory(directory),
+    rename: (from, to) => this.#life.port.rename(from, to),
+    remove: (path) => this.#life.port.remove(path),
+    syncDirectory: (directory) => this.#life.port.syncDirectory(directory),
+  }
+
+  constructor(member: SimMember) {
+    this.#member = member
+    this.#life = member.beginLife()
+    this.ended = this.#live().catch((cause: unknown) => cause)
+    this.ended.then((error) => this.#exit(error)).catch((error: unknown) => member.world.fail(error))
+  }
+
+  #exit(error: unknown): void {
+    if (!this.#life.alive) return
+    const isRefusal = error instanceof BalsaError && (error.code === 'REMOVED' || error.code === 'DISK_REPLACED')
+    if (isRefusal) this.#member.noteRefusal(this.#life, error.code as 'REMOVED' | 'DISK_REPLACED')
+    // A stop that interrupts a repair leaves the damage to the next process.
+    this.#member.world.lifeEnded(this.#life, isRefusal || (this.#isStopping && isDamage(error)) ? null : error)
+  }
+
+  /** Returns false if the process cannot handle a signal now. */
+  stop(): boolean {
+    if (this.#lifecycle === null || this.#life.paused) return false
+    this.#isStopping = true
+    this.#note('graceful stop')
+    // `ended` waits for the same promise.
+    this.#lifecycle.close().catch(() => undefined)
+    return true
+  }
+
+  async #live(): Promise<unknown> {
+    const member = this.#member
+    const { id, world, disk, repair, isJoiner, flags } = member
+    const kind = world.options.durableState === true ? 'store' : (this.#life.service?.kind ?? 'replica')
+    const log = (_fields: object, message: string): void => {
+      world.options.log?.(message)
+      for (const [start, what] of NOTES) if (message.startsWith(start)) this.#note(what)
+    }
+    const logger = { info: log, warn: log, error: log }
+    const ports = { fileSystem: this.#fileSystem, clock: this.#clock, directory: disk.home, crc32, kind, logger, name: `m${id}` }
+    const { members, ...identity } = await findStartingPoint({
+      ...ports,
+      addresses: [flags.address],
+      initial: { clusterId: flags.clusterId, memberId: id, members: flags.members },
+      joins: isJoiner,
+      aloneAfterMs: 0,
+      peers: world.founding.members.filter((peer) => peer.id !== id),
+      probe: (address) => this.#probe(Number(address.slice(1))),
+    })
+    const lifecycle = new Lifecycle<AnyReplica, MemberFront>({
+      ...ports,
+      identity,
+      members,
+      // A fault renames members.
+      acceptsAnyName: true,
+      random: member.random.fork(),
+      network: this.#network(),
+      storage: world.options.storage,
+      repair: { ...repair.options(() => this.#life), onEvent: (event) => this.#onRepair(event) },
+      open: (context) => this.#open(context),
+      serve: (replica) => this.#serve(replica),
+    })
+    await lifecycle.start()
+    this.#lifecycle = lifecycle
+    return (await lifecycle.stopped) ?? lifecycle.close().then(() => null)
+  }
+
+  async #probe(to: number): Promise<PeerState> {
+    const { world, id, random } = this.#member
+    await new Promise<void>((resolve) => this.#clock.setTimer(PROBE_MS, resolve))
+    const peer = world.member(to)
+    const isCut = world.network.link(id, to).cuts.size + world.network.link(to, id).cuts.size > 0
+    const responds = peer.running && peer.life?.paused === false && !isCut && !random.bool(world.options.probeLoss ?? PROBE_LOSS)
+    const view = responds ? (peer.process?.view() ?? null) : null
+    if (view === null) return { type: 'unreachable', reason: 'no response' }
+    // The operator who renames a member also changes its flags.
+    return { type: 'running', ...view, members: view.members.map((listed) => ({ ...listed, name: `m${listed.id}` })) }
+  }
+
+  #network(): MemberNetwork {
+    const member = this.#member
+    return {
+      advertise: { peer: member.flags.address },
+      aloneAfterMs: () => 0,
+      createTransport: ({ incarnation, peers, view }) => {
+        this.view = view
+        return member.connect(this.#life, incarnation, peers)
+      },
+    }
+  }
+
+  #note(what: string): void {
+    const { world, id } = this.#member
+    world.coverage.hit(what)
+    world.trace.add(world.nowMs, id, what)
+  }
+
+  #onRepair(event: RepairEvent): void {
+    this.#note(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`)
+    if (event.type === 'damaged') this.#nextLife(event.error)
+  }
+
+  #nextLife(error: BalsaError | null): void {
+    const member = this.#member
+    if (!this.#life.alive) return
+    member.repair.isReopening = true
+    member.world.lifeEnded(this.#life, error)
+    member.repair.isReopening = false
+    this.#life = member.beginLife()
+  }
+
+  async #open(context: RunContext): Promise<AnyReplica> {
+    if (this.#hasOpened) this.#nextLife(null)
+    this.#hasOpened = true
+    const life = this.#life
+    const { world, tables, repair } = this.#member
+    const { core, snapshots, limits, slowness = {}, gatherMs = 0 } = world.options
+    life.backend = await tables.open(life, context.fileSystem)
+    context.onClose(() => life.backend?.close())
+    void life.backend?.failed.then(context.fail)
+    life.service ??= world.options.service(life)
+    const { service } = life
+    life.space = context.space
+    const { replica, storage } = await context.startReplica<unknown, unknown, unknown>({
+      stateMachine: new ObservedMachine(service.machine, life, service.fingerprint),
+      ...service.replicaOptions,
+      core,
+      snapshots,
+      limits,
+      slowness,
+      gatherMs,
+      createCore: (options, recovered, nowMs) => {
+        const observed = new ObservedCore(new RaftCore(options, recovered, nowMs), life)
+        life.core = observed
+        if (life.alive) for (const tell of world.observers.started) tell(life, observed.inner)
+        return observed
+      },
+    })
+    if (life.alive) repair.storage = storage
+    if (storage.tornAt !== null) world.coverage.hit('restart with a torn tail')
+    return replica
+  }
+
+  #serve(replica: AnyReplica): MemberFront {
+    const life = this.#life
+    const { world, id } = this.#member
+    const change = changesAtLeader(replica, life.clock)
+    if (life.alive) {
+      life.replica = replica
+      life.changeMembership = change
+      replica.on('automaticTransfer', ({ outcome, target }) => {
+        world.coverage.hit(`automatic transfer ${outcome}`)
+        world.trace.add(world.nowMs, id, 'automatic transfer', target, 0, 0, outcome)
+      })
+      world.trace.add(world.nowMs, id, 'runs', 0, life.number, 0)
+      life.service?.opened?.(replica)
+    }
+    return { stopping: () => life.service?.stopping?.(), changeMembership: (changes, timeoutMs) => change(changes, { timeoutMs }) }
+  }
+}
