@@ -26,7 +26,7 @@ export default {
       ignoreDependencies: bundled,
     },
     'packages/host': {
-      entry: ['src/storage/flush/writer-main.ts', 'src/index.ts', 'src/**/*.test.ts'],
+      entry: ['src/index.ts', 'src/**/*.test.ts'],
       project: ['src/**/*.ts'],
       ignoreDependencies: ['@node-rs/crc32'],
     },

@@ -8,8 +8,7 @@
  * its end. Delays are of the event loop of the member, which makes the commands too. The threads of the member and its follower share the
  * machine: on Linux it is also told how long the loop would have been held up if its thread had never waited for a core. A follower has a
  * machine of its own; here it gets what the member leaves of the cores (SCHED_IDLE where there is `chrt`, nice 10 elsewhere), so its own
- * delays are mostly waiting. While it receives, the leader has the same callers as before. LMDB's package brings a library that was
- * compiled without optimisation; docs/storage.md tells how to make a quicker one, which is used from then on.
+ * delays are mostly waiting. While it receives, the leader has the same callers as before.
  */
 import { fork, spawnSync } from 'node:child_process'
 import {
@@ -25,15 +24,13 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { createHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 import { fileURLToPath } from 'node:url'
 import { encodeCommand, PLAIN_RANGE } from '@balsa/kv'
 import { asMemberId } from '@balsa/raft'
 import { Member } from '@balsa/server'
 import { tuneHeap } from '../packages/balsa/dist/daemon/heap.js'
-import { bringIn } from '../packages/host/dist/storage/lmdb/single-pages.js'
 import { until } from '../scripts/local-cluster.mjs'
 import { memberOptions } from '../scripts/member-options.mjs'
 import { HOST, pickPorts } from '../scripts/ports.mjs'
@@ -72,9 +69,6 @@ const FOLLOWER_PRIORITY =
       : { command: 'nice', options: ['-n', '10'], name: 'nice 10' }
 const PUTS_PER_LOADING_COMMAND = 100
 const MIB = 1024 * 1024
-
-/** Where a library that was compiled on this machine lies. */
-const isLmdbCompiledHere = existsSync(join(dirname(createRequire(import.meta.url).resolve('lmdb')), '../build/Release/lmdb.node'))
 
 const count = (/** @type {number} */ number) => Math.round(number).toLocaleString('en')
 const key = new TextEncoder().encode('key/000000000000')
@@ -250,13 +244,12 @@ async function load(member) {
 
 /**
  * The goal is about the store, not about a disk that has to find every page first, and this system may have dropped pages that nobody
- * asked for while the others were loaded. They come back as they do when a member starts: read in any other way they would stay in the page
- * cache as large pieces, which makes reads and writes slower for good (single-pages.ts).
+ * asked for while the others were loaded.
  * @param {string} directory
  */
-async function readIntoPageCache(directory) {
+function readIntoPageCache(directory) {
   for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {
-    if (entry.name.endsWith('.mdb')) await bringIn(join(entry.parentPath, entry.name), () => true)
+    if (entry.name.endsWith('.seg')) spawnSync('cat', [join(entry.parentPath, entry.name)], { stdio: 'ignore' })
   }
 }
 
@@ -298,7 +291,7 @@ const FEW_PAGES = 500
  */
 async function warm(member, directory) {
   for (let round = 0; round < MOST_WARMING_ROUNDS; round++) {
-    await readIntoPageCache(directory)
+    readIntoPageCache(directory)
     const before = pagesFromDisk()
     await readRandomly(5, keyAt(member))
     if (pagesFromDisk() - before < FEW_PAGES) return
@@ -308,12 +301,9 @@ async function warm(member, directory) {
 
 /** @param {Member} member @param {number} seconds */
 async function read(member, seconds) {
-  const buffered = Number(/^balsa_buffered_changes (.*)$/m.exec(member.metrics.registry.render())?.[1])
   const keys = await readRandomly(seconds, keyAt(member))
   const ranges = await readRandomly(2, rangeAt(member))
-  console.log(
-    `  reads    ${count(keys)} random keys/s, ${count(ranges)} ranges of ${RANGE_KEYS} keys/s, with ${count(buffered)} changes in the change buffer`,
-  )
+  console.log(`  reads    ${count(keys)} random keys/s, ${count(ranges)} ranges of ${RANGE_KEYS} keys/s`)
 }
 
 /** @param {Member} member @param {string} which @param {() => number} draw */
@@ -457,7 +447,7 @@ async function main() {
   const { directory, ports, isLoaded, loaded } = await place(flags.directory)
   const options = memberOptions(directory, ports, 'leader', [`--initial-cluster=leader=${HOST}:${ports.peer}`])
   process.env.BENCH_STORE_CLUSTER = String(options.clusterId)
-  console.log(`store: one member with ${count(KEYS)} keys, LMDB ${isLmdbCompiledHere ? 'compiled here' : 'as its package ships it'}`)
+  console.log(`store: one member with ${count(KEYS)} keys`)
   try {
     const member = await Member.start(options)
     await member.whenReady()

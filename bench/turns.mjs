@@ -255,7 +255,7 @@ function watchAll({ machine }, startRevision, events) {
 /** @param {number} valueBytes @param {import('@balsa/kv').Backend} backend */
 async function measureLarge(valueBytes, backend) {
   const count = Math.floor(LARGE_BYTES / valueBytes)
-  console.log(`LMDB, ${count} values of ${valueBytes} bytes`)
+  console.log(`disk, ${count} values of ${valueBytes} bytes`)
   const store = new Store(backend)
   const { machine } = store
   const value = new Uint8Array(valueBytes)
@@ -296,7 +296,7 @@ async function measureLarge(valueBytes, backend) {
 
 /** @param {import('@balsa/kv').Backend} backend */
 async function measureLong(backend) {
-  console.log(`LMDB, ${LONG_KEYS} keys of ${LONG_KEY_BYTES} bytes`)
+  console.log(`disk, ${LONG_KEYS} keys of ${LONG_KEY_BYTES} bytes`)
   const store = new Store(backend)
   await store.probed('puts, one by one', async () => {
     for (let at = 0; at < LONG_KEYS; at++)
@@ -323,4 +323,4 @@ async function withLmdb(run) {
 for (const valueBytes of LARGE_VALUES) await withLmdb((lmdb) => measureLarge(valueBytes, lmdb))
 await withLmdb(measureLong)
 await measure('memory', new MemoryBackend())
-await withLmdb((lmdb) => measure('LMDB', lmdb))
+await withLmdb((lmdb) => measure('disk', lmdb))

@@ -10,7 +10,6 @@ import { pathToFileURL } from 'node:url'
 import { consoleParts } from './codegen/console.mjs'
 import { generate } from './codegen/generate.mjs'
 import { root } from './processes.mjs'
-import { writerFile, writerSource } from './writer-source.mjs'
 
 export const protoFolder = 'packages/proto/proto'
 export const generatedFolder = 'packages/proto/src/generated'
@@ -33,6 +32,4 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   console.log(`wrote ${files.size} files into ${generatedFolder}`)
   writeFileSync(join(root, consoleFile), await consoleParts())
   console.log(`wrote ${consoleFile}`)
-  writeFileSync(join(root, writerFile), await writerSource())
-  console.log(`wrote ${writerFile}`)
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { connect, openStore } from 'balsa'
 
-/** Enough for the storage engine to use its writer thread. */
+/** Enough for the storage engine to split nodes. */
 const KEYS = 6000
 const BATCH = 200
 const [dataDir = '', ...endpoints] = process.argv.slice(2)

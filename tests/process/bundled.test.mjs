@@ -12,13 +12,13 @@ import { rolldown } from 'rolldown'
 import ts from 'typescript'
 import { root, run } from '../../scripts/processes.mjs'
 
-/** Both threads that there are: many changes for the data file, and a password. */
+/** The storage engine, and the thread that hashes passwords. */
 const PROGRAM = `
 import { LmdbBackend, NodeFileSystem } from '${root}/packages/host/dist/index.js'
 import { Passwords } from '${root}/packages/server/dist/auth/passwords.js'
 
 async function main() {
-  const backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory: process.argv.at(-1), maxDelayMs: 5, threadChanges: 1 })
+  const backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory: process.argv.at(-1), maxDelayMs: 5 })
   backend.write(1, (batch) => {
     for (let at = 0; at < 2000; at++) batch.put('current', 'key' + at, new Uint8Array(100))
   })
@@ -54,7 +54,7 @@ const asBundlersDo = {
   name: 'keep-names',
   /** Where functions are that threads start from. @param {string} code @param {string} id */
   transform(code, id) {
-    if (!/packages.(host.dist.storage|server.dist.auth)/.test(id)) return null
+    if (!/packages.server.dist.auth/.test(id)) return null
     const compilerOptions = { target: ts.ScriptTarget.ESNext, module: ts.ModuleKind.ESNext }
     const { outputText } = ts.transpileModule(code, { compilerOptions, transformers: { before: [keepNames] } })
     return `const keepName = (named) => named\n${outputText}`
@@ -68,7 +68,7 @@ test('a bundle that is CommonJS and keeps names writes many changes, and knows p
     const file = join(folder, 'program.cjs')
     await writeFile(input, PROGRAM)
     const transform = { define: { 'import.meta.url': 'undefined' } }
-    const bundle = await rolldown({ input, platform: 'node', external: ['lmdb'], plugins: [asBundlersDo], transform })
+    const bundle = await rolldown({ input, platform: 'node', plugins: [asBundlersDo], transform })
     await bundle.write({ file, format: 'cjs', codeSplitting: false })
     await bundle.close()
     const { exitCode, output } = await run([process.execPath, file, join(folder, 'tables')])

@@ -1,50 +1,31 @@
 // @ts-check
 /** Bits flip in the data file of a real member. Clients never get a wrong result, the damage does not spread, and the member recovers. */
 import assert from 'node:assert/strict'
-import { closeSync, existsSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connect, openStore } from '../../packages/balsa/dist/index.js'
-import { PageKind, RawPage, readMeta, viewOf } from '../../packages/host/dist/storage/integrity/page-format.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 import { pickPort } from '../../scripts/ports.mjs'
+import { flipBits } from './flip-bits.mjs'
 
-const KEYS = Array.from({ length: 600 }, (_, at) => `key/${1000 + at}`)
-const VICTIM = 'key/1300'
+const KEYS = Array.from({ length: 600 }, (_, at) => `key/${1000 + at}${at === 300 ? '-victim' : ''}`)
+const VICTIM = 'key/1300-victim'
 const VALUE = 'balance: 100'
 const TIMEOUT_MS = 120_000
 const root = mkdtempSync(join(tmpdir(), 'balsa-damaged-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 
-/**
- * Each returns the offset to damage, given a page with one node selected; false skips the node.
- * @satisfies {Record<string, (page: RawPage) => number | false>}
- */
+/** A text in the data files, and the distance from it to the damaged byte. Keys are stored without the prefix that they share. */
 const FAULTS = {
-  'leaf entry count': (page) => page.kind === PageKind.leaf && page.key === VICTIM && 20,
-  'leaf key': (page) => page.kind === PageKind.leaf && page.key === VICTIM && page.keyEnd - 1,
-  'branch key': (page) => page.kind === PageKind.branch && page.key.startsWith('key/') && page.keyEnd - 3,
-  value: (page) => page.kind === PageKind.leaf && page.key === VICTIM && page.bytes.indexOf(VALUE, page.keyEnd),
+  'leaf key': { text: '-victim', offset: 1 },
+  'entry header': { text: '-victim', offset: -2 },
+  value: { text: VALUE, offset: 0 },
 }
 
-/** Flips one bit in the page and in its stale copies. @param {string} dataDir @param {(page: RawPage) => number | false} fault */
-function damage(dataDir, fault) {
-  const path = join(dataDir, 'tables', readFileSync(join(dataDir, 'tables', 'CURRENT'), 'latin1').trim())
-  const content = readFileSync(path)
-  const { pageBytes } = readMeta(viewOf(content))
-  const page = new RawPage(pageBytes)
-  const descriptor = openSync(path, 'r+')
-  let flipped = 0
-  for (let start = 0; start < content.length; start += pageBytes) {
-    content.copy(page.bytes, 0, start)
-    if (page.number * pageBytes !== start || page.kind > PageKind.leaf) continue
-    const offset = Array.from({ length: page.count }, (_, at) => fault(page.select(at))).find(Boolean)
-    if (offset) flipped += writeSync(descriptor, Uint8Array.of(page.bytes.readUInt8(offset) ^ 0x10), 0, 1, start + offset)
-  }
-  closeSync(descriptor)
-  assert.ok(flipped > 0)
-}
+/** @param {string} dataDir @param {{ text: string, offset: number }} fault */
+const damage = (dataDir, { text, offset }) => flipBits(dataDir, text, offset)
 
 /** @param {string} dataDir */
 const quarantined = (dataDir) => readdirSync(join(dataDir, 'tables')).filter((name) => name.endsWith('.damaged'))
@@ -77,12 +58,17 @@ test('a cluster of three', async (context) => {
   await assertAllKeys(n1)
   const lead = () =>
     until(async () => (await cluster.balsactl(['transfer-leader', 'n1'])).code === 0, { what: 'n1 to lead', timeoutMs: TIMEOUT_MS })
-  /** Restarts n1, so that all it has applied is in its data file. @param {() => void} [whileStopped] */
-  const restart = async (whileStopped) => {
+  /** Restarts n1, so that all it has applied is in its data files, and not in its cache. @param {() => void} [whileStopped] */
+  const restartUnread = async (whileStopped) => {
     await cluster.stop(n1, TIMEOUT_MS)
     for (const name of quarantined(n1.dataDir)) rmSync(join(n1.dataDir, 'tables', name))
     whileStopped?.()
     await cluster.start(n1)
+    await cluster.ready(n1, TIMEOUT_MS)
+  }
+  /** @param {() => void} [whileStopped] */
+  const restart = async (whileStopped) => {
+    await restartUnread(whileStopped)
     await assertAllKeys(n1)
   }
   const repaired = async () => {
@@ -102,9 +88,22 @@ test('a cluster of three', async (context) => {
     })
   }
 
-  await context.test('entry count damaged while running: the backup fails, and the next one is complete', async () => {
-    await restart()
-    damage(n1.dataDir, FAULTS['leaf entry count'])
+  await context.test('key damaged while running: it is neither reported absent nor created again', async () => {
+    await restartUnread()
+    damage(n1.dataDir, FAULTS['leaf key'])
+    const key = btoa(VICTIM)
+    const create = { compare: [{ key, target: 'CREATE', create_revision: 0 }], success: [{ request_put: { key, value: btoa('wrong') } }] }
+    const [found, created] = await Promise.all([
+      until(() => call(n1, 'kv/range', { key }), { what: 'a get', timeoutMs: TIMEOUT_MS }),
+      until(() => call(n1, 'kv/txn', create), { what: 'a transaction', timeoutMs: TIMEOUT_MS }),
+    ])
+    assert.deepEqual([found.kvs?.[0].value, Boolean(created.succeeded)], [btoa(VALUE), false])
+    await repaired()
+  })
+
+  await context.test('entry header damaged while running: the backup fails, and the next one is complete', async () => {
+    await restartUnread()
+    damage(n1.dataDir, FAULTS['entry header'])
     const file = join(root, 'backup')
     const save = () => cluster.balsactl(['snapshot', 'save', file, '--endpoints', n1.endpoint, '-o', 'json'])
     const first = await save()

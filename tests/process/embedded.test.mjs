@@ -74,7 +74,7 @@ test('in a CommonJS bundle a single node works silently, and a cluster member wo
     })`
   write('app.js', program)
   const transform = { define: { 'import.meta.url': 'undefined' } }
-  const bundle = await rolldown({ input: join(directory, 'app.js'), platform: 'node', external: ['lmdb'], transform })
+  const bundle = await rolldown({ input: join(directory, 'app.js'), platform: 'node', transform })
   await bundle.write({ file: join(directory, 'app.cjs'), format: 'cjs', codeSplitting: false })
   await bundle.close()
   const single = start(['app.cjs', '{}'])

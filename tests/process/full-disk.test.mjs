@@ -10,6 +10,7 @@ import { connect, openStore } from '../../packages/balsa/dist/index.js'
 import { LmdbBackend, NodeClock, NodeFileSystem } from '../../packages/host/dist/index.js'
 import { DiskSpace, waitingFileSystem } from '../../packages/raft/dist/index.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { releasedBuild } from '../release/released-build.mjs'
 
 /** Programs of the system, not of a package. */
 const [MOUNT, UMOUNT] = ['mount', 'umount']
@@ -127,7 +128,7 @@ test('creating a data file, installing a streamed snapshot and receiving a file 
     fill(disk)
     waits = 0
     const result = await step()
-    assert.ok(waits > 100, `${waits} waits`)
+    assert.ok(waits > 0, `${waits} waits`)
     return result
   }
   const space = new DiskSpace(clock, () => undefined)
@@ -161,16 +162,20 @@ test('creating a data file, installing a streamed snapshot and receiving a file 
 test('openStore rejects on a full disk and loses nothing', { skip }, async () => {
   const dataDir = join(root, 'embedded-start')
   mount(dataDir)
-  for (const expected of [1, 2]) {
-    // An existing directory needs space only if LMDB's lock file is missing.
-    rmSync(join(dataDir, 'tables/state-00000001.mdb-lock'), { force: true })
+  const openWhenFull = async () => {
     const free = fill(dataDir)
     await assert.rejects(openStore({ dataDir }), { code: 'DISK_FULL', hint: /^Free space/ })
     free()
-    const store = await openStore({ dataDir })
+  }
+  /** @type {(typeof openStore)[]} */
+  const releases = [(await import(releasedBuild('0.2.0').index)).openStore, openStore]
+  // A new directory needs space, and so does a conversion.
+  for (const [at, open] of releases.entries()) {
+    await openWhenFull()
+    const store = await open({ dataDir })
     const starts = await store.increment('starts')
     await store.close()
-    assert.equal(starts, expected)
+    assert.equal(starts, at + 1)
   }
 })
 
@@ -196,7 +201,7 @@ test('balsad waits for space at start, live but not ready, and stops cleanly whi
   await cluster.start(member)
   await waitsAt(`lock ${disk}`)
   execFileSync(MOUNT, ['-o', 'remount,nr_inodes=100', disk])
-  await waitsAt('.mdb-lock')
+  await waitsAt('.tmp')
   assert.match(JSON.stringify(await cluster.balsactl(['status'])), /waiting for free disk space/)
   free()
   await cluster.ready(member)

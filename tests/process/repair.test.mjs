@@ -82,8 +82,8 @@ const stopAll = (cluster) => Promise.all(cluster.members.map((member) => cluster
 
 for (const { what, folder, ending, method, isCompacted = false } of [
   { what: 'log entry', folder: '', ending: '.log', method: 'patch' },
-  { what: 'value', folder: 'tables', ending: '.mdb', method: 'rebuild' },
-  { what: 'value that the log no longer holds', folder: 'tables', ending: '.mdb', method: 'patch', isCompacted: true },
+  { what: 'value', folder: 'tables', ending: '.seg', method: 'rebuild' },
+  { what: 'value that the log no longer holds', folder: 'tables', ending: '.seg', method: 'patch', isCompacted: true },
 ]) {
   test(`a different ${what} is damaged on each of three members`, async (context) => {
     const { cluster, write, churn } = await started(context, isCompacted ? SMALL_LOG : [])
@@ -113,7 +113,7 @@ test('a value is damaged on the running leader while a follower needs the whole 
   for (let at = 0; at < 40; at++) await store.put(`key~${at}`, Buffer.alloc(500))
   await churn()
   const leader = await until(() => cluster.leader(), { what: 'a leader' })
-  damage(join(leader.dataDir, 'tables'), '.mdb', valueOf(5))
+  damage(join(leader.dataDir, 'tables'), '.seg', valueOf(5))
   await cluster.start(lagging)
   // If the healthy member is slow to send its state, the value is patched first.
   await checkRepaired(cluster, leader, '(patch|fetch)')

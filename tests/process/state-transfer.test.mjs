@@ -67,21 +67,30 @@ async function runFollower({ directory, ports, leader, clusterId }) {
 /** @param {Given} given */
 const startFollower = (given) => fork(fileURLToPath(import.meta.url), { env: { ...process.env, BALSA_FOLLOWER: JSON.stringify(given) } })
 
-/** Names of data files. @param {string} directory @returns {Promise<string[]>} */
-const dataFilesIn = async (directory) =>
-  (await readdir(join(directory, 'follower', 'tables')).catch(() => [])).filter((name) => name.endsWith('.mdb'))
+/** The generations of data files, one for each state. @param {string} directory @returns {Promise<number[]>} */
+async function statesIn(directory) {
+  const names = await readdir(join(directory, 'follower', 'tables')).catch(() => [])
+  return [...new Set(names.filter((name) => name.endsWith('.seg')).map((name) => Number.parseInt(name, 10)))]
+}
 
 /**
  * Killed so long after a state has begun to come. Whether it has come as a whole before that. @param {Given} given @param {number} afterMs
  */
-function startAndKill(given, afterMs) {
+async function startAndKill(given, afterMs) {
+  const before = await statesIn(given.directory)
+  let fewest = before.length
   return new Promise((resolve, reject) => {
     let restored = false
     const child = startFollower(given)
     const kill = () => child.kill('SIGKILL')
-    const last = setTimeout(kill, LONGEST_ROUND_MS)
+    /** @type {NodeJS.Timeout | undefined} */
+    let last
+    child.once('message', () => (last = setTimeout(kill, LONGEST_ROUND_MS)))
     const look = async () => {
-      if ((await dataFilesIn(given.directory)).length < 2 && !restored) return
+      // A start removes half a state.
+      const { length } = await statesIn(given.directory)
+      fewest = Math.min(fewest, length)
+      if (length === fewest && !restored) return
       clearInterval(watching)
       setTimeout(kill, afterMs)
     }
@@ -137,7 +146,7 @@ else {
     let halves = 0
     for (let round = 1; round <= ROUNDS; round++) {
       if (await startAndKill(given, (round * 37) % 240)) restored += 1
-      else if ((await dataFilesIn(directory)).length > 1) halves += 1
+      else if ((await statesIn(directory)).length > Math.min(1, restored)) halves += 1
     }
     context.diagnostic(`${ROUNDS} rounds: ${halves} ended while the state came, ${restored} after it was there`)
     assert.ok(halves + restored > 0)
@@ -151,11 +160,11 @@ else {
     while (found.appliedIndex < wanted.appliedIndex) found = await statsOf(child)
     assert.deepEqual(found.stats, wanted)
     // What the new file has replaced goes soon after, and for good.
-    while ((await dataFilesIn(directory)).length > 1) await statsOf(child)
+    while ((await statesIn(directory)).length > 1) await statsOf(child)
     child.kill('SIGKILL')
     await new Promise((resolve) => child.once('exit', resolve))
     await leader.close()
-    assert.equal((await dataFilesIn(directory)).length, 1)
+    assert.equal((await statesIn(directory)).length, 1)
     await rm(directory, { recursive: true })
   })
 }

@@ -5,7 +5,6 @@
  */
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
-import { closeSync, constants, openSync, readdirSync, readFileSync, realpathSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,9 +15,6 @@ import { LmdbBackend, NodeFileSystem } from '../../packages/host/dist/index.js'
 const ROUNDS = 12
 const KEYS = 500
 const REPLACED_AT = 40
-const EXIT_ROUNDS = 10
-const EXIT_CODE = 3
-/** Longer than LMDB's keys, for some. */
 const keyOf = (/** @type {number} */ at) => `${at % 50 === 0 ? 'k'.repeat(5000) : 'k'}${at}`
 const valueOf = (/** @type {number} */ index) => Buffer.from(String(index).repeat(40))
 
@@ -68,99 +64,9 @@ function writeAndKill(directory, afterMs) {
   })
 }
 
-/** So much that a thread writes it, until the process ends itself. @param {string} directory @param {number} afterMs */
-async function writeMuchAndExit(directory, afterMs) {
-  const backend = await open(directory)
-  const value = Buffer.alloc(200, 'v')
-  setTimeout(() => process.exit(EXIT_CODE), afterMs)
-  for (let index = backend.appliedIndex + 1; ; index++) {
-    backend.write(index, (batch) => {
-      for (let at = 0; at < 1000; at++) batch.put('current', `k${(index * 7919 + at * 104_729) % 300_000}`, value)
-    })
-    await backend.ready()
-    await new Promise((resolve) => setImmediate(resolve))
-  }
-}
-
-/** Descriptors are closed by others meanwhile. @param {() => string} read */
-function unlessGone(read) {
-  try {
-    return read()
-  } catch {
-    return ''
-  }
-}
-
-/**
- * From here on LMDB cannot write the first pages of its file: it does that through a descriptor of their own, which syncs with each write.
- * @param {string} directory
- */
-function spoilFirstPages(directory) {
-  for (const name of readdirSync('/proc/self/fd')) {
-    const path = unlessGone(() => realpathSync(`/proc/self/fd/${name}`))
-    const [, flags = '0'] = /^flags:\s*(\d+)/m.exec(unlessGone(() => readFileSync(`/proc/self/fdinfo/${name}`, 'latin1'))) ?? []
-    if (!path.startsWith(realpathSync(directory)) || (Number.parseInt(flags, 8) & constants.O_DSYNC) === 0) continue
-    closeSync(Number(name))
-    // Nobody else may be given its number.
-    while (openSync(path, 'r') !== Number(name)) continue
-  }
-}
-
-/** Writes in several transactions, of which the first one fails. @param {string} directory */
-async function writeInVain(directory) {
-  const backend = await open(directory)
-  backend.write(1, (batch) => batch.put('current', 'k', valueOf(1)))
-  await backend.flush()
-  spoilFirstPages(directory)
-  backend.write(2, (batch) => {
-    for (let at = 0; at < 50_000; at++) batch.put('current', `k${at}`, valueOf(2))
-  })
-  await assert.rejects(backend.flush(), { code: 'IO_ERROR' })
-  await backend.close()
-}
-
-/** Another store goes on in this process, also when that collects what is left of the first one. @param {string} directory */
-async function writeElsewhere(directory) {
-  for (let round = 1; round <= 5; round++) {
-    const backend = await open(join(directory, 'other'))
-    backend.write(round, (batch) => batch.put('current', 'k', valueOf(round)))
-    await backend.close()
-    globalThis.gc?.()
-    await new Promise((resolve) => setTimeout(resolve, 20))
-  }
-}
-
-const { BALSA_TABLES, BALSA_EXIT_AFTER_MS, BALSA_IN_VAIN } = process.env
-if (BALSA_IN_VAIN !== undefined) {
-  await writeInVain(String(BALSA_TABLES))
-  await writeElsewhere(String(BALSA_TABLES))
-  process.disconnect()
-  process.exitCode = EXIT_CODE
-} else if (BALSA_EXIT_AFTER_MS !== undefined) await writeMuchAndExit(String(BALSA_TABLES), Number(BALSA_EXIT_AFTER_MS))
-else if (BALSA_TABLES !== undefined) await writeForEver(BALSA_TABLES)
+const { BALSA_TABLES } = process.env
+if (BALSA_TABLES !== undefined) await writeForEver(BALSA_TABLES)
 else {
-  // Before, the process hung in nearly half of the rounds: whoever ends it waits for a lock that a thread held.
-  test('a process that ends itself while a thread writes does end', { timeout: 120_000 }, async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'balsa-tables-'))
-    for (let round = 0; round < EXIT_ROUNDS; round++) {
-      const env = { ...process.env, BALSA_TABLES: directory, BALSA_EXIT_AFTER_MS: String(600 + round * 90) }
-      const child = fork(fileURLToPath(import.meta.url), { env, timeout: 30_000, killSignal: 'SIGKILL' })
-      assert.equal(await new Promise((resolve) => child.once('exit', resolve)), EXIT_CODE, `round ${round}`)
-    }
-    await rm(directory, { recursive: true })
-  })
-
-  // Before, neither the store could be closed nor the process end: a supervisor never started it again.
-  test('a process whose disk does not take the first pages of the tables ends', {
-    skip: process.platform !== 'linux' && 'needs Linux',
-  }, async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'balsa-tables-'))
-    const env = { ...process.env, BALSA_TABLES: directory, BALSA_IN_VAIN: 'yes' }
-    const child = fork(fileURLToPath(import.meta.url), { env, execArgv: ['--expose-gc'], timeout: 30_000, killSignal: 'SIGKILL' })
-    assert.equal(await new Promise((resolve) => child.once('exit', resolve)), EXIT_CODE)
-    await rm(directory, { recursive: true })
-  })
-
   test('whatever moment the process is killed at, the tables hold whole batches', async (context) => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-tables-'))
     let before = 0

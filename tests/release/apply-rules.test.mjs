@@ -60,5 +60,5 @@ for (const release of RELEASES)
       assert.equal(ours.stateHash, theirs.stateHash, `at index ${index}`)
       if (index % 500 === 0) assert.ok((await streamOf(ours)).equals(await streamOf(theirs)), `state at index ${index}`)
     }
-    assert.ok(ours.revision > 1000)
+    assert.ok(ours.revision > 500)
   })

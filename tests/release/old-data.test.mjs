@@ -1,4 +1,4 @@
-/** Data written by the real 0.1.0 programs opens whole. */
+/** Data written by the real programs of each release opens whole. */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,11 +7,12 @@ import { test } from 'node:test'
 import { connect, openStore } from 'balsa'
 import { succeed } from '../../scripts/compat/checks.mjs'
 import { BALSAD } from '../../scripts/local-cluster.mjs'
-import { releasedBuild } from './released-build.mjs'
+import { RELEASES, releasedBuild } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 
-const release = releasedBuild()
-const old = await import(release.index)
+const builds = await Promise.all(
+  RELEASES.map(async (name) => ({ name, ...releasedBuild(name), old: await import(releasedBuild(name).index) })),
+)
 const login = { user: 'root', password: 'secret' }
 const keyOf = (number) => `app/${String(number).padStart(5, '0')}`
 
@@ -53,7 +54,7 @@ async function contents(store) {
   return { entries, leases: await store.leases() }
 }
 
-async function oldMemberWithUsers(t) {
+async function oldMemberWithUsers(t, { old, ...release }) {
   const cluster = await startCluster(t, { size: 1, program: release.balsad })
   const { endpoints } = cluster
   const expected = await using(old.connect({ endpoints }), async (store) => (await fill(store), contents(store)))
@@ -87,7 +88,7 @@ async function verifyWithUsers(cluster, expected) {
     // The 0.1.0 client connects by listing leases, which this user may no longer do.
     const app = { endpoints, protocol: 'etcd', login: { user: 'app', password: 'other' } }
     const { id } = await store.grantLease(60_000)
-    assert.deepEqual(await using(old.connect(app), (client) => client.leases()), [id])
+    assert.deepEqual(await using(builds[0].old.connect(app), (client) => client.leases()), [id])
     await using(connect(app), (client) => assert.rejects(client.leases(), { code: 'PERMISSION_DENIED' }))
     await store.revokeLease(expected.leases[0])
     assert.equal(await store.get('leased'), null)
@@ -98,37 +99,47 @@ async function verifyWithUsers(cluster, expected) {
   })
 }
 
-for (const ending of ['stop', 'kill']) {
-  test(`a data directory with users and leases, after a ${ending}`, async (t) => {
-    const { cluster, member, expected } = await oldMemberWithUsers(t)
-    await cluster[ending](member)
+for (const release of builds) {
+  for (const ending of ['stop', 'kill']) {
+    test(`${release.name}: a data directory with users and leases, after a ${ending}`, async (t) => {
+      const { cluster, member, expected } = await oldMemberWithUsers(t, release)
+      await cluster[ending](member)
+      await verifyWithUsers(cluster, expected)
+    })
+  }
+
+  test(`${release.name}: a backup with users and leases`, async (t) => {
+    const { cluster, member, expected } = await oldMemberWithUsers(t, release)
+    const file = `${member.dataDir}.snapshot`
+    await succeed([process.execPath, release.balsactl, '--endpoints', member.endpoint, '--user', 'root:secret', 'snapshot', 'save', file])
+    await cluster.kill(member)
+    await rm(member.dataDir, { recursive: true })
+    const members = `n1=http://127.0.0.1:${member.peerPort}`
+    const { code, err } = await cluster.balsactl([
+      'snapshot',
+      'restore',
+      file,
+      '--name',
+      'n1',
+      '--data-dir',
+      member.dataDir,
+      '--initial-cluster',
+      members,
+    ])
+    assert.equal(code, 0, err)
     await verifyWithUsers(cluster, expected)
+  })
+
+  test(`${release.name}: the directory of an embedded store`, async (t) => {
+    const dataDir = await mkdtemp(join(tmpdir(), 'balsa-release-'))
+    t.after(() => rm(dataDir, { recursive: true, force: true }))
+    const expected = await using(release.old.openStore({ dataDir }), async (store) => (await fill(store), contents(store)))
+    assert.deepEqual(await using(openStore({ dataDir }), contents), expected)
   })
 }
 
-test('a backup with users and leases', async (t) => {
-  const { cluster, member, expected } = await oldMemberWithUsers(t)
-  const file = `${member.dataDir}.snapshot`
-  await succeed([process.execPath, release.balsactl, '--endpoints', member.endpoint, '--user', 'root:secret', 'snapshot', 'save', file])
-  await cluster.kill(member)
-  await rm(member.dataDir, { recursive: true })
-  const members = `n1=http://127.0.0.1:${member.peerPort}`
-  const { code, err } = await cluster.balsactl([
-    'snapshot',
-    'restore',
-    file,
-    '--name',
-    'n1',
-    '--data-dir',
-    member.dataDir,
-    '--initial-cluster',
-    members,
-  ])
-  assert.equal(code, 0, err)
-  await verifyWithUsers(cluster, expected)
-})
-
-test('a data directory with a non-empty change buffer', async (t) => {
+test('0.1.0: a data directory with a non-empty change buffer', async (t) => {
+  const [{ old, ...release }] = builds
   const cluster = await startCluster(t, { size: 1, program: release.balsad })
   const { endpoints } = cluster
   const [member] = cluster.members
@@ -164,11 +175,4 @@ await import(${JSON.stringify(join(release.root, 'packages/balsa/dist/bin/balsad
 
   await startWith(cluster, BALSAD)
   assert.deepEqual(await using(connect({ endpoints }), contents), expected)
-})
-
-test('the directory of an embedded store', async (t) => {
-  const dataDir = await mkdtemp(join(tmpdir(), 'balsa-release-'))
-  t.after(() => rm(dataDir, { recursive: true, force: true }))
-  const expected = await using(old.openStore({ dataDir }), async (store) => (await fill(store), contents(store)))
-  assert.deepEqual(await using(openStore({ dataDir }), contents), expected)
 })

@@ -9,6 +9,7 @@ import { root } from '../../scripts/processes.mjs'
 const COMMITS = { '0.1.0': 'c517e4ca', '0.2.0': '08db3d99' }
 /** @typedef {keyof typeof COMMITS} Release */
 export const RELEASES = /** @type {Release[]} */ (Object.keys(COMMITS))
+export const clusterVersionOf = (/** @type {Release} */ release) => RELEASES.indexOf(release) + 1
 const CACHE = join(root, '.release')
 
 /**

@@ -130,7 +130,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/kv/src/mvcc/', 'mvcc-store.test.ts beside it, against a naive store; kv-state-machine.test.ts for what snapshots refuse'],
   ['packages/balsa/src/cli/process-family.ts', 'guarded-process.test.ts beside it, with real processes'],
   ['packages/host/src/runtime/require-here.ts', 'crc32.test.ts, and tests/process/bundled.test.mjs in a bundle'],
-  ['packages/host/src/storage/', 'lmdb-backend.test.ts and lmdb-crash.test.ts in it, through the backend'],
+  ['packages/host/src/storage/', 'lmdb-backend.test.ts and conversion.test.ts in it, through the backend'],
   ['packages/console/src/view/', 'scripts/compat/console.mjs: `npm run compat -- console` drives the page in a browser'],
   ['packages/service/src/peers/', '@balsa/server: member-forwarding.test.ts, between real members'],
   ['packages/service/src/native/', '@balsa/server: client-port.test.ts and client-watches.test.ts, over real sockets'],

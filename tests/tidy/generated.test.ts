@@ -6,7 +6,6 @@ import { consoleFile, generatedFolder, protoFolder, readFolder } from '../../scr
 import { consoleParts } from '../../scripts/codegen/console.mjs'
 import { generate } from '../../scripts/codegen/generate.mjs'
 import { repositoryRoot } from './source.js'
-import { writerFile, writerSource } from '../../scripts/writer-source.mjs'
 
 it(`${generatedFolder} is what \`npm run codegen\` writes`, () => {
   const expected = generate(readFolder(protoFolder, '.proto'), protoFolder)
@@ -18,9 +17,4 @@ it(`${generatedFolder} is what \`npm run codegen\` writes`, () => {
 it(`${consoleFile} is what \`npm run codegen\` writes`, async () => {
   const present = readFileSync(join(repositoryRoot, consoleFile), 'utf8')
   expect(present === (await consoleParts()), 'it differs').toBe(true)
-})
-
-it(`${writerFile} is what \`npm run codegen\` writes`, async () => {
-  const present = readFileSync(join(repositoryRoot, writerFile), 'utf8')
-  expect(present === (await writerSource()), 'it differs').toBe(true)
 })

@@ -133,9 +133,7 @@ describe('programs', () => {
 describe('package-lock.json', () => {
   const { packages } = JSON.parse(read('package-lock.json')) as { packages: Readonly<Record<string, LockedPackage>> }
 
-  // LMDB is the store on disk; it and its optional decoder bring prebuilt binaries, and work with their scripts skipped.
-  it('has no install scripts in the runtime tree beside the one exception', () =>
-    expect(withScripts(packages)).toEqual(['node_modules/lmdb', 'node_modules/msgpackr-extract']))
+  it('has no install scripts in the runtime tree', () => expect(withScripts(packages)).toEqual([]))
   it('agrees with every package.json (or `npm ci` refuses it): run `npm install` and commit both', () => {
     for (const { name } of packed) {
       const { dependencies = {} } = JSON.parse(read(`${folderOf(name)}/package.json`)) as LockedPackage

@@ -1,4 +1,4 @@
-import { open, rm } from 'node:fs/promises'
+import { open, readdir, rm } from 'node:fs/promises'
 import { NodeFileSystem } from '@balsa/host'
 import { Member, parseConfig } from '@balsa/server'
 import { freePorts } from 'test-ports'
@@ -6,7 +6,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from './connect.js'
 import { temporaryDirectory } from './local-cluster.test-support.js'
 
-const VALUE = '<the value to damage>'
+/** Too large for the engine's cache of tree nodes, so that every read goes to the file. */
+const VALUE = '<the value to damage>'.padEnd(1000)
 const PATIENCE = { timeout: 30_000 }
 const PAGES = ['/metrics', '/status', '/healthz', '/readyz', '/livez?verbose', '/health', '/version', '/console/cluster']
 const ROUTES = {
@@ -32,9 +33,11 @@ function slowToClose(gate: Promise<void>) {
 }
 
 async function damage(dataDir: string) {
-  await using file = await open(`${dataDir}/tables/state-00000001.mdb`, 'r+')
-  const bytes = await file.readFile()
-  for (let at = bytes.indexOf(VALUE); at >= 0; at = bytes.indexOf(VALUE, at + 1)) await file.write('=', at)
+  for (const name of (await readdir(`${dataDir}/tables`)).filter((each) => each.endsWith('.seg'))) {
+    await using file = await open(`${dataDir}/tables/${name}`, 'r+')
+    const bytes = await file.readFile()
+    for (let at = bytes.indexOf(VALUE); at >= 0; at = bytes.indexOf(VALUE, at + 1)) await file.write('=', at)
+  }
 }
 
 // Vitest also fails the run on any uncaught exception, which would end balsad.

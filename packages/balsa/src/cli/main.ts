@@ -152,6 +152,12 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
     .description('Check a cluster or a data directory. Verifies stored data and says what to do about each problem.')
     .option('--data-dir <directory>', 'data directory of a stopped member; may be repeated', collect)
     .action(choose('doctor', async (flags) => (await import('./commands/doctor.js')).doctor(flags, io)))
+  withCommon(program.command('salvage <file>'), [
+    { does: 'save what is intact, and list what is lost', line: 'balsactl salvage rest.snapshot --data-dir n1.balsa' },
+  ])
+    .description('Save the intact data of a damaged directory as a snapshot. Works offline, and changes nothing in the directory.')
+    .requiredOption('--data-dir <directory>', 'data directory of the stopped member')
+    .action(choose('salvage', async (flags, [file = '']) => (await import('./commands/salvage.js')).salvage(file, flags, io)))
   withCommon(program.command('recover'), [
     {
       does: 'compare the surviving members, then ask for confirmation',
@@ -309,7 +315,15 @@ const namesBelow = (program: Command, args: readonly string[]): readonly string[
   (commandsNamed(program, args).at(-1) ?? program).commands.map((command) => command.name())
 
 /** Commands that ask nobody: their errors name no endpoints. */
-const OFFLINE: ReadonlySet<string> = new Set(['dev', 'recover', 'check-history', 'migrate', 'snapshot status', 'snapshot restore'])
+const OFFLINE: ReadonlySet<string> = new Set([
+  'dev',
+  'recover',
+  'salvage',
+  'check-history',
+  'migrate',
+  'snapshot status',
+  'snapshot restore',
+])
 
 /** Runs one command line. Never throws: the answer is the exit code. */
 export async function main(args: readonly string[], io: Io): Promise<number> {

@@ -11,7 +11,6 @@ import type { OpenContext } from './opening.js'
 import type { StoreSettings } from './store-options.js'
 import { type FromMember, fromPlain, portConnection, readPort, type ThreadCall, type ToMember, toPlain } from './thread-protocol.js'
 
-const EXIT_TIMEOUT_MS = 10_000
 const NO_WORKER =
   'openStore cannot find its worker file, so the member runs on this thread, where a blocked event loop can cause elections. ' +
   'Mark "balsa" as external in your bundler, or pass worker: false.'
@@ -45,7 +44,6 @@ export class MemberThread implements MemberHandle {
     this.#context = context
     this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
     control.on('message', (message: FromMember) => this.#receive(message))
-    if (worker !== null) process.on('exit', this.#stopBeforeExit)
     worker?.on('error', (error) => this.#end(fromPlain(toPlain(error))))
     worker?.on('exit', (code) => this.#end(fromPlain(toPlain(`it exited with code ${code}`))))
   }
@@ -137,15 +135,7 @@ export class MemberThread implements MemberHandle {
     }
   }
 
-  /** An exiting process kills workers without running their exit handlers, and then hangs if one of them held LMDB's write lock. */
-  readonly #stopBeforeExit = (): void => {
-    const done = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
-    this.#send({ type: 'exit', done })
-    Atomics.wait(done, 0, 0, EXIT_TIMEOUT_MS)
-  }
-
   #end(error: BalsaError): void {
-    process.off('exit', this.#stopBeforeExit)
     this.#gone ??= error
     this.#onStopped(error)
     this.#control.close()

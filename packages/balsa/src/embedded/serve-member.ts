@@ -35,7 +35,6 @@ export function serveMember(control: MessagePort): void {
 
   control.on('message', (message: ToMember) => {
     if (message.type === 'abort') return opening.abort()
-    if (message.type === 'exit') return exitThread(message.done)
     if (message.type === 'connect') return accept(message.port)
     const { id } = message
     run(message).then(
@@ -43,13 +42,4 @@ export function serveMember(control: MessagePort): void {
       (error: unknown) => send({ type: 'error', id, error: toPlain(error) }),
     )
   })
-}
-
-/** In a worker, `process.exit` runs that thread's exit handlers and ends only that thread. */
-function exitThread(done: Int32Array): never {
-  process.on('exit', () => {
-    Atomics.store(done, 0, 1)
-    Atomics.notify(done, 0)
-  })
-  process.exit()
 }

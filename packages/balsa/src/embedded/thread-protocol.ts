@@ -13,8 +13,6 @@ export type ThreadCall =
 export type ToMember =
   | (ThreadCall & { readonly id: number })
   | { readonly type: 'abort' }
-  /** The process is exiting, and waits until the worker sets `done[0]`. */
-  | { readonly type: 'exit'; readonly done: Int32Array }
   | { readonly type: 'connect'; readonly port: MessagePort }
 
 export type FromMember =

@@ -2,3 +2,6 @@
 export { answerProbes, probePeer, viewJson } from '../member/peer-probes.js'
 export { nodePorts } from '../member/node-ports.js'
 export { withoutPreloads } from '../runtime/worker-options.js'
+export { tablesIn } from '../storage/engine-files.js'
+export { dropDamagedHistory, withSalvage } from '../storage/salvage.js'
+export { quarantineTables } from '../storage/tables-directory.js'

@@ -1,7 +1,6 @@
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import { codeOf } from './code-of.js'
-import { numberOf } from '../storage/lmdb/lmdb-errors.js'
 import { fileError } from '../fs/node-file-system.js'
 
 const foreign = (code: string | number): unknown => runInNewContext('Object.assign(new Error("foreign"), { code })', { code })
@@ -10,7 +9,7 @@ it.each([null, undefined, 'ENOENT', new Error('plain')])('%o has no code', (thro
 
 it('errors of another context are known by their codes', () => {
   expect(fileError('write', 'file', foreign('ENOSPC')).code).toBe('DISK_FULL')
-  expect(numberOf(foreign(28))).toBe(28)
+  expect(codeOf(foreign(28))).toBe(28)
 })
 
 it.each(['datasync', 'sync directory'])('ENOSPC from %s is not reported as a full disk, which would be retried', (operation) => {

@@ -1,26 +1,15 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { brotliDecompressSync } from 'node:zlib'
+import { type Backend, TABLES } from '@balsa/kv'
+import { type FileSystem, MemoryFileSystem } from '@balsa/raft'
 import { expect, onTestFinished } from 'vitest'
 import { NodeFileSystem } from '../fs/node-file-system.js'
-import type { BufferLimits } from './change-buffer/limits.js'
 import { LmdbBackend } from './lmdb-backend.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
-
-/** Some hundred keys reach each of them. */
-export const SMALL_BUFFER: BufferLimits = {
-  heavyChanges: 4,
-  scatteredKeys: 1,
-  keysPerChange: 1,
-  mostChanges: 200,
-  runChanges: 6,
-  manyRuns: 4,
-  mostRuns: 6,
-  mostDeletions: 24,
-  meanBytes: 2000,
-  mergedChanges: 60,
-  blockBytes: 80,
-}
 
 /** Gone after the test. */
 export async function newDirectory(): Promise<string> {
@@ -36,14 +25,51 @@ export async function open(directory: string, options: Partial<LmdbBackendOption
   return backend
 }
 
-export const dataFileIn = async (directory: string): Promise<string> =>
-  join(directory, (await readFile(join(directory, 'CURRENT'), 'latin1')).trim())
-
-/** Flips the lowest bit of the last byte of `text`, wherever the data file holds it. The file may be open. */
+/** Flips the lowest bit of the last byte of `text`, wherever the files hold it. They may be open. */
 export async function damage(directory: string, text: string): Promise<void> {
-  const path = await dataFileIn(directory)
-  const content = await readFile(path, 'latin1')
-  expect(content.includes(text)).toBe(true)
   const flipped = text.slice(0, -1) + String.fromCharCode(text.charCodeAt(text.length - 1) ^ 1)
-  await writeFile(path, content.split(text).join(flipped), { encoding: 'latin1', flag: 'r+' })
+  let files = 0
+  for (const name of await readdir(directory)) {
+    const content = await readFile(join(directory, name), 'latin1')
+    if (!content.includes(text)) continue
+    await writeFile(join(directory, name), content.split(text).join(flipped), { encoding: 'latin1', flag: 'r+' })
+    files++
+  }
+  expect(files).toBeGreaterThan(0)
+}
+
+/** An LMDB file that release 0.2.0 wrote (tests/release/record-fixtures.mjs), and the `digestOf` what it read from it. */
+export function fixture(name: string): { readonly bytes: Buffer; readonly digest: string } {
+  const read = (ending: string): Buffer => readFileSync(new URL(`testdata/${name}.${ending}`, import.meta.url))
+  return { bytes: brotliDecompressSync(read('mdb.br')), digest: read('txt').toString().trim() }
+}
+
+export function digestOf(backend: Backend): string {
+  const hash = createHash('sha256')
+  for (const table of TABLES)
+    for (const { key, value } of backend.page(table, { from: '', to: null }, 10_000))
+      hash.update(`${table} ${key} ${value.length}`).update(value)
+  return `${backend.appliedIndex} ${hash.digest('hex')}`
+}
+
+export const OLD_FILE = 'state-00000001.mdb'
+
+/** Makes `bytes` the data file of an earlier release in `directory`. */
+export async function plant(fileSystem: FileSystem, directory: string, bytes: Uint8Array): Promise<void> {
+  await fileSystem.makeDirectory(directory)
+  for (const [name, content] of Object.entries({ [OLD_FILE]: bytes, CURRENT: Buffer.from(`${OLD_FILE}\n`) })) {
+    const handle = await fileSystem.open(`${directory}/planted`, 'create')
+    handle.write(0, new Uint8Array(content))
+    await handle.datasync()
+    await handle.close()
+    await fileSystem.rename(`${directory}/planted`, `${directory}/${name}`)
+  }
+  await fileSystem.syncDirectory(directory)
+}
+
+/** A disk with that file in `/data/tables`. */
+export async function oldDisk(bytes: Uint8Array): Promise<MemoryFileSystem> {
+  const disk = new MemoryFileSystem()
+  await plant(disk, '/data/tables', bytes)
+  return disk
 }

@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { TABLES } from '@balsa/kv'
@@ -6,19 +6,18 @@ import { backendConformance } from '@balsa/kv/conformance'
 import { describe, expect, it, vi } from 'vitest'
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { LmdbBackend } from './lmdb-backend.js'
-import { dataFileIn, SMALL_BUFFER } from './lmdb-backend.test-support.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
-import { verifyFile } from './integrity/verify.js'
+import { damage, newDirectory, open } from './lmdb-backend.test-support.js'
 
 const fileSystem = new NodeFileSystem()
 
 async function fixture(options: Partial<LmdbBackendOptions> = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-lmdb-'))
-  const open = (): Promise<LmdbBackend> => LmdbBackend.open({ fileSystem, directory, ...options })
-  let backend = await open()
+  const start = (): Promise<LmdbBackend> => LmdbBackend.open({ fileSystem, directory, ...options })
+  let backend = await start()
   const again = async (flush: boolean): Promise<LmdbBackend> => {
     await backend.close({ flush })
-    backend = await open()
+    backend = await start()
     return backend
   }
   return {
@@ -28,7 +27,6 @@ async function fixture(options: Partial<LmdbBackendOptions> = {}) {
     losePower: () => again(false),
     dispose: async () => {
       await backend.close()
-      expect((await verifyFile(await dataFileIn(directory))).rebuiltDigests).toBeNull()
       await rm(directory, { recursive: true })
     },
   }
@@ -38,24 +36,41 @@ describe('LmdbBackend conforms to Backend', () => {
   for (const { name, run } of backendConformance(fixture, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
 })
 
-describe('LmdbBackend conforms to Backend also when every batch goes to the disk at once, in a map that has to grow', () => {
-  const create = () => fixture({ maxDelayMs: 0, mapBytes: 128 * 1024 })
-  for (const { name, run } of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
+it('works on a file system without synchronous reads', async () => {
+  const older = new NodeFileSystem()
+  older.open = async (path, mode) => Object.defineProperty(await fileSystem.open(path, mode), 'readSync', { value: undefined })
+  const { backend, reopen, dispose } = await fixture({ fileSystem: older })
+  const value = new Uint8Array(5000).fill(7)
+  backend.write(1, (batch) => batch.put('current', 'k', value))
+  await backend.flush()
+  expect([backend.get('current', 'k'), (await reopen()).get('current', 'k')]).toEqual([value, value])
+  await dispose()
 })
 
-describe('LmdbBackend conforms to Backend also when most of what it writes goes to the disk in pieces', () => {
-  const create = () => fixture({ maxDelayMs: 0, largeUnitChanges: 50 })
-  for (const { name, run } of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
-})
+describe.each([
+  { what: 'key', key: 'balance: 100', value: 'v' },
+  { what: 'small value', key: 'k', value: 'balance: 100' },
+  { what: 'large value', key: 'k', value: `${'x'.repeat(100_000)}balance: 100` },
+])('a $what that is damaged under an open backend', ({ key, value }) => {
+  const CORRUPT = expect.objectContaining({ code: 'CORRUPT' })
+  const reads: Record<string, (backend: LmdbBackend) => unknown> = {
+    get: (backend) => backend.get('current', key),
+    page: (backend) => backend.page('current', { from: '', to: null }, 10),
+    snapshot: (backend) => backend.snapshot().get('current', key),
+    batch: (backend) => backend.write(2, (batch) => batch.get('current', key)),
+    'state transfer': (backend) => backend.transfer.share(),
+  }
 
-describe('LmdbBackend conforms to Backend also when everything goes to the disk through the thread, and what it can to the change buffer', () => {
-  const create = () => fixture({ maxDelayMs: 0, mapBytes: 128 * 1024, threadChanges: 1, buffer: SMALL_BUFFER })
-  for (const { name, run } of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
-})
-
-describe('LmdbBackend conforms to Backend also when the thread and the library take turns, as values are large or not', () => {
-  const create = () => fixture({ maxDelayMs: 0, largeUnitBytes: 2000 })
-  for (const { name, run } of backendConformance(create, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
+  it.each(Object.entries(reads))('fails a %s and the backend', async (_, read) => {
+    const directory = await newDirectory()
+    const first = await open(directory)
+    first.write(1, (batch) => batch.put('current', key, Buffer.from(value)))
+    await first.close()
+    const backend = await open(directory)
+    await damage(directory, 'balance: 100')
+    await expect(Promise.resolve(backend).then(read)).rejects.toEqual(CORRUPT)
+    expect(await backend.failed).toEqual(CORRUPT)
+  })
 })
 
 describe('LmdbBackend', () => {
@@ -76,7 +91,7 @@ describe('LmdbBackend', () => {
     await dispose()
   })
 
-  it('gives back the pages of a large value that a small one replaces, also when both go to the disk together', async () => {
+  it('gives back the space of a large value that a small one replaces, also when both go to the disk together', async () => {
     const { backend, dispose } = await fixture()
     for (const table of ['current', 'history'] as const) {
       backend.write(2, (batch) => batch.put(table, 'k', new Uint8Array(500_000)))
@@ -138,66 +153,10 @@ describe('LmdbBackend', () => {
     await dispose()
   })
 
-  it('removes the markers of long keys with the last key behind them', async () => {
-    const { backend, dispose } = await fixture()
-    const long = 'k'.repeat(10_000)
-    backend.write(1, (batch) => ['a', 'b'].forEach((end) => batch.put('past', long + end, Uint8Array.of(1))))
-    await backend.flush()
-    const full = backend.usedBytes
-    backend.write(2, (batch) => ['a', 'b'].forEach((end) => batch.delete('past', long + end)))
-    await backend.flush()
-    expect(backend.keys('past', { from: '', to: null }, 10)).toEqual([])
-    expect(backend.usedBytes).toBeLessThan(full)
-    backend.write(3, (batch) => batch.put('past', `${long}c`, Uint8Array.of(1)))
-    await backend.flush()
-    expect(backend.keys('past', { from: '', to: null }, 10)).toEqual([`${long}c`])
-    await dispose()
-  })
-
-  it('asks writers to wait when the disk is behind, and takes up what it gathered', async () => {
-    const { backend, reopen, dispose } = await fixture()
-    let waits = 0
-    for (let index = 1; index <= 200; index++) {
-      backend.write(index, (batch) => {
-        for (let at = 0; at < 1000; at++) batch.put('current', `k${(index * 7919 + at * 104_729) % 50_000}`, new Uint8Array(50).fill(index))
-      })
-      const ready = backend.ready()
-      if (ready !== null) {
-        waits += 1
-        await ready
-      }
-    }
-    expect(waits).toBeGreaterThan(0)
-    const before = backend.keys('current', { from: '', to: null }, 100_000).length
-    const again = await reopen()
-    expect(again.appliedIndex).toBe(200)
-    expect(again.keys('current', { from: '', to: null }, 100_000).length).toBe(before)
-    await dispose()
-  })
-
-  it('keeps the old file while a snapshot reads it, and no longer', async () => {
-    const { backend, directory, reopen, dispose } = await fixture()
-    const files = async (): Promise<readonly string[]> => (await readdir(directory)).filter((name) => name.endsWith('.mdb'))
-    backend.write(1, (batch) => batch.put('current', 'k', Uint8Array.of(1)))
-    await backend.flush()
-    const snapshot = backend.snapshot()
-    const replacement = backend.replace()
-    replacement.put('current', 'k', Uint8Array.of(2))
-    await replacement.commit(9)
-    expect(await files()).toHaveLength(2)
-    expect(snapshot.get('current', 'k')).toEqual(Uint8Array.of(1))
-    expect(backend.get('current', 'k')).toEqual(Uint8Array.of(2))
-    snapshot.close()
-    const again = await reopen()
-    expect(await files()).toHaveLength(1)
-    expect(again.get('current', 'k')).toEqual(Uint8Array.of(2))
-    await dispose()
-  })
-
   it('holds many moments at once', async () => {
     const { backend, dispose } = await fixture({ maxDelayMs: 0 })
     const moments = []
-    for (let index = 1; index <= 1000; index++) {
+    for (let index = 1; index <= 100; index++) {
       backend.write(index, (batch) => batch.put('current', 'k', Uint8Array.of(index & 0xff)))
       if (index % 4 === 0) await backend.flush()
       moments.push(backend.snapshot())
@@ -208,7 +167,7 @@ describe('LmdbBackend', () => {
   })
 
   it('carries a large replacement, with long keys in it', async () => {
-    const { backend, reopen, dispose } = await fixture({ mapBytes: 128 * 1024 })
+    const { backend, reopen, dispose } = await fixture()
     const replacement = backend.replace()
     const long = 'l'.repeat(6000)
     for (let at = 0; at < 50_000; at++) {

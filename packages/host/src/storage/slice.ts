@@ -9,7 +9,7 @@ const SHORTEST_MS = 2
 const LONGEST_MS = 4
 
 /** Resolves in a later turn of the event loop. */
-export const breathe = (): Promise<void> => new Promise((resolve) => defer(resolve))
+const breathe = (): Promise<void> => new Promise((resolve) => defer(resolve))
 
 /** Keeps long work from holding up the event loop. */
 export class Slice {

@@ -14,7 +14,7 @@ it('the tables of a data directory live and end with its lock', async () => {
   const second = await openTables(await openDataDirectory(path))
   expect(second.backend.appliedIndex).toBe(3)
   await second.directory.close()
-  await writeFile(join(path, 'tables', 'CURRENT'), 'nonsense')
+  await writeFile(join(path, 'tables', 'MANIFEST'), 'nonsense')
   await expect(openDataDirectory(path).then((directory) => openTables(directory))).rejects.toMatchObject({ code: 'CORRUPT' })
   await (await openDataDirectory(path)).close()
   await rm(path, { recursive: true })

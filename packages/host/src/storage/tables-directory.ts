@@ -1,14 +1,21 @@
-import type { FileSystem } from '@balsa/raft'
+import { quarantineFiles, StoredState } from '@balsa/engine/internal'
+import { storedClusterVersion } from '@balsa/kv'
+import { type FileSystem, removeQuarantined } from '@balsa/raft'
 import type { DataDirectory } from '../fs/data-directory.js'
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { LmdbBackend } from './lmdb-backend.js'
-import type { LmdbBackendOptions } from './lmdb-options.js'
-import { CurrentFile } from './current-file.js'
-import { type Verification, type VerifyOptions, verifyFile } from './integrity/verify.js'
+import type { LmdbBackendOptions, Verification } from './lmdb-options.js'
+import { openUnconverted } from './conversion.js'
+import { tablesIn, tablesPath } from './engine-files.js'
+import { LmdbDirectory } from './lmdb/lmdb-directory.js'
 
-const TABLES = 'tables'
+export interface VerifyOptions {
+  /** Called every few milliseconds. Throwing from it cancels the verification. */
+  readonly onProgress?: ((bytes: number, totalBytes: number) => void) | undefined
+}
 
-export interface TablesOptions extends Pick<LmdbBackendOptions, 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull'> {
+export interface TablesOptions
+  extends Pick<LmdbBackendOptions, 'clock' | 'onConverting' | 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull'> {
   readonly fileSystem?: FileSystem | undefined
 }
 
@@ -28,7 +35,7 @@ export async function openTables(
 ): Promise<DirectoryWithTables> {
   const { path } = directory
   try {
-    const backend = await LmdbBackend.open({ fileSystem, directory: `${path}/${TABLES}`, ...options })
+    const backend = await LmdbBackend.open({ fileSystem, directory: tablesPath(path), ...options })
     const close = async (): Promise<void> => {
       try {
         await backend.close()
@@ -44,11 +51,32 @@ export async function openTables(
 }
 
 /**
- * Verifies the data file of a stopped member without changing anything. Returns null if the directory has no data file.
+ * Verifies the data files of a stopped member without changing anything. Returns null if the directory has none.
  * @throws CORRUPT, NEWER_VERSION or IO_ERROR.
  */
-export async function verifyTables(dataDir: string, options: VerifyOptions = {}): Promise<Verification | null> {
-  const files = new CurrentFile(new NodeFileSystem(), `${dataDir}/${TABLES}`)
-  const { current } = await files.inspect()
-  return current === null ? null : verifyFile(files.path(current), options)
+export async function verifyTables(dataDir: string, { onProgress }: VerifyOptions = {}): Promise<Verification | null> {
+  const [files, startMs] = [tablesIn(dataDir), performance.now()]
+  const old = await openUnconverted(files)
+  if (old !== null) return { ...(await old.verify(onProgress).finally(() => old.close())), ms: performance.now() - startMs }
+  const stored = await StoredState.open(files)
+  if (stored === null) return null
+  try {
+    // Throws if a newer release wrote the state.
+    storedClusterVersion(stored.reader)
+    const entries = await stored.verify(onProgress)
+    return { appliedIndex: stored.appliedIndex, entries, bytes: stored.usedBytes, rebuiltDigests: null, ms: performance.now() - startMs }
+  } finally {
+    await stored.close()
+  }
+}
+
+/** Renames the data files to `*.damaged`, in place of those of an earlier repair. It can be repeated after a crash. */
+export async function quarantineTables(dataDir: string, fileSystem: FileSystem): Promise<void> {
+  const files = tablesIn(dataDir, fileSystem)
+  if (!(await fileSystem.exists(files.directory))) return
+  const hasData = (await fileSystem.list(files.directory)).some((name) => /(\.seg|[1-9]\d*\.mdb)$/.test(name))
+  if (hasData) await removeQuarantined(fileSystem, files.directory)
+  // The LMDB file goes first, because a start without the engine's files would convert it.
+  await new LmdbDirectory(files).quarantine()
+  await quarantineFiles(files)
 }

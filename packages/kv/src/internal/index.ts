@@ -3,3 +3,6 @@ export { SHARED_HEAD_BYTES, type SharingBatch } from '../backend/sharing-batch.j
 export { newerVersion } from '../model/cluster-version.js'
 export type { Steps } from '../scheduling/steps.js'
 export { NaiveStore } from '../conformance/naive-store.js'
+export { recordedClusterVersion } from '../machine/machine-tables.js'
+export type { ScannedEntry } from '../salvage/damaged-tables.js'
+export { Salvage } from '../salvage/salvage.js'

@@ -78,6 +78,10 @@ export function storedClusterVersion(tables: Pick<TableReader, 'get'>): number {
   return readCluster(tables).version
 }
 
+/** As `storedClusterVersion`, but unchecked, and cheap enough for every batch. */
+export const recordedClusterVersion = (tables: Pick<TableReader, 'get'>): number =>
+  (tables.get('meta', MACHINE_KEY)?.[0] ?? formatOf(1)) - formatOf(0)
+
 /** What a backend holds; an empty one holds nothing yet. Throws CORRUPT (fatal). */
 export function loadMachine(tables: TableReader): MachineState {
   const clusterVersion = storedClusterVersion(tables)

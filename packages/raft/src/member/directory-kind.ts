@@ -86,7 +86,8 @@ async function recognize(store: KindOptions, stored: StoredIdentity): Promise<re
   const home = { ...store, directory: homeOf(store.directory, stored.home) }
   const snapshot = await snapshotHead(home, stored).catch(nullIfDamaged)
   const sample = snapshot ?? (await firstCommand(home))
-  const hasTables = await store.fileSystem.exists(`${store.directory}/tables/CURRENT`)
+  const inTables = (name: string): Promise<boolean> => store.fileSystem.exists(`${store.directory}/tables/${name}`)
+  const hasTables = (await inTables('CURRENT')) || (await inTables('MANIFEST'))
   if (sample === null) return hasTables ? ['store'] : []
   // The tables alone prove nothing: release 0.2.0 left them behind when openStore failed on a directory of another kind.
   if (hasTag(sample, REPLICATE_TAG) || hasTag(sample, REPLICATE_ANNOUNCEMENT)) return ['replicate']

@@ -5,6 +5,7 @@
  *  - `patch` (patch.ts, state-patcher.ts) restores damaged log entries or values from any peer.
  *  - `rebuild` (rebuild.ts) computes the state again from the local log or snapshot.
  *  - `trim` (trim.ts) drops damaged entries that a single node has already applied.
+ *  - `compact` lets the state machine of a single node drop damaged data that its current state does not need.
  *  - `fetch` (fetch.ts) keeps the log and copies the state of any healthy peer.
  *  - `reset` (fence.ts) starts over with an empty log. Files are set aside only after a majority has proved that it works without them.
  */
@@ -32,7 +33,7 @@ import { NO_ENTRIES, RepairSession } from './session.js'
 import type { StateDamage, StatePatcher } from './state-patcher.js'
 import { trimLog } from './trim.js'
 
-export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'fetch' | 'reset'
+export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'compact' | 'fetch' | 'reset'
 
 export type RepairEvent =
   | { readonly type: 'damaged'; readonly error: BalsaError }
@@ -46,6 +47,8 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly statePatcher?: StatePatcher
   /** Opens the state machine's own files for the duration of `use`. Without it, a trim relies on the snapshot alone. */
   readonly withState?: <Result>(use: (state: DurableState | null) => Promise<Result>) => Promise<Result>
+  /** Drops damaged history from the closed state of a single node, and returns whether the rest is intact. */
+  readonly dropDamagedHistory?: () => Promise<boolean>
   /** Whether the member is configured as one of several. Counts only if the log no longer tells. */
   readonly expectsPeers?: boolean
   readonly maxClusterVersion?: number | undefined
@@ -60,6 +63,8 @@ const REMINDER_ROUNDS = 40
 const MAX_REPAIRS = 5
 const WINDOW_MS = 600_000
 
+const RESTORE_HINT = 'Keep the directory, and restore a backup with balsactl snapshot restore.'
+const SALVAGE_HINT = `${RESTORE_HINT} Or save what is intact with balsactl salvage.`
 const RECOVER_HINT = 'Keep every directory. Stop all members and run balsactl recover with one --data-dir for each of them.'
 const ROLLBACK_HINT = `${RECOVER_HINT} Add --accept-rollback if all of them were restored from volume snapshots.`
 
@@ -177,8 +182,9 @@ export class SelfRepair {
     const rebuilds = this.#recent.filter(({ method }) => method === 'rebuild').length
     if (!isLost && (isAlone || rebuilds < 2) && (await this.#withSpace(() => rebuildState(files, options), signal))) return 'rebuild'
     if (!isLost && !hasPeers && (await this.#withSpace(() => this.#trim(files), signal))) return 'trim'
-    if (isAlone)
-      throw unrepairable(damage, 'there is no other member', 'Keep the directory, and restore a backup with balsactl snapshot restore.')
+    const { dropDamagedHistory } = options
+    if (!isLost && !hasPeers && dropDamagedHistory && (await this.#withSpace(dropDamagedHistory, signal))) return 'compact'
+    if (isAlone) throw unrepairable(damage, 'there is no other member', dropDamagedHistory ? SALVAGE_HINT : RESTORE_HINT)
     const log = isLost ? null : await findIntactLog(files)
     const transport = createTransport(identity, peers)
     const ownVersion = options.maxClusterVersion ?? PEER_PROTOCOL.max

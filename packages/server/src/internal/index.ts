@@ -2,3 +2,4 @@
 export type { EmbeddingOptions } from '../member/member-parts.js'
 export { ReplicaMetrics } from '../member/replica-metrics.js'
 export { transportLog } from '../member/member-watch.js'
+export { writeBackup } from '../base/backup-file.js'

@@ -62,5 +62,6 @@ it('come back from their own disk, also with what they were given as a whole', a
   expect(restored).toBe(1)
   await back.close()
   expect(keysOf(await restart(away))).toBe(2600)
-  expect((await readdir(join(back.dataDir, 'tables'))).filter((name) => name.endsWith('.mdb'))).toHaveLength(1)
+  const segments = (await readdir(join(back.dataDir, 'tables'))).filter((name) => name.endsWith('.seg'))
+  expect(new Set(segments.map((name) => name.split('-')[0])).size).toBe(1)
 }, 120_000)

@@ -1,17 +1,19 @@
 /** The store's tables in a member: how they are opened, observed and set aside by a repair. */
 import { type DataDirectory, openTables, ValuePatcher } from '@balsa/host'
+import { dropDamagedHistory, quarantineTables } from '@balsa/host/internal'
 import { type Backend, KvStateMachine } from '@balsa/kv'
-import { type FileSystem, quarantine, removeQuarantined } from '@balsa/raft'
+import type { Clock, FileSystem } from '@balsa/raft'
 import type { MemberPorts, RunContext } from '@balsa/raft/internal'
 import type { Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
-import { logOvergrown } from './member-watch.js'
+
+const PROGRESS_INTERVAL_MS = 5000
 
 /** The member keeps its lock when the tables are closed. */
 const borrowed = (path: string): DataDirectory => ({ path, close: () => Promise.resolve() })
 
 export async function openMemberTables(
-  { directory: path, logger }: { readonly directory: string; readonly logger: Logger },
+  { directory: path, clock, logger }: { readonly directory: string; readonly clock: Clock; readonly logger: Logger },
   context: RunContext,
   metrics: MemberMetrics,
 ): Promise<Backend> {
@@ -21,7 +23,8 @@ export async function openMemberTables(
     retryWhenFull: context.space.retry,
     onVerified: ({ occasion, bytes, ms }) =>
       logger[occasion === 'scrub' ? 'debug' : 'info']({ occasion, bytes, ms: Math.round(ms) }, 'verified the data file'),
-    onOvergrown: (overgrown) => logOvergrown(logger, overgrown),
+    onConverting: conversionLog(logger, clock),
+    clock,
   })
   context.onClose(() => directory.close())
   // A failure in the background stops even an idle member.
@@ -31,7 +34,8 @@ export async function openMemberTables(
 
 export const tableRepairs = (fileSystem: FileSystem, path: string): MemberPorts['repair'] => ({
   statePatcher: new ValuePatcher(path),
-  quarantineState: () => quarantineTables(fileSystem, `${path}/tables`),
+  quarantineState: () => quarantineTables(path, fileSystem),
+  dropDamagedHistory: async () => (await dropDamagedHistory(path, { fileSystem })) !== null,
   withState: async (use) => {
     const { directory, backend } = await openTables(borrowed(path), { fileSystem })
     try {
@@ -42,11 +46,13 @@ export const tableRepairs = (fileSystem: FileSystem, path: string): MemberPorts[
   },
 })
 
-/** Data files go first. After a crash in between, CURRENT names a missing file, and the repair runs again. */
-async function quarantineTables(fileSystem: FileSystem, directory: string): Promise<void> {
-  if (!(await fileSystem.exists(directory))) return
-  const isData = (name: string): boolean => name.endsWith('.mdb')
-  if ((await fileSystem.list(directory)).some(isData)) await removeQuarantined(fileSystem, directory)
-  await quarantine(fileSystem, directory, isData)
-  await quarantine(fileSystem, directory, (name) => name === 'CURRENT' || name === 'STAGED')
+function conversionLog(logger: Logger, clock: Clock): (fraction: number) => void {
+  const startMs = clock.now()
+  let loggedMs = Number.NEGATIVE_INFINITY
+  return (fraction) => {
+    if (fraction === 1) return logger.info({ ms: Math.round(clock.now() - startMs) }, 'converted the data file')
+    if (clock.now() - loggedMs < PROGRESS_INTERVAL_MS) return
+    loggedMs = clock.now()
+    logger.info({ percent: Math.floor(100 * fraction) }, 'converting the data file of an earlier release')
+  }
 }

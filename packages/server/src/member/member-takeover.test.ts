@@ -83,7 +83,7 @@ describe('a directory that was written before the tables were on disk', () => {
     expect((await readdir(dataDir)).filter((name) => name === 'tables')).toEqual([])
 
     const member = await start(cluster, 0, optionsOf(cluster))
-    expect(await readdir(join(dataDir, 'tables'))).toContain('CURRENT')
+    expect(await readdir(join(dataDir, 'tables'))).toContain('MANIFEST')
     const after = member.status()
     expect([after.keys, after.revision]).toEqual([before.keys, before.revision])
     expect(await valueOf(member, 'k7')).toEqual(new Uint8Array(100).fill(7))
@@ -141,8 +141,8 @@ describe('tables that do not belong to the log', () => {
     await sole(cluster).close()
     const tables = join(sole(cluster).dataDir, 'tables')
     for (const [name, content] of [
-      ['state-00000001.mdb', new Uint8Array(100_000).fill(7)],
-      ['CURRENT', bytes('../../etc/passwd\n')],
+      [(await readdir(tables)).find((file) => file.endsWith('.seg')) ?? '', new Uint8Array(100).fill(7)],
+      ['MANIFEST', bytes('../../etc/passwd\n')],
     ] as const) {
       await writeFile(join(tables, name), content)
       const back = await start(cluster, 0, optionsOf(cluster))

@@ -2,25 +2,10 @@ import { asMemberId, BalsaError, type EventOf, foundingConfiguration, type Repli
 import { describe, expect, it } from 'vitest'
 import { withNames } from '@balsa/service'
 import { SILENT_LOGGER } from '../base/logger.js'
-import { logOvergrown, transportLog, watchReplica } from './member-watch.js'
+import { transportLog, watchReplica } from './member-watch.js'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 
 const id = asMemberId(0xabc)
-
-describe('logOvergrown', () => {
-  it('tells when it begins, and how it has ended', async () => {
-    const lines: string[] = []
-    const note = (fields: object, text: string): void => void lines.push(`${text} ${Object.values(fields).join(' ')}`)
-    const refusal = new BalsaError('UNAVAILABLE', 'no room', { hint: 'Make some.' })
-    for (const outcome of [() => Promise.resolve(), () => Promise.reject(refusal)]) {
-      const defragmented = outcome()
-      logOvergrown({ ...SILENT_LOGGER, info: note, warn: note }, { sizeBytes: 30, usedBytes: 10, defragmented })
-      await defragmented.catch(() => undefined)
-    }
-    const begun = expect.stringMatching(/being defragmented 30 10$/)
-    expect(lines).toEqual([begun, 'the defragmentation has ended ', begun, expect.stringMatching(/not defragmented.*no room.*Make some/)])
-  })
-})
 
 describe('watchReplica', () => {
   /** A replica that says what it is told to. */

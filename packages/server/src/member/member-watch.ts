@@ -1,5 +1,5 @@
 import { withNames } from '@balsa/service'
-import type { Overgrown, TransportEvent } from '@balsa/host'
+import type { TransportEvent } from '@balsa/host'
 import type { Clock, MemberId, RepairMethod, Replica } from '@balsa/raft'
 import type { Meters, StorageHealth } from '@balsa/raft/internal'
 import { formatId } from '../base/ids.js'
@@ -112,15 +112,6 @@ function logTransport(logger: Logger, event: Exclude<TransportEvent, { type: 'di
     case 'listenerFailed':
       return logger.error(errorFields(event.error), 'the peer port failed')
   }
-}
-
-/** Writes may wait meanwhile, and whoever looks for the reason should find it. */
-export function logOvergrown(logger: Logger, { sizeBytes, usedBytes, defragmented }: Overgrown): void {
-  logger.warn({ sizeBytes, usedBytes }, 'the data file keeps growing although most of it is free: it is being defragmented')
-  defragmented.then(
-    () => logger.info({}, 'the defragmentation has ended'),
-    (error: unknown) => logger.warn(errorFields(error), 'the data file was not defragmented'),
-  )
 }
 
 export const metersOf = (metrics: MemberMetrics, clock: Clock): Meters => ({

@@ -33,7 +33,7 @@ describe('doctor on a stopped directory', () => {
 
   it.each([
     ['nothing', 0, /^ok .*all files are intact/],
-    ['.mdb', 1, /^problem .*CORRUPT.*state-\d+\.mdb is damaged.*\n +Next: Start the member: it repairs this from its own files/],
+    ['.seg', 1, /^problem .*CORRUPT.*\.seg is damaged.*\n +Next: Start the member: it repairs this from its own files/],
     ['.log', 1, /^problem .*CORRUPT.*wal-.*\n +Next: .*balsactl recover/],
   ])('with damage to %s gives advice and changes no file', async (ending, code, expected) => {
     const directory = mkdtempSync(join(tmpdir(), 'balsa-doctor-'))
@@ -77,8 +77,8 @@ describe('doctor on a running cluster', () => {
     expect((await run(['doctor', '--data-dir', dataDir])).out).toMatch(/LOCKED.*\n.*--endpoints/)
     // Flushes the value to the data file.
     expect((await balsactl('endpoint', 'defrag')).code).toBe(0)
-    damage(dataDir, '.mdb')
-    expect(await balsactl('doctor')).toMatchObject({ code: 1, out: expect.stringMatching(/problem .*mdb is damaged/) })
+    damage(dataDir, '.seg')
+    expect(await balsactl('doctor')).toMatchObject({ code: 1, out: expect.stringMatching(/problem .*seg is damaged/) })
     expect(await healthy()).toMatch(/warning .*repaired earlier/)
     await cluster.members[2]?.close()
     expect(await balsactl('doctor')).toMatchObject({ code: 1, out: expect.stringMatching(/problem .*unreachable/) })

@@ -1,5 +1,6 @@
 import { crc32, freeDiskBytes, NodeFileSystem, openDataDirectory } from '@balsa/host'
-import { BalsaError, diagnoseStore, IncarnationTable } from '@balsa/raft'
+import { BalsaError, type Diagnosis, diagnoseStore, IncarnationTable } from '@balsa/raft'
+import { dropDamagedHistory } from '@balsa/host/internal'
 import { LITTLE_FREE_BYTES } from '../commands/status.js'
 import { requireMember, verifyState } from './stopped-member.js'
 import { type Finding, percent, type Report } from './finding.js'
@@ -8,6 +9,9 @@ const LOCAL_REPAIR = 'Start the member: it repairs this from its own files.'
 const PEER_REPAIR =
   'Start the member while the others are running: it repairs itself from them. If it stops instead, run balsactl member replace. ' +
   'Without a healthy majority, run balsactl recover on all remaining directories, or balsactl snapshot restore.'
+const DROP_HISTORY = 'Start the member: it compacts past the damaged old revisions. Every current key is intact.'
+const FETCH = 'Start the member while a healthy one is running: it keeps its log and fetches the state.'
+const SALVAGE = 'Keep the directory. Save what is intact with balsactl salvage, or restore a backup with balsactl snapshot restore.'
 const NEXT: Partial<Record<BalsaError['code'], string>> = {
   LOCKED: 'Stop the member first, or check it while it runs: balsactl doctor --endpoints HOST:PORT',
   CORRUPT: PEER_REPAIR,
@@ -37,11 +41,17 @@ async function checkFiles(subject: string, directory: string, report: Report): P
   const found = await diagnoseStore(store, [], (index) => verifyState(directory, index, { onProgress }))
   if (found.damage !== null) {
     const { code, message } = found.damage
-    return { level: 'problem', subject, text: `${code}: ${message}`, next: found.isRepairable ? LOCAL_REPAIR : PEER_REPAIR }
+    return { level: 'problem', subject, text: `${code}: ${message}`, next: await adviceFor(directory, found) }
   }
   const { identity, lastIndex, lastTerm } = found.survey
   await IncarnationTable.open({ ...store, clusterId: identity.clusterId })
   return { level: 'ok', subject, text: `all files are intact; the log ends at index ${lastIndex}, term ${lastTerm}` }
+}
+
+async function adviceFor(directory: string, { isRepairable, isAlone, fetchesFrom }: Exclude<Diagnosis, { damage: null }>): Promise<string> {
+  if (isRepairable) return LOCAL_REPAIR
+  if (isAlone !== true) return fetchesFrom === undefined ? PEER_REPAIR : FETCH
+  return (await dropDamagedHistory(directory, { dryRun: true })) === null ? SALVAGE : DROP_HISTORY
 }
 
 function checkSpace(subject: string): Finding[] {

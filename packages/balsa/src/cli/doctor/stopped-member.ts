@@ -16,6 +16,7 @@ export async function verifyState(directory: string, referredIndex: number, opti
   if (!(await fileSystem.exists(`${directory}/tables`))) return null
   const applied = (await verifyTables(directory, options))?.appliedIndex ?? 0
   // A state received from the leader is adopted at the next start.
-  if (applied >= referredIndex || (await fileSystem.exists(`${directory}/tables/STAGED`))) return applied
+  if (applied >= referredIndex || (await fileSystem.list(`${directory}/tables`)).some((name) => /^(STAGED|\d+\.staged)$/.test(name)))
+    return applied
   throw new BalsaError('CORRUPT', `${directory}: the data file ends at index ${applied}, but the snapshot needs index ${referredIndex}`)
 }

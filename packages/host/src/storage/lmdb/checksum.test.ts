@@ -1,10 +1,7 @@
-import { describe, expect, it } from 'vitest'
+import { expect, it } from 'vitest'
 import { checkedValue, withChecksum } from './checksum.js'
-import type { LmdbBackend } from '../lmdb-backend.js'
-import { damage, newDirectory, open } from '../lmdb-backend.test-support.js'
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'latin1'))
-const CORRUPT = expect.objectContaining({ code: 'CORRUPT', message: expect.stringMatching(/state-\d+\.mdb is damaged/) })
 
 it.each([
   ['test', 0xba6b_d213],
@@ -23,38 +20,4 @@ it.each(['', 'some value'])('notices every flipped bit of key, value and checksu
     expect(checkedValue(both.toString('latin1', 0, 3), both.subarray(3))).toBe(null)
   }
   for (let length = 0; length < stored.length; length++) expect(checkedValue('key', stored.subarray(0, length))).toBe(null)
-})
-
-describe.each([
-  { what: 'small value', key: 'k', value: 'balance: 100' },
-  { what: 'value with pages of its own', key: 'k', value: `${'x'.repeat(100_000)}balance: 100` },
-  { what: 'value of a long key', key: 'k'.repeat(5000), value: 'balance: 100' },
-])('a damaged $what', ({ key, value }) => {
-  const reads: Record<string, (backend: LmdbBackend) => unknown> = {
-    get: (backend) => backend.get('current', key),
-    page: (backend) => backend.page('current', { from: '', to: null }, 10),
-    snapshot: (backend) => backend.snapshot().get('current', key),
-    batch: (backend) => backend.write(2, (batch) => batch.get('current', key)),
-  }
-
-  it.each(Object.entries(reads))('is not given to a %s, and ends the backend', async (_, read) => {
-    const directory = await newDirectory()
-    const first = await open(directory)
-    first.write(1, (batch) => batch.put('current', key, bytes(value)))
-    await first.close()
-    const backend = await open(directory)
-    await damage(directory, 'balance: 100')
-    expect(() => read(backend)).toThrow(CORRUPT)
-    expect(await backend.failed).toEqual(CORRUPT)
-    expect(() => backend.get('current', 'another')).toThrow(CORRUPT)
-  })
-})
-
-it('a file whose index of the log is damaged is not opened: commands would be left out, or applied twice', async () => {
-  const directory = await newDirectory()
-  const backend = await open(directory)
-  backend.write(Buffer.from('INDEX').readUIntLE(0, 5), () => undefined)
-  await backend.close()
-  await damage(directory, 'INDEX')
-  await expect(open(directory)).rejects.toEqual(CORRUPT)
 })

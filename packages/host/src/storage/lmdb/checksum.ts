@@ -7,7 +7,6 @@
  * Both change with any single byte. zlib's CRC-32 takes three times as long for a value of usual size, and keys are texts here.
  */
 import type { ByteString } from '@balsa/kv'
-import { roomFor } from '../copy-of.js'
 
 export const CHECKSUM_BYTES = 4
 
@@ -69,7 +68,7 @@ function see(bytes: Uint8Array): number {
 
 /** A value as it is stored. */
 export function withChecksum(key: ByteString, value: Uint8Array): Uint8Array {
-  const stored = roomFor(value.length + CHECKSUM_BYTES)
+  const stored = new Uint8Array(value.length + CHECKSUM_BYTES)
   stored.set(value)
   const from = see(stored)
   const to = from + value.length

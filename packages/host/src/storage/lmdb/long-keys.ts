@@ -28,44 +28,8 @@ export interface KeySpace {
   readonly room: number
 }
 
-export interface KeyPlace {
-  readonly space: KeySpace
-  /** As the engine knows it. */
-  readonly key: ByteString
-}
-
-export interface LongKeyPlaces {
-  readonly markers: readonly KeyPlace[]
-  readonly end: KeyPlace
-}
-
-export const rootSpace = (table: Table): KeySpace => ({ table, tag: '', room: WHOLE_KEY_BYTES })
-
 /** Behind the marker of `prefix`, which is the whole key up to there. */
 export function spaceBehind(table: Table, prefix: ByteString): KeySpace {
   const hash = createHash('sha256').update(table).update('\0').update(prefix, 'latin1').digest()
   return { table, tag: hash.toString('latin1', 0, TAG_BYTES), room: WHOLE_KEY_BYTES - TAG_BYTES }
-}
-
-/** Where a key is that is longer than {@link WHOLE_KEY_BYTES}. */
-export function placesOf(table: Table, key: ByteString): LongKeyPlaces {
-  const markers: KeyPlace[] = []
-  let space = rootSpace(table)
-  let at = 0
-  while (key.length - at > space.room) {
-    markers.push({ space, key: space.tag + key.slice(at, at + space.room) + MARKER_END })
-    at += space.room
-    space = spaceBehind(table, key.slice(0, at))
-  }
-  return { markers, end: { space, key: space.tag + key.slice(at) } }
-}
-
-/** The marker behind which longer keys that begin with this are; see {@link prefixesOf}. */
-export const markerOf = (table: Table, prefix: ByteString): KeyPlace => placesOf(table, `${prefix}\0`).markers.at(-1) as KeyPlace
-
-/** What stands before each marker of a long key, as whole keys, shortest first. */
-export function prefixesOf(key: ByteString): ByteString[] {
-  const prefixes: ByteString[] = []
-  for (let at = WHOLE_KEY_BYTES; key.length > at; at += WHOLE_KEY_BYTES - TAG_BYTES) prefixes.push(key.slice(0, at))
-  return prefixes
 }

@@ -4,7 +4,6 @@
  *     u64le applied index | u64le unit number | [u64le 1 = the staged changes are valid] | checksum
  */
 import { TABLES } from '@balsa/kv'
-import { withChecksum } from './checksum.js'
 
 export const LONG_KEYS = 'longKeys'
 export const CHANGE_BUFFER = 'changeBuffer'
@@ -13,7 +12,8 @@ export const STATE = 'state'
 export const STATE_KEY = 'applied'
 /** Every database but `state`. The order is part of the digest record's format. */
 export const DATABASES: readonly string[] = [...TABLES, LONG_KEYS, STAGED, CHANGE_BUFFER]
-export const DATABASE_OPTIONS = { encoding: 'binary', cache: false } as const
+/** The only table whose changes the change buffer holds. */
+export const BUFFERED_TABLE = 'current'
 
 const NUMBER_BYTES = 8
 
@@ -21,15 +21,6 @@ export interface FileState {
   readonly appliedIndex: number
   readonly unit: number
   readonly isStaged: boolean
-}
-
-/** Includes the checksum. */
-export function encodeState(appliedIndex: number, unit: number, isStaged = false): Uint8Array {
-  const bytes = Buffer.alloc((isStaged ? 3 : 2) * NUMBER_BYTES)
-  bytes.writeBigUInt64LE(BigInt(appliedIndex), 0)
-  bytes.writeBigUInt64LE(BigInt(unit), NUMBER_BYTES)
-  if (isStaged) bytes.writeBigUInt64LE(1n, 2 * NUMBER_BYTES)
-  return withChecksum(STATE_KEY, bytes)
 }
 
 /** Takes the value without its checksum. A new file has no record. */

@@ -104,7 +104,9 @@ function storageMetrics(r: Registry) {
     writtenBytes: r.counter('balsa_disk_written_bytes_total', 'Bytes written to files of the data directory.'),
     diskFull: r.gauge('balsa_disk_full', '1 while writes wait for free disk space.'),
     corruptions: r.counter('balsa_corruptions_total', 'Times that the member found its storage corrupt.'),
-    repairs: r.counter('balsa_repairs_total', 'Automatic repairs, by method.', { method: ['patch', 'rebuild', 'trim', 'fetch', 'reset'] }),
+    repairs: r.counter('balsa_repairs_total', 'Automatic repairs, by method.', {
+      method: ['patch', 'rebuild', 'trim', 'compact', 'fetch', 'reset'],
+    }),
     diskFree: r.gauge('balsa_disk_free_bytes', 'Free space on the disk of the data directory.'),
     logBytes: r.gauge('balsa_log_bytes', 'Size of the log that a compaction now would free.'),
     snapshotIndex: r.gauge('balsa_snapshot_index', 'Log index of the newest snapshot; 0 when there is none.'),
@@ -113,10 +115,7 @@ function storageMetrics(r: Registry) {
     snapshotsInstalled: r.counter('balsa_snapshots_installed_total', 'Snapshots received from a leader and installed.'),
     keys: r.gauge('balsa_keys', 'Keys in the store.'),
     dataBytes: r.gauge('balsa_data_bytes', 'Bytes of all keys and values.'),
-    bufferedChanges: r.gauge(
-      'balsa_buffered_changes',
-      'Changes in the change buffer of the data file. It fills under heavy load, and reads are slower then.',
-    ),
+    bufferedChanges: r.gauge('balsa_buffered_changes', 'Always 0. Releases up to 0.2.0 had a change buffer.'),
     noSpace: r.gauge('balsa_no_space', '1 while writes that add are refused because the quota is used up.'),
     revision: r.gauge('balsa_revision', 'Revision of the store.'),
     sessions: r.gauge('balsa_sessions', 'Open client sessions.'),

@@ -1,0 +1,131 @@
+/** `balsactl salvage`: saves the intact data of a damaged directory as a backup, and says what is lost. */
+import { existsSync } from 'node:fs'
+import { mkdtemp, open, rename, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { crc32, LmdbBackend, NodeFileSystem, openDataDirectory } from '@balsa/host'
+import { tablesIn, withSalvage } from '@balsa/host/internal'
+import { type Backend, keyFromString, type KvStateMachine, type Table } from '@balsa/kv'
+import type { Salvage } from '@balsa/kv/internal'
+import { BalsaError, isDamage } from '@balsa/raft'
+import { commandsAfter } from '@balsa/raft/internal'
+import { escapeControl } from '@balsa/server'
+import { writeBackup } from '@balsa/server/internal'
+import { displayBytes, jsonBytes } from '../bytes.js'
+import { requireMember } from '../doctor/stopped-member.js'
+import { EXIT, type ExitCode, type Io } from '../io.js'
+import { type CommonFlags, commonOptions } from '../options.js'
+import { json } from '../output.js'
+import { UsageError } from '../text.js'
+
+export interface SalvageFlags extends CommonFlags {
+  readonly dataDir?: string
+}
+
+type Loss = Salvage['losses'][number]
+
+interface Saved {
+  readonly revision: number
+  readonly keys: number
+  readonly compactedRevision: number
+  readonly lostKeys: readonly Loss[]
+  readonly warnings: readonly string[]
+}
+
+const CONSEQUENCES: Partial<Record<Table, string>> = {
+  leases: 'Leases are lost. Those that have keys were granted again for an hour.',
+  sessions: 'Client sessions are lost, and with them any of their writes that were only in the log.',
+  meta: 'Metadata is lost. Check users, roles and whether authentication is enabled before clients connect.',
+}
+
+const fileSystem = new NodeFileSystem()
+
+export async function salvage(path: string, flags: SalvageFlags, io: Io): Promise<ExitCode> {
+  const { output } = commonOptions(flags, io)
+  const { dataDir = '' } = flags
+  // It could be the last good backup.
+  if (existsSync(path)) throw new UsageError(`${path} exists; choose another path`)
+  const lock = await openDataDirectory(dataDir, { inspectOnly: true })
+  try {
+    await requireMember(lock.path)
+    const saved = await withSalvage(tablesIn(lock.path), (found) => save(found, lock.path, path))
+    if (saved === null)
+      throw new BalsaError('DATA_DIRECTORY', `${dataDir} has no data files`, { hint: 'Run balsactl doctor --data-dir on it.' })
+    await io.out(output === 'json' ? json({ file: path, ...saved, lostKeys: saved.lostKeys.map(lossAsJson) }) : asText(path, saved))
+    return EXIT.ok
+  } finally {
+    await lock.close()
+  }
+}
+
+async function save(found: Salvage, directory: string, path: string): Promise<Saved> {
+  const scratch = await mkdtemp(`${path}.tmp-`)
+  let backend: LmdbBackend | undefined
+  try {
+    backend = await LmdbBackend.open({ fileSystem, directory: scratch })
+    const machine = await found.rebuild(backend)
+    const warnings = [
+      ...new Set(found.losses.flatMap(({ table }) => CONSEQUENCES[table] ?? [])),
+      ...(await replay(found, directory, machine, backend)),
+    ]
+    await writeFile(join(scratch, 'backup'), machine)
+    await rename(join(scratch, 'backup'), path)
+    await fileSystem.syncDirectory(dirname(path))
+    const { revision, keys, compactedRevision } = machine.query({ type: 'stats' })
+    return { revision, keys, compactedRevision, lostKeys: found.losses.filter(({ table }) => table === 'current'), warnings }
+  } finally {
+    await backend?.close({ flush: false })
+    await rm(scratch, { recursive: true })
+  }
+}
+
+/** Applies the writes that had not reached the data files. Returns warnings. */
+async function replay(found: Salvage, directory: string, machine: KvStateMachine, backend: Backend): Promise<string[]> {
+  const warnings: string[] = []
+  const before = machine.revision
+  let commands = 0
+  try {
+    for await (const entry of commandsAfter({ fileSystem, directory, crc32 }, found.appliedIndex)) {
+      machine.applyAtOnce([entry])
+      commands++
+      await backend.ready()
+    }
+  } catch (error) {
+    if (!isDamage(error)) throw error
+    warnings.push(`Any writes after revision ${machine.revision} are lost: ${error.message}`)
+  }
+  if (commands > 0 && found.losses.length > 0)
+    warnings.push(`The log after revision ${before} was applied again. A write in it that read lost data may have had another result.`)
+  return warnings
+}
+
+async function writeFile(path: string, machine: KvStateMachine): Promise<void> {
+  const file = await open(path, 'wx', 0o600)
+  try {
+    await file.writeFile(await writeBackup(machine.snapshot(), (chunk) => file.writeFile(chunk)))
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}
+
+const lossAsJson = ({ from, to, keys }: Loss): object => ({
+  from: jsonBytes(keyFromString(from), 'text'),
+  to: to === null ? null : jsonBytes(keyFromString(to), 'text'),
+  keys,
+})
+
+function lossAsText({ from, to, keys }: Loss): string {
+  const quoted = (key: string): string => `"${displayBytes(keyFromString(key), 'text')}"`
+  if (to === `${from}\0`) return `lost: the key ${quoted(from)}`
+  return `lost: ${keys} ${keys === 1 ? 'key' : 'keys'} from ${from === '' ? 'the start' : quoted(from)} to ${to === null ? 'the end' : `before ${quoted(to)}`}`
+}
+
+function asText(path: string, { revision, keys, compactedRevision, lostKeys, warnings }: Saved): string {
+  const lines = [
+    `saved ${escapeControl(path)}: revision ${revision}, ${keys} keys, history from revision ${Math.max(1, compactedRevision)}`,
+    ...(lostKeys.length === 0 ? ['Every key in the data files is intact.'] : lostKeys.map(lossAsText)),
+    ...warnings.map((warning) => `Warning: ${escapeControl(warning)}`),
+    'Next: restore it into a new directory with balsactl snapshot restore, --bump-revision and --mark-compacted.',
+  ]
+  return `${lines.join('\n')}\n`
+}

@@ -1,0 +1,83 @@
+/**
+ * Converts the LMDB file of an earlier release at start.
+ *
+ * The LMDB file and the engine's files each hold a prefix of the committed log, so the one with the higher applied index counts. That
+ * covers a first upgrade, an interrupted conversion, and a second upgrade after a rollback. A conversion never changes the LMDB file.
+ */
+import { Engine, type EngineFiles, type EngineOptions, quarantineFiles, StoredState } from '@balsa/engine/internal'
+import { isDamage } from '@balsa/raft'
+import type { LmdbBackendOptions } from './lmdb-options.js'
+import { LmdbDirectory } from './lmdb/lmdb-directory.js'
+import { LmdbReader } from './lmdb/lmdb-reader.js'
+
+/** Verification's share of the reported progress. */
+const VERIFY_SHARE = 0.25
+
+/** The LMDB file, if it is ahead of the engine. Changes nothing. @throws CORRUPT, NEWER_VERSION or IO_ERROR. */
+export async function openUnconverted(files: EngineFiles): Promise<LmdbReader | null> {
+  let reader: LmdbReader
+  try {
+    const directory = new LmdbDirectory(files)
+    const name = await directory.current()
+    if (name === null) return null
+    reader = await LmdbReader.open(files.fileSystem, directory.path(name))
+  } catch (error) {
+    // Most likely the file was only kept for a rollback. If the log needs a newer state than the engine's, the replica reports that.
+    if (isDamage(error) && (await engineIndex(files)) > 0) return null
+    throw error
+  }
+  let isAhead = false
+  try {
+    isAhead = reader.appliedIndex > (await engineIndex(files))
+    return isAhead ? reader : null
+  } finally {
+    if (!isAhead) await reader.close()
+  }
+}
+
+/** -1 if the engine has stored nothing. */
+async function engineIndex(files: EngineFiles): Promise<number> {
+  const stored = await StoredState.open(files)
+  await stored?.close()
+  return stored === null || (stored.appliedIndex === 0 && stored.usedBytes === 0) ? -1 : stored.appliedIndex
+}
+
+export async function openConverted(
+  options: EngineOptions,
+  { onConverting, onVerified }: Pick<LmdbBackendOptions, 'onConverting' | 'onVerified'> = {},
+): Promise<Engine> {
+  const reader = await openUnconverted(options)
+  if (reader === null) return Engine.open(options)
+  let engine: Engine | undefined
+  try {
+    const startMs = performance.now()
+    onConverting?.(0)
+    const contents = await reader.verify((bytes, totalBytes) => onConverting?.((VERIFY_SHARE * bytes) / (totalBytes + 1)))
+    onVerified?.({ ...contents, ms: performance.now() - startMs, occasion: 'start' })
+    engine = await openEmptied(options)
+    await reader.copyTo(engine, (bytes, totalBytes) => onConverting?.(VERIFY_SHARE + ((1 - VERIFY_SHARE) * bytes) / (totalBytes + 1)))
+    onConverting?.(1)
+    return engine
+  } catch (error) {
+    await engine?.close({ flush: false })
+    throw error
+  } finally {
+    await reader.close()
+  }
+}
+
+/** Files from before a rollback are obsolete. They must neither take the space that the conversion needs nor fail it. */
+async function openEmptied(options: EngineOptions): Promise<Engine> {
+  const engine = await Engine.open(options).catch(async (error: unknown) => {
+    if (!isDamage(error)) throw error
+    await quarantineFiles(options)
+    return Engine.open(options)
+  })
+  try {
+    if (engine.usedBytes > 0) await engine.replace().commit(0)
+    return engine
+  } catch (error) {
+    await engine.close({ flush: false })
+    throw error
+  }
+}

@@ -1,0 +1,90 @@
+/** Restores damaged values of an LMDB file in place, so that it can be converted. The next verification finds a torn write. */
+import { type ByteString, type Table, TABLES } from '@balsa/kv'
+import { type FileSystem, isDamage } from '@balsa/raft'
+import { Slice } from '../slice.js'
+import { CHECKSUM_BYTES, checkedValue } from './checksum.js'
+import type { LmdbReader } from './lmdb-reader.js'
+import { NodeKind, PAGE_HEAD, type RawPage, u64 } from './page-format.js'
+import type { RawFile } from './raw-file.js'
+import { entriesWithPrefix, TreeWalk } from './tree-walk.js'
+
+/** For one round; further damage is found after the next verification. */
+const MAX_VALUES = 256
+
+interface StoredValue {
+  readonly table: Table
+  readonly key: ByteString
+  readonly position: number
+  /** With its checksum. */
+  readonly stored: Uint8Array
+}
+
+function rethrowUnlessDamage(error: unknown): undefined {
+  if (!isDamage(error) && !(error instanceof RangeError)) throw error
+}
+
+/** Stops at structural damage. */
+export async function findDamagedValues({ file, check }: LmdbReader): Promise<StoredValue[]> {
+  const damaged: StoredValue[] = []
+  const slice = new Slice()
+  try {
+    for (const table of TABLES) {
+      for (const leaf of new TreeWalk(file, check.tree(table)).leaves()) {
+        if (damaged.push(...damagedValues(file, table, leaf)) >= MAX_VALUES) return damaged
+        if (slice.isOver) await slice.next()
+      }
+    }
+  } catch (error) {
+    rethrowUnlessDamage(error)
+  }
+  return damaged
+}
+
+function* damagedValues(file: RawFile, table: Table, leaf: RawPage): Generator<StoredValue> {
+  const { pageBytes } = file.meta
+  for (let at = 0; at < leaf.count; at++) {
+    const { key, keyEnd, nodeKind, view } = leaf.select(at)
+    const stored = file.value(leaf)
+    // The marker of a long key has no value.
+    if (stored.length === 0 || checkedValue(key, stored) !== null) continue
+    const position = nodeKind === NodeKind.overflow ? u64(view, keyEnd) * pageBytes + PAGE_HEAD : leaf.number * pageBytes + keyEnd
+    yield { table, key, position, stored: new Uint8Array(stored) }
+  }
+}
+
+/** The unverified bytes with their checksum, valid until the next read. */
+export function storedValue({ file, check }: LmdbReader, table: Table, key: ByteString): Uint8Array | undefined {
+  try {
+    const { root, depth } = check.tree(table)
+    const [leaf] = entriesWithPrefix(file, root, depth, key)
+    return leaf?.key === key ? file.value(leaf) : undefined
+  } catch (error) {
+    return rethrowUnlessDamage(error)
+  }
+}
+
+/** The damaged values that have a matching copy, with that copy as `stored`. */
+export function restoredValues(damaged: readonly StoredValue[], copies: readonly Uint8Array[]): StoredValue[] {
+  return damaged.flatMap((value) => {
+    const stored = copies.find((copy) => isOriginal(value, copy))
+    return stored === undefined ? [] : [{ ...value, stored }]
+  })
+}
+
+function isOriginal({ key, stored }: StoredValue, copy: Uint8Array): boolean {
+  const agree = (from: number, to?: number): boolean => Buffer.compare(copy.subarray(from, to), stored.subarray(from, to)) === 0
+  return copy.length === stored.length && (agree(-CHECKSUM_BYTES) || agree(0, -CHECKSUM_BYTES)) && checkedValue(key, copy) !== null
+}
+
+/** Returns whether there were any. */
+export async function writeValues(fileSystem: FileSystem, path: string, values: readonly StoredValue[]): Promise<boolean> {
+  if (values.length === 0) return false
+  const handle = await fileSystem.open(path, 'readwrite')
+  try {
+    for (const { position, stored } of values) handle.write(position, stored)
+    await handle.datasync()
+    return true
+  } finally {
+    await handle.close()
+  }
+}

@@ -1,0 +1,93 @@
+/** What an open engine does for releases 0.1.0 and 0.2.0: it accepts their data file from a leader, and locks them out in time. */
+import { type Engine, type EngineFiles, isEngineTransfer } from '@balsa/engine/internal'
+import type { BackendTransfer } from '@balsa/kv'
+import { recordedClusterVersion } from '@balsa/kv/internal'
+import type { IncomingState } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
+import { IncomingFile } from './lmdb/incoming-file.js'
+import { LmdbDirectory } from './lmdb/lmdb-directory.js'
+import { LmdbReader } from './lmdb/lmdb-reader.js'
+
+const MAGIC_BYTES = 8
+
+export class OlderReleases {
+  readonly transfer: BackendTransfer = {
+    share: () => this.#engine.transfer.share(),
+    receive: (index) => this.#receive(index),
+    adopt: async (index) => (await this.#engine.transfer.adopt(index)) || this.#adoptFile(index),
+  }
+  readonly #engine: Engine
+  readonly #directory: LmdbDirectory
+  readonly #retry: NonNullable<EngineFiles['retry']>
+  #incoming: IncomingState | null = null
+  #lockOut: Promise<void> | null = null
+
+  constructor(engine: Engine, files: EngineFiles) {
+    this.#engine = engine
+    this.#directory = new LmdbDirectory(files)
+    this.#retry = files.retry ?? (async (attempt) => attempt())
+  }
+
+  /** Locks older releases out once the cluster version has risen. No snapshot may refer to the engine's files before this resolves. */
+  checkVersion(): Promise<void> | null {
+    return this.#lockOut ?? (hasRule(recordedClusterVersion(this.#engine), 'engineFiles') ? this.#startLockOut() : null)
+  }
+
+  #startLockOut(): Promise<void> {
+    if (this.#lockOut === null) {
+      this.#lockOut = this.#retry(() => this.#directory.lockOutOlderReleases())
+      // The next check starts over.
+      this.#lockOut.catch(() => (this.#lockOut = null))
+    }
+    return this.#lockOut
+  }
+
+  async #receive(index: number): Promise<IncomingState> {
+    await this.#incoming?.abort()
+    this.#incoming = byFirstBytes(async (start) => {
+      if (!isEngineTransfer(start)) return IncomingFile.create(this.#directory, index)
+      // A leader sends the engine's files only after the cluster version has risen.
+      await this.#startLockOut()
+      return this.#engine.transfer.receive(index)
+    })
+    return this.#incoming
+  }
+
+  /** After a crash, the next start converts the file. */
+  async #adoptFile(index: number): Promise<boolean> {
+    const name = await this.#directory.staged(index)
+    if (name === null) return false
+    const reader = await LmdbReader.open(this.#directory.fileSystem, this.#directory.path(name))
+    try {
+      await reader.verify()
+      await this.#retry(() => this.#directory.makeCurrent(name))
+      this.#lockOut = null
+      await reader.copyTo(this.#engine)
+      return true
+    } finally {
+      await reader.close()
+    }
+  }
+
+  /** Never rejects: a later start repeats what has failed. */
+  async close(): Promise<void> {
+    await Promise.allSettled([this.#incoming?.abort(), this.#lockOut])
+  }
+}
+
+/** Passes a transfer to the receiver that `choose` selects. */
+function byFirstBytes(choose: (start: Uint8Array) => Promise<IncomingState>): IncomingState {
+  let start: Uint8Array = new Uint8Array(0)
+  let chosen: Promise<IncomingState> | null = null
+  return {
+    async write(data) {
+      if (chosen !== null) return (await chosen).write(data)
+      start = new Uint8Array(Buffer.concat([start, data]))
+      if (start.length < MAGIC_BYTES) return
+      chosen = choose(start)
+      await (await chosen).write(start)
+    },
+    finish: async () => chosen !== null && (await chosen).finish(),
+    abort: async () => (await chosen?.catch(() => null))?.abort(),
+  }
+}

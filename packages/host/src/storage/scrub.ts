@@ -1,0 +1,41 @@
+import { BalsaError } from '@balsa/raft'
+
+/** A start reads only metadata, so the first pass follows soon. */
+const FIRST_PAUSE_MS = 1000
+const MIN_INTERVAL_MS = 60_000
+const MAX_INTERVAL_MS: number = 24 * 3_600_000
+/** The pause between two passes, in lengths of a pass. It keeps scrubbing at 0.2 % of the time for any store size. */
+const PAUSE_FACTOR = 500
+
+/** Verifies the data files periodically, so corruption that no read meets is found while the other members still have good copies. */
+export class Scrub {
+  readonly #verify: () => Promise<unknown>
+  #timer: NodeJS.Timeout | undefined
+  #isStopped = false
+
+  /** `verify` reports corruption itself. Keeps no process alive while it waits. */
+  constructor(verify: () => Promise<unknown>) {
+    this.#verify = verify
+    this.#schedule(FIRST_PAUSE_MS)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    clearTimeout(this.#timer)
+  }
+
+  #schedule(pauseMs: number): void {
+    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#run(), pauseMs).unref()
+  }
+
+  async #run(): Promise<void> {
+    const startMs = performance.now()
+    try {
+      await this.#verify()
+    } catch (error) {
+      // A pass that could not finish, for lack of descriptors or disk space, is repeated.
+      if (error instanceof BalsaError && error.code === 'CORRUPT') return
+    }
+    this.#schedule(Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, PAUSE_FACTOR * (performance.now() - startMs))))
+  }
+}

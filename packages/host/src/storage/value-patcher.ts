@@ -1,0 +1,124 @@
+/**
+ * The StatePatcher of a data directory, converted or not. Its messages are those of release 0.2.0, so members of both help each other.
+ *
+ *     request   per value: u8 table | string key
+ *     answer    per value that the peer has: bytes value with its checksum (lmdb/checksum.ts), which also identifies the key
+ */
+import { type EngineFiles, EnginePatcher } from '@balsa/engine/internal'
+import { type ByteString, type Table, TABLES } from '@balsa/kv'
+import { ByteReader, ByteWriter, isDamage, type StateDamage, type StatePatcher } from '@balsa/raft'
+import { openUnconverted } from './conversion.js'
+import { tablesIn } from './engine-files.js'
+import { CHECKSUM_BYTES, fnv1a, murmur3, withChecksum } from './lmdb/checksum.js'
+import { checksumOf } from './lmdb/digests.js'
+import { findDamagedValues, restoredValues, storedValue, writeValues } from './lmdb/file-patcher.js'
+import type { LmdbReader } from './lmdb/lmdb-reader.js'
+import { viewOf } from './lmdb/page-format.js'
+
+const MAX_VALUES = 512
+const MAX_ANSWER_BYTES = 4 * 1024 * 1024
+
+interface Name {
+  readonly table: Table
+  readonly key: ByteString
+}
+
+export class ValuePatcher implements StatePatcher {
+  readonly #files: EngineFiles
+
+  constructor(dataDir: string) {
+    this.#files = tablesIn(dataDir)
+  }
+
+  /** `canPatch` tells whether `patch` would restore anything. */
+  async findDamage(): Promise<(StateDamage & { canPatch(answers: readonly Uint8Array[]): boolean }) | null> {
+    const old = await this.#unconverted()
+    if (old === null) {
+      const damage = await new EnginePatcher(this.#files).findDamage()
+      if (damage === null) return null
+      const { request } = damage
+      return {
+        request,
+        canPatch: (answers) => damage.canPatch([toEngineAnswer(request, answers)]),
+        patch: (answers) => damage.patch([toEngineAnswer(request, answers)]),
+      }
+    }
+    const damaged = await findDamagedValues(old).finally(() => old.close())
+    if (damaged.length === 0) return null
+    const request = new ByteWriter()
+    for (const name of damaged) writeName(request, name)
+    return {
+      request: request.take(),
+      canPatch: (answers) => restoredValues(damaged, copiesIn(answers)).length > 0,
+      patch: (answers) => writeValues(this.#files.fileSystem, old.file.path, restoredValues(damaged, copiesIn(answers))),
+    }
+  }
+
+  async copiesFor(request: Uint8Array): Promise<Uint8Array> {
+    const old = await this.#unconverted()
+    if (old === null) return fromEngineAnswer(await new EnginePatcher(this.#files).copiesFor(request))
+    try {
+      const answer = new ByteWriter()
+      for (const { table, key } of namesIn(request)) {
+        const stored = answer.length < MAX_ANSWER_BYTES ? storedValue(old, table, key) : undefined
+        if (stored !== undefined) answer.bytes(stored)
+      }
+      return answer.take()
+    } finally {
+      await old.close()
+    }
+  }
+
+  #unconverted(): Promise<LmdbReader | null> {
+    return openUnconverted(this.#files).catch((error: unknown) => {
+      if (isDamage(error)) return null
+      throw error
+    })
+  }
+}
+
+function writeName(writer: ByteWriter, { table, key }: Name): void {
+  writer.u8(TABLES.indexOf(table))
+  writer.string(key)
+}
+
+const readName = (reader: ByteReader): Name => ({
+  table: TABLES[reader.u8('table')] ?? reader.fail('table', 'unknown'),
+  key: reader.string('key'),
+})
+
+function namesIn(request: Uint8Array): Name[] {
+  const names: Name[] = []
+  for (const reader = new ByteReader(request, 'value request'); reader.remaining > 0 && names.length < MAX_VALUES; )
+    names.push(readName(reader))
+  return names
+}
+
+function copiesIn(answers: readonly Uint8Array[]): Uint8Array[] {
+  const copies: Uint8Array[] = []
+  for (const answer of answers)
+    for (const reader = new ByteReader(answer, 'value answer'); reader.remaining > 0; ) copies.push(reader.bytes('value'))
+  return copies
+}
+
+/** The engine's answers have a name before each value. */
+function fromEngineAnswer(named: Uint8Array): Uint8Array {
+  const answer = new ByteWriter()
+  for (const reader = new ByteReader(named, 'value answer'); reader.remaining > 0; )
+    answer.bytes(withChecksum(readName(reader).key, reader.bytes('value')))
+  return answer.take()
+}
+
+function toEngineAnswer(request: Uint8Array, answers: readonly Uint8Array[]): Uint8Array {
+  const names = namesIn(request).map((name) => ({ ...name, hash: fnv1a(name.key) }))
+  const named = new ByteWriter()
+  for (const copy of copiesIn(answers)) {
+    const value = copy.subarray(0, -CHECKSUM_BYTES)
+    const keyHash = checksumOf(copy) ^ murmur3(viewOf(value), 0, value.length)
+    for (const name of names.filter(({ hash }) => hash === keyHash)) {
+      writeName(named, name)
+      named.bytes(value)
+    }
+  }
+  return named.take()
+}

@@ -1,0 +1,23 @@
+import { BalsaError } from '../errors.js'
+import type { AppliedCommand } from '../ports/state-machine.js'
+import { asIndex, EntryType, plainBytes } from '../types.js'
+import { readEntriesFromDisk } from './log-reader.js'
+import { readStore, type StoreOptions } from './survey.js'
+
+const BATCH_BYTES = 1024 * 1024
+
+/**
+ * The commands after `index` in the log of a stopped member, committed or not. Changes nothing.
+ * @throws CORRUPT or MISSING_SEGMENT if the log is damaged or does not continue from `index`.
+ */
+export async function* commandsAfter(store: StoreOptions, index: number): AsyncGenerator<AppliedCommand, void> {
+  const { log, logDirectory, snapshot } = await readStore(store)
+  const lastIndex = asIndex(log.discard ? (snapshot?.meta.index ?? 0) : log.state.lastIndex)
+  const files = { ...store, ...log.place, directory: logDirectory }
+  for (let next = index + 1; next <= lastIndex; ) {
+    const entries = log.discard ? [] : await readEntriesFromDisk(files, asIndex(next), lastIndex, BATCH_BYTES)
+    if (entries.length === 0) throw new BalsaError('CORRUPT', `the log in ${logDirectory} lacks entry ${next}`)
+    for (const { type, payload, ...place } of entries) if (type === EntryType.command) yield { ...place, command: plainBytes(payload) }
+    next += entries.length
+  }
+}

@@ -1,0 +1,76 @@
+/** A real 0.2.0 cluster upgrades to the installed package under writes. BALSA_UPGRADE_KEYS sets the size of the store. Needs a build. */
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { connect } from 'balsa'
+import { succeed } from '../../scripts/compat/checks.mjs'
+import { until } from '../../scripts/local-cluster.mjs'
+import { root } from '../../scripts/processes.mjs'
+import { oldClusterUnderWrites } from './old-cluster.mjs'
+import { releasedBuild } from './released-build.mjs'
+
+const KEYS = Number(process.env.BALSA_UPGRADE_KEYS ?? 5000)
+const BATCH_KEYS = 125
+const LOADERS = 8
+const keyOf = (at) => `loaded/${String(at).padStart(9, '0')}`
+const valueOf = (at) => String(at).padEnd(256, '.')
+
+const folder = await mkdtemp(join(tmpdir(), 'balsa-upgrade-'))
+after(() => rm(folder, { recursive: true, force: true }))
+
+/** Packs a copy of the built files, because packing the checkout would rebuild it under other tests. Returns the path of balsad. */
+async function install() {
+  const [source, app] = [join(folder, 'source'), join(folder, 'app')]
+  const manifest = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'))
+  for (const path of manifest.files) await cp(join(root, path), join(source, path), { recursive: true })
+  await writeFile(join(source, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }))
+  await succeed(['npm', 'pack', source, '--silent'], { cwd: folder })
+  const tarball = join(folder, `balsa-${manifest.version}.tgz`)
+  await succeed(['npm', 'install', '--prefix', app, '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', tarball], {
+    cwd: folder,
+  })
+  assert.ok(!existsSync(join(app, 'node_modules/lmdb')))
+  return join(app, 'node_modules/.bin/balsad')
+}
+
+/** A prime stride scatters the keys, which fills the change buffer of a large store. */
+async function load([endpoint]) {
+  let next = 0
+  const loader = async () => {
+    while (next < KEYS) {
+      const numbers = Array.from({ length: Math.min(BATCH_KEYS, KEYS - next) }, () => (next++ * 100_000_007) % KEYS)
+      const body = JSON.stringify({ success: numbers.map((at) => ({ request_put: { key: btoa(keyOf(at)), value: btoa(valueOf(at)) } })) })
+      const send = async () => (await (await fetch(`http://${endpoint}/v3/kv/txn`, { method: 'POST', body })).json()).succeeded
+      await until(send, { what: 'a batch of puts', timeoutMs: 120_000 })
+    }
+  }
+  await Promise.all(Array.from({ length: LOADERS }, loader))
+}
+
+test(`a 0.2.0 cluster with ${KEYS} keys upgrades under writes with nothing lost`, async (t) => {
+  const balsad = await install()
+  const { cluster, writes, restart, verify, version } = await oldClusterUnderWrites(t, releasedBuild('0.2.0'), { load })
+  for (const member of cluster.members) {
+    await restart(member, balsad)
+    t.diagnostic(/.*converted the data file.*/.exec(await readFile(member.logFile, 'utf8'))[0])
+  }
+  for (const member of cluster.members) await until(async () => (await version(member)) === 3, { what: 'cluster version 3' })
+  await writes()
+  await verify()
+
+  const store = await connect({ endpoints: cluster.endpoints, deadlineMs: 120_000 })
+  t.after(() => store.close())
+  let count = 0
+  for await (const { key, value } of store.entries({ prefix: 'loaded/' }))
+    assert.equal(`${Buffer.from(key).toString()} ${Buffer.from(value).toString()}`, `${keyOf(count)} ${valueOf(count++)}`)
+  assert.equal(count, KEYS)
+  await store.close()
+  for (const { dataDir, logFile } of cluster.members) {
+    const oldFiles = async () => (await readdir(join(dataDir, 'tables'))).filter((name) => name.includes('.mdb'))
+    await until(async () => (await oldFiles()).join() === 'state-00000000.mdb', { what: 'the LMDB file to be removed' })
+    assert.doesNotMatch(await readFile(logFile, 'utf8'), /CORRUPT/)
+  }
+})

@@ -1,0 +1,108 @@
+// @ts-check
+/** LMDB files that the real earlier releases write or send. 0.1.0 does not maintain the digests of 0.2.0. */
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import * as current from '../../packages/host/dist/index.js'
+import { flipBits } from '../process/flip-bits.mjs'
+import { releasedBuild } from './released-build.mjs'
+
+/** @param {import('./released-build.mjs').Release} release @param {string} path */
+const load = (release, path) => import(pathToFileURL(join(releasedBuild(release).root, 'packages/host/dist', path)).href)
+/** @type {[typeof current, typeof current]} */
+const [first, second] = [await load('0.1.0', 'index.js'), await load('0.2.0', 'index.js')]
+const { BUFFER_LIMITS } = await load('0.2.0', 'storage/change-buffer/limits.js')
+const root = mkdtempSync(join(tmpdir(), 'balsa-rollback-'))
+after(() => rmSync(root, { recursive: true }))
+const buffer = { ...BUFFER_LIMITS, heavyChanges: 50, scatteredKeys: 1, runChanges: 30 }
+
+/** @param {typeof current} release @param {string} name */
+const open = ({ LmdbBackend, NodeFileSystem }, name) =>
+  LmdbBackend.open({
+    fileSystem: new NodeFileSystem(),
+    directory: join(root, name, 'tables'),
+    threadChanges: 50,
+    buffer,
+    maxDelayMs: 3_600_000,
+  })
+const isStale = async (/** @type {string} */ name) => (await current.verifyTables(join(root, name)))?.rebuiltDigests !== null
+const contentOf = (/** @type {current.LmdbBackend} */ backend) => backend.page('current', { from: '', to: null }, 5000)
+
+/** Writes every `step`-th key and returns the content. @param {current.LmdbBackend} backend @param {number} step */
+async function write(backend, step) {
+  backend.write(backend.appliedIndex + 1, (batch) => {
+    for (let at = 0; at < 2000; at += step) batch.put('current', `key${at}`, Buffer.from(`${step}`))
+  })
+  await backend.flush()
+  return contentOf(backend)
+}
+
+test('a file is converted whichever release wrote it last', async () => {
+  /** @type {unknown} */
+  let content = []
+  for (const [round, release] of [first, second, first, second].entries()) {
+    const backend = await open(release, 'alternating')
+    assert.deepEqual(contentOf(backend), content)
+    content = await write(backend, 1 + 7 * round)
+    if (round === 2) await backend.defragment()
+    await backend.close()
+    assert.equal(await isStale('alternating'), release === first)
+    const converted = await open(current, 'alternating')
+    assert.deepEqual(contentOf(converted), content)
+    await converted.close()
+  }
+})
+
+test('0.1.0 stops after merging the change buffer, before it raises the unit number', async () => {
+  const backend = await open(second, 'merged')
+  await write(backend, 1)
+  const content = await write(backend, 20)
+  assert.ok(backend.bufferedChanges > 0)
+  await backend.close()
+  await (await open(first, 'merged')).close()
+  const file = (await load('0.1.0', 'lmdb/lmdb-file.js')).LmdbFile.open({ path: join(root, 'merged/tables/state-00000001.mdb') })
+  // A put with an empty key fails the job's last transaction, after the merges have committed.
+  await assert.rejects(file.appendPacked([Uint8Array.of(1, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0)], new Set(), 3))
+  await file.close()
+  assert.equal(await isStale('merged'), true)
+  const again = await open(current, 'merged')
+  assert.deepEqual([again.appliedIndex, again.bufferedChanges, contentOf(again)], [2, 0, content])
+  await again.close()
+  assert.equal(await isStale('merged'), false)
+})
+
+test('a state transfer arrives from each release, which can still open it afterwards', async () => {
+  for (const [round, release] of [first, second].entries()) {
+    const sender = await open(release, `sender${round}`)
+    await write(sender, 1)
+    const content = await write(sender, 20)
+    const [shared, receiver] = [await sender.transfer.share(), await open(current, `receiver${round}`)]
+    const incoming = await receiver.transfer.receive(shared.index)
+    await incoming.write(await shared.read(0, shared.sizeBytes))
+    assert.ok((await incoming.finish()) && (await receiver.transfer.adopt(shared.index)))
+    assert.deepEqual(contentOf(receiver), content)
+    await Promise.all([sender.close(), receiver.close()])
+    const rolledBack = await open(release, `receiver${round}`)
+    assert.deepEqual(contentOf(rolledBack), content)
+    await rolledBack.close()
+  }
+})
+
+test('this release and 0.2.0 restore damaged values for each other', async () => {
+  const patchers = []
+  for (const [at, release] of [current, second].entries()) {
+    const backend = await open(release, `patch${at}`)
+    backend.write(1, (batch) => [0, 1].forEach((key) => batch.put('current', `key${key}`, Buffer.from(`value ${key}`.padStart(500)))))
+    await backend.close()
+    flipBits(join(root, `patch${at}`), `value ${at}`)
+    patchers.push(new release.ValuePatcher(join(root, `patch${at}`)))
+  }
+  for (const [at, patcher] of patchers.entries()) {
+    const damage = await patcher.findDamage()
+    assert.ok(await damage?.patch(await Promise.all(patchers.map((peer) => peer.copiesFor(damage.request)))))
+    assert.equal((await current.verifyTables(join(root, `patch${at}`)))?.entries, 2)
+  }
+})

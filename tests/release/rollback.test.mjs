@@ -1,0 +1,70 @@
+/** One directory passes between this release and the real earlier ones. */
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { crc32 } from 'node:zlib'
+import { connect } from 'balsa'
+import { BALSAD, until } from '../../scripts/local-cluster.mjs'
+import { clusterVersionOf, RELEASES, releasedBuild } from './released-build.mjs'
+import { startCluster } from './support.mjs'
+
+const checksums = (dataDir) =>
+  readdirSync(dataDir, { recursive: true })
+    .filter((name) => statSync(join(dataDir, name)).isFile() && !/lock/i.test(name))
+    .map((name) => [name, crc32(readFileSync(join(dataDir, name)))])
+
+for (const release of RELEASES) {
+  const old = { program: releasedBuild(release).balsad, flags: [] }
+  const held = { program: BALSAD, flags: [`--max-cluster-version=${clusterVersionOf(release)}`] }
+
+  test(`upgrades and rollbacks to ${release} alternate, until the version rises`, async (t) => {
+    const cluster = await startCluster(t, { size: 1, program: old.program, flags: ['--max-log-bytes=65536'] })
+    const [member] = cluster.members
+    let expected = ''
+    const use = async ({ compacts }) => {
+      const store = await connect({ endpoints: cluster.endpoints, deadlineMs: 30_000 })
+      try {
+        assert.equal((await store.get('log'))?.text() ?? '', expected)
+        const status = () => until(() => cluster.status(member), { what: 'a status' })
+        const { lastIndex } = await status()
+        do {
+          await store.put('bulk', Buffer.alloc(compacts ? 10_000 : 1))
+          await store.append('log', `${expected.length};`)
+          expected += `${expected.length};`
+        } while (compacts && (await status()).firstIndex <= lastIndex + 1)
+      } finally {
+        await store.close()
+      }
+    }
+    await use({ compacts: true })
+    for (const [ending, next, compacts] of [
+      ['stop', held, false],
+      ['kill', old, true],
+      ['kill', held, true],
+      ['kill', old, false],
+      ['kill', held, true],
+      ['stop', old, true],
+      ['stop', { program: BALSAD, flags: [] }, false],
+    ]) {
+      await cluster[ending](member, 60_000)
+      await cluster.start(Object.assign(member, next))
+      await cluster.ready(member)
+      await use({ compacts })
+    }
+    const log = readFileSync(member.logFile, 'utf8')
+    assert.match(log, /converting the data file[^]*converted the data file/)
+    assert.doesNotMatch(log, /CORRUPT/)
+
+    await cluster.stop(member, 60_000)
+    const before = checksums(member.dataDir)
+    await cluster.start(Object.assign(member, old))
+    await until(() => member.child === null, { what: `${release} to refuse the directory` })
+    const refusal = release === '0.1.0' ? /CORRUPT/ : /NEWER_VERSION/
+    await until(async () => refusal.test(await cluster.lastWords(member, 5)), { what: `${refusal} in the log` })
+    assert.deepEqual(checksums(member.dataDir), before)
+    await cluster.start(Object.assign(member, { program: BALSAD }))
+    await cluster.ready(member)
+    await use({ compacts: false })
+  })
+}
