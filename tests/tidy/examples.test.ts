@@ -18,7 +18,6 @@ const NOT_RUN: readonly (readonly [place: string, language: string, reason: stri
   ['docs/deployment.md#systemd', 'sh', 'needs systemd'],
   ['docs/deployment.md#docker-compose', 'sh', 'needs Docker'],
   ['docs/deployment.md#kubernetes-statefulset', 'sh', 'needs Kubernetes'],
-  ['docs/storage.md', 'sh', 'downloads the Node.js headers and compiles LMDB', 1],
 ]
 
 const sources = readRepository().filter(({ path }) => !path.startsWith('.'))

@@ -129,6 +129,7 @@ const STATES: readonly string[] = [
   'stopped CORRUPT',
   'stopped MISSING_SEGMENT',
   'damage found, member stays out',
+  'graceful stop',
   'engine reclaimed space',
   'engine scrubbed after damage',
   'repaired by patch',
