@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type AppliedCommand, BalsaError, type StateMachine } from '@balsa/raft'
+import { FAIL } from '@balsa/raft/internal'
 import { SILENT_LOGGER } from '@balsa/server'
 import { run } from './cli/cli.test-support.js'
 import { temporaryDirectory } from './local-cluster.test-support.js'
@@ -158,7 +159,7 @@ describe('Replica.open', () => {
       const reading = (async () => {
         for await (const event of replica.events()) if (event.type === 'role') terms.push(event.term)
       })()
-      replica.fail(error)
+      replica[FAIL](error)
       await replica.waitFor('caught-up')
       expect(await replica.read(null)).toBe(5)
       expect(await replica.callPeer(replica.id, 'echo', Uint8Array.of(1))).toEqual(Uint8Array.of(1))

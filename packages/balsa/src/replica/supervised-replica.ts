@@ -1,7 +1,7 @@
 /** One `Replica` for the application, in front of the replicas that the lifecycle opens one after another. */
 import type { DataDirectory } from '@balsa/host'
 import { BalsaError, type CallOptions, type CloseOptions, type EventStreamOptions, Replica, type ReplicaEvent } from '@balsa/raft'
-import type { Lifecycle } from '@balsa/raft/internal'
+import { FAIL, type Lifecycle } from '@balsa/raft/internal'
 import type { ReplicaMetrics } from '@balsa/server/internal'
 import { type MembershipCalls, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'
@@ -79,6 +79,7 @@ export class SupervisedReplica {
       reportUnfit: (reason) => this.#setUp('unfit', (replica) => replica.reportUnfit(reason)),
       setMinClusterVersion: (version) => this.#setUp(version, (replica) => replica.setMinClusterVersion(version)),
       close: (options) => this.#close(options),
+      [FAIL]: (error) => this.#current[FAIL](error),
       [Symbol.asyncDispose]: () => this.#close(),
     }
   }

@@ -10,6 +10,7 @@ import { type DiskSpace, isDiskFull, isOutOfDescriptors } from '../repair/disk-s
 import { isDamage } from '../repair/files.js'
 import type { SelfRepair } from '../repair/self-repair.js'
 import { waitingFileSystem } from '../repair/waiting-file-system.js'
+import { FAIL } from '../replica/fail.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../types.js'
 import { directoryGone, diskReplaced, removed, type Subject } from './advice.js'
@@ -70,7 +71,7 @@ export class Run implements RunContext {
 
   readonly fail = (error: BalsaError): void => {
     if (this.#consensus === null) this.#earlyFailure ??= error
-    else this.#consensus.replica.fail(error)
+    else this.#consensus.replica[FAIL](error)
   }
 
   onClose(step: () => unknown): void {

@@ -18,6 +18,7 @@ import { malformedChanges, type MembershipChanged } from './changes.js'
 import type { ConsensusCore, PeerProgress } from './consensus-core.js'
 import { Driver } from './driver.js'
 import type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './events.js'
+import { FAIL } from './fail.js'
 import type { ReplicaOptions, ResolvedReplicaOptions } from './options.js'
 import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
@@ -372,7 +373,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /** Stops at once with a fatal error that was found outside the replica. `closed` resolves to it. */
-  fail(error: BalsaError): void {
+  [FAIL](error: BalsaError): void {
     this.#driver.fail(error)
   }
 

@@ -1,6 +1,6 @@
 import { type LeaderDuty, refusalError, Upkeep } from '@balsa/kv'
 import { type Configuration, isDamage, type MemberId } from '@balsa/raft'
-import { LostLogError } from '@balsa/raft/internal'
+import { FAIL, LostLogError } from '@balsa/raft/internal'
 import type { PeerClient } from '../peers/peer-client.js'
 import { errorFields } from '../ports/logger.js'
 import type { ServiceSettings } from '../service-options.js'
@@ -57,7 +57,7 @@ function compareHashes(settings: ServiceSettings, peers: PeerClient): Divergence
     isMajority: (ids, withSelf) => isDataMajority(replica.status().configuration, withSelf ? [replica.id, ...ids] : ids),
     onVerdict: ({ suspect, text }) => {
       // The hash covers the commands too, so the log is as suspect as the state. This error makes the repair replace both.
-      if (suspect === 'this') replica.fail(new LostLogError(text, 'peer'))
+      if (suspect === 'this') replica[FAIL](new LostLogError(text, 'peer'))
       if (suspect === 'unknown') void verifyData(settings)
     },
   })
@@ -76,7 +76,7 @@ async function verifyData({ machine, replica, logger }: ServiceSettings): Promis
   try {
     await machine.disk.verify?.()
   } catch (error) {
-    if (isDamage(error)) replica.fail(error)
+    if (isDamage(error)) replica[FAIL](error)
     else logger.warn(errorFields(error), 'could not verify the data after a divergence')
   }
 }

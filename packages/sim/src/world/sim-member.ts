@@ -13,7 +13,7 @@ import {
   type StateMachine,
   type Transport,
 } from '@balsa/raft'
-import type { StateKind } from '@balsa/raft/internal'
+import { FAIL, type StateKind } from '@balsa/raft/internal'
 import { type DiskConditions, type DiskHooks, type DiskOperation, DiskPort } from '../disk/disk-port.js'
 import { SimDisk } from '../disk/sim-disk.js'
 import { SimRepair } from '../disk/sim-repair.js'
@@ -217,7 +217,7 @@ export class SimMember {
     this.noteRefusal(life, why)
     world.scheduler.after(0, life, () => {
       world.scheduler.unsettled = true
-      life.replica?.fail(new BalsaError(why, 'a peer has refused this member'))
+      life.replica?.[FAIL](new BalsaError(why, 'a peer has refused this member'))
     })
   }
 
