@@ -64,3 +64,19 @@ describe('peer connections with a shared secret', () => {
     expect(() => pskPeerSockets(secret)).toThrow(/^secret (is too short|must be)/)
   })
 })
+
+it('connects members at neighbouring steps of a change of the secret, and no others', async () => {
+  const steps = [() => pskPeerSockets(SECRET), () => pskPeerSockets(`${SECRET}!`, SECRET), () => pskPeerSockets(`${SECRET}!`)]
+  const attempts = []
+  for (const listener of steps) {
+    const { address } = await bench.start(two, {}, { sockets: listener() })
+    for (const dialer of steps.map((step) => step())) {
+      const dial = () =>
+        new Promise((resolve) => {
+          bench.sockets.push(dialer.connect({ ...parseAddress(address), name: '' }, () => resolve(true)).on('error', () => resolve(false)))
+        })
+      attempts.push([await dial(), await dial(), await dial()].map(Number).join(''))
+    }
+  }
+  expect(attempts).toEqual(['111', '111', '000', '111', '111', '011', '000', '011', '111'])
+})

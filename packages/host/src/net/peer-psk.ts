@@ -1,6 +1,13 @@
 /**
  * Peer connections authenticated and encrypted with a shared secret: TLS 1.3 with an external pre-shared key (RFC 8446, section 2.2).
  * OpenSSL combines the key with an ephemeral key exchange, so recorded traffic stays private if the secret leaks later.
+ *
+ * A handshake offers one key. To change the secret in rolling restarts, a key goes by one of two identities:
+ *
+ *     IDENTITY              the previous secret if there is one, else the secret; the only identity that 0.2.0 knows
+ *     IDENTITY/fingerprint  the secret
+ *
+ * A listener accepts both. A dialer starts with the first, and switches whenever a handshake with that peer fails.
  */
 import { constants, hkdfSync } from 'node:crypto'
 import { connect, createServer, type TLSSocket } from 'node:tls'
@@ -30,18 +37,29 @@ export function requireSecret(secret: string | Uint8Array): void {
     throw new BalsaError('CONFIG', `secret is too short: ${bytes} bytes, at least ${MIN_SECRET_BYTES} required`, { hint })
 }
 
-/** Any holder of the secret can act as any member. Throws as {@link requireSecret}. */
-export function pskPeerSockets(secret: string | Uint8Array): PeerSockets {
+function keyOf(secret: string | Uint8Array, label = IDENTITY): Buffer {
   requireSecret(secret)
-  const psk = Buffer.from(hkdfSync('sha256', secret, '', IDENTITY, 32))
+  return Buffer.from(hkdfSync('sha256', secret, '', label, 32))
+}
+
+/** Any holder of the secret, or of `previous` if given, can act as any member. Throws as {@link requireSecret}. */
+export function pskPeerSockets(secret: string | Uint8Array, previous: string | Uint8Array = secret): PeerSockets {
+  const usual = { identity: IDENTITY, psk: keyOf(previous) }
+  const named = { identity: `${IDENTITY}/${keyOf(secret, 'fingerprint').toString('hex', 0, 8)}`, psk: keyOf(secret) }
+  const offers = new Map<string, typeof usual>()
   return {
     connect({ host, port, path }, onReady) {
+      const peer = path ?? `${host} ${port}`
+      const offer = offers.get(peer) ?? usual
+      const switchOffer = (): void => void offers.set(peer, offer === usual ? named : usual)
       // A server may ignore the key and present a certificate. No authority is trusted, and `usedKey` does not depend on that.
       const trustNobody = { ca: [], rejectUnauthorized: true }
-      const socket = connect({ host, port, path, ...TLS_OPTIONS, ...trustNobody, pskCallback: () => ({ psk, identity: IDENTITY }) }, () => {
+      const socket = connect({ host, port, path, ...TLS_OPTIONS, ...trustNobody, pskCallback: () => offer }, () => {
+        socket.off('error', switchOffer)
         if (usedKey(socket)) onReady()
         else socket.destroy(new Error('the peer did not authenticate with the shared secret'))
       })
+      socket.once('connect', () => socket.prependOnceListener('error', switchOffer))
       return socket.setNoDelay(true).setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay)
     },
     createServer: (onConnection) =>
@@ -50,7 +68,7 @@ export function pskPeerSockets(secret: string | Uint8Array): PeerSockets {
           ...TLS_OPTIONS,
           ...SOCKET_OPTIONS,
           handshakeTimeout: DEFAULT_LIMITS.handshakeTimeoutMs,
-          pskCallback: (_socket, identity) => (identity === IDENTITY ? psk : null),
+          pskCallback: (_socket, identity) => [usual, named].find((key) => key.identity === identity)?.psk ?? null,
         },
         (socket) => (usedKey(socket) ? onConnection(socket) : socket.destroy()),
       ),
