@@ -77,7 +77,7 @@ async function said(run, pattern) {
 
 test('balsad says when it is ready, stops by SIGTERM with 0, and leaves its directory free', async () => {
   const { flags, endpoint, dataDir } = await memberFlags('one')
-  for (const signal of /** @type {const} */ (['SIGTERM', 'SIGINT', 'SIGHUP'])) {
+  for (const signal of /** @type {const} */ (['SIGTERM', 'SIGINT'])) {
     const daemon = start('balsad', flags)
     await said(
       daemon,

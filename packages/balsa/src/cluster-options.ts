@@ -12,6 +12,7 @@ import {
   type TlsOptions,
   tlsPeerSockets,
 } from '@balsa/host'
+import { sameAddress } from '@balsa/host/internal'
 import { BalsaError, type Member, type OptionKinds } from '@balsa/raft'
 import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
 
@@ -128,7 +129,7 @@ function readMembers(addresses: ClusterOptions['members'], token: string): reado
   const entries = Object.entries(addresses).sort(([a], [b]) => (a < b ? -1 : 1))
   const members = entries.map(([name, address]) => memberOf(token, name, readAddress(`members.${name}`, address)))
   members.forEach(({ name, address }, at) => {
-    const other = members.slice(0, at).find((candidate) => candidate.address === address)
+    const other = members.slice(0, at).find((candidate) => sameAddress(candidate.address, address))
     if (other !== undefined) throw configError(`members ${other.name} and ${name} have the same address ${address}`)
   })
   return members

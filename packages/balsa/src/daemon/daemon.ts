@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
+import { isatty } from 'node:tty'
 import {
   createLogger,
   errorFields,
@@ -28,7 +29,8 @@ const EXIT = { ok: 0, fatal: 1, configuration: 2 } as const
 /** A terminal and the program in front (npm, timeout) both pass on one Ctrl-C: what follows so soon is the same wish. */
 const SAME_SIGNAL_MS = 500
 const EXIT_GRACE_MS = 2000
-const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const
+/** Node.js undoes the ignoring of SIGHUP that `nohup` sets up, but `nohup` also takes all three streams off the terminal. */
+const STOP_SIGNALS: readonly NodeJS.Signals[] = [0, 1, 2].some(isatty) ? ['SIGTERM', 'SIGINT', 'SIGHUP'] : ['SIGTERM', 'SIGINT']
 
 /** A start may be cut at any moment. Without a listener the first process of a container would not hear the signal at all. */
 const endAtOnce = (): never => process.exit(EXIT.ok)
@@ -62,6 +64,7 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
   process.stderr.on('error', () => undefined)
   // Node would open its debugger, to every user of the machine; and this is what rotates the logs of other daemons.
   process.on('SIGUSR1', () => undefined)
+  process.on('SIGHUP', () => undefined)
   for (const signal of STOP_SIGNALS) process.on(signal, endAtOnce)
   let logger: Logger | null = null
   process.on('uncaughtException', (error) => {
@@ -75,7 +78,11 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
   })
   try {
     const config = parseConfig(args, process.env, (dataDir) => existsSync(join(dataDir, 'identity')))
-    const log = openLogTargets(config.logOutputs ?? [], (lines) => logger?.warn({ lines }, 'dropped log lines that could not be written'))
+    const log = openLogTargets(
+      config.logOutputs ?? [],
+      (lines) => logger?.warn({ lines }, 'dropped log lines that could not be written'),
+      config.logRotation,
+    )
     process.on('SIGUSR1', log.reopen)
     logger = createLogger({
       level: config.logLevel,

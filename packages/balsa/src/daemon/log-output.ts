@@ -1,6 +1,8 @@
 import { appendFileSync, closeSync, constants, openSync } from 'node:fs'
 import type { Writable } from 'node:stream'
 import { BalsaError, messageOf } from '@balsa/raft'
+import type { ServerConfig } from '@balsa/server'
+import { LogRotator } from './log-rotator.js'
 
 /** Of lines that wait for a reader who does not read. */
 const MOST_WAITING_BYTES = 1024 * 1024
@@ -35,13 +37,19 @@ export interface LogTarget {
 const STANDARD_ERROR = /^(?:default|systemd\/journal|(?:\/dev\/)?stderr)$/
 
 /** The targets of --log-outputs as one. Throws CONFIG if a file cannot be opened. */
-export function openLogTargets(names: readonly string[], onDropped: (lines: number) => void): Required<LogTarget> {
+export function openLogTargets(
+  names: readonly string[],
+  onDropped: (lines: number) => void,
+  rotation?: ServerConfig['logRotation'],
+): Required<LogTarget> {
   const distinct = new Set(
     names.length === 0 ? ['stderr'] : names.map((name) => name.replace(STANDARD_ERROR, 'stderr').replace(/^\/dev\/(?=stdout$)/, '')),
   )
   const targets = [...distinct].map(
     (name): LogTarget =>
-      name === 'stderr' || name === 'stdout' ? { write: logOutput(process[name], onDropped) } : logFile(name, onDropped),
+      name === 'stderr' || name === 'stdout'
+        ? { write: logOutput(process[name], onDropped) }
+        : logFile(name, onDropped, rotation && new LogRotator(name, rotation)),
   )
   return {
     write: (line) => {
@@ -54,7 +62,7 @@ export function openLogTargets(names: readonly string[], onDropped: (lines: numb
 }
 
 /** Written synchronously, so that the last line before an exit is kept. A full disk drops lines and does not stop the member. */
-function logFile(path: string, onDropped: (lines: number) => void): LogTarget {
+function logFile(path: string, onDropped: (lines: number) => void, rotator?: LogRotator): LogTarget {
   const open = (): number => openSync(path, constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK, 0o640)
   let descriptor: number | null
   let dropped = 0
@@ -63,9 +71,14 @@ function logFile(path: string, onDropped: (lines: number) => void): LogTarget {
   } catch (cause) {
     throw new BalsaError('CONFIG', `--log-outputs: cannot open ${path}: ${messageOf(cause)}`, { cause })
   }
+  const reopen = (): void => {
+    if (descriptor !== null) closeSync(descriptor)
+    descriptor = null
+  }
   return {
     write: (line) => {
       try {
+        if (rotator?.rotateBefore(line, (descriptor ??= open())) === true) reopen()
         appendFileSync((descriptor ??= open()), line)
         if (dropped > 0) setImmediate(onDropped, dropped)
         dropped = 0
@@ -73,9 +86,6 @@ function logFile(path: string, onDropped: (lines: number) => void): LogTarget {
         dropped++
       }
     },
-    reopen: () => {
-      if (descriptor !== null) closeSync(descriptor)
-      descriptor = null
-    },
+    reopen,
   }
 }

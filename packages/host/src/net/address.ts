@@ -1,5 +1,6 @@
 import { isIP } from 'node:net'
 import { BalsaError } from '@balsa/raft'
+import { canonicalHost } from './same-address.js'
 
 export interface HostPort {
   /** A name or an IP literal; IPv6 without brackets. */
@@ -44,7 +45,7 @@ export function formatAddress({ host, port }: HostPort): string {
 
 /** True for 127.0.0.0/8, ::1 and their spellings as IPv4 in IPv6; false for names. */
 export function isLoopback(host: string): boolean {
-  const plain = host.replace(/^::ffff:/i, '')
+  const plain = canonicalHost(host)
   return isIP(plain) === 4 ? plain.startsWith('127.') : plain === '::1'
 }
 

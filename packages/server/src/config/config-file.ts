@@ -59,7 +59,7 @@ class ConfigFile {
     this.#file = file
     this.#warnings = warnings
     // etcd reads YAML 1.1, in which yes and no are booleans.
-    this.#document = this.#yaml.parseDocument(text, { lineCounter: this.#lines, prettyErrors: false, version: '1.1' })
+    this.#document = this.#yaml.parseDocument(text, { lineCounter: this.#lines, prettyErrors: false, version: '1.1', uniqueKeys: false })
   }
 
   read(): readonly Setting[] {
@@ -97,8 +97,12 @@ class ConfigFile {
     if (node === null) return []
     if (!this.#yaml.isMap(node)) throw configError(`${this.#location(node)}: expected "key: value" lines`)
     const settings: Setting[] = []
+    const seen = new Set<string>()
     for (const { key, value } of node.items) {
       const written = this.#yaml.isScalar(key) ? (key.source ?? '') : ''
+      if (seen.has(written))
+        this.#warnings.push(`${this.#location(key)}: ${quoted(written)} is repeated: later values replace earlier ones`)
+      seen.add(written)
       const inner = section === null ? SECTIONS.get(written) : undefined
       if (written === '<<' && isMerged) throw configError(`${this.#location(key)}: nested merge keys (<<) are not supported`)
       if (written === '<<') settings.unshift(...this.#mapping(value, section, true))
@@ -109,14 +113,14 @@ class ConfigFile {
   }
 
   #entry(key: string, value: unknown, section: Section | null, location: string): readonly Setting[] {
-    if (value === null) return []
+    if (value === null || (key === 'discovery-config' && this.#yaml.isMap(value) && value.items.length === 0)) return []
     const flag = key === 'discovery-config' ? 'discovery' : (NEW_NAMES.get(key) ?? key)
     const name = section === null ? flag : (section.get(key) ?? '')
     const origin = { name, source: `--${name}`, location }
     if (isFlagName(name)) return [{ ...origin, text: this.#text(name, value, location) }]
     if (foreignFlag(name) !== null) return [{ ...origin, text: this.#yaml.isScalar(value) ? value.toString() : 'true' }]
     // etcd ignores unknown keys, but a misspelt data-dir or client-cert-auth is not safe to ignore.
-    const meant = nearest(key, section === null ? [...FLAG_NAMES, ...SECTIONS.keys()] : [...section.keys()])
+    const meant = nearest(key.toLowerCase(), section === null ? [...FLAG_NAMES, ...SECTIONS.keys()] : [...section.keys()])
     if (meant !== null) throw configError(`${location}: unknown key ${quoted(key)}: did you mean ${meant}?`)
     if (section !== null) throw configError(`${location}: unknown key ${quoted(key)} in this section`, 'Check its indentation.')
     this.#warnings.push(`${location}: unknown key ${quoted(key)} is ignored`)

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { type Listener, parseAddress } from '@balsa/host'
 import { LARGE_REQUEST_BYTES, LARGE_TXN_OPERATIONS } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
@@ -11,6 +12,7 @@ import { type Bootstrap, memberName, readBootstrap } from './bootstrap.js'
 import { parseDuration } from './duration.js'
 import { type FlagName, FLAGS } from './flags.js'
 import { readAdvertisedClient, readListeners } from './listeners.js'
+import { type LogRotation, readLogRotation } from './log-rotation.js'
 import { checkForeignFlags, type Environment, readSettings } from './read-settings.js'
 import { configError, quoted, type Settings } from './settings.js'
 import type { TlsSetting } from './tls-flags.js'
@@ -60,10 +62,15 @@ export interface ServerConfig extends Bootstrap {
   readonly logFormat: LogFormat
   /** `stderr`, `stdout` or file paths. */
   readonly logOutputs?: readonly string[]
+  /** Absent: log files are not rotated. */
+  readonly logRotation?: LogRotation
+  /** The format in which the member serves backups. Default `balsa`. */
+  readonly snapshotFormat?: 'balsa' | 'etcd'
   /** Null: no TLS. */
   readonly clientTlsSetting: TlsSetting | null
   readonly peerTlsSetting: TlsSetting | null
   readonly peerSecretFile?: string
+  readonly peerPreviousSecretFile?: string
   /** Allows unauthenticated listeners beyond loopback. */
   readonly insecure: boolean
   /** To be logged at start. */
@@ -94,7 +101,10 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
   if (dataDir === '' || dataDir.includes('\0')) throw configError('--data-dir must name a directory')
   const isRestart = hasData(dataDir)
   checkForeignFlags(settings, isRestart)
+  if (!settings.has('data-dir')) checkEtcdDirectory(settings, name)
   const [walDir, peerSecretFile] = [settings.path('wal-dir'), settings.path('peer-secret-file')]
+  const peerPreviousSecretFile = settings.path('peer-previous-secret-file')
+  if (peerPreviousSecretFile !== null && peerSecretFile === null) throw configError('--peer-previous-secret-file needs --peer-secret-file')
   const listeners = readListeners(settings, dataDir)
   const hasPeerTls = listeners.peerTlsSetting !== null || peerSecretFile !== null
   const bootstrap = readBootstrap(settings, { name, isRestart, hasPeerTls, hasClientTls: listeners.clientTlsSetting !== null })
@@ -110,6 +120,7 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
     dataDir,
     ...(walDir === null ? {} : { walDir }),
     ...(peerSecretFile === null ? {} : { peerSecretFile }),
+    ...(peerPreviousSecretFile === null ? {} : { peerPreviousSecretFile }),
     ...listeners,
     ...bootstrap,
     ...client,
@@ -131,9 +142,23 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
     logLevel: settings.choice('log-level', LOG_LEVELS, { warning: 'warn', dpanic: 'error', panic: 'error', fatal: 'error' }),
     logFormat: settings.choice('log-format', LOG_FORMATS, { console: 'pretty' }),
     logOutputs: settings.list('log-outputs'),
+    ...readLogRotation(settings),
+    snapshotFormat: settings.choice('snapshot-format', ['balsa', 'etcd']),
     insecure: settings.boolean('insecure'),
     warnings: [...settings.readWarnings, ...[...new Set(settings.warnings)].map((warning) => settings.locate(warning))],
   }
+}
+
+/** The operator who swaps the program and keeps the flags expects etcd's data, not an empty store. */
+function checkEtcdDirectory(settings: Settings, name: string): void {
+  if (!existsSync(`${name}.etcd/member`)) return
+  const message = `${name}.etcd holds the data of etcd, which Balsa does not read`
+  if (!existsSync(`${name}.balsa/identity`))
+    throw configError(
+      message,
+      'Move it with etcdctl snapshot save and balsactl snapshot restore. To start with an empty store, as for balsactl migrate, set --data-dir.',
+    )
+  settings.warnings.push(`${message}: the store in ${name}.balsa is used`)
 }
 
 function readLimits(settings: Settings): Pick<ServerConfig, 'maxRequestBytes' | 'maxTxnOperations' | 'clientLimits' | 'grpcLimits'> {

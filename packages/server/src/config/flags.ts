@@ -111,6 +111,14 @@ const STORAGE = {
     ),
   ),
   'max-log-bytes': own(integer('bytes', [-1, TIB], '64MiB', 'Raft log size that triggers a snapshot and log compaction. -1: never.')),
+  'snapshot-format': own(
+    choice(
+      'format',
+      ['balsa', 'etcd'],
+      'balsa',
+      'Format of the backups that this member serves. With etcd, it hashes new passwords with bcrypt.',
+    ),
+  ),
   'snapshot-bytes-per-second': own(
     integer(
       'bytes',
@@ -164,6 +172,7 @@ const CLIENT_TLS = {
 
 const PEER_TLS = {
   'peer-secret-file': own(text('file', 'Shared secret that authenticates and encrypts peer traffic without certificates.')),
+  'peer-previous-secret-file': own(text('file', 'The secret that is being replaced. Both are accepted while this is set.')),
   'peer-cert-file': text('file', "Certificate (PEM) for peer traffic, valid for this member's advertised peer host."),
   'peer-key-file': text('file', 'Private key of --peer-cert-file.'),
   'peer-trusted-ca-file': text('file', 'CA certificates that sign peer certificates. Use a CA that signs nothing else.'),
@@ -190,6 +199,11 @@ const LOGGING = {
   'log-level': choice('level', LOG_LEVELS, 'info', 'Lowest level to log.'),
   'log-format': choice('format', LOG_FORMATS, 'json', 'Format of the log lines.'),
   'log-outputs': text('target,...', 'Where to log: stderr, stdout or file paths. SIGUSR1 reopens the files.', 'stderr'),
+  'enable-log-rotation': toggle('Rotate the files of --log-outputs by size.'),
+  'log-rotation-config-json': text(
+    'json',
+    'With rotation: maxsize in MiB (default 100), maxage in days, maxbackups, localtime and compress.',
+  ),
 }
 
 const GROUPS = {

@@ -19,7 +19,6 @@ const IGNORED: Readonly<Record<string, string>> = {
   'the Raft log is compacted by size, see --max-log-bytes':
     'snapshot-count max-snapshots max-wals snapshot-catchup-entries snapshot-catch-up-entries',
   'use --log-level and --log-format': 'logger log-package-levels debug',
-  'rotate the file with logrotate and send SIGUSR1': 'enable-log-rotation log-rotation-config-json',
   'membership changes that would lose the quorum are always refused': 'strict-reconfig-check',
   'elections always use pre-vote and the full timeout': 'pre-vote initial-election-tick-advance',
   'profile with node --cpu-prof': 'enable-pprof',
@@ -36,7 +35,7 @@ const IGNORED: Readonly<Record<string, string>> = {
   'learners have no limit of their own': 'max-learners',
   'use --max-cluster-version to keep a rollback possible': 'downgrade-check-time next-cluster-version-compatible',
   'there are no feature gates; corruption checks and lease checkpoints are always on': 'feature-gates',
-  'passwords are hashed with scrypt': 'bcrypt-cost',
+  'password hashes have a fixed cost': 'bcrypt-cost',
   'corruption checks are always on': 'initial-corrupt-check corrupt-check-time compact-hash-check-enabled compact-hash-check-time',
   'the v2 API is not supported': 'enable-v2 enable-v2v3 v2-deprecation',
   'every write is fsynced before it is acknowledged': 'unsafe-no-fsync',

@@ -4,7 +4,7 @@ import type { ClientListener } from '../listener/client-port.js'
 import type { FlagName } from './flags.js'
 import { configError, type Settings } from './settings.js'
 import { readTlsSetting, type TlsSetting } from './tls-flags.js'
-import { formatUrl, isWildcard, overlaps, readUrls, type Url } from './urls.js'
+import { formatUrl, isSameAddress, isWildcard, overlaps, readUrls, type Url } from './urls.js'
 
 interface Listeners {
   readonly listenPeer: Listener
@@ -17,6 +17,7 @@ interface Listeners {
 
 interface ListenUrl extends Url {
   readonly flag: FlagName
+  readonly alsoTls?: true
 }
 
 /** Throws CONFIG. */
@@ -26,11 +27,11 @@ export function readListeners(settings: Settings, dataDir: string): Listeners {
   const clients = (['listen-client-urls', 'listen-client-http-urls', 'listen-metrics-urls'] as const).flatMap(read)
   const clientTlsSetting = readTlsSetting(settings, 'client', clients, dataDir)
   const peerTlsSetting = readTlsSetting(settings, 'peer', peers, dataDir)
-  const [listenPeer, ...morePeerListeners] = peers.map((url) => listenerOf(settings, url, peerTlsSetting))
-  const [listenClient, ...moreClientListeners] = clients.map((url) => listenerOf(settings, url, clientTlsSetting))
+  const [listenPeer, ...morePeerListeners] = withSharedPorts(peers).map((url) => listenerOf(settings, url, peerTlsSetting))
+  const [listenClient, ...moreClientListeners] = withSharedPorts(clients).map((url) => listenerOf(settings, url, clientTlsSetting))
   if (listenPeer === undefined) throw settings.invalid('listen-peer-urls', 'at least one URL')
   if (listenClient === undefined || listenClient.serves !== undefined) throw settings.invalid('listen-client-urls', 'at least one URL')
-  requireDistinct([...peers, ...clients])
+  requireDistinct(withSharedPorts([...peers, ...clients]))
   if (settings.boolean('insecure') && !settings.warnings.some((warning) => warning.startsWith('--insecure leaves')))
     settings.warnings.push('--insecure is not needed by any listener: remove it')
   return { listenPeer, listenClient, morePeerListeners, moreClientListeners, clientTlsSetting, peerTlsSetting }
@@ -42,6 +43,16 @@ function withoutCovered(urls: readonly Url[]): readonly Url[] {
   return urls.filter((url) => (widestFirst.find((other) => other.tls === url.tls && overlaps(other.at, url.at)) ?? url) === url)
 }
 
+/** Merges an https URL into the http URL of the same flag and address, so that the checks for a plain listener apply. */
+function withSharedPorts(urls: readonly ListenUrl[]): readonly ListenUrl[] {
+  return urls.flatMap((url): readonly ListenUrl[] => {
+    const isTwin = ({ flag, at, tls }: ListenUrl): boolean =>
+      flag === url.flag && (tls === true) !== (url.tls === true) && overlaps(at, url.at) && isSameAddress(at, url.at)
+    if (!urls.some(isTwin)) return [url]
+    return url.tls === true ? [] : [{ ...url, alsoTls: true }]
+  })
+}
+
 function listenerOf(settings: Settings, url: ListenUrl, tls: TlsSetting | null): ClientListener {
   const { at, flag } = url
   const isPeer = flag === 'listen-peer-urls'
@@ -51,6 +62,7 @@ function listenerOf(settings: Settings, url: ListenUrl, tls: TlsSetting | null):
     ...at,
     ...(isWildcard(at.host) ? { dualStack: true } : {}),
     ...(tls !== null && url.tls !== true ? { plain: true } : {}),
+    ...(url.alsoTls ? { alsoTls: true } : {}),
     ...(flag === 'listen-client-http-urls' ? { serves: 'http' } : {}),
     ...(flag === 'listen-metrics-urls' ? { serves: 'metrics' } : {}),
   }

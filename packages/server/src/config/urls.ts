@@ -1,5 +1,6 @@
 /** The URLs in listen and advertise flags. */
 import { formatAddress, type ListenAddress, parseAddress } from '@balsa/host'
+import { canonicalHost } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import type { FlagName } from './flags.js'
 import { configError, quoted, type Settings } from './settings.js'
@@ -36,12 +37,12 @@ export const readUrls = (settings: Settings, flag: FlagName): readonly Url[] =>
 export const formatUrl = ({ at, tls }: Url, tlsByDefault = false): string =>
   `${at.path === undefined ? 'http' : 'unix'}${(tls ?? tlsByDefault) ? 's' : ''}://${at.path ?? formatAddress(at)}`
 
-export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
+export const isWildcard = (host: string): boolean => ['0.0.0.0', '::'].includes(canonicalHost(host))
 
-const canonicalHost = (host: string): string => (host.toLowerCase() === 'localhost' ? '127.0.0.1' : host.toLowerCase())
+const boundHost = (host: string): string => (host.toLowerCase() === 'localhost' ? '127.0.0.1' : canonicalHost(host))
 
 export const isSameAddress = (a: ListenAddress, b: ListenAddress): boolean =>
-  a.path === b.path && a.port === b.port && canonicalHost(a.host) === canonicalHost(b.host)
+  a.path === b.path && a.port === b.port && boundHost(a.host) === boundHost(b.host)
 
 /** Whether a process cannot listen on both. */
 export function overlaps(a: ListenAddress, b: ListenAddress): boolean {

@@ -30,6 +30,8 @@ export interface ClientTls {
 export interface ClientListener extends Listener {
   /** `http`: no gRPC or native protocol. `metrics`: health checks and metrics only. Default: everything. */
   readonly serves?: 'http' | 'metrics'
+  /** With `plain`: also accepts TLS on the same port. */
+  readonly alsoTls?: boolean
 }
 
 export interface ClientPortOptions {
@@ -59,6 +61,7 @@ export interface ClientPortOptions {
 const LETTERS = Buffer.from('BALSAC', 'latin1')
 /** No method of HTTP/1.1 is called so. */
 const HTTP2_START = Buffer.from(PREFACE).subarray(0, 'PRI * HTTP/2.0'.length)
+const TLS_HANDSHAKE_RECORD = 0x16
 /** How long a connection may take to take over the last answers before it is destroyed. */
 const LINGER_MS = 1000
 const REFUSED_TOLD_EVERY_MS = 60_000
@@ -120,7 +123,9 @@ export class ClientPort {
   }
 
   #plainServer(listener: ClientListener): Server {
-    return createServer({ allowHalfOpen: true, ...SOCKET_OPTIONS }, (socket) => this.#accept(socket, listener))
+    const { tls } = this.#options
+    const secure = tls && listener.alsoTls === true ? this.#tlsServer(tls, listener) : undefined
+    return createServer({ allowHalfOpen: true, ...SOCKET_OPTIONS }, (socket) => this.#accept(socket, listener, secure))
   }
 
   #tlsServer({ source, demandCertificate }: ClientTls, listener: ClientListener): Server {
@@ -228,14 +233,14 @@ export class ClientPort {
   }
 
   /** From here on bytes may be sent. With TLS it is another socket than the one that was admitted. */
-  #accept(socket: Socket, { serves }: ClientListener): void {
+  #accept(socket: Socket, { serves }: ClientListener, secure?: Server): void {
     if (socket.destroyed) return
     if ('encrypted' in socket) this.#logErrors(socket)
     if (serves === 'metrics') restrictToProbes(socket)
     const client: Client = { socket, sinceMs: this.clock.now(), kind: 'new' }
     this.#clients.add(client)
     socket.once('close', () => this.#clients.delete(client))
-    this.#sniff(client, serves)
+    this.#sniff(client, serves, secure)
   }
 
   /** What happens to a connection is no reason to end the process; the close event follows. */
@@ -257,7 +262,7 @@ export class ClientPort {
     else this.#byAddress.set(remote, left)
   }
 
-  #sniff(client: Client, serves: ClientListener['serves']): void {
+  #sniff(client: Client, serves: ClientListener['serves'], secure?: Server): void {
     const { socket } = client
     let head: Buffer = Buffer.alloc(0)
     const onEnd = (): void => void socket.destroy()
@@ -268,7 +273,11 @@ export class ClientPort {
       socket.removeListener('data', onData)
       socket.removeListener('end', onEnd)
       client.kind = kind
-      if (kind === 'balsa') this.#openSession(client, head)
+      if (secure !== undefined && head[0] === TLS_HANDSHAKE_RECORD) {
+        this.#clients.delete(client)
+        socket.pause().unshift(head)
+        secure.emit('connection', socket)
+      } else if (kind === 'balsa') this.#openSession(client, head)
       else if (kind === 'grpc') this.#options.grpc.attach(socket, head)
       else this.#handToHttp(client, head, serves !== 'metrics' && isWebSocketRequest(head) ? this.#webSockets : this.#options.http)
     }

@@ -21,6 +21,7 @@ export interface MemberTls {
   readonly clientTls: ClientTls | null
   readonly peerTls: TlsSource | null
   readonly peerSecret?: string
+  readonly peerPreviousSecret?: string
   readonly jwtTokens?: JwtTokens
   /** Stops watching the files. */
   close(): void
@@ -47,9 +48,10 @@ interface Usage {
  * @throws CONFIG (fatal) for an unusable file, an expired certificate, or a peer certificate that the other members would reject.
  */
 export async function openMemberTls(config: Config, context: Context): Promise<MemberTls> {
-  const { clientTlsSetting, peerTlsSetting, peerSecretFile, jwt } = config
+  const { clientTlsSetting, peerTlsSetting, peerSecretFile, peerPreviousSecretFile: previous, jwt } = config
   const secrets = {
-    ...(peerSecretFile === undefined ? {} : { peerSecret: await readSecret(peerSecretFile, context.logger) }),
+    ...(peerSecretFile === undefined ? {} : { peerSecret: await readSecret('--peer-secret-file', peerSecretFile, context.logger) }),
+    ...(previous === undefined ? {} : { peerPreviousSecret: await readSecret('--peer-previous-secret-file', previous, context.logger) }),
     ...(jwt === undefined ? {} : { jwtTokens: await openJwtTokens(jwt) }),
   }
   // Clients may well use another name than the advertised one.
@@ -112,7 +114,7 @@ async function open(setting: TlsSetting | null, usage: Usage, { clock, logger, t
 }
 
 /** Surrounding white space is not part of the secret: editors differ in whether they end a file with a newline. */
-async function readSecret(file: string, logger: Logger): Promise<string> {
+async function readSecret(flag: string, file: string, logger: Logger): Promise<string> {
   try {
     const secret = (await readTextFile(file)).trim()
     requireSecret(secret)
@@ -120,7 +122,7 @@ async function readSecret(file: string, logger: Logger): Promise<string> {
     return secret
   } catch (cause) {
     const hint = 'Create one with openssl rand -hex 32, and copy it to every member.'
-    throw new BalsaError('CONFIG', `--peer-secret-file ${file}: ${messageOf(cause)}`, { cause, hint })
+    throw new BalsaError('CONFIG', `${flag} ${file}: ${messageOf(cause)}`, { cause, hint })
   }
 }
 

@@ -1,3 +1,4 @@
+import { sameAddress } from '@balsa/host/internal'
 import type { Client, MembershipChanged } from '@balsa/client'
 import type { MemberDetail, MembersView } from '@balsa/kv'
 import { asMemberId, BalsaError, type Member, type MembershipChange } from '@balsa/raft'
@@ -209,7 +210,7 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
       throw new UsageError('--learner and --witness cannot be combined: a witness votes')
     const address = readPeerAddress(peer, 'PEER_ADDRESS')
     const { view } = change
-    const waiting = view.members.find((other) => other.name === name && other.address === address && wasAdded(other, flags))
+    const waiting = view.members.find((other) => other.name === name && sameAddress(other.address, address) && wasAdded(other, flags))
     const others = view.members.filter((other) => other !== waiting)
     const clientAddress = flags.client === undefined ? usualClientAddress(address, others) : readPeerAddress(flags.client, '--client')
     const member: Member = { id: asMemberId(0), name, address, clientAddress }
@@ -279,11 +280,11 @@ export const replace = (which: string, flags: ReplaceFlags, io: Io): Promise<Exi
 
 async function beginReplacing(change: Change, old: MemberDetail, member: Member, others: MembersView): Promise<Made> {
   const { name, address } = member
-  if (address === old.address) await demandSilence(change, old)
+  if (sameAddress(address, old.address)) await demandSilence(change, old)
   change.say(
     `A new ${name} joins as a learner and atomically replaces ${describe(old)} once it has caught up. Unchanged: ${quorumWords(votersOf(change.view).length)}. The old ID is never reused.`,
   )
-  if (address === old.address) change.say(`Both have the address ${address}: the old process must be stopped.`)
+  if (sameAddress(address, old.address)) change.say(`Both have the address ${address}: the old process must be stopped.`)
   change.warn(loopbackWarning(others, member))
   const { index, ids } = await change.make({ type: 'replace', id: asMemberId(old.id), member })
   return { id: ids[0] ?? 0, index }
@@ -305,7 +306,7 @@ async function demandSilence({ client, io, options, forced }: Change, { id, name
 function goOnReplacing(change: Change, old: MemberDetail, member: Member, pending: MemberDetail): Made {
   const undo = `balsactl member remove ${formatId(pending.id)}`
   const words = `${describe(pending)} at ${pending.address} is already replacing ${describe(old)}`
-  if (member.name !== pending.name || member.address !== pending.address)
+  if (member.name !== pending.name || !sameAddress(member.address, pending.address))
     throw new BalsaError('MEMBERSHIP_PENDING', words, { hint: `Cancel that replacement first: ${undo}` })
   change.say(`${words}. To cancel: ${undo}`)
   return { id: pending.id, index: change.view.commitIndex }
@@ -413,7 +414,7 @@ function learns(view: MembersView, id: number): string | null {
 
 function clientFor(flags: ReplaceFlags, address: string, old: MemberDetail, { members }: MembersView): string {
   if (flags.client !== undefined) return readPeerAddress(flags.client, '--client')
-  return address === old.address && old.clientAddress !== '' ? old.clientAddress : usualClientAddress(address, members)
+  return sameAddress(address, old.address) && old.clientAddress !== '' ? old.clientAddress : usualClientAddress(address, members)
 }
 
 function checkName(name: string): void {

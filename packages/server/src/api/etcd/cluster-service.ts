@@ -1,4 +1,5 @@
 import { type HostPort, parseAddress, preferredAddresses } from '@balsa/host'
+import { sameAddress } from '@balsa/host/internal'
 import type { MemberSummary } from '@balsa/kv'
 import { asMemberId, BalsaError, type MembershipChange, toPublicId } from '@balsa/raft'
 import {
@@ -158,5 +159,3 @@ function hostPortOf(url: string): HostPort {
     throw etcdError('badMemberUrls')
   }
 }
-
-const sameAddress = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase()
