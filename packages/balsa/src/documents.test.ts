@@ -41,6 +41,7 @@ describe('docs/cli.md', () => {
       'lease list',
       'lease info',
     ],
+    'snapshot convert',
     ...['member demote', 'member remove', 'member update', 'transfer-leader'],
     ...['lock', 'elect', 'alarm list', 'alarm disarm', 'snapshot save', 'snapshot status', 'snapshot restore', 'recover', 'check-history'],
   ])('names every option of %s', async (command) => {

@@ -197,7 +197,7 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
   withCommon(snapshot.command('status'), [{ does: 'verify a backup', line: 'balsactl snapshot status backup.snapshot' }])
     .description('Verify a backup and show its revision, keys and size. Works offline.')
     .argument('<file>')
-    .option('--skip-hash-check', 'accept an etcd database file that has no checksum')
+    .option('--skip-hash-check', 'accept an etcd database file whose checksum is missing or wrong')
     .action(run('status', 'verifying the snapshot'))
   withCommon(snapshot.command('restore'), [
     { does: 'a single-member cluster', line: 'balsactl snapshot restore backup.snapshot --data-dir new.balsa' },
@@ -216,8 +216,23 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
     .option('--bump-revision <n>', 'add n to the revision, so that no revision is used twice')
     .option('--mark-compacted', 'compact at the new revision, so that watchers list again')
     .option('--max-cluster-version <n>', 'start at this cluster version (default: the highest)')
-    .option('--skip-hash-check', 'accept an etcd database file that has no checksum')
+    .option('--skip-hash-check', 'accept an etcd database file whose checksum is missing or wrong')
+    .option('--wal-dir <directory>', 'an empty directory for the log; pass it to balsad too')
+    .option('--initial-memory-map-size <bytes>', "ignored; for etcdutl's command lines")
+    .option('-w, --write-out <format>', 'ignored, as by etcdutl; see --output')
     .action(run('restore', 'restoring the snapshot'))
+  withCommon(snapshot.command('convert'), [
+    { does: 'for etcdutl snapshot restore', line: 'balsactl snapshot convert backup.snapshot etcd.db' },
+  ])
+    .description("Convert a backup to etcd's snapshot format. Works offline.")
+    .argument('<file>')
+    .argument('<target>')
+    .option('--passwords <file>', 'NAME:PASSWORD lines to set for etcd, or - for standard input')
+    .action(
+      choose('snapshot convert', async (flags, [file = '', target = '']) =>
+        (await import('./commands/snapshot-convert.js')).convert(file, target, flags, io),
+      ),
+    )
 }
 
 function addMigration(program: Command, io: Io, choose: Choose): void {
@@ -323,6 +338,7 @@ const OFFLINE: ReadonlySet<string> = new Set([
   'migrate',
   'snapshot status',
   'snapshot restore',
+  'snapshot convert',
 ])
 
 /** Runs one command line. Never throws: the answer is the exit code. */

@@ -13,6 +13,14 @@ import { isBolt } from '../restore/bolt-file.js'
 export const HASH_BYTES = 32
 const BLOCK_BYTES = 512
 const LENGTH_BYTES = 8
+/** By the first bytes of their output. */
+const COMPRESSORS = [
+  ['1f8b08', 'gzip'],
+  ['28b52ffd', 'zstd'],
+  ['fd377a585a', 'xz'],
+  ['425a68', 'bzip2'],
+  ['504b0304', 'zip'],
+] as const
 
 export interface SavedSnapshot {
   readonly head: SnapshotHead
@@ -30,13 +38,15 @@ export interface SavedSnapshot {
 const refused = (path: string, why: string, hint: string): BalsaError => new BalsaError('INVALID', `${path} ${why}`, { hint })
 const DAMAGED_HINT = 'The file is corrupt or incomplete. Use another copy.'
 
-/** Verifies the whole file. Throws INVALID (refused) or NEWER_VERSION. `skipHashCheck` admits an etcd file that has no checksum. */
+/** Verifies the whole file. Throws INVALID (refused) or NEWER_VERSION. `skipHashCheck` admits an etcd file with a missing or wrong checksum. */
 export async function readSaved(path: string, skipHashCheck = false): Promise<SavedSnapshot> {
   const file = await open(path, 'r')
   try {
     const { size } = await file.stat()
     const first = Buffer.alloc(Math.min(size, SNAPSHOT_HEAD_BYTES))
     await file.read(first, 0, first.length, 0)
+    const tool = COMPRESSORS.find(([magic]) => first.toString('hex', 0, 8).startsWith(magic))?.[1]
+    if (tool !== undefined) throw refused(path, `is compressed with ${tool}`, 'Decompress it first.')
     if (isBolt(first)) {
       const trailer = Buffer.alloc(size % BLOCK_BYTES === HASH_BYTES ? HASH_BYTES : 0)
       await file.read(trailer, 0, trailer.length, size - trailer.length)
@@ -76,7 +86,7 @@ async function readEtcd(path: string, size: number, trailer: Buffer, skipHashChe
       'Use etcdctl snapshot save, or pass --skip-hash-check for a file copied from a stopped member.',
     )
   const sha256 = await hashOf(path, size - trailer.length)
-  if (trailer.length > 0 && !sha256.equals(trailer)) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
+  if (!skipHashCheck && !sha256.equals(trailer)) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
   const { convertEtcdSnapshot, inspectEtcdSnapshot } = await import('../restore/etcd-snapshot.js')
   const { head, authEnabled } = parsed(path, () => inspectEtcdSnapshot(path))
   async function* chunks(scratch: string): AsyncGenerator<Uint8Array> {

@@ -6,7 +6,7 @@ import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:
 import { createRequire } from 'node:module'
 import { type MessagePort, Worker } from 'node:worker_threads'
 import { withoutPreloads } from '@balsa/host/internal'
-import { bytesEqual } from '@balsa/kv'
+import { type AuthState, bytesEqual } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { networkOf } from '../base/remote.js'
 import { FairQueue } from './fair-queue.js'
@@ -37,6 +37,16 @@ interface Job {
 
 export const BCRYPT = /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z\d]{53}$/
 const BCRYPT_SALT_BYTES = 29
+/** bcrypt ignores the rest of a longer password. */
+const BCRYPT_PASSWORD_BYTES = 72
+
+const bcryptLibrary = (): string => createRequire(typeof __filename === 'string' ? __filename : import.meta.url).resolve('bcryptjs')
+
+/** The users who have a password that etcd cannot check. */
+export const usersWithoutBcrypt = ({ users }: AuthState): readonly string[] =>
+  [...users].flatMap(([name, { passwordHash }]) =>
+    passwordHash.length === 0 || BCRYPT.test(Buffer.from(passwordHash).toString('latin1')) ? [] : name,
+  )
 
 const isSame = (a: Job, b: Job): boolean => a.password === b.password && bytesEqual(a.salt, b.salt) && a.costLog2 === b.costLog2
 
@@ -80,14 +90,21 @@ export class Passwords {
     return Buffer.concat([Uint8Array.of(FORMAT, COST_LOG2), salt, key])
   }
 
+  /** As `hash`, but with bcrypt at etcd's default cost. */
+  async hashForEtcd(password: string): Promise<Uint8Array> {
+    if (Buffer.byteLength(password) > BCRYPT_PASSWORD_BYTES)
+      throw new BalsaError('INVALID', `a password for etcd is limited to ${BCRYPT_PASSWORD_BYTES} bytes`)
+    const salt = Buffer.from(`$2a$10$${randomBytes(18).toString('base64').replaceAll('+', '.').slice(0, 22)}`)
+    return this.#derive({ password, salt, costLog2: 0, bcrypt: bcryptLibrary() }, '')
+  }
+
   /**
    * `hash` null or empty: there is no such user, or none with a password; that takes as long as any other. `signal`: nobody waits for it
    * any more. Rejects as `hash` does, and with ABORTED (refused).
    */
   async isRight({ user, password }: NameAndPassword, hash: Uint8Array | null, from = '', signal?: AbortSignal): Promise<boolean> {
     if (hash !== null && BCRYPT.test(Buffer.from(hash).toString('latin1'))) {
-      const require = createRequire(typeof __filename === 'string' ? __filename : import.meta.url)
-      const job = { password, salt: hash.subarray(0, BCRYPT_SALT_BYTES), costLog2: 0, bcrypt: require.resolve('bcryptjs') }
+      const job = { password, salt: hash.subarray(0, BCRYPT_SALT_BYTES), costLog2: 0, bcrypt: bcryptLibrary() }
       return timingSafeEqual(await this.#derive(job, from, signal), hash)
     }
     const known = hash !== null && hash.length === HEAD_BYTES + SALT_BYTES + KEY_BYTES && hash[0] === FORMAT && hash[1] === COST_LOG2

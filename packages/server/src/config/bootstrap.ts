@@ -69,7 +69,7 @@ export function memberName(name: string, source: string): string {
 export function readBootstrap(settings: Settings, context: Context): Bootstrap {
   const { name } = context
   const token = settings.text('initial-cluster-token') ?? ''
-  if (!/^\P{Cc}+$/u.test(token)) throw configError('--initial-cluster-token must not be empty or contain control characters')
+  if (!/^\P{Cc}+$/u.test(token)) throw configError('--initial-cluster-token must be one or more printable characters')
   const { state, join } = readState(settings, context)
   const listed = readInitialCluster(settings, state === 'existing')
   const advertised = readAdvertised(settings, listed.get(name), context)

@@ -66,7 +66,7 @@ it("replaces etcd's flags and variables, but not Balsa's own, and reports what i
 })
 
 it.each([
-  ['name: a\nname: b', /etcd\.yml, line 2: invalid YAML: .*unique/],
+  ['DATA-DIR: a', /line 1: unknown key "DATA-DIR": did you mean data-dir/],
   ['name: a\nsocket-options:\n\treuse-port: true', /line 3: invalid YAML: Tabs/],
   ['name: a\ndata-dir: "x\nlogger: zap\ncors: x\n', /line 2: invalid YAML: Missing closing/],
   ['name: a\n---\nname: b', /line 2: .*more than one document/],
@@ -81,4 +81,11 @@ it.each([
   [Buffer.from('\nname: café', 'latin1'), /line 2 is not UTF-8/],
 ])('names line and cause for %j', (content, message) => {
   expect(() => parse(content)).toThrow(expect.objectContaining({ code: 'CONFIG', message: expect.stringMatching(message) }))
+})
+
+it('starts with a repeated key and an empty discovery section, as etcd does', () => {
+  expect(parse('name: a\nname: b\ndiscovery-config: {}')).toMatchObject({
+    name: 'b',
+    warnings: [expect.stringContaining('line 2: "name" is repeated')],
+  })
 })

@@ -1,5 +1,6 @@
 import { type Comparison, EtcdClient, Migration, type MigrationProgress } from '@balsa/client'
 import { crc32, NodeClock, NodeRandom, type TlsOptions } from '@balsa/host'
+import { AuthService } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import { escapeControl } from '@balsa/server'
 import { NodeHttp2Dialer } from '../../http2-dialer.js'
@@ -38,6 +39,18 @@ const CALL_MS = 15_000
 const TERMINAL_LINE_MS = 250
 const LOG_LINE_MS = 5000
 const NOT_COMPACTED = 'Warning: the target was not compacted. Restart clients that resume watches or lists from a revision of the source.\n'
+const NO_AUTHENTICATION =
+  'Warning: the source has authentication, but the target has none: any client that reaches it can read and write all keys. ' +
+  'Users and roles are not copied.\n'
+
+/** Null if the cluster does not say, as etcd 3.4. */
+async function hasAuthentication(client: EtcdClient): Promise<boolean | null> {
+  try {
+    return (await client.call(AuthService.methods.AuthStatus, {})).enabled
+  } catch (error) {
+    return error instanceof BalsaError && (error.code === 'PERMISSION_DENIED' || error.code === 'UNAUTHENTICATED') ? true : null
+  }
+}
 
 export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
@@ -79,6 +92,9 @@ export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
       allowLowerRevisions: flags.allowLowerRevisions === true,
       onProgress: (progress) => lines.show(progress),
     })
+    const isGuarded = async (client: EtcdClient, user?: string): Promise<boolean> =>
+      (await hasAuthentication(client)) ?? (user ?? options.login) !== null
+    if ((await isGuarded(from, flags.fromUser)) && !(await isGuarded(to, flags.toUser))) io.err(NO_AUTHENTICATION)
     if (migration.revision > 0) io.err(`balsactl migrate: resuming after revision ${migration.revision} of the source\n`)
     const compared = await run(migration, once, io)
     const isLast = finish || !once

@@ -2,7 +2,7 @@ import { lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { snapshotBytes } from '@balsa/client'
 import { crc32, isVolumeEntry, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
-import { BalsaError, foundFromState, foundingConfiguration } from '@balsa/raft'
+import { BalsaError, foundFromState, foundingConfiguration, shellWord } from '@balsa/raft'
 import { drawId, escapeControl, formatId, parseConfig, type ServerConfig } from '@balsa/server'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
@@ -23,6 +23,7 @@ export interface RestoreFlags extends CommonFlags, BumpFlags {
   readonly skipHashCheck?: boolean
   readonly name?: string
   readonly dataDir?: string
+  readonly walDir?: string
   readonly initialCluster?: string
   readonly initialClusterToken?: string
   readonly initialAdvertisePeerUrls?: string
@@ -117,6 +118,9 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
   const present = await readdir(config.dataDir).catch(() => [])
   if (!present.every((name) => LEFT_BY_A_RESTORE.test(name) || isVolumeEntry(name)))
     throw new BalsaError('DATA_DIRECTORY', `${config.dataDir} is not empty`, { hint: 'Restore into a new or empty directory.' })
+  // The member moves its log there when it first starts.
+  if (flags.walDir && !(await readdir(flags.walDir).catch(() => [])).every(isVolumeEntry))
+    throw new BalsaError('DATA_DIRECTORY', `${flags.walDir} is not empty`, { hint: 'Give --wal-dir a new or empty directory.' })
   const directory = await openDataDirectory(config.dataDir)
   try {
     const { clusterId, memberId, members } = config
@@ -145,7 +149,7 @@ const HTTPS = /\bhttps:\/\//gi
 
 /** Flags of balsad, with their meaning there. A token of its own gives the new cluster another id than that of the old one. */
 function configOf(flags: RestoreFlags, { sha256 }: SavedSnapshot): ServerConfig {
-  const { name, dataDir, initialClusterToken = `restored-${sha256.slice(0, 16)}` } = flags
+  const { name, dataDir = `${name ?? 'default'}.balsa`, initialClusterToken = `restored-${sha256.slice(0, 16)}` } = flags
   // Whether they have certificates is of interest only when they run.
   const initialCluster = flags.initialCluster?.replace(HTTPS, 'http://')
   const initialAdvertisePeerUrls = flags.initialAdvertisePeerUrls?.replace(HTTPS, 'http://')
@@ -197,7 +201,11 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
   const member = { name, address: members.find((one) => one.name === name)?.address ?? '', clientAddress: '' }
   const secure = [initialCluster, initialAdvertisePeerUrls].some((urls) => urls !== undefined && urls.search(HTTPS) >= 0)
   // Should its directory be missing one day, it must not found a cluster of its own.
-  const passed = Object.entries({ 'initial-cluster': initialCluster, 'max-cluster-version': flags.maxClusterVersion })
+  const passed = Object.entries({
+    'initial-cluster': initialCluster,
+    'max-cluster-version': flags.maxClusterVersion,
+    'wal-dir': flags.walDir ? shellWord(escapeControl(flags.walDir)) : undefined,
+  })
   const line = passed.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag} ${value}`])).join(' ')
   const others = line === '' ? {} : { others: line }
   const command = startCommand(member, { secure, dataDir, ...others })

@@ -140,7 +140,9 @@ export class AuthService {
   }
 
   async #hash(password: string, hashed: string): Promise<Uint8Array> {
-    if (hashed === '') return this.#member.doorkeeper.passwords.hash(password).catch(rethrow)
+    const { doorkeeper, etcdSnapshot, clusterVersion } = this.#member
+    const isForEtcd = etcdSnapshot !== undefined && clusterVersion() >= 2
+    if (hashed === '') return (isForEtcd ? doorkeeper.passwords.hashForEtcd(password) : doorkeeper.passwords.hash(password)).catch(rethrow)
     const hash = Buffer.from(hashed, 'base64')
     if (!BCRYPT.test(hash.toString('latin1'))) throw statusOfCode('INVALID', 'hashedPassword must be a bcrypt hash in base64')
     if (!hasRule(this.#member.clusterVersion(), 'hashedPasswords'))

@@ -148,14 +148,15 @@ export class MaintenanceService {
     const { dataBytes, historyBytes } = await this.#stats()
     const send = (blob: Uint8Array, remainingBytes: number): boolean =>
       sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
-    let remaining = dataBytes + historyBytes
-    const hash = await writeBackup(this.#member.snapshot(), async (chunk) => {
+    const write = async (chunk: Uint8Array, remainingBytes: number): Promise<void> => {
       // A cancelled sink accepts everything at once, so the rest would be read and hashed for nobody.
       if (sink.cancelled !== null) throw sink.cancelled
-      // The length is only an estimate, but must not reach 0 before the end.
-      if (!send(chunk, Math.max(1, remaining))) await sink.writable()
-      remaining -= chunk.length
-    })
+      if (!send(chunk, remainingBytes)) await sink.writable()
+    }
+    // The length of Balsa's format is only an estimate, but must not reach 0 before the end.
+    let estimate = dataBytes + historyBytes
+    const hash = await (this.#member.etcdSnapshot?.({ signal: sink.signal, write }) ??
+      writeBackup(this.#member.snapshot(), (chunk, isLast) => write(chunk, isLast ? 0 : Math.max(1, (estimate -= chunk.length)))))
     send(hash, 0)
   }
 

@@ -27,6 +27,7 @@ import {
   type StoreCallOptions,
 } from '@balsa/service'
 import type { Doorkeeper } from '../../auth/doorkeeper.js'
+import type { EtcdExportOptions } from '../../base/etcd-snapshot/export.js'
 import { rethrow, statusOfCode, statusOfError } from './errors.js'
 
 export interface EtcdMemberOptions {
@@ -56,6 +57,8 @@ export interface EtcdMemberOptions {
   /** Of operators; any member takes them. */
   readonly admin: (request: AdminRequest, options: StoreCallOptions, principal: Principal) => Promise<AdminAnswer>
   readonly snapshot: () => AsyncIterable<Uint8Array>
+  /** Present if backups are served in etcd's format. Resolves to the file's checksum. */
+  readonly etcdSnapshot?: ((options: EtcdExportOptions) => Promise<Uint8Array>) | undefined
   /** Where this member keeps the state. */
   readonly disk: BackendDisk
   /** States that differ although the logs are equal; null = none. */
@@ -291,6 +294,10 @@ export class EtcdMember {
   /** The whole state as this member would send it to another one. */
   snapshot(): AsyncIterable<Uint8Array> {
     return this.#options.snapshot()
+  }
+
+  get etcdSnapshot(): EtcdMemberOptions['etcdSnapshot'] {
+    return this.#options.etcdSnapshot
   }
 
   get disk(): BackendDisk {

@@ -1,0 +1,86 @@
+/** Reads a state as a list of changes in revision order, the shape that `importState` takes and that etcd stores. */
+import { invariant } from '@balsa/raft'
+import { readAuth } from '../auth/auth-codec.js'
+import type { AuthState } from '../auth/auth-state.js'
+import { allOf } from '../backend/all-of.js'
+import type { Backend, TableReader } from '../backend/backend.js'
+import type { ByteString } from '../backend/byte-string.js'
+import { PAGE_BYTES } from '../backend/page.js'
+import { type Counters, readCounters } from './counters.js'
+import { HistoryBlock } from './history-block.js'
+import { decodeLease, type Lease } from './leases.js'
+import { VersionReader } from './reader.js'
+import { decodeRecord, type KeyRecord } from './record.js'
+import { HISTORY_KEY_BYTES, historyKey, leaseAt } from './table-keys.js'
+
+interface ExportedChange {
+  readonly revision: number
+  readonly key: ByteString
+  /** Undefined for a deletion. */
+  readonly record: KeyRecord | undefined
+}
+
+const PAGE_ENTRIES = 64
+const EMPTY = new Uint8Array(0)
+
+export class StateExport {
+  readonly counters: Readonly<Counters>
+  readonly auth: AuthState
+  readonly #tables: TableReader
+  readonly #sorted: Backend
+
+  /** `tables` must not change. `scratch` is an empty backend, in which keys are sorted so that they need not fit into memory. */
+  constructor(tables: TableReader, scratch: Backend) {
+    this.#tables = tables
+    this.#sorted = scratch
+    this.counters = readCounters(tables)
+    this.auth = readAuth(tables)
+  }
+
+  /** Sorts the readable versions whose events are compacted. Call it once before `changes`. `pause` is called for each entry. */
+  async prepare(pause: () => Promise<void> | null): Promise<void> {
+    const { compactedRevision } = this.counters
+    const add = (key: ByteString, stored: Uint8Array | undefined): Promise<void> | null => {
+      const record = stored === undefined ? undefined : decodeRecord(stored)
+      if (record !== undefined && record.modRevision < compactedRevision)
+        this.#sorted.write(this.#sorted.appliedIndex + 1, (batch) =>
+          batch.put('current', historyKey(record.modRevision, record.place) + key, EMPTY),
+        )
+      return this.#sorted.ready() ?? pause()
+    }
+    if (compactedRevision === 0) return
+    for (const { key, value } of allOf(this.#tables, 'current', PAGE_ENTRIES)) await add(key, value)
+    for (const { name, superseded } of this.#events(compactedRevision + 1)) await add(name, superseded)
+  }
+
+  /** The older versions that were current at the compacted revision, then every change from that revision on. */
+  *changes(): Generator<ExportedChange> {
+    const { compactedRevision } = this.counters
+    const reader = new VersionReader(this.#tables)
+    for (const entry of allOf(this.#sorted, 'current', PAGE_ENTRIES)) {
+      const key = entry.key.slice(HISTORY_KEY_BYTES)
+      const record = reader.at(key, compactedRevision)
+      invariant(record !== undefined, 'a sorted version exists at the compacted revision')
+      yield { revision: record.modRevision, key, record }
+    }
+    for (const event of this.#events(compactedRevision))
+      yield { revision: event.revision, key: event.name, record: reader.writtenBy(event) }
+  }
+
+  /** In the order of their ids as unsigned numbers. */
+  *leases(): Generator<Lease> {
+    for (const { key, value } of allOf(this.#tables, 'leases', PAGE_ENTRIES)) yield decodeLease(leaseAt(key, 0), value)
+  }
+
+  *#events(fromRevision: number): Generator<HistoryBlock> {
+    let [from = ''] = this.#tables.keys('history', { from: '', to: historyKey(fromRevision, 0), reverse: true }, 1)
+    for (;;) {
+      const blocks = this.#tables.page('history', { from, to: null }, PAGE_ENTRIES, PAGE_BYTES)
+      if (blocks.length === 0) return
+      for (const { key, value } of blocks) {
+        for (const block = new HistoryBlock(key, value); block.next(); ) if (block.revision >= fromRevision) yield block
+        from = `${key}\0`
+      }
+    }
+  }
+}
