@@ -42,6 +42,8 @@ export const RULE_VERSIONS = {
   engineFiles: 3,
   /** Peer link: members that `Replica.open` runs take part in rollback detection. */
   replicaRollbackDetection: 3,
+  /** The higher limit on operations holds for every shape of transaction. */
+  largeTransactions: 3,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

@@ -8,7 +8,7 @@
 import { hasRule } from '@balsa/raft/internal'
 import type { Counters } from './counters.js'
 import { livingLease } from './leases.js'
-import { PlannedWrites } from './planned-writes.js'
+import { MAX_READ_WRITE_OVERLAPS, PlannedWrites } from './planned-writes.js'
 import { boundsOf, ENTRY_BYTES, type KeyRange, type RangeRequest, type RangeResult, RangeScan, revisionToScan } from './range.js'
 import type { VersionReader } from './reader.js'
 import { decodeRecord, type KeyEntry, type KeyRecord } from './record.js'
@@ -221,7 +221,14 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
   // With a revision it does not see what this transaction writes.
   const planned = request.revision === 0 ? budget.planned : new PlannedWrites()
   const revision = revisionToScan(request.revision, context.counters.revision)
-  const scan = new RangeScan(planned.untouched(reader), { ...request, counted: false }, revision, budget.bytes + 1, budget.sortBytes)
+  const scan = new RangeScan(
+    planned.untouched(reader, request),
+    { ...request, counted: false },
+    revision,
+    budget.bytes + 1,
+    budget.sortBytes,
+  )
+  if (planned.overlaps > MAX_READ_WRITE_OVERLAPS) return 'TOO_LARGE'
   while (!scan.step(context.stepKeys) && scan.seenBytes <= budget.sight.bytes) {
     // Only the size matters here.
     scan.takeFound()

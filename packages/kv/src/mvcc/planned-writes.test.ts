@@ -63,7 +63,7 @@ describe('what a transaction will have written', () => {
           for (const each of deleted) planned.delete(each)
           for (const [name, { length }] of puts) planned.put(name, length)
           const whole = { ...PLAIN_RANGE, ...EVERYTHING, ...request }
-          const scan = new RangeScan(planned.untouched(reader), whole, null)
+          const scan = new RangeScan(planned.untouched(reader, whole), whole, null)
           scan.run()
           const most = planned.answerBytes(whole, scan.bytes)
           const result = store.run([...deleted, ...puts.map(([name, next]) => put(name, next)), range(request)])

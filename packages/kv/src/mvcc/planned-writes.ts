@@ -1,39 +1,78 @@
+import { merged } from '../auth/intervals.js'
 import type { CountedKeys, TableEntry, TableRange, TableReader, Table } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { Page } from '../backend/page.js'
+import { DEFAULT_TXN_OPERATIONS, LARGE_TXN_OPERATIONS } from '../model/limits.js'
 import { type Bounds, boundsOf, ENTRY_BYTES, isIn, type KeyRange, type RangeRequest } from './range.js'
 import { VersionReader } from './reader.js'
+
+/** A replicated limit on `overlaps`. No transaction that is allowed below cluster version 3 can exceed it. */
+export const MAX_READ_WRITE_OVERLAPS: number = DEFAULT_TXN_OPERATIONS * LARGE_TXN_OPERATIONS
+
+interface Write extends Bounds {
+  /** Null for a deletion. */
+  readonly valueBytes: number | null
+}
+
+/** Where the ranges that overlap the given one start and end in a sorted list of disjoint ranges. */
+function overlapping(sorted: readonly Bounds[], { from, to }: Bounds): [start: number, end: number] {
+  const firstThat = (holds: (range: Bounds) => boolean): number => {
+    let [low, high] = [0, sorted.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (holds(sorted[middle] as Bounds)) high = middle
+      else low = middle + 1
+    }
+    return low
+  }
+  return [firstThat((range) => range.to === null || range.to > from), firstThat((range) => to !== null && range.from >= to)]
+}
 
 /**
  * What a transaction will have written before one of its ranges is read. How much that may answer has to be known before anything is
  * written: keys that the transaction has put, and of the others the first ones that it leaves alone.
  */
 export class PlannedWrites {
-  /** Keys that were deleted, or have another value. */
+  /** How many writes lay in the ranges that were read so far. Planning takes time in proportion to it. */
+  overlaps = 0
+  /** Keys that were deleted, or have another value. Sorted and disjoint. */
   readonly #touched: Bounds[] = []
-  readonly #put: { readonly key: ByteString; readonly valueBytes: number }[] = []
+  /** Sorted by key. */
+  readonly #put: Write[] = []
+  /** Sorted in only when a range is read, which most transactions never do. */
+  readonly #unsorted: Write[] = []
 
   put(key: ByteString, valueBytes: number): void {
-    this.#touched.push({ from: key, to: `${key}\0` })
-    this.#put.push({ key, valueBytes })
+    this.#unsorted.push({ from: key, to: `${key}\0`, valueBytes })
   }
 
   delete(range: KeyRange): void {
-    const bounds = boundsOf(range)
-    if (bounds.to === null || bounds.from < bounds.to) this.#touched.push(bounds)
+    const { from, to } = boundsOf(range)
+    if (to === null || from < to) this.#unsorted.push({ from, to, valueBytes: null })
   }
 
-  /** Reads living keys as if those that are written were not there. */
-  untouched(reader: VersionReader): VersionReader {
-    return this.#touched.length === 0 ? reader : new VersionReader(new Untouched(reader.tables, this.#touched))
+  /** Reads the living keys of `range` as if those that are written were not there. */
+  untouched(reader: VersionReader, range: KeyRange): VersionReader {
+    this.#sort()
+    const gaps = this.#touched.slice(...overlapping(this.#touched, boundsOf(range)))
+    this.overlaps += gaps.length
+    return gaps.length === 0 ? reader : new VersionReader(new Untouched(reader.tables, gaps))
+  }
+
+  #sort(): void {
+    for (const write of this.#unsorted.splice(0)) {
+      const [start, end] = overlapping(this.#touched, write)
+      this.#touched.splice(start, end - start, ...merged([write, ...this.#touched.slice(start, end)]))
+      if (write.valueBytes !== null) this.#put.splice(overlapping(this.#put, write)[0], 0, write)
+    }
   }
 
   /** What the answer takes at most. `others`: bytes of the first untouched keys, as many as are asked for. */
   answerBytes(request: RangeRequest, others: number, extraEntryBytes = 0): number {
-    const bounds = boundsOf(request)
+    this.#sort()
     const put = this.#put
-      .filter(({ key }) => isIn(bounds, key))
-      .map(({ key, valueBytes }) => key.length + (request.keysOnly ? 0 : valueBytes) + ENTRY_BYTES + extraEntryBytes)
+      .slice(...overlapping(this.#put, boundsOf(request)))
+      .map(({ from, valueBytes }) => from.length + (request.keysOnly ? 0 : (valueBytes ?? 0)) + ENTRY_BYTES + extraEntryBytes)
     return request.limit === 1 ? Math.max(others, ...put) : put.reduce((sum, bytes) => sum + bytes, others)
   }
 }
@@ -45,7 +84,7 @@ class Untouched implements TableReader {
 
   constructor(tables: TableReader, gaps: readonly Bounds[]) {
     this.#tables = tables
-    this.#gaps = [...gaps].sort((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0))
+    this.#gaps = gaps
   }
 
   get(table: Table, key: ByteString): Uint8Array | undefined {

@@ -11,7 +11,7 @@ import {
   MAX_TXN_OPERATIONS,
 } from '../model/limits.js'
 import { boundsOf, type Bounds, type KeyRange, type RangeRequest } from './range.js'
-import { covers, merged } from '../auth/intervals.js'
+import { covers, type Intervals, merged } from '../auth/intervals.js'
 
 export const COMPARE_RESULTS = ['equal', 'greater', 'less', 'notEqual'] as const
 export type CompareResult = (typeof COMPARE_RESULTS)[number]
@@ -122,7 +122,7 @@ function shapeRefusal(txn: Txn, depth: number): Refusal | null {
   return null
 }
 
-/** Checking a nested transaction, or a read among writes, takes time in proportion to all other operations. */
+/** The shapes that may be large at cluster version 2, whose members take quadratic time to check any other. */
 function isBulk({ success, failure }: Txn): boolean {
   const operations = [...success, ...failure]
   const reads = operations.filter(({ type }) => type === 'range').length
@@ -132,7 +132,10 @@ function isBulk({ success, failure }: Txn): boolean {
 function sumRefusal(txn: Txn, clusterVersion: number): Refusal | null {
   const sum = operationsIn(txn)
   if (sum <= MAX_TXN_OPERATIONS) return null
-  const max = hasRule(clusterVersion, 'largeRequests') && isBulk(txn) ? LARGE_TXN_OPERATIONS : MAX_TXN_OPERATIONS
+  const max =
+    hasRule(clusterVersion, 'largeTransactions') || (hasRule(clusterVersion, 'largeRequests') && isBulk(txn))
+      ? LARGE_TXN_OPERATIONS
+      : MAX_TXN_OPERATIONS
   if (sum <= max) return null
   return {
     code: 'TOO_MANY_OPERATIONS',
@@ -171,7 +174,7 @@ export function txnBytes(txn: Txn): number {
 
 interface Touched {
   readonly puts: ReadonlySet<ByteString>
-  readonly deletes: readonly Bounds[]
+  readonly deletes: Intervals
 }
 
 /** No path may put a key twice, or put a key that it deletes. The branches of one transaction exclude each other. */
@@ -186,7 +189,7 @@ const duplicate: Refusal = { code: 'DUPLICATE_KEY', message: 'a key is written t
 function touchedBy(operations: readonly TxnOperation[]): Touched | null {
   const puts = new Set<ByteString>()
   const deletes: Bounds[] = []
-  const nested: (readonly [Touched, Touched])[] = []
+  const nested: Touched[] = []
   for (const operation of operations) {
     if (operation.type === 'delete') deletes.push(boundsOf(operation))
     else if (operation.type === 'put' || operation.type === 'append') {
@@ -197,30 +200,42 @@ function touchedBy(operations: readonly TxnOperation[]): Touched | null {
       const success = touchedBy(operation.txn.success)
       const failure = touchedBy(operation.txn.failure)
       if (success === null || failure === null) return null
-      nested.push([success, failure])
+      nested.push(union([success, failure]))
     }
   }
-  let all: Touched = { puts, deletes }
-  if (overlaps(all, all)) return null
-  for (const [success, failure] of nested) {
-    if (clash(all, success) || clash(all, failure)) return null
-    all = {
-      puts: new Set([...all.puts, ...success.puts, ...failure.puts]),
-      deletes: [...all.deletes, ...success.deletes, ...failure.deletes],
-    }
-  }
+  const own = { puts, deletes: deletes.length === 0 ? deletes : merged(deletes) }
+  if (deletes.length > 0) for (const key of puts) if (holds(own.deletes, key)) return null
+  return nested.length === 0 ? own : disjointUnion([own, ...nested])
+}
+
+const holds = (intervals: Intervals, key: ByteString): boolean => intervals.length > 0 && covers(intervals, { from: key, to: `${key}\0` })
+
+function union(parts: readonly Touched[]): Touched {
+  const puts = new Set<ByteString>()
+  for (const part of parts) for (const key of part.puts) puts.add(key)
+  return { puts, deletes: merged(parts.flatMap(({ deletes }) => deletes)) }
+}
+
+/** Null if one part puts a key that another one puts or deletes. A part may do both itself, in different branches. */
+function disjointUnion(parts: readonly Touched[]): Touched | null {
+  const all = union(parts)
+  if (all.puts.size < parts.reduce((sum, { puts }) => sum + puts.size, 0)) return null
+  const deletedTwice = overlapsAmong(parts.flatMap(({ deletes }) => deletes))
+  for (const { puts, deletes } of parts)
+    for (const key of puts) if (holds(holds(deletes, key) ? deletedTwice : all.deletes, key)) return null
   return all
 }
 
-function clash(a: Touched, b: Touched): boolean {
-  for (const key of b.puts) if (a.puts.has(key)) return true
-  return overlaps(a, b) || overlaps(b, a)
-}
-
-/** Whether one of `a` deletes what the other puts. */
-function overlaps(a: Touched, b: Touched): boolean {
-  if (a.deletes.length === 0 || b.puts.size === 0) return false
-  const deleted = merged(a.deletes)
-  for (const key of b.puts) if (covers(deleted, { from: key, to: `${key}\0` })) return true
-  return false
+/** The keys that lie in more than one of the ranges. Sorts its argument. */
+function overlapsAmong(ranges: Bounds[]): Intervals {
+  const overlaps: Bounds[] = []
+  let end: ByteString | null = ''
+  for (const { from, to } of ranges.sort((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0))) {
+    if (end === null || (to !== null && to <= end)) overlaps.push({ from, to })
+    else {
+      overlaps.push({ from, to: end })
+      end = to
+    }
+  }
+  return merged(overlaps)
 }
