@@ -19,7 +19,7 @@ const OPEN_OBJECT = 0x7b
 const CLOSE_OBJECT = 0x7d
 
 /** Throws MALFORMED (refused). Whether it is JSON at all, the parser says. */
-export function checkJsonBounds(text: string): void {
+export function checkJsonBounds(text: string, maxValues: number = MAX_JSON_VALUES): void {
   let depth = 0
   let values = 1
   for (let at = 0; at < text.length; at++) {
@@ -39,7 +39,7 @@ export function checkJsonBounds(text: string): void {
       case COMMA:
         values++
     }
-    if (values > MAX_JSON_VALUES) throw new BalsaError('MALFORMED', `JSON of more than ${MAX_JSON_VALUES} values`)
+    if (values > maxValues) throw new BalsaError('MALFORMED', `JSON of more than ${maxValues} values`)
   }
 }
 

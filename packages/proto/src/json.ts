@@ -133,8 +133,8 @@ function messageType(field: FieldType): MessageType {
 }
 
 /** MALFORMED (refused) when the text is no JSON, or no such message; the message names the field. An empty text is an empty message. */
-export function fromJsonText<Message extends object>(type: MessageType<Message>, text: string): Message {
-  return fromJson(type, text.trim() === '' ? {} : parseJson(text))
+export function fromJsonText<Message extends object>(type: MessageType<Message>, text: string, maxValues?: number): Message {
+  return fromJson(type, text.trim() === '' ? {} : parseJson(text, maxValues))
 }
 
 const MANY_DIGITS = /\d{16}/
@@ -142,8 +142,8 @@ const MANY_DIGITS = /\d{16}/
 const STRING_OR_LONG_NUMBER = /"(?:[^"\\]+|\\.)*"|(?<![\d.eE+-])-?\d{16,40}(?![\d.eE])/g
 
 /** Like JSON.parse, but numbers with so many digits that they would be rounded come as strings. */
-function parseJson(text: string): unknown {
-  checkJsonBounds(text)
+function parseJson(text: string, maxValues?: number): unknown {
+  checkJsonBounds(text, maxValues)
   try {
     const value: unknown = JSON.parse(text)
     if (!MANY_DIGITS.test(text)) return value

@@ -56,7 +56,7 @@ export function jsonBytes(bytes: Uint8Array, encoding: Encoding): { readonly tex
 }
 
 /** More than any value may have: no need to read on. */
-const MAX_STDIN_BYTES = 2 * 1024 * 1024
+const MAX_STDIN_BYTES = 10 * 1024 * 1024
 
 /** The value from the argument, or with `-` the bytes of standard input as they are. */
 export async function readValue(argument: string, encoding: Encoding, io: Io): Promise<Uint8Array> {

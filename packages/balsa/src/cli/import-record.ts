@@ -1,4 +1,4 @@
-import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, LARGE_REQUEST_BYTES } from '@balsa/kv'
 import { decodeBytes } from './bytes.js'
 import { UsageError } from './text.js'
 
@@ -26,7 +26,7 @@ export function parseRecord(line: string): ImportRecord {
   if (key.length === 0 || key.length > MAX_KEY_BYTES)
     throw new UsageError(`the key has ${key.length} bytes; it must have 1 to ${MAX_KEY_BYTES}`)
   const bytes = key.length + value.length
-  if (bytes > MAX_REQUEST_BYTES) throw new UsageError(`key and value have ${bytes} bytes; the limit is ${MAX_REQUEST_BYTES}`)
+  if (bytes > LARGE_REQUEST_BYTES) throw new UsageError(`key and value have ${bytes} bytes; the limit is ${LARGE_REQUEST_BYTES}`)
   const { ttlMs = null, lease = null } = fields
   if (lease !== null && typeof lease !== 'string') throw new UsageError('"lease" must be a string or null')
   if (ttlMs === null && lease === null) return { key, value, ttlMs, lease }

@@ -1,6 +1,7 @@
 import { Client, EtcdClient, EtcdStore } from '@balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
 import type { KeyValueStore } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
 import { NodeHttp2Dialer } from '../http2-dialer.js'
 import { type CommonOptions, urlsOf } from './options.js'
 import { memberTls, readTls } from './tls.js'
@@ -31,6 +32,31 @@ export async function withStore<T>(
   if (options.protocol === 'balsa') return withClient(options, work)
   const tls = readTls(options.tls, options.endpoints)
   return closing(EtcdStore.open({ ...common(options), dialer: new NodeHttp2Dialer(tls) }), work)
+}
+
+/** The same members through etcd's API. Only there can their flags raise the limits of a request. */
+export const overEtcd = (options: CommonOptions): CommonOptions => ({
+  ...options,
+  protocol: 'etcd',
+  secure: false,
+  endpoints: urlsOf(options),
+})
+
+const isOverLimit = (error: unknown): error is BalsaError =>
+  error instanceof BalsaError && (error.code === 'TOO_LARGE' || error.code === 'TOO_MANY_OPERATIONS')
+
+/** As `withStore`, for one write. If the native protocol refuses it as too large, nothing was applied, and etcd's API may take it. */
+export async function withLargeWrite<T>(options: CommonOptions, write: (store: KeyValueStore) => Promise<T>): Promise<T> {
+  try {
+    return await withStore(options, write)
+  } catch (error) {
+    if (options.protocol === 'etcd' || !isOverLimit(error)) throw error
+    return withStore(overEtcd(options), write).catch((cause: unknown) => {
+      if (!(cause instanceof BalsaError) || (cause.code !== 'UNSUPPORTED' && !isOverLimit(cause))) throw cause
+      const hint = `It was also refused over etcd's API, where --max-request-bytes and --max-txn-ops apply: ${cause.message}`
+      throw new BalsaError(error.code, error.message, { cause, hint })
+    })
+  }
 }
 
 async function closing<Store extends KeyValueStore, T>(store: Store, work: (store: Store) => Promise<T>): Promise<T> {

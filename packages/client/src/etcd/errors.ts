@@ -70,7 +70,8 @@ export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boo
   const { code, message, unprocessed } = status
   const text = `${endpoint}: ${message}`
   if (unprocessed) return new BalsaError('UNAVAILABLE', text)
-  const named = TEXTS.get(message)
+  // Balsa appends the limit in parentheses where it is not one of etcd's.
+  const named = TEXTS.get(message.replace(/ \(.*\)$/, ''))
   if (named !== undefined) return refusalError(named, text)
   // A member that finds only while it applies a write that its space is used up says so, although it has applied it.
   if (message === NO_SPACE) return changes ? unknown(text, new BalsaError('NO_SPACE', text)) : new BalsaError('NO_SPACE', text)

@@ -1,17 +1,17 @@
 import { statSync } from 'node:fs'
-import { DEFAULT_TXN_OPERATIONS, keyToString, type KeyValueStore } from '@balsa/kv'
+import { DEFAULT_TXN_OPERATIONS, keyToString, type KeyValueStore, MAX_REQUEST_BYTES } from '@balsa/kv'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { type ImportRecord, parseRecord } from '../import-record.js'
 import { inputLines, sourceName } from '../input.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
-import { type CommonFlags, commonOptions } from '../options.js'
+import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { json } from '../output.js'
 import { withStatusLine } from '../status-line.js'
-import { withStore } from '../store.js'
+import { overEtcd, withStore } from '../store.js'
 import { UsageError } from '../text.js'
 
 /** Enough for the largest value with every byte escaped. */
-const MAX_LINE_LENGTH = 10 * 1024 * 1024
+const MAX_LINE_LENGTH = 64 * 1024 * 1024
 const BATCH_BYTES = 512 * 1024
 /** Beyond this many, keys that shared a lease may get separate ones. That keeps memory bounded. */
 const MAX_REMEMBERED_LEASES = 100_000
@@ -21,11 +21,17 @@ export async function importKeys(file: string, flags: CommonFlags, io: Io): Prom
   const options = commonOptions(flags, io)
   const imported = await withStatusLine(io, 'importing', async (_io, report) => {
     let total = 0
+    let oversized: ImportRecord | undefined
     // A regular file is checked first, so that a bad line leaves the store untouched. A pipe can be read only once.
     if (file !== '-' && !file.startsWith('/dev/') && statSync(file, { throwIfNoEntry: false })?.isFile() === true)
-      for await (const batch of batchesOf(file, io)) report(`${(total += batch.length)} keys checked`)
+      for await (const batch of batchesOf(file, io)) {
+        for (const record of batch)
+          if (sizeOf(record) > (oversized === undefined ? MAX_REQUEST_BYTES : sizeOf(oversized))) oversized = record
+        report(`${(total += batch.length)} keys checked`)
+      }
+    if (oversized !== undefined) await requireAccepted(oversized, options)
     return withStore(options, async (store) => {
-      const writer = new BatchWriter(store)
+      const writer = new BatchWriter(store, options)
       try {
         for await (const batch of batchesOf(file, io)) {
           await writer.write(batch)
@@ -43,6 +49,21 @@ export async function importKeys(file: string, flags: CommonFlags, io: Io): Prom
   return EXIT.ok
 }
 
+const sizeOf = ({ key, value }: ImportRecord): number => key.length + value.length
+
+/** Tests the cluster's request limit with a put in the branch of a transaction that is never taken. */
+async function requireAccepted({ key, value }: ImportRecord, options: CommonOptions): Promise<void> {
+  try {
+    const failure = [{ type: 'put', key, value }] as const
+    await withStore(overEtcd(options), (store) => store.transaction({ success: [], failure }))
+  } catch (error) {
+    if (!(error instanceof BalsaError) || error.code !== 'TOO_LARGE') throw error
+    throw new UsageError(
+      `the key ${JSON.stringify(Buffer.from(key).toString('utf8', 0, 100))} and its value have ${key.length + value.length} bytes, more than the cluster's --max-request-bytes`,
+    )
+  }
+}
+
 /** Each batch fits one transaction, which may not write a key twice. */
 async function* batchesOf(file: string, io: Io): AsyncGenerator<ImportRecord[]> {
   const batch = new Map<string, ImportRecord>()
@@ -51,7 +72,7 @@ async function* batchesOf(file: string, io: Io): AsyncGenerator<ImportRecord[]> 
     number++
     if (line.trim() === '') continue
     const record = recordAt(line.trim(), `${sourceName(file)}: line ${number}`)
-    const [key, size] = [keyToString(record.key), record.key.length + record.value.length]
+    const [key, size] = [keyToString(record.key), sizeOf(record)]
     if (batch.has(key) || batch.size >= DEFAULT_TXN_OPERATIONS || (bytes > 0 && bytes + size > BATCH_BYTES)) {
       yield [...batch.values()]
       batch.clear()
@@ -74,9 +95,11 @@ function recordAt(line: string, place: string): ImportRecord {
 class BatchWriter {
   written = 0
   readonly #store: KeyValueStore
+  readonly #options: CommonOptions
   readonly #leases = new Map<string | null, Promise<bigint>>()
 
-  constructor(store: KeyValueStore) {
+  constructor(store: KeyValueStore, options: CommonOptions) {
+    this.#options = options
     this.#store = store
   }
 
@@ -87,7 +110,9 @@ class BatchWriter {
     const only = success.length === 1 ? success[0] : undefined
     try {
       // The largest values leave no room for a transaction around them.
-      await (only?.lease === 0n ? this.#store.put(only.key, only.value) : this.#store.transaction({ success }))
+      const send = (store: KeyValueStore): Promise<unknown> =>
+        only?.lease === 0n ? store.put(only.key, only.value) : store.transaction({ success })
+      await (records.some((record) => sizeOf(record) > MAX_REQUEST_BYTES) ? withStore(overEtcd(this.#options), send) : send(this.#store))
       this.written += records.length
     } catch (error) {
       const code = error instanceof BalsaError ? error.code : null

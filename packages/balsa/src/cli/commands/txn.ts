@@ -5,11 +5,11 @@ import { EXIT, type ExitCode, type Io, isTerminal } from '../io.js'
 import { formatLease } from '../leases.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { json } from '../output.js'
-import { withStore } from '../store.js'
+import { withLargeWrite } from '../store.js'
 import { parseTransaction } from '../transaction-text.js'
 
 /** Enough for the largest transaction with every byte escaped. */
-const MAX_LENGTH = 10 * 1024 * 1024
+const MAX_LENGTH = 64 * 1024 * 1024
 
 const PROMPT = `Type a transaction, then press Ctrl-D on an empty line. Ctrl-C cancels. Example:
   if
@@ -26,7 +26,7 @@ export async function txn(file: string, flags: CommonFlags, io: Io): Promise<Exi
   const options = commonOptions(flags, io)
   if (file === '-' && isTerminal(io.stdin)) io.err(PROMPT)
   const transaction = parseTransaction(await inputText(file, io.stdin, MAX_LENGTH))
-  const { succeeded, revision, results } = await withStore(options, (store) => store.transaction(transaction))
+  const { succeeded, revision, results } = await withLargeWrite(options, (store) => store.transaction(transaction))
   if (options.output === 'json') await io.out(json({ succeeded, revision, results: results.map(resultJson) }))
   else {
     await io.out(succeeded ? 'SUCCESS\n' : 'FAILURE\n')

@@ -18,7 +18,7 @@ import { type CommonFlags, type CommonOptions, commonOptions, readTtl } from '..
 import { json, table } from '../output.js'
 import { isRange, keyOf, type SelectionFlags, selectionOf, wholeNumber } from '../selection.js'
 import { withStatusLine } from '../status-line.js'
-import { withStore } from '../store.js'
+import { withLargeWrite, withStore } from '../store.js'
 import { UsageError } from '../text.js'
 
 export interface WriteFlags extends CommonFlags, EncodingFlags {}
@@ -43,7 +43,7 @@ export async function put(keyText: string, valueText: string, flags: PutFlags, i
   const how = putOptions(flags)
   const key = keyOf(keyText, encoding)
   const value = await readValue(valueText, encoding, io)
-  const result = await withStore(options, (store) => conditionalPut(store, key, value, how))
+  const result = await withLargeWrite(options, (store) => conditionalPut(store, key, value, how))
   if (!('actual' in result)) {
     const conditional = flags.ifAbsent === true || flags.ifRevision !== undefined
     await report('OK', conditional ? { succeeded: true, ...result } : result, encoding, options, io)

@@ -3,7 +3,7 @@ import { BalsaError } from '@balsa/raft'
 import type { Method, MethodTable, ServerCall, StreamingCall } from '../../transport/grpc/method.js'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { MAX_REQUEST_FIELDS, type MessageType, type MethodType, Reader } from '@balsa/proto'
-import { statusOfError } from './errors.js'
+import { etcdError } from './errors.js'
 
 /** The client of one call. */
 export interface Caller {
@@ -43,6 +43,8 @@ export class EncodedAnswer {
 
 export interface UnaryEndpoint<Request = object, Init = object> {
   readonly kind: 'unary'
+  /** Replaces the default bounds on the protobuf fields and JSON values of a request. */
+  readonly maxFields?: number | undefined
   readonly method: MethodType
   readonly handle: (request: Request, caller: Caller) => Init | EncodedAnswer | Promise<Init | EncodedAnswer>
 }
@@ -70,7 +72,8 @@ interface TypedMethod<Request extends object, Init extends object> {
 export const unary = <Request extends object, Init extends object>(
   method: TypedMethod<Request, Init>,
   handle: UnaryEndpoint<Request, Init>['handle'],
-): Endpoint => ({ kind: 'unary', method: method as unknown as MethodType, handle: handle as UnaryEndpoint['handle'] })
+  maxFields?: number,
+): Endpoint => ({ kind: 'unary', maxFields, method: method as unknown as MethodType, handle: handle as UnaryEndpoint['handle'] })
 
 export const serverStream = <Request extends object, Init extends object>(
   method: TypedMethod<Request, Init>,
@@ -82,12 +85,12 @@ export const bidi = <Request extends object, Init extends object>(
   handle: (requests: AsyncIterable<Request>, sink: Sink<Init>) => Promise<void>,
 ): Endpoint => ({ kind: 'bidi', method: method as unknown as MethodType, handle: handle as BidiEndpoint['handle'] })
 
-function decode(type: MessageType, bytes: Uint8Array): object {
+function decode(type: MessageType, bytes: Uint8Array, maxFields = MAX_REQUEST_FIELDS): object {
   try {
-    return type.read(new Reader(bytes, type.name, MAX_REQUEST_FIELDS), type.create())
+    return type.read(new Reader(bytes, type.name, maxFields), type.create())
   } catch (error) {
     if (!(error instanceof BalsaError)) throw error
-    if (error.code === 'TOO_LARGE') throw statusOfError(error)
+    if (error.code === 'TOO_LARGE') throw etcdError('requestTooLarge', `the limit is ${maxFields} protobuf fields`)
     throw new GrpcError(GrpcCode.INTERNAL, `grpc: error unmarshalling request: ${error.message}`)
   }
 }
@@ -167,7 +170,7 @@ export function grpcMethod(endpoint: Endpoint): Method {
     case 'unary':
       return {
         kind: 'unaryMessage',
-        handler: (bytes, call) => endpoint.handle(decode(request, bytes), new GrpcCaller(call)),
+        handler: (bytes, call) => endpoint.handle(decode(request, bytes, endpoint.maxFields), new GrpcCaller(call)),
         encode: (message) => (message instanceof EncodedAnswer ? message.parts : response.encode(message)),
       }
     case 'serverStreaming':

@@ -71,9 +71,10 @@ export const ETCD_ERRORS = {
 
 export type EtcdErrorName = keyof typeof ETCD_ERRORS
 
-export function etcdError(name: EtcdErrorName): GrpcError {
+/** `limit` is only for limits that etcd lacks: its clients compare the whole text. */
+export function etcdError(name: EtcdErrorName, limit?: string): GrpcError {
   const [code, message] = ETCD_ERRORS[name]
-  return new GrpcError(code, message)
+  return new GrpcError(code, limit === undefined ? message : `${message} (${limit})`)
 }
 
 /** What etcd would say where Balsa says this. */

@@ -312,7 +312,10 @@ describe('bad input', () => {
 
   it('a transaction of a million empty conditions: to make them takes long, before anybody knows who asks', async () => {
     const { headers } = await request({ ':path': '/etcdserverpb.KV/Txn' }, framed(Buffer.alloc(2_000_000, Uint8Array.of(0x0a, 0))))
-    expect([headers['grpc-status'], headers['grpc-message']]).toEqual(['3', ETCD_ERRORS.requestTooLarge[1]])
+    expect([headers['grpc-status'], headers['grpc-message']]).toEqual([
+      '3',
+      'etcdserver: request is too large (the limit is 50000 protobuf fields)',
+    ])
   })
 
   it('another content type, another method, another service', async () => {

@@ -26,6 +26,8 @@ export interface EtcdFrontOptions extends Omit<EtcdMemberOptions, 'principal' | 
   /** Of web pages that browsers may let in to the gateway; `*` = all. */
   readonly corsOrigins: readonly string[]
   readonly logger: Logger
+  /** Absent: late heartbeats are not counted. */
+  readonly heartbeatIntervalMs?: number
   /** False turns the JSON gateway off. */
   readonly gateway?: boolean | undefined
   readonly grpcLimits?: GrpcServerOptions['limits']
@@ -52,6 +54,8 @@ export class EtcdFront implements HttpFront {
     this.#gateway = new Gateway(endpoints, options.clock, options.corsOrigins, undefined, undefined, options.requestLimits.maxRequestBytes)
     this.#servesGateway = options.gateway ?? true
     this.#health = new HealthChecks(this.#member, options.ready)
+    if (options.heartbeatIntervalMs !== undefined)
+      this.#member.counters.watchHeartbeats(options.clock, options.heartbeatIntervalMs, () => this.#followers())
     const methods = grpcMethods(endpoints)
     this.grpcMetrics = new GrpcMetrics(methods)
     this.#grpc = createGrpcServer({
@@ -77,6 +81,15 @@ export class EtcdFront implements HttpFront {
     })
   }
 
+  get metricsText(): string {
+    return this.grpcMetrics.render() + this.#member.counters.render()
+  }
+
+  #followers(): number {
+    const { leaderId, memberId, members } = this.#member.store.status()
+    return leaderId === memberId ? members.length - 1 : 0
+  }
+
   #endpointsFor(principal: Principal, options: EtcdFrontOptions): readonly Endpoint[] {
     // Made anew for each user whenever rights change, so nothing may keep the one before.
     const member = new EtcdMember({ ...options, principal, sameAs: this.#member, store: options.storeFor(principal) })
@@ -99,11 +112,16 @@ export class EtcdFront implements HttpFront {
   }
 
   close(): Promise<void> {
+    this.#member.counters.close()
     return this.#grpc.close()
   }
 
   handle(path: string, query: string, request: IncomingMessage, response: ServerResponse): boolean {
     if (this.#servesGateway && this.#gateway.handle(path, request, response)) return true
+    if ((path === '/health' || path === '/version') && !['GET', 'HEAD', 'OPTIONS'].includes(request.method ?? '')) {
+      send(response.setHeader('Allow', 'GET, HEAD'), { status: 405, body: 'Method Not Allowed\n' })
+      return true
+    }
     const page = path === '/version' ? Promise.resolve(VERSION_PAGE) : this.#health.page(path, query)
     void page?.then((ready) => send(response, ready))
     return page !== null

@@ -162,7 +162,7 @@ export class Gateway {
   async #answer(endpoint: UnaryEndpoint, body: string, call: HttpCall, response: ServerResponse): Promise<void> {
     const type = endpoint.method.response
     const found = await Promise.race([
-      endpoint.handle(fromJsonText(endpoint.method.request, body), call),
+      endpoint.handle(fromJsonText(endpoint.method.request, body, endpoint.maxFields), call),
       new Promise<never>((_, reject) => call.onCancelled(reject)),
     ])
     if (!(found instanceof EncodedAnswer)) return this.#write(toJsonPieces(type, [found]), call, response)

@@ -50,6 +50,7 @@ export class HealthChecks {
 
   async #health(serializable: boolean, excluded: readonly string[]): Promise<HealthPage> {
     const reason = await this.#alarm(serializable ? 'stale' : 'linearizable', excluded)
+    this.#member.counters.health[reason === null ? 'success' : 'failures']++
     return { status: reason === null ? 200 : 503, body: { health: String(reason === null), reason: reason ?? '' } }
   }
 

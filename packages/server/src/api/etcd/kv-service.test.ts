@@ -194,7 +194,10 @@ describe('puts', () => {
     await refuses(put({ key: b('a'), ignoreValue: true }), 'keyNotFound')
     await refuses(put({ key: b('a'), ignoreLease: true }), 'keyNotFound')
     await refuses(put({ key: b('a'), lease: 9n }), 'leaseNotFound')
-    await refuses(put({ key: b('a'), value: new Uint8Array(1536 * 1024) }), 'requestTooLarge')
+    expect(await refusal(put({ key: b('a'), value: new Uint8Array(1536 * 1024) }))).toEqual([
+      3,
+      expect.stringMatching(/^etcdserver: request is too large \(.*(limit|too long)/),
+    ])
   })
 })
 
@@ -229,7 +232,10 @@ describe('ranges', () => {
     expect(keys(await range({ ...all, sortTarget: Sort.MOD }))).toBe('a c d b')
     await refuses(range({ ...all, sortTarget: 9 }), 'invalidSort')
     await refuses(range({ ...all, sortOrder: 9 }), 'invalidSort')
-    await refuses(range({ key: new Uint8Array(8193).fill(97) }), 'requestTooLarge')
+    expect(await refusal(range({ key: new Uint8Array(8193).fill(97) }))).toEqual([
+      3,
+      expect.stringMatching(/^etcdserver: request is too large \(.*(limit|too long)/),
+    ])
   })
 
   it('read old revisions under the header of now, and refuse what is compacted or to come', async () => {

@@ -14,6 +14,7 @@ import type {
 } from '@balsa/proto/etcdserverpb'
 import { EncodedAnswer, type Endpoint, serverStream, type Sink, unary } from './endpoint.js'
 import { etcdError, statusOfCode } from './errors.js'
+import { maxTxnFields, statusOfRefusal } from './limits.js'
 import type { EtcdMember } from './member.js'
 import { decodedRange, encodeReadTxn, weightIn } from './long-txn.js'
 import { encodePairs, rangeResponse, rangeToModel, resultOf } from './range.js'
@@ -54,7 +55,7 @@ export class KvService {
       serverStream(methods.RangeStream, (request, sink) => this.rangeStream(request, sink)),
       unary(methods.Put, (request) => this.put(request)),
       unary(methods.DeleteRange, (request) => this.deleteRange(request)),
-      unary(methods.Txn, (request, caller) => this.txn(request, caller)),
+      unary(methods.Txn, (request, caller) => this.txn(request, caller), maxTxnFields(this.#member.requestLimits.maxTxnOperations)),
       unary(methods.Compact, (request) => this.compact(request)),
     ]
   }
@@ -103,7 +104,10 @@ export class KvService {
     }
   }
 
-  readonly #found = (answer: RangeAnswer): RangeResponseInit => rangeResponse(this.#member.header(answer.revision), resultOf(answer))
+  readonly #found = (answer: RangeAnswer): RangeResponseInit => {
+    this.#member.counters.operations.range++
+    return rangeResponse(this.#member.header(answer.revision), resultOf(answer))
+  }
 
   /** The same answer in parts; the last one has header, count and `more`. */
   rangeStream(request: RangeRequest, sink: Sink<{ readonly rangeResponse: RangeResponseInit }>): Promise<void> {
@@ -122,6 +126,7 @@ export class KvService {
   /** Throws what the request alone refuses it for. */
   put(request: PutRequest): Promise<PutResponseInit> {
     const operation = putToModel(request)
+    this.#member.counters.operations.put++
     const command = putCommand(operation)
     if (command.type === 'put') return this.#member.answer(command, 'written', this.#written)
     return this.#member.answer(command, 'txn', (result) => {
@@ -135,6 +140,7 @@ export class KvService {
   })
 
   async deleteRange(request: DeleteRangeRequest): Promise<DeleteRangeResponseInit> {
+    this.#member.counters.operations.delete++
     const { revision, outcome } = onlyOutcome(await this.#member.write(single(deleteToModel(request)), 'txn'))
     return { header: this.#member.header(revision), ...deleteResponse(outcome) }
   }
@@ -143,6 +149,7 @@ export class KvService {
     const txn = txnToModel(request, this.#member.requestLimits.maxTxnOperations)
     if (!canWrite(txn)) return this.#readTxn(txn, isSerializable(request), caller)
     const { revision, succeeded, responses } = await this.#member.write({ type: 'txn', stamp: null, txn }, 'txn')
+    this.#member.counters.countTxn(responses ?? [])
     return txnResponse({ succeeded, responses: responses ?? [] }, txn, this.#member.header(revision))
   }
 
@@ -150,7 +157,8 @@ export class KvService {
   #readTxn(txn: Txn, serializable: boolean, caller?: QueryCaller): Promise<TxnResponseInit | EncodedAnswer> {
     return this.#whileHeld(async (found) => {
       const { revision, refusal, outcome } = await (await this.#member.read({ type: 'txn', txn, found, caller }, serializable)).answer
-      if (outcome === null) throw statusOfCode(refusal ?? 'INVALID', 'the transaction cannot be read')
+      if (outcome === null) throw statusOfRefusal(refusal ?? 'INVALID', { type: 'txn', stamp: null, txn }, this.#member.clusterVersion())
+      this.#member.counters.countTxn(outcome.responses)
       const header = this.#member.header(revision)
       if (weightIn(outcome) <= SHORT_TXN_WEIGHT) return txnResponse(outcome, txn, header)
       return encodeReadTxn(outcome, header, () => this.#member.turns.next())

@@ -29,6 +29,8 @@ import {
 import type { Doorkeeper } from '../../auth/doorkeeper.js'
 import type { EtcdExportOptions } from '../../base/etcd-snapshot/export.js'
 import { rethrow, statusOfCode, statusOfError } from './errors.js'
+import { statusOfRefusal } from './limits.js'
+import { EtcdCounters } from './counters.js'
 
 export interface EtcdMemberOptions {
   readonly store: MemberStore
@@ -79,6 +81,7 @@ export class EtcdMember {
   readonly turns: Scheduler
   /** Long answers that are being made, of all clients together. */
   readonly answers: { bytes: number }
+  readonly counters: EtcdCounters
   readonly random: Random
   readonly electionTimeoutMs: number
   readonly watchProgressIntervalMs: number
@@ -111,6 +114,7 @@ export class EtcdMember {
     this.clock = options.clock
     this.turns = Scheduler.of(options.clock)
     this.answers = options.sameAs?.answers ?? { bytes: 0 }
+    this.counters = options.sameAs?.counters ?? new EtcdCounters()
     this.random = options.random
     this.electionTimeoutMs = options.electionTimeoutMs
     this.watchProgressIntervalMs = options.watchProgressIntervalMs
@@ -229,11 +233,23 @@ export class EtcdMember {
     answerOf: (found: AnswerOf<Query>) => Answer,
   ): Promise<Answer> {
     const options = { consistency: serializable ? 'stale' : 'linearizable', untilMs: this.untilMs() } as const
-    const found = ({ answer }: AgedAnswer<AnswerOf<Query>>): Answer => answerOf(answer)
+    const found = ({ answer }: AgedAnswer<AnswerOf<Query>>): Answer => {
+      if (!serializable) this.counters.countRead(this.untilMs() - options.untilMs)
+      return answerOf(answer)
+    }
     // As in etcd, and as for writes: many clients do not ask again.
     const outliveElection = (error: unknown): Promise<Answer> =>
-      isElection(error) ? this.store.readWithAge(query, { ...options, patient: true }).then(found, rethrow) : rethrow(error)
+      isElection(error)
+        ? this.store
+            .readWithAge(query, { ...options, patient: true })
+            .then(found, (again: unknown) => this.#readFailed(again, serializable))
+        : this.#readFailed(error, serializable)
     return this.store.readWithAge(query, options).then(found, outliveElection)
+  }
+
+  #readFailed(error: unknown, serializable: boolean): never {
+    if (!serializable) this.counters.countFailedRead(error)
+    return rethrow(error)
   }
 
   /** Rejects with GrpcError, also when the state machine refuses. */
@@ -250,7 +266,10 @@ export class EtcdMember {
     type: Type,
     answerOf: (result: ResultOf<Type>) => Answer,
   ): Promise<Answer> {
-    return this.execute(command).then((result) => answerOf(fitting(result, type)), rethrow)
+    return this.execute(command).then((result) => {
+      if (result.type === 'refused') throw statusOfRefusal(result.code, command, this.clusterVersion())
+      return answerOf(fitting(result, type))
+    }, rethrow)
   }
 
   /**

@@ -1,4 +1,5 @@
 /** The figures that dashboards and alerts for etcd look for, under etcd's names, behind Balsa's own on `/metrics`. */
+import { readdirSync, statSync } from 'node:fs'
 import type { BackendDisk, KvStats, MemberStatus } from '@balsa/kv'
 import { toPublicId } from '@balsa/raft'
 import type { MemberMetrics } from '../../base/metrics/member-metrics.js'
@@ -17,12 +18,28 @@ export interface EtcdFigures {
   readonly quotaBytes: number
   /** Null: unknown. */
   readonly diskFreeBytes: number | null
-  readonly metrics: Pick<MemberMetrics, 'peers' | 'syncDuration' | 'cpu'>
+  readonly metrics: Pick<MemberMetrics, 'peers' | 'syncDuration' | 'cpu' | 'applyLatency'>
+  /** Null or absent: unknown. */
+  readonly maxOpenFiles?: number | null
 }
 
 const WAL_FSYNC = 'etcd_disk_wal_fsync_duration_seconds'
 
 type Row = readonly [name: string, type: 'gauge' | 'counter', help: string, value: number, labels?: string]
+
+/** Linux only. From 6.2 on, the size of the directory is the number of its entries, which saves listing them. */
+function fileRows(maxOpenFiles: number | null): readonly Row[] {
+  if (maxOpenFiles === null) return []
+  const limit: Row = ['process_max_fds', 'gauge', 'Limit on open file descriptors.', maxOpenFiles]
+  try {
+    return [
+      limit,
+      ['process_open_fds', 'gauge', 'Open file descriptors.', statSync('/proc/self/fd').size || readdirSync('/proc/self/fd').length],
+    ]
+  } catch {
+    return [limit]
+  }
+}
 
 /** In the text format of Prometheus. */
 export function etcdMetrics(figures: EtcdFigures): string {
@@ -52,6 +69,8 @@ export function etcdMetrics(figures: EtcdFigures): string {
     ['etcd_debugging_mvcc_current_revision', 'gauge', 'Revision of the store.', stats.revision],
     ['etcd_debugging_mvcc_compact_revision', 'gauge', 'Newest compacted revision.', stats.compactedRevision],
     ['etcd_debugging_mvcc_watcher_total', 'gauge', 'Open watches.', watchers],
+    ['etcd_server_slow_apply_total', 'counter', 'Batches that took more than about 100 ms to apply.', metrics.applyLatency.countAbove(0.1)],
+    ...fileRows(figures.maxOpenFiles ?? null),
   ]
   const lines = rows.flatMap(([name, type, help, value, labels]) => [
     metricHeader(name, type, help),

@@ -26,7 +26,8 @@ import { etcdError, statusOfCode } from './errors.js'
 export function rangeToModel(request: RangeRequest): ModelRange {
   const { key, rangeEnd, limit, revision, sortOrder, countOnly } = request
   if (key.length === 0) throw etcdError('emptyKey')
-  if (rangeRefusal(request) !== null) throw etcdError('requestTooLarge')
+  const refusal = rangeRefusal(request)
+  if (refusal !== null) throw etcdError('requestTooLarge', refusal.message)
   const sortTarget = SORT_TARGETS[request.sortTarget]
   if (sortTarget === undefined || sortOrder < 0 || sortOrder > RangeRequest_SortOrder.DESCEND) throw etcdError('invalidSort')
   return {

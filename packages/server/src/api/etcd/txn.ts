@@ -3,6 +3,7 @@ import {
   type Compare as ModelCompare,
   COMPARE_RESULTS,
   type DeleteOperation,
+  LARGE_TXN_OPERATIONS,
   type OperationOutcome,
   type PutOperation,
   type Txn,
@@ -58,7 +59,7 @@ export const single = (operation: TxnOperation): WriteCommand => ({
 export function txnToModel(request: TxnRequest, allowed: number): Txn {
   const { compare, success, failure } = request
   const largest = Math.max(compare.length, success.length, failure.length)
-  if (largest > allowed) throw etcdError('tooManyOperations')
+  if (largest > allowed) throw etcdError('tooManyOperations', allowed === LARGE_TXN_OPERATIONS ? `the limit is ${allowed}` : undefined)
   const left = allowed - largest
   return {
     compares: compare.map(compareToModel),

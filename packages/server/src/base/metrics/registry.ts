@@ -173,6 +173,11 @@ export class Histogram implements Metric {
     return this.#count
   }
 
+  /** The observations above the first bound that is at least `value`. */
+  countAbove(value: number): number {
+    return this.#counts.slice(0, this.#bounds.findIndex((bound) => bound >= value) + 1).reduce((left, count) => left - count, this.#count)
+  }
+
   observe(value: number): void {
     this.#count++
     this.#sum += value

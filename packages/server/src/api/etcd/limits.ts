@@ -1,0 +1,41 @@
+/** The limits that etcd lacks. The state machine refuses with a code alone, so the member works out which limit to name. */
+import {
+  canWrite,
+  LARGE_TXN_ANSWER_BYTES,
+  LARGE_TXN_OPERATIONS,
+  MAX_DELETED_BYTES,
+  MAX_DELETED_KEYS,
+  MAX_READING_BYTES,
+  MAX_TXN_ANSWER_BYTES,
+  refusalOf,
+  type WriteCommand,
+} from '@balsa/kv'
+import { MAX_REQUEST_FIELDS } from '@balsa/proto'
+import type { ErrorCode } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
+import type { GrpcError } from '../../transport/grpc/status.js'
+import { etcdError, statusOfCode } from './errors.js'
+
+/** A range with every option, and the messages around it. */
+const FIELDS_PER_OPERATION = 16
+/** Up to here, the default bounds on protobuf fields and JSON values are enough. */
+const FEW_OPERATIONS = 1024
+
+/** The protobuf fields or JSON values that a transaction may have under this `--max-txn-ops`. Undefined: the defaults. */
+export function maxTxnFields(maxTxnOperations: number): number | undefined {
+  const operations = Math.min(3 * maxTxnOperations, LARGE_TXN_OPERATIONS)
+  return operations <= FEW_OPERATIONS ? undefined : Math.max(MAX_REQUEST_FIELDS, FIELDS_PER_OPERATION * operations)
+}
+
+export function statusOfRefusal(code: ErrorCode, command: WriteCommand, clusterVersion: number): GrpcError {
+  if (code !== 'TOO_LARGE' && code !== 'TOO_MANY_OPERATIONS') return statusOfCode(code, `refused: ${code}`)
+  const limit = refusalOf(command, clusterVersion)?.message ?? budgetOf(command, clusterVersion)
+  return etcdError(code === 'TOO_LARGE' ? 'requestTooLarge' : 'tooManyOperations', limit)
+}
+
+function budgetOf(command: WriteCommand, clusterVersion: number): string | undefined {
+  if (command.type !== 'txn') return undefined
+  if (!canWrite(command.txn)) return `the limit for its response is ${MAX_READING_BYTES} bytes, within a quarter of the member's heap`
+  const bytes = hasRule(clusterVersion, 'largeRequests') ? LARGE_TXN_ANSWER_BYTES : MAX_TXN_ANSWER_BYTES
+  return `the limits of a write are a response of ${bytes} bytes, and ${MAX_DELETED_KEYS} keys or ${MAX_DELETED_BYTES} bytes deleted; docs/limits.md has those on scans`
+}
