@@ -23,6 +23,7 @@ const SUITES = {
   model: () => import('./compat/model.mjs'),
   tls: () => import('./compat/tls.mjs'),
   certificates: () => import('./compat/certificates.mjs'),
+  snapshots: () => import('./compat/snapshots.mjs'),
   kubernetes: () => import('./compat/kubernetes.mjs'),
   deploy: () => import('./compat/deploy.mjs'),
   console: () => import('./compat/console.mjs'),

@@ -1,11 +1,12 @@
 // @ts-check
 /**
  * The real kube-apiserver on three members with kubeadm's flags and certificates: a migration from etcd, churn under open watches and
- * continue tokens, a leader kill, and restores. kubeadm's ports are fixed, so each member gets a host of a private network.
+ * continue tokens, a leader kill, a rotation of the intermediate CA, restores, and a move back to etcd.
+ * kubeadm's ports are fixed, so each member gets a host of a private network.
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import { BALSACTL, until } from '../local-cluster.mjs'
@@ -15,7 +16,8 @@ import { installed } from './checks.mjs'
 import { etcdFlags } from './etcd-server.mjs'
 import { ApiServer } from './kubernetes/api-server.mjs'
 import { ControlPlane } from './kubernetes/control-plane.mjs'
-import { currentEtcd, fromCondaForge } from './programs.mjs'
+import { rotate } from './kubernetes/rotation.mjs'
+import { currentEtcd, fromCondaForge, requireEtcdutl } from './programs.mjs'
 
 /** @typedef {{ api: ApiServer, plane: ControlPlane, checks: import('./checks.mjs').Checks, directory: string }} Context */
 
@@ -35,6 +37,7 @@ export async function prepare() {
   if (obstacle) throw new Error(obstacle)
   await fromCondaForge('kube-apiserver', 'kubernetes-server')
   await currentEtcd()
+  await requireEtcdutl()
 }
 
 /** @param {Pick<Context, 'checks' | 'directory'>} context */
@@ -50,7 +53,10 @@ export async function run({ checks, directory }) {
   const onEtcd = await migrate(context)
   await basics(context)
   await churn(context)
+  await rotate(context)
   await restore(context, onEtcd)
+  await restoreByRecipe(context)
+  await moveToEtcd(context)
 }
 
 /** @param {ApiServer} api @param {string} path @param {string} name @param {Record<string, string>} [data] */
@@ -66,11 +72,16 @@ function cacheShows(api, expected) {
   return until(() => matches().catch(() => false), { what: 'the watch cache', ...PATIENT })
 }
 
+/** On the hub, with its data in the folder `name`. @param {ControlPlane} plane @param {string} directory @param {string} name */
+function startEtcd({ hub, pki }, directory, name) {
+  const flags = [`--cert-file=${pki}/etcd/server.crt`, `--key-file=${pki}/etcd/server.key`, `--trusted-ca-file=${pki}/etcd/ca.crt`]
+  return hub.start(['etcd', ...etcdFlags(directory, { name, client: 2379, peer: 2380 }, { scheme: 'https', flags })])
+}
+
 /** Returns the Secrets as etcd had them. @param {Context} context */
 async function migrate({ api, plane, checks, directory }) {
-  const { hub, pki } = plane
-  const flags = [`--cert-file=${pki}/etcd/server.crt`, `--key-file=${pki}/etcd/server.key`, `--trusted-ca-file=${pki}/etcd/ca.crt`]
-  const etcd = hub.start(['etcd', ...etcdFlags(directory, { name: 'etcd', client: 2379, peer: 2380 }, { scheme: 'https', flags })])
+  const { hub } = plane
+  const etcd = startEtcd(plane, directory, 'etcd')
   await api.start(ETCD)
   await create(api, SECRETS, 'from-etcd')
   // Many more revisions than keys: a plain copy would end at a lower revision.
@@ -181,4 +192,52 @@ async function restore({ api, plane, checks, directory }, onEtcd) {
     await goBack('backup', 1e9, await api.call('GET', SECRETS))
   })
   await checks.check("restore of etcd's own snapshot file", () => goBack('etcd.db', 2e9, onEtcd))
+}
+
+/** As Kubernetes documents it: stop the API server, restore with `--data-dir` alone, and start the unchanged pod. @param {Context} context */
+async function restoreByRecipe({ api, plane, checks, directory }) {
+  await checks.check("Kubernetes' restore recipe gives a member with its own name and address", async () => {
+    await api.stop()
+    for (const { running } of plane.nodes) await running?.end('SIGKILL')
+    const [node] = plane.nodes
+    assert.ok(node)
+    plane.nodes = [node]
+    rmSync(node.dataDir, { recursive: true })
+    await node.host.run([process.execPath, BALSACTL, '--data-dir', node.dataDir, 'snapshot', 'restore', join(directory, 'backup')])
+    await plane.start(node)
+    const listed = async () => (await plane.etcdctl(['member', 'list'])).includes(`node1, https://${node.host.ip}:2380`)
+    await until(listed, { what: 'the member list', ...PATIENT })
+    await api.start(plane.endpoints)
+    assert.deepEqual((await api.call('GET', SECRETS)).items.map((/** @type {any} */ { metadata }) => metadata.name), ['after-churn', 'from-etcd'])
+  })
+}
+
+/** @param {Context} context */
+async function moveToEtcd({ api, plane, checks, directory }) {
+  const dump = async (/** @type {string} */ endpoint) => {
+    const { header, kvs } = JSON.parse(await plane.etcdctl(['get', '', '--prefix', '-w', 'json'], endpoint))
+    return { revision: header.revision, kvs }
+  }
+  await checks.check('a move to etcd keeps every object and resource version, and a watch resumes there', async () => {
+    const [secrets, maps] = [await api.call('GET', SECRETS), await api.call('GET', MAPS)]
+    const last = await create(api, MAPS, 'last-on-balsa')
+    await api.stop()
+    // This key expires within seconds, which would change one side during the comparison.
+    await plane.etcdctl(['del', '--prefix', '/registry/masterleases/'])
+    const [before, backup, converted] = [await dump(plane.endpoints), join(directory, 'last'), join(directory, 'last.db')]
+    await plane.etcdctl(['snapshot', 'save', backup])
+    for (const { running } of plane.nodes) await running?.end('SIGKILL')
+    await plane.hub.run([process.execPath, BALSACTL, 'snapshot', 'convert', backup, converted])
+    await plane.hub.run(['etcdutl', 'snapshot', 'restore', converted, '--data-dir', join(directory, 'back')])
+    startEtcd(plane, directory, 'back')
+    assert.deepEqual(await dump(ETCD), before)
+    process.stdout.write(`  ${before.kvs.length} keys are equal at revision ${before.revision}\n`)
+    await api.start(ETCD)
+    assert.deepEqual((await api.call('GET', SECRETS)).items, secrets.items)
+    const watch = await api.watch(MAPS, maps.metadata.resourceVersion)
+    const next = await api.call('PUT', `${MAPS}/last-on-balsa`, { ...last, data: { on: 'etcd' } })
+    await until(() => watch.events.length >= 2, { what: 'both events', ...PATIENT })
+    watch.close()
+    assert.deepEqual(watch.events, [last.metadata.resourceVersion, next.metadata.resourceVersion])
+  })
 }

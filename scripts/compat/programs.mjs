@@ -33,3 +33,7 @@ export async function currentEtcd() {
   const version = /Version: (\S+)/.exec((await execute('etcd', ['--version'])).out)?.[1] ?? 'of unknown version'
   process.stdout.write(`  using etcd ${version}${version.startsWith('3.4.') ? ', which is old: set ETCD_BIN to a current one' : ''}\n`)
 }
+
+export async function requireEtcdutl() {
+  if (!(await onPath('etcdutl'))) throw new Error('etcdutl is missing: set ETCD_BIN to a directory with etcd, etcdctl and etcdutl 3.5 or later')
+}

@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'yaml'
 import { BALSACTL, BALSAD, until } from '../../local-cluster.mjs'
+import { createIntermediates } from './authority.mjs'
 
 /**
  * @typedef {import('../../private-network.mjs').Host} Host
@@ -21,6 +22,7 @@ export class ControlPlane {
     this.#directory = directory
     this.hub = hub
     this.pki = join(directory, 'hub/pki')
+    this.authorities = createIntermediates(join(directory, 'authorities'))
     this.tls = [
       `--cacert=${this.pki}/etcd/ca.crt`,
       `--cert=${this.pki}/apiserver-etcd-client.crt`,
@@ -35,8 +37,24 @@ export class ControlPlane {
   /** Creates the authorities, and returns the version of Kubernetes. */
   async init() {
     this.#version = (await this.hub.run(['kubeadm', 'version', '-o', 'short'])).trim()
+    this.trust('hub', this.authorities.first)
     await this.hub.run(['kubeadm', 'init', 'phase', 'certs', 'all', this.#configure('hub', this.hub, {})])
     return this.#version
+  }
+
+  /**
+   * Replaces the store's CA file on a node or the hub. kubeadm signs with the first certificate in it.
+   * @param {string} name @param {import('./authority.mjs').Intermediate} signer @param {...import('./authority.mjs').Intermediate} others
+   */
+  trust(name, signer, ...others) {
+    const folder = join(this.#directory, name, 'pki/etcd')
+    cpSync(signer.caKey, join(folder, 'ca.key'))
+    writeFileSync(join(folder, 'ca.crt'), [signer, ...others].map(({ ca }) => readFileSync(ca, 'utf8')).join(''))
+  }
+
+  /** @param {{ name: string, host: Host }} node @param {readonly string[]} certificates */
+  async renew({ name, host }, certificates) {
+    for (const each of certificates) await host.run(['kubeadm', 'certs', 'renew', each, `--config=${join(this.#directory, name, 'kubeadm.yaml')}`])
   }
 
   /** Adds a node as `kubeadm join` does: as a learner, which is promoted when it has caught up. @param {string} name @param {Host} host */
