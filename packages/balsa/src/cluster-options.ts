@@ -1,20 +1,30 @@
 /** The options with which `openStore`, `replicate` and `Replica.open` describe a cluster. */
+import { resolve } from 'node:path'
 import {
   formatAddress,
   type HostPort,
   isLocalHost,
   parseAddress,
   type PeerSockets,
-  PLAIN_SOCKETS,
   pskPeerSockets,
   requireSecret,
   requireTls,
   type TlsOptions,
+  type TlsSource,
   tlsPeerSockets,
 } from '@balsa/host'
 import { sameAddress } from '@balsa/host/internal'
-import { BalsaError, type Member, type OptionKinds } from '@balsa/raft'
+import { BalsaError, checkOptions, invariant, type Member, type OptionKinds } from '@balsa/raft'
 import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
+
+/** Paths of PEM files. A member checks them every ten seconds, and uses renewed ones for new connections. */
+export interface TlsPaths {
+  readonly ca: string
+  readonly cert: string
+  readonly key: string
+  /** A certificate revocation list, in PEM or DER. */
+  readonly crl?: string
+}
 
 export interface ClusterOptions {
   /** This member's name: a key of `members`, unless `joinAs` is given. */
@@ -35,11 +45,15 @@ export interface ClusterOptions {
   readonly listen?: string
   /** Authenticates and encrypts peer traffic without certificates (TLS-PSK). Random, at least 32 bytes, the same on every member. */
   readonly secret?: string | Uint8Array | undefined
+  /** The secret that `secret` replaces. Set it for one rolling restart, and remove it in a second one. */
+  readonly previousSecret?: string | Uint8Array | undefined
   /**
    * Mutual TLS between members, in PEM: their certificate authority, and this member's certificate and key. The certificate must be valid
    * for this member's host, for both server and client authentication.
    */
   readonly tls?: Required<TlsOptions>
+  /** As `tls`, from files that may be renewed while the member runs. */
+  readonly tlsFiles?: TlsPaths
   /** Allows listening beyond loopback with neither `secret` nor `tls`. Default false. */
   readonly insecure?: boolean
   /** Gives different ids to clusters whose members have the same names. */
@@ -52,7 +66,9 @@ export const CLUSTER_OPTIONS: OptionKinds<ClusterOptions> = {
   joinAs: 'string',
   listen: 'string',
   secret: 'any',
+  previousSecret: 'any',
   tls: 'object',
+  tlsFiles: 'object',
   insecure: 'boolean',
   clusterToken: 'string',
 }
@@ -67,14 +83,18 @@ export interface Cluster {
   readonly joins: boolean
   readonly listen: HostPort
   readonly secret: string | Uint8Array | undefined
+  readonly previousSecret?: string | Uint8Array | undefined
   readonly tls: Required<TlsOptions> | undefined
+  readonly tlsFiles?: TlsPaths | undefined
+  /** The current certificates of `tls` or `tlsFiles`. `withCredentials` adds it on the member's own thread. */
+  readonly certificates?: TlsSource | undefined
 }
 
 export const configError = (message: string, hint?: string): BalsaError => new BalsaError('CONFIG', message, { hint })
 
 /** Throws CONFIG (fatal). */
 export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
-  const { id, members, joinAs, secret, tls, clusterToken: token = DEFAULT_IDENTITY.token } = options
+  const { id, members, joinAs, secret, previousSecret, tls, clusterToken: token = DEFAULT_IDENTITY.token } = options
   if (id === undefined) throw configError('id is missing: the name of this member')
   if (members === undefined)
     throw configError('members is missing', "List the initial members, for example members: { a: '127.0.0.1:7001' }.")
@@ -87,15 +107,18 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
     throw configError(`joinAs: ${JSON.stringify(id)} is one of members`, 'Omit joinAs on an initial member.')
   if (founding.length === 0) throw configError('joinAs: members must list the initial members of the cluster')
   const listen = readAddress('listen', options.listen ?? own.address)
-  if (secret !== undefined && tls !== undefined)
+  const tlsFiles = readTlsPaths('tls', tls, options.tlsFiles)
+  if (previousSecret !== undefined && secret === undefined) throw configError('previousSecret needs secret')
+  if (previousSecret !== undefined) requireSecret(previousSecret)
+  if (secret !== undefined && (tls ?? tlsFiles) !== undefined)
     throw configError('secret and tls are both set', 'Use one of them, the same on every member.')
   if (secret !== undefined) requireSecret(secret)
   else if (tls !== undefined) requireMutualTls('tls', tls)
-  else if (options.insecure !== true && !isLocalHost(listen.host)) {
+  else if (tlsFiles === undefined && options.insecure !== true && !isLocalHost(listen.host)) {
     const hint = 'Set secret or tls, listen on 127.0.0.1, or set insecure on a private network.'
     throw configError(`listen: ${formatAddress(listen)} is not loopback, and peers are not authenticated`, hint)
   }
-  return { token, founding, own, joins, listen, secret, tls }
+  return { token, founding, own, joins, listen, secret, previousSecret, tls, tlsFiles }
 }
 
 /** Without a CA of its own, a port would accept every publicly signed certificate. Throws CONFIG. */
@@ -104,9 +127,23 @@ export function requireMutualTls(option: string, tls: TlsOptions): void {
   requireTls(tls, 'CONFIG')
 }
 
-export function peerSocketsOf({ secret, tls }: Pick<Cluster, 'secret' | 'tls'>): PeerSockets {
-  if (secret !== undefined) return pskPeerSockets(secret)
-  return tls === undefined ? PLAIN_SOCKETS : tlsPeerSockets({ current: tls, onChange: () => undefined })
+/** Makes the paths absolute, because the application may change its working directory. Throws CONFIG or INVALID. */
+export function readTlsPaths(option: string, contents: TlsOptions | undefined, paths: TlsPaths | undefined): TlsPaths | undefined {
+  if (paths === undefined) return undefined
+  if (contents !== undefined) throw configError(`${option} and ${option}Files are both set`, 'Use one of them.')
+  checkOptions(`${option}Files`, paths, { ca: 'string', cert: 'string', key: 'string', crl: 'string' })
+  const { ca, cert, key, crl } = paths
+  // An error about a missing file would quote the private key.
+  if ([ca, cert, key].some((path) => !path || path.includes('-----BEGIN'))) throw configError(`${option}Files needs the paths ca, cert and key`)
+  return { ca: resolve(ca), cert: resolve(cert), key: resolve(key), ...(crl === undefined ? {} : { crl: resolve(crl) }) }
+}
+
+/** Null: plain TCP. */
+export function peerSocketsOf({ secret, previousSecret, tls, tlsFiles, certificates }: Cluster): PeerSockets | null {
+  if (secret !== undefined) return pskPeerSockets(secret, previousSecret)
+  if ((tls ?? tlsFiles) === undefined) return null
+  invariant(certificates !== undefined, 'the certificates are opened before the peer port')
+  return tlsPeerSockets(certificates)
 }
 
 function readAddress(option: string, text: string): HostPort {

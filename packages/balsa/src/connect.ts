@@ -1,6 +1,7 @@
 import { Client, EtcdStore, type Login } from '@balsa/client'
 import { crc32, dialerFor, formatAddress, NodeClock, NodeRandom, parseAddress, requireTls, type TlsOptions } from '@balsa/host'
 import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
+import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
 
 export interface ConnectOptions {
@@ -10,6 +11,8 @@ export interface ConnectOptions {
   readonly protocol?: 'balsa' | 'etcd'
   /** For `https://` endpoints: a custom CA, and a client certificate and key for mTLS. */
   readonly tls?: TlsOptions
+  /** As `tls`, but paths. The files are read again for each new connection, so they can be renewed. */
+  readonly tlsFiles?: ClientTlsPaths
   /** Credentials for a cluster with authentication. Use TLS, or the password travels in clear text. */
   readonly login?: Login
   /** Cancels connecting with ABORTED. */
@@ -22,6 +25,7 @@ const OPTIONS: OptionKinds<ConnectOptions> = {
   endpoints: 'any',
   protocol: 'any',
   tls: 'object',
+  tlsFiles: 'object',
   login: 'object',
   signal: 'signal',
   deadlineMs: 'number',
@@ -51,26 +55,28 @@ export function connect(options: ConnectOptions & { readonly protocol?: 'balsa' 
 export function connect(options: ConnectOptions): Promise<Client | EtcdStore>
 export async function connect(options: ConnectOptions): Promise<Client | EtcdStore> {
   checkOptions('connect', options, OPTIONS)
-  const { signal, tls, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS } = options
+  const { signal, tls, tlsFiles, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS } = options
   if (tls !== undefined) checkOptions('tls', tls, TLS)
+  if (tlsFiles !== undefined) checkOptions('tlsFiles', tlsFiles, { ca: 'string', cert: 'string', key: 'string' })
   if (login !== null) checkOptions('login', login, LOGIN)
   const { endpoints, secure } = readEndpoints(options.endpoints)
-  if (secure === 0 && tls !== undefined) throw new BalsaError('INVALID', 'connect: the tls option requires https:// endpoints')
+  if (secure === 0 && (tls ?? tlsFiles) !== undefined) throw new BalsaError('INVALID', 'connect: the tls option requires https:// endpoints')
   if (tls !== undefined) requireTls(tls, 'INVALID')
+  const credentials = new ClientCredentials(tls, tlsFiles)
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
   const clock = new NodeClock()
   const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs }
   switch (protocol) {
     case 'balsa': {
       if (secure > 0 && secure < endpoints.length) throw new BalsaError('INVALID', 'cannot mix https:// and plain endpoints')
-      const dialer = dialerFor(clock, secure === 0 ? null : { current: tls ?? {} })
+      const dialer = dialerFor(clock, secure === 0 ? null : credentials)
       const addresses = endpoints.map((endpoint) => endpoint.replace('https://', ''))
       const client = Client.open({ ...common, endpoints: addresses, dialer, crc32 })
-      return whenAnswered(client, () => client.status(call))
+      return whenAnswered(client, credentials, () => client.status(call))
     }
     case 'etcd': {
-      const store = EtcdStore.open({ ...common, dialer: new NodeHttp2Dialer(tls) })
-      return whenAnswered(store, () => store.reached(call))
+      const store = EtcdStore.open({ ...common, dialer: new NodeHttp2Dialer(() => credentials.current) })
+      return whenAnswered(store, credentials, () => store.reached(call))
     }
     default:
       throw new BalsaError('INVALID', `connect: protocol must be balsa or etcd, not ${String(protocol)}`)
@@ -86,12 +92,12 @@ function readEndpoints(given: unknown): { readonly endpoints: readonly string[];
   return { endpoints, secure: endpoints.filter(isSecure).length }
 }
 
-async function whenAnswered<Store extends { close(): Promise<void> }>(store: Store, ask: () => Promise<unknown>): Promise<Store> {
+async function whenAnswered<Store extends { close(): Promise<void> }>(store: Store, credentials: ClientCredentials, ask: () => Promise<unknown>): Promise<Store> {
   try {
     await ask()
     return store
   } catch (error) {
     await store.close()
-    throw error
+    throw credentials.explain(error)
   }
 }

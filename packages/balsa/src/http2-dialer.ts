@@ -12,16 +12,16 @@ const SESSION_MEMORY_MIB = 256
 
 /** HTTP/2 of Node.js for clients. It is somebody else's, complete, and fast enough for one that talks to few servers. */
 export class NodeHttp2Dialer implements Http2Dialer {
-  readonly #tls: TlsOptions
+  readonly #tls: () => TlsOptions
   readonly #lookup = rotatingLookup()
 
-  constructor(tls: TlsOptions = {}) {
-    this.#tls = tls
+  constructor(tls: TlsOptions | (() => TlsOptions) = {}) {
+    this.#tls = typeof tls === 'function' ? tls : () => tls
   }
 
   dial(endpoint: string, handlers: Http2SessionHandlers): Http2Session {
     const text = /^https?:\/\//.test(endpoint) ? endpoint : `http://${endpoint}`
-    if (URL.canParse(text)) return new NodeSession(new URL(text), this.#tls, this.#lookup, handlers)
+    if (URL.canParse(text)) return new NodeSession(new URL(text), this.#tls(), this.#lookup, handlers)
     setImmediate(() => handlers.onClose(`${endpoint} is not an address`))
     return { open: (_fields, stream) => deadStream(stream, 'no connection'), ping: () => undefined, close: () => undefined }
   }

@@ -341,8 +341,16 @@ const OFFLINE: ReadonlySet<string> = new Set([
   'snapshot convert',
 ])
 
+/** etcdutl also takes flags in front of the command, and Kubernetes' manual puts `--data-dir` there. */
+function withRestoreFirst(args: readonly string[]): readonly string[] {
+  const at = args.findIndex((word, index) => word === 'snapshot' && args[index + 1] === 'restore')
+  const isFlagOrValue = (word: string, index: number): boolean => word.startsWith('-') || /^--?\w[^=]*$/.test(args[index - 1] ?? '')
+  return at > 0 && args.slice(0, at).every(isFlagOrValue) ? ['snapshot', 'restore', ...args.toSpliced(at, 2)] : args
+}
+
 /** Runs one command line. Never throws: the answer is the exit code. */
-export async function main(args: readonly string[], io: Io): Promise<number> {
+export async function main(given: readonly string[], io: Io): Promise<number> {
+  const args = withRestoreFirst(given)
   let run: Run | null = null
   let path = ''
   let endpoints: readonly string[] = []

@@ -1,7 +1,6 @@
 /** The certificates, keys and secrets that a member's flags name. */
 import { stat } from 'node:fs/promises'
 import {
-  certificateEndsSoon,
   certificateFault,
   ensureSelfSigned,
   parseAddress,
@@ -10,6 +9,7 @@ import {
   TlsFiles,
   type TlsSource,
 } from '@balsa/host'
+import { watchExpiry } from '@balsa/host/internal'
 import { BalsaError, type Clock, messageOf } from '@balsa/raft'
 import { type JwtTokens, openJwtTokens } from '../auth/jwt-tokens.js'
 import { errorFields, type Logger } from '../base/logger.js'
@@ -67,6 +67,9 @@ export async function openMemberTls(config: Config, context: Context): Promise<M
     client?.close()
     throw error
   })
+  const warnOfExpiry = (files: TlsFiles | null, setting: TlsSetting | null): (() => void) | null =>
+    files && watchExpiry(files, context.clock, (notice) => context.logger.warn({ file: setting?.files.cert }, notice), context.today)
+  const stops = [warnOfExpiry(client, clientTlsSetting), warnOfExpiry(peer, peerTlsSetting)]
   return {
     ...secrets,
     clientTls: client === null ? null : { source: client, demandCertificate: clientTlsSetting?.demandCertificate ?? false },
@@ -74,6 +77,7 @@ export async function openMemberTls(config: Config, context: Context): Promise<M
     close: () => {
       client?.close()
       peer?.close()
+      for (const stop of stops) stop?.()
     },
   }
 }
@@ -95,21 +99,10 @@ async function open(setting: TlsSetting | null, usage: Usage, { clock, logger, t
   })
   files.policy = setting.policy ?? {}
   await warnIfPublic(names.key, logger)
-  let reported: string | null = null
-  files.watch(
-    clock,
-    (failure) => {
-      if (failure !== null) return logger.warn(errorFields(failure), 'cannot reload the TLS files; keeping the previous ones')
-      reported = null
-      logger.info({ file }, 'reloaded the TLS files')
-    },
-    () => {
-      // Otherwise the first sign would be a broken connection, perhaps days later and on all members at once.
-      const fault = timeFault(files.current.cert) ?? certificateEndsSoon(files.current.cert, today())
-      if (fault !== null && fault !== reported) logger.warn({ file }, `renew the certificate, or new connections will fail: ${fault}`)
-      reported = fault
-    },
-  )
+  files.watch(clock, (failure) => {
+    if (failure === null) logger.info({ file }, 'reloaded the TLS files')
+    else logger.warn(errorFields(failure), 'cannot reload the TLS files; keeping the previous ones')
+  })
   return files
 }
 

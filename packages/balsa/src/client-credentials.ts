@@ -1,0 +1,61 @@
+/** The certificates of `connect`. A client needs them only when it dials, so that is when it reads their files and checks their expiry. */
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { requireTls, type TlsOptions } from '@balsa/host'
+import { expiryNotice } from '@balsa/host/internal'
+import { BalsaError, messageOf } from '@balsa/raft'
+
+export type ClientTlsPaths = { readonly [Name in keyof TlsOptions]?: string | undefined }
+
+export class ClientCredentials {
+  readonly #paths: readonly (readonly [name: string, path: string])[]
+  readonly #warned = new Set<string>()
+  #current: TlsOptions
+
+  /** Throws INVALID. */
+  constructor(contents: TlsOptions = {}, paths: ClientTlsPaths = {}) {
+    this.#paths = Object.entries(paths).flatMap(([name, path]) => (path === undefined ? [] : [[name, resolve(path)] as const]))
+    if (this.#paths.some(([, path]) => path.includes('-----BEGIN'))) throw new BalsaError('INVALID', 'connect: tlsFiles takes paths; pass contents as tls')
+    this.#current = contents
+    this.#reload()
+  }
+
+  /** Files that are unusable, perhaps only halfway through their renewal, leave the previous certificates in use. */
+  get current(): TlsOptions {
+    try {
+      this.#reload()
+    } catch (error) {
+      this.#warn(`cannot reload the TLS files; keeping the previous ones: ${messageOf(error)}`)
+    }
+    this.#warn(this.#notice)
+    return this.#current
+  }
+
+  /** A server closes the connection of an expired client without a reason. */
+  explain(error: unknown): unknown {
+    const notice = this.#notice
+    if (notice === null || !(error instanceof BalsaError) || error.code !== 'DEADLINE') return error
+    return new BalsaError(error.code, `${error.message}; ${notice}`, { hint: error.hint, cause: error })
+  }
+
+  get #notice(): string | null {
+    return expiryNotice({ cert: this.#current.cert ?? '' }, Date.now())
+  }
+
+  #reload(): void {
+    if (this.#paths.length === 0) return
+    try {
+      const tls = { ...this.#current, ...Object.fromEntries(this.#paths.map(([name, path]) => [name, readFileSync(path)])) }
+      requireTls(tls, 'INVALID')
+      this.#current = tls
+    } catch (cause) {
+      throw new BalsaError('INVALID', `tlsFiles: ${messageOf(cause).replace(/^tls: /, '')}`, { cause })
+    }
+  }
+
+  #warn(text: string | null): void {
+    if (text === null || this.#warned.has(text)) return
+    this.#warned.add(text)
+    process.emitWarning(`connect: ${text}`, 'BalsaWarning')
+  }
+}

@@ -1,0 +1,68 @@
+/** The certificates of a member inside an application: reloads their files, warns before they expire, and names an expiry in errors. */
+import { certificateFault, NodeClock, parseAddress, TlsFiles, type TlsSource } from '@balsa/host'
+import { expiryNotice, watchExpiry } from '@balsa/host/internal'
+import { BalsaError, messageOf } from '@balsa/raft'
+import { type Cluster, configError } from './cluster-options.js'
+import type { OpenContext } from './embedded/opening.js'
+import { peerPortFor } from './peer-discovery.js'
+
+type Given = Pick<Cluster, 'tls' | 'tlsFiles'>
+type Context = Pick<OpenContext, 'logger' | 'warn'>
+type Usage = Omit<Parameters<typeof certificateFault>[1], 'nowMs'>
+
+const PROBE_TIMEOUT_MS = 500
+
+/** Calls `start` with the cluster's and the client port's certificates, and watches them until the member stops. Throws CONFIG. */
+export async function withCredentials<Member extends { readonly stopped: Promise<unknown> }>(
+  given: { readonly cluster: Cluster | null; readonly client?: Given | null },
+  context: Context,
+  start: (cluster: Cluster | null, client: TlsSource | undefined) => Promise<Member>,
+): Promise<Member> {
+  const stops: (() => void)[] = []
+  const stopAll = (): void => stops.forEach((stop) => stop())
+  let cluster: Cluster | null = null
+  try {
+    if (given.cluster !== null) {
+      const usage = { host: parseAddress(given.cluster.own.address).host, purposes: ['server', 'client'] } as const
+      cluster = { ...given.cluster, certificates: await open('tls', given.cluster, usage, context, stops) }
+    }
+    const client = given.client ? await open('clientTls', given.client, { host: null, purposes: ['server'] }, context, stops) : undefined
+    const member = await start(cluster, client)
+    void member.stopped.then(stopAll, stopAll)
+    return member
+  } catch (error) {
+    stopAll()
+    throw await explained(error, cluster)
+  }
+}
+
+async function open(option: string, { tls, tlsFiles }: Given, usage: Usage, { logger, warn }: Context, stops: (() => void)[]): Promise<TlsSource | undefined> {
+  const clock = new NodeClock()
+  let source: TlsSource | undefined = tls && { current: tls, onChange: () => undefined }
+  if (tlsFiles !== undefined) {
+    const files = await TlsFiles.read(tlsFiles, (cert) => {
+      const fault = certificateFault(cert, { ...usage, nowMs: Date.now() })
+      if (fault !== null) throw configError(`${option}Files: ${tlsFiles.cert}: ${fault}`)
+    })
+    files.watch(clock, (failure) => {
+      if (failure === null) logger?.info({ file: tlsFiles.cert }, 'reloaded the TLS files')
+      else warn(`cannot reload the TLS files; keeping the previous ones: ${failure.message}`)
+    })
+    stops.push(() => files.close())
+    source = files
+  }
+  if (source !== undefined) stops.push(watchExpiry(source, clock, (notice) => warn(`${tlsFiles?.cert ?? option}: ${notice}`)))
+  return source
+}
+
+/** A peer with an expired certificate looks like one that is down, so a timeout is followed by one more handshake with each. */
+async function explained(error: unknown, cluster: Cluster | null): Promise<unknown> {
+  if (!(error instanceof BalsaError) || error.code !== 'DEADLINE' || cluster?.certificates === undefined) return error
+  const port = peerPortFor(cluster, () => null)
+  const peers = cluster.founding.filter(({ id }) => id !== cluster.own.id)
+  const failures = await Promise.all(
+    peers.map(({ name, address }) => port.getMembers(address, PROBE_TIMEOUT_MS).then(() => '', (cause: unknown) => `${name}: ${messageOf(cause)}`)),
+  )
+  const reasons = [...failures, expiryNotice(cluster.certificates.current, Date.now()) ?? ''].filter((text) => text.includes('certificate'))
+  return reasons.length === 0 ? error : new BalsaError('DEADLINE', [error.message, ...reasons].join('; '), { hint: error.hint, cause: error })
+}
