@@ -208,7 +208,10 @@ async function restoreByRecipe({ api, plane, checks, directory }) {
     const listed = async () => (await plane.etcdctl(['member', 'list'])).includes(`node1, https://${node.host.ip}:2380`)
     await until(listed, { what: 'the member list', ...PATIENT })
     await api.start(plane.endpoints)
-    assert.deepEqual((await api.call('GET', SECRETS)).items.map((/** @type {any} */ { metadata }) => metadata.name), ['after-churn', 'from-etcd'])
+    assert.deepEqual(
+      (await api.call('GET', SECRETS)).items.map((/** @type {any} */ { metadata }) => metadata.name),
+      ['after-churn', 'from-etcd'],
+    )
   })
 }
 

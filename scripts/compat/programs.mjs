@@ -35,5 +35,6 @@ export async function currentEtcd() {
 }
 
 export async function requireEtcdutl() {
-  if (!(await onPath('etcdutl'))) throw new Error('etcdutl is missing: set ETCD_BIN to a directory with etcd, etcdctl and etcdutl 3.5 or later')
+  if (!(await onPath('etcdutl')))
+    throw new Error('etcdutl is missing: set ETCD_BIN to a directory with etcd, etcdctl and etcdutl 3.5 or later')
 }

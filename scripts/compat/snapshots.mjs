@@ -21,8 +21,10 @@ async function memberNamed(name) {
     succeed(['etcdctl', `--endpoints=${url}`, '--dial-timeout=1m', '--command-timeout=1m', '--user=root:pw', ...line.split(' ')], { input })
   /** @param {string} path @param {object} body */
   const post = (path, body, headers = {}) => fetch(`${url}/v3/${path}`, { method: 'POST', body: JSON.stringify(body), headers })
-  const login = async (/** @type {string} */ password) => /** @type {any} */ (await (await post('auth/authenticate', { name: 'app', password })).json()).token
-  const accepts = async (/** @type {string} */ authorization, key = 'k1') => (await post('kv/put', { key: btoa(key) }, { authorization })).ok
+  const login = async (/** @type {string} */ password) =>
+    /** @type {any} */ (await (await post('auth/authenticate', { name: 'app', password })).json()).token
+  const accepts = async (/** @type {string} */ authorization, key = 'k1') =>
+    (await post('kv/put', { key: btoa(key) }, { authorization })).ok
   const dump = async (revision = 0) => {
     const { header, kvs } = JSON.parse(await ctl(`get --from-key a --rev=${revision} -w json`))
     return [header.revision, kvs]
@@ -32,11 +34,13 @@ async function memberNamed(name) {
 
 /** Enough keys for a tree of three levels, compacted at revision 5 of 8. @param {Awaited<ReturnType<typeof memberNamed>>} member */
 async function fill({ ctl }) {
-  for (const count of [12_000, 700]) await ctl('txn', `\n${Array.from({ length: count }, (_, at) => `put k${at} ${'v'.repeat(at % 300)}${count}\n`).join('')}\n\n`)
+  for (const count of [12_000, 700])
+    await ctl('txn', `\n${Array.from({ length: count }, (_, at) => `put k${at} ${'v'.repeat(at % 300)}${count}\n`).join('')}\n\n`)
   await ctl('put large', 'x'.repeat(1_000_000))
   const lease = (await ctl('lease grant 900')).split(' ')[1]
   const lines = `del --prefix k2;put leased x --lease=${lease};put large small;del --prefix k3;compact 5;user add root:pw;user grant-role root root`
-  const auth = 'user add app:one;user add bare --no-password;role add app;role grant-permission app readwrite --prefix k;user grant-role app app;auth enable'
+  const auth =
+    'user add app:one;user add bare --no-password;role add app;role grant-permission app readwrite --prefix k;user grant-role app app;auth enable'
   for (const line of `${lines};${auth}`.split(';')) await ctl(line)
   return lease
 }

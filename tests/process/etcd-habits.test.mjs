@@ -62,7 +62,8 @@ test('one port serves http and https, and the metrics count what it served', asy
   assert.deepEqual([(await request(plain, '/health')).status, (await request(plain, '/health', { body: '' })).status], [200, 405])
   const { text } = await request(plain, '/metrics')
   assert.deepEqual(text.match(/(?<=^etcd_mvcc_)\w+_total .*/gm), ['put_total 2', 'delete_total 1', 'range_total 2', 'txn_total 1'])
-  for (const line of [/^etcd_server_health_success 1$/m, /^process_open_fds [1-9]/m, /^etcd_server_slow_apply_total \d/m]) assert.match(text, line)
+  for (const line of [/^etcd_server_health_success 1$/m, /^process_open_fds [1-9]/m, /^etcd_server_slow_apply_total \d/m])
+    assert.match(text, line)
 })
 
 test('raised limits hold for every shape of transaction and in balsactl', async (t) => {
@@ -79,7 +80,8 @@ test('raised limits hold for every shape of transaction and in balsactl', async 
     assert.equal((await call(url, 'kv/txn', txn)).responses.length, txn.success.length)
   const store = await connect({ endpoints: [url], protocol: 'etcd', deadlineMs: 60_000 })
   t.after(() => store.close())
-  const write = (/** @type {number} */ count) => store.transaction({ success: keys(count).map((key) => ({ type: 'put', key, value: 'v' })) })
+  const write = (/** @type {number} */ count) =>
+    store.transaction({ success: keys(count).map((key) => ({ type: 'put', key, value: 'v' })) })
   await write(13_000)
   await assert.rejects(write(17_000), { code: 'TOO_MANY_OPERATIONS', message: /the limit is 16384/ })
   await assert.rejects(call(url, 'kv/put', { key: btoa('k'.repeat(9216)) }), /the limit is 8192/)

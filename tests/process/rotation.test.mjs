@@ -12,7 +12,10 @@ import { until } from '../../scripts/local-cluster.mjs'
 import { HOST, pickPort } from '../../scripts/ports.mjs'
 import { balsad, freeUrl, scratch, writeEverywhere } from './deployment.mjs'
 
-const skip = await execute('openssl', ['version']).then(() => false, () => 'openssl is not installed')
+const skip = await execute('openssl', ['version']).then(
+  () => false,
+  () => 'openssl is not installed',
+)
 const [OLD, NEW] = ['a'.repeat(32), 'b'.repeat(32)]
 const contents = (/** @type {any} */ { ca, cert, key }) => ({ ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) })
 
@@ -24,7 +27,7 @@ const ENTRY_POINTS = {
   },
   async replicate(options) {
     const counter = await replicate({ ...options, initial: { count: 0 }, commands: { add: (/** @type {any} */ state) => ++state.count } })
-    return { write: () => /** @type {any} */ (counter).add(), close: () => counter.close() }
+    return { write: () => /** @type {any} */ (counter).commands.add(), close: () => counter.close() }
   },
 }
 
@@ -55,7 +58,8 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
   test(`${name} changes its secret in two rolling restarts`, async (t) => {
     const { restart } = await pairOf(t, open)
     await Promise.all(['a', 'b'].map((id) => restart(id, { secret: OLD })))
-    for (const options of [{ secret: NEW, previousSecret: OLD }, { secret: NEW }]) for (const id of 'ab') await assert.doesNotReject(restart(id, options))
+    for (const options of [{ secret: NEW, previousSecret: OLD }, { secret: NEW }])
+      for (const id of 'ab') await assert.doesNotReject(restart(id, options))
   })
 
   test(`${name} takes a new CA and certificate while it runs`, { skip }, async (t) => {
@@ -74,7 +78,9 @@ test('connect reads renewed files when it reconnects', { skip }, async (t) => {
   const options = { dataDir: join(directory, 'data'), clientAddress: `${HOST}:${await pickPort()}`, clientTlsFiles: tlsFiles }
   let store = await openStore(options)
   const protocols = /** @type {const} */ (['balsa', 'etcd'])
-  const clients = await Promise.all(protocols.map((protocol) => connect({ endpoints: [`https://${options.clientAddress}`], tlsFiles, protocol })))
+  const clients = await Promise.all(
+    protocols.map((protocol) => connect({ endpoints: [`https://${options.clientAddress}`], tlsFiles, protocol })),
+  )
   try {
     await store.close()
     renew()
@@ -97,15 +103,27 @@ test('an expired certificate is named in warnings and errors, on both sides', { 
   await assert.rejects(connect({ endpoints: [`https://${HOST}:${port}`], tlsFiles: expired, deadlineMs: 300 }), /it has expired on/)
   const stop = new AbortController()
   const waiting = restart('b', { tls: contents(expired), signal: stop.signal, openTimeoutMs: Infinity }).catch(() => undefined)
-  const named = () => restart('a', { tlsFiles: good, openTimeoutMs: 300 }).catch((error) => /b: certificate has expired/.test(error.message))
+  const named = () =>
+    restart('a', { tlsFiles: good, openTimeoutMs: 300 }).catch((error) => /b: certificate has expired/.test(error.message))
   await until(named, { what: "the peer's expiry in the error", timeoutMs: 60_000 }).finally(() => (stop.abort(), waiting))
 })
 
 test('balsad with a new and the previous secret joins a member that has only the old one', async (t) => {
   const cwd = scratch(t)
   for (const secret of [OLD, NEW]) writeFileSync(join(cwd, secret), secret)
-  const [peers, clients] = [[await freeUrl(), await freeUrl()], [await freeUrl(), await freeUrl()]]
-  const common = (/** @type {number} */ at) => [`--name=n${at}`, `--listen-peer-urls=${peers[at]}`, `--listen-client-urls=${clients[at]}`, `--initial-cluster=n0=${peers[0]},n1=${peers[1]}`]
-  await Promise.all([balsad(cwd, [...common(0), `--peer-secret-file=${OLD}`]), balsad(cwd, [...common(1), `--peer-secret-file=${NEW}`, `--peer-previous-secret-file=${OLD}`])])
+  const [peers, clients] = [
+    [await freeUrl(), await freeUrl()],
+    [await freeUrl(), await freeUrl()],
+  ]
+  const common = (/** @type {number} */ at) => [
+    `--name=n${at}`,
+    `--listen-peer-urls=${peers[at]}`,
+    `--listen-client-urls=${clients[at]}`,
+    `--initial-cluster=n0=${peers[0]},n1=${peers[1]}`,
+  ]
+  await Promise.all([
+    balsad(cwd, [...common(0), `--peer-secret-file=${OLD}`]),
+    balsad(cwd, [...common(1), `--peer-secret-file=${NEW}`, `--peer-previous-secret-file=${OLD}`]),
+  ])
   await writeEverywhere(clients)
 })

@@ -15,7 +15,8 @@ export class ClientCredentials {
   /** Throws INVALID. */
   constructor(contents: TlsOptions = {}, paths: ClientTlsPaths = {}) {
     this.#paths = Object.entries(paths).flatMap(([name, path]) => (path === undefined ? [] : [[name, resolve(path)] as const]))
-    if (this.#paths.some(([, path]) => path.includes('-----BEGIN'))) throw new BalsaError('INVALID', 'connect: tlsFiles takes paths; pass contents as tls')
+    if (this.#paths.some(([, path]) => path.includes('-----BEGIN')))
+      throw new BalsaError('INVALID', 'connect: tlsFiles takes paths; pass contents as tls')
     this.#current = contents
     this.#reload()
   }

@@ -134,7 +134,8 @@ export function readTlsPaths(option: string, contents: TlsOptions | undefined, p
   checkOptions(`${option}Files`, paths, { ca: 'string', cert: 'string', key: 'string', crl: 'string' })
   const { ca, cert, key, crl } = paths
   // An error about a missing file would quote the private key.
-  if ([ca, cert, key].some((path) => !path || path.includes('-----BEGIN'))) throw configError(`${option}Files needs the paths ca, cert and key`)
+  if ([ca, cert, key].some((path) => !path || path.includes('-----BEGIN')))
+    throw configError(`${option}Files needs the paths ca, cert and key`)
   return { ca: resolve(ca), cert: resolve(cert), key: resolve(key), ...(crl === undefined ? {} : { crl: resolve(crl) }) }
 }
 

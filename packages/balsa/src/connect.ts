@@ -60,7 +60,8 @@ export async function connect(options: ConnectOptions): Promise<Client | EtcdSto
   if (tlsFiles !== undefined) checkOptions('tlsFiles', tlsFiles, { ca: 'string', cert: 'string', key: 'string' })
   if (login !== null) checkOptions('login', login, LOGIN)
   const { endpoints, secure } = readEndpoints(options.endpoints)
-  if (secure === 0 && (tls ?? tlsFiles) !== undefined) throw new BalsaError('INVALID', 'connect: the tls option requires https:// endpoints')
+  if (secure === 0 && (tls ?? tlsFiles) !== undefined)
+    throw new BalsaError('INVALID', 'connect: the tls option requires https:// endpoints')
   if (tls !== undefined) requireTls(tls, 'INVALID')
   const credentials = new ClientCredentials(tls, tlsFiles)
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
@@ -92,7 +93,11 @@ function readEndpoints(given: unknown): { readonly endpoints: readonly string[];
   return { endpoints, secure: endpoints.filter(isSecure).length }
 }
 
-async function whenAnswered<Store extends { close(): Promise<void> }>(store: Store, credentials: ClientCredentials, ask: () => Promise<unknown>): Promise<Store> {
+async function whenAnswered<Store extends { close(): Promise<void> }>(
+  store: Store,
+  credentials: ClientCredentials,
+  ask: () => Promise<unknown>,
+): Promise<Store> {
   try {
     await ask()
     return store

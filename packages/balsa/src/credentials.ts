@@ -36,7 +36,13 @@ export async function withCredentials<Member extends { readonly stopped: Promise
   }
 }
 
-async function open(option: string, { tls, tlsFiles }: Given, usage: Usage, { logger, warn }: Context, stops: (() => void)[]): Promise<TlsSource | undefined> {
+async function open(
+  option: string,
+  { tls, tlsFiles }: Given,
+  usage: Usage,
+  { logger, warn }: Context,
+  stops: (() => void)[],
+): Promise<TlsSource | undefined> {
   const clock = new NodeClock()
   let source: TlsSource | undefined = tls && { current: tls, onChange: () => undefined }
   if (tlsFiles !== undefined) {
@@ -61,8 +67,15 @@ async function explained(error: unknown, cluster: Cluster | null): Promise<unkno
   const port = peerPortFor(cluster, () => null)
   const peers = cluster.founding.filter(({ id }) => id !== cluster.own.id)
   const failures = await Promise.all(
-    peers.map(({ name, address }) => port.getMembers(address, PROBE_TIMEOUT_MS).then(() => '', (cause: unknown) => `${name}: ${messageOf(cause)}`)),
+    peers.map(({ name, address }) =>
+      port.getMembers(address, PROBE_TIMEOUT_MS).then(
+        () => '',
+        (cause: unknown) => `${name}: ${messageOf(cause)}`,
+      ),
+    ),
   )
   const reasons = [...failures, expiryNotice(cluster.certificates.current, Date.now()) ?? ''].filter((text) => text.includes('certificate'))
-  return reasons.length === 0 ? error : new BalsaError('DEADLINE', [error.message, ...reasons].join('; '), { hint: error.hint, cause: error })
+  return reasons.length === 0
+    ? error
+    : new BalsaError('DEADLINE', [error.message, ...reasons].join('; '), { hint: error.hint, cause: error })
 }

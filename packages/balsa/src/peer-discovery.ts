@@ -1,6 +1,6 @@
 /** Turns the cluster options of `openStore`, `replicate` and `Replica.open` into the lifecycle's bootstrap decision. */
 import { NodeClock, PeerPort } from '@balsa/host'
-import { answerProbes, nodePorts, probePeer } from '@balsa/host/internal'
+import { answerProbes, nodePorts, probePeer, sameAddress } from '@balsa/host/internal'
 import { formatId } from '@balsa/raft'
 import { type BootstrapOptions, findStartingPoint, type Growth, type PeerState, type StartingPoint } from '@balsa/raft/internal'
 import { clusterIdOf, DEFAULT_IDENTITY, type Logger, SILENT_LOGGER, soleMember } from '@balsa/server'
@@ -21,7 +21,7 @@ export interface Place extends StartingPoint {
 
 /** `members` supplies the response to a probe. */
 export function peerPortFor(cluster: Cluster, members: () => object | null): PeerPort {
-  const secure = (cluster.secret ?? cluster.tls) === undefined ? null : peerSocketsOf(cluster)
+  const secure = peerSocketsOf(cluster)
   return new PeerPort({ listeners: [cluster.listen], secure, insecure: false, clock: new NodeClock(), members })
 }
 
@@ -43,6 +43,7 @@ export async function findPlace(cluster: Cluster | null, { opening, logger = SIL
     ...common,
     name: own.name,
     addresses: [own.address],
+    sameAddress,
     initial: { clusterId, memberId: own.id, members: peers.length < founding.length ? founding : [] },
     joins,
     peers,

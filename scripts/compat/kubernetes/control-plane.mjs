@@ -54,7 +54,8 @@ export class ControlPlane {
 
   /** @param {{ name: string, host: Host }} node @param {readonly string[]} certificates */
   async renew({ name, host }, certificates) {
-    for (const each of certificates) await host.run(['kubeadm', 'certs', 'renew', each, `--config=${join(this.#directory, name, 'kubeadm.yaml')}`])
+    for (const each of certificates)
+      await host.run(['kubeadm', 'certs', 'renew', each, `--config=${join(this.#directory, name, 'kubeadm.yaml')}`])
   }
 
   /** Adds a node as `kubeadm join` does: as a learner, which is promoted when it has caught up. @param {string} name @param {Host} host */

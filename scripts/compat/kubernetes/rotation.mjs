@@ -10,14 +10,26 @@ const PATIENT = { timeoutMs: 120_000, intervalMs: 500 }
 
 /** @param {import('../kubernetes.mjs').Context} context */
 export async function rotate({ api, plane, checks }) {
-  const { hub, nodes, authorities: { first, second } } = plane
+  const {
+    hub,
+    nodes,
+    authorities: { first, second },
+  } = plane
   const both = `${plane.pki}/etcd/ca.crt`
   /** @param {string} ca @param {Intermediate} client @param {...string} args */
-  const curl = (ca, { cert, key }, ...args) => hub.run(['curl', '--noproxy', '*', '-fsS', '--cacert', ca, '--cert', cert, '--key', key, ...args])
+  const curl = (ca, { cert, key }, ...args) =>
+    hub.run(['curl', '--noproxy', '*', '-fsS', '--cacert', ca, '--cert', cert, '--key', key, ...args])
   /** Waits until both ports of every member give this verdict. @param {string} ca @param {Intermediate} client @param {boolean} works */
   const everywhere = async (ca, client, works) => {
     for (const url of nodes.flatMap(({ host }) => [`https://${host.ip}:2379/version`, `https://${host.ip}:2380/members`]))
-      await until(() => curl(ca, client, url).then(() => works, () => !works), { what: url, ...PATIENT })
+      await until(
+        () =>
+          curl(ca, client, url).then(
+            () => works,
+            () => !works,
+          ),
+        { what: url, ...PATIENT },
+      )
   }
   await checks.check('members trust their intermediate CA, and not its sibling', async () => {
     await everywhere(first.ca, first, true)
@@ -35,7 +47,13 @@ export async function rotate({ api, plane, checks }) {
       while (!state.done) {
         written.push((await api.call('POST', ACCOUNTS, { metadata: { name: `load-${written.length}` } })).metadata.resourceVersion)
         // The API server keeps its connections. This write needs a new handshake.
-        await curl(both, state.client, `https://${nodes[written.length % nodes.length]?.host.ip}:2379/v3/kv/put`, '-d', '{"key":"bG9hZA=="}')
+        await curl(
+          both,
+          state.client,
+          `https://${nodes[written.length % nodes.length]?.host.ip}:2379/v3/kv/put`,
+          '-d',
+          '{"key":"bG9hZA=="}',
+        )
       }
     }
     const steps = async () => {

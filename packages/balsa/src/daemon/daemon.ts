@@ -124,7 +124,7 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
     tls: certificates === undefined ? null : { ...certificates, ...certificates.outgoing },
     getMembers: (address, timeoutMs) => peerPort.getMembers(address, timeoutMs),
   })
-  const member = await Member.start({ ...config, ...start, ...tls, logger, waitForSpace: true })
+  const member = await Member.start({ ...config, ...start, ...tls, logger, waitForSpace: true, allowRename: true })
   logger.info(
     {
       memberId: formatId(start.memberId),

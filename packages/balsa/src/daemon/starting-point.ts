@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32, formatAddress, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
-import { probePeer } from '@balsa/host/internal'
+import { probePeer, sameAddress } from '@balsa/host/internal'
 import { BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
 import { type BootstrapOptions, findStartingPoint, ownEntry, type PeerState, type StartingPoint } from '@balsa/raft/internal'
 import { formatId, type Logger, type ServerConfig } from '@balsa/server'
@@ -67,6 +67,7 @@ function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapO
     peers,
     joins,
     addresses: urls.map((url) => url.replace(/^\w+:\/\//, '')),
+    sameAddress,
     initial: { clusterId, memberId, members },
     // As in etcd, the first member of a new cluster listens without waiting for the others.
     aloneAfterMs: joins ? Infinity : 0,
@@ -105,7 +106,7 @@ async function askPeerPort(address: string, joins: boolean, options: StartingPoi
 /** As in etcd, --initial-cluster may name this member's host differently from its advertised URL if both resolve to the same address. */
 async function requireListedHere({ members, memberId, advertisePeer, name }: ServerConfig, options: StartingPointOptions): Promise<void> {
   const listed = members.find(({ id }) => id === memberId)?.address ?? advertisePeer
-  if (listed === advertisePeer) return
+  if (sameAddress(listed, advertisePeer)) return
   const { resolve = async (host) => (await lookup(host, { all: true })).map(({ address }) => address), pause = sleep } = options
   let cause = ''
   for (let attempt = 0; attempt < DNS_ATTEMPTS; attempt++) {

@@ -1,9 +1,10 @@
 /** Starts the member of an embedded store, and waits until it can serve. */
-import { openDataDirectory, type TlsOptions, type TlsSource } from '@balsa/host'
+import { openDataDirectory, type TlsSource } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
 import { describePeer } from '@balsa/raft/internal'
 import { Member, type MemberOptions, SILENT_LOGGER } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
+import { withCredentials } from '../credentials.js'
 import { findPlace } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening } from './opening.js'
 import type { StoreSettings } from './store-options.js'
@@ -12,14 +13,21 @@ type CommonOptions = Omit<MemberOptions, 'name' | 'clusterId' | 'memberId' | 'me
 
 const UNUSED = { host: '127.0.0.1', port: 0 }
 
-export async function startMember(settings: StoreSettings, context: OpenContext): Promise<Member> {
+export const startMember = (settings: StoreSettings, context: OpenContext): Promise<Member> =>
+  withCredentials(settings, context, (cluster, client) => start({ ...settings, cluster }, client, context))
+
+async function start(settings: StoreSettings, source: TlsSource | undefined, context: OpenContext): Promise<Member> {
   const { logger, warn } = context
   const opening = new Opening('openStore', context, settings.openTimeoutMs)
   // Locked first, so that an unusable directory is reported before any wait for peers. With a logger, the member repeats the warnings.
   const lock = await openDataDirectory(settings.dataDir, { onWarning: logger === undefined ? warn : () => undefined })
   const search = { kind: 'store', directory: lock.path, aloneAfterMs: Infinity, opening, logger, warn } as const
   const place = await findPlace(settings.cluster, search).finally(() => lock.close())
-  const options: MemberOptions & EmbeddingOptions = { ...commonOptions(settings, context), ...place }
+  const options: MemberOptions & EmbeddingOptions = {
+    ...commonOptions(settings, context),
+    ...place,
+    clientTls: source === undefined ? null : { source, demandCertificate: true },
+  }
   const member = await Member.start(options)
   try {
     await untilReady(member, opening)
@@ -29,8 +37,6 @@ export async function startMember(settings: StoreSettings, context: OpenContext)
     throw (await member.stopped) ?? error
   }
 }
-
-const fixed = (current: Required<TlsOptions>): TlsSource => ({ current, onChange: () => undefined })
 
 function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { signal, logger, warn }: OpenContext): CommonOptions {
   const fallback = cluster === null ? SILENT_LOGGER : errorsAsWarnings(warn)
@@ -45,10 +51,9 @@ function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { si
     listenClient: client?.listen ?? UNUSED,
     // Polling would take CPU time from the application.
     busyPolling: false,
-    peerTls: cluster?.tls === undefined ? null : fixed(cluster.tls),
-    clientTls: client?.tls === undefined ? null : { source: fixed(client.tls), demandCertificate: true },
+    peerTls: cluster?.certificates ?? null,
     ...(cluster === null ? {} : { advertisePeer: cluster.own.address }),
-    ...(cluster?.secret === undefined ? {} : { peerSecret: cluster.secret }),
+    ...(cluster?.secret === undefined ? {} : { peerSecret: cluster.secret, peerPreviousSecret: cluster.previousSecret }),
     ...(client === null ? {} : { advertiseClient: client.address }),
     logger: logger ?? fallback,
   }

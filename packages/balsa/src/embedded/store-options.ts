@@ -7,6 +7,8 @@ import {
   type ClusterOptions,
   configError,
   readClusterOptions,
+  readTlsPaths,
+  type TlsPaths,
   requireMutualTls,
 } from '../cluster-options.js'
 import { DEFAULT_OPEN_TIMEOUT_MS } from './opening.js'
@@ -37,6 +39,8 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   readonly clientListen?: string
   /** Mutual TLS on the client port, in PEM. Beyond loopback, that port needs this or `insecure`; `secret` does not protect it. */
   readonly clientTls?: Required<TlsOptions>
+  /** As `clientTls`, from files that may be renewed while the store is open. */
+  readonly clientTlsFiles?: TlsPaths
   /** Followers start an election after this long without the leader, in ms. Heartbeats are five times as frequent. Default 250. */
   readonly electionTimeoutMs?: number
   /** The highest cluster version to use. 1 keeps the directory readable by release 0.1.0. Default: the newest. */
@@ -47,7 +51,7 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   readonly logger?: Logger
 }
 
-const CLUSTER_ONLY = ['id', 'members', 'joinAs', 'join', 'listen', 'secret', 'tls', 'clusterToken'] as const
+const CLUSTER_ONLY = ['id', 'members', 'joinAs', 'join', 'listen', 'secret', 'previousSecret', 'tls', 'tlsFiles', 'clusterToken'] as const
 const TUNING = ['maxLogBytes', 'maxTxnOperations', 'maxClusterVersion', 'insecure'] as const
 
 const OPTIONS: OptionKinds<OpenStoreOptions> = {
@@ -62,6 +66,7 @@ const OPTIONS: OptionKinds<OpenStoreOptions> = {
   clientAddress: 'string',
   clientListen: 'string',
   clientTls: 'object',
+  clientTlsFiles: 'object',
   electionTimeoutMs: 'number',
   maxClusterVersion: 'number',
   worker: 'boolean',
@@ -78,7 +83,12 @@ export interface StoreSettings {
   readonly dataDir: string
   /** Null for a single node. */
   readonly cluster: Cluster | null
-  readonly client: { readonly address: string; readonly listen: HostPort; readonly tls: Required<TlsOptions> | undefined } | null
+  readonly client: {
+    readonly address: string
+    readonly listen: HostPort
+    readonly tls: Required<TlsOptions> | undefined
+    readonly tlsFiles: TlsPaths | undefined
+  } | null
   readonly openTimeoutMs: number
   readonly tuning: Pick<MemberOptions, (typeof TUNING)[number] | 'electionTimeoutMs' | 'heartbeatIntervalMs'>
 }
@@ -119,20 +129,21 @@ export function requireLogger(call: string, logger: Logger | undefined, code: 'I
     throw new BalsaError(code, `${call}: logger must have the methods ${LOG_METHODS.join(', ')}`)
 }
 
-function readClient({ clientAddress, clientListen, clientTls: tls, insecure }: OpenStoreOptions): StoreSettings['client'] {
+function readClient({ clientAddress, clientListen, clientTls: tls, clientTlsFiles, insecure }: OpenStoreOptions): StoreSettings['client'] {
+  const tlsFiles = readTlsPaths('clientTls', tls, clientTlsFiles)
   if (clientAddress === undefined) {
-    if (clientListen === undefined && tls === undefined) return null
+    if (clientListen === undefined && (tls ?? tlsFiles) === undefined) return null
     throw configError('openStore: clientListen and clientTls need clientAddress', 'Set it to the address that clients connect to.')
   }
   const address = formatAddress(readAddress('clientAddress', clientAddress))
   const listen = readAddress('clientListen', clientListen ?? address)
   if (tls !== undefined) {
     requireMutualTls('clientTls', tls)
-  } else if (insecure !== true && !isLocalHost(listen.host)) {
+  } else if (tlsFiles === undefined && insecure !== true && !isLocalHost(listen.host)) {
     const hint = 'Set clientTls, use 127.0.0.1, or set insecure on a private network. secret protects only the peer port.'
     throw configError(`openStore: the client port ${formatAddress(listen)} is not loopback, and clients are not authenticated`, hint)
   }
-  return { address, listen, tls }
+  return { address, listen, tls, tlsFiles }
 }
 
 function readAddress(option: string, text: string): HostPort {

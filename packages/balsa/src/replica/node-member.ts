@@ -21,6 +21,7 @@ import {
 import { ABSENCE_MS, aloneAfterMs, clusterIdOf, DEFAULT_IDENTITY, type Logger, memberIdOf, soleMember } from '@balsa/server'
 import { ReplicaMetrics, transportLog } from '@balsa/server/internal'
 import type { Cluster } from '../cluster-options.js'
+import { withCredentials } from '../credentials.js'
 import { DEFAULT_OPEN_TIMEOUT_MS, errorsAsWarnings, Opening } from '../embedded/opening.js'
 import { findPlace, type Place, peerPortFor } from '../peer-discovery.js'
 import type { OperatingOptions } from './operating-options.js'
@@ -51,7 +52,10 @@ export async function openNodeMember<Result, Query, Answer>(options: NodeMemberO
   const lock = await openDataDirectory(dataDir, { onWarning: warn })
   if (options.cluster !== null) await withFreePorts(lock, options.cluster.listen)
   try {
-    return await start(options, lock, await placeOf(options, lock.path, warn), warn)
+    const { member } = await withCredentials(options, { logger, warn }, async (cluster) =>
+      start({ ...options, cluster }, lock, await placeOf({ ...options, cluster }, lock.path, warn), warn),
+    )
+    return member
   } catch (error) {
     await lock.close()
     throw error
@@ -75,7 +79,7 @@ async function start<Result, Query, Answer>(
   lock: DataDirectory,
   { clusterId, memberId, ...place }: Place,
   warn: (text: string) => void,
-): Promise<SupervisedReplica> {
+): Promise<{ readonly member: SupervisedReplica; readonly stopped: Promise<unknown> }> {
   const { kind, cluster, reopens, signal, deadlineMs, logger = errorsAsWarnings(warn) } = options
   const ports = { ...nodePorts(lock.path), identity: { clusterId, memberId }, logger }
   const health = new StorageHealth(ports.clock, logger)
@@ -113,7 +117,7 @@ async function start<Result, Query, Answer>(
   )
   await lifecycle.start()
   member = new SupervisedReplica({ lifecycle, lock, metrics, reopens, deadlineMs, isClustered: cluster !== null })
-  return member
+  return { member, stopped: lifecycle.stopped }
 }
 
 function warnOfRepair(event: RepairEvent, warn: (text: string) => void): void {

@@ -7,7 +7,12 @@ it('warns once, as soon as a tenth of the lifetime is left', () => {
   const [clock, notices] = [new ManualClock(), [] as string[]]
   const startMs = Date.parse('2120-01-01') - (Date.parse('2120-01-01') - Date.parse('2020-01-01')) / 10 - 3000 - clock.now()
   const source = { current: { cert: pem('server.pem'), key: pem('server.key') }, onChange: () => undefined }
-  const stop = watchExpiry(source, clock, (notice) => notices.push(notice), () => startMs + clock.now())
+  const stop = watchExpiry(
+    source,
+    clock,
+    (notice) => notices.push(notice),
+    () => startMs + clock.now(),
+  )
   expect([2999, 1, 60_000].map((ms) => (clock.advance(ms), notices.length))).toEqual([0, 1, 1])
   stop()
   expect(clock.pending).toBe(0)

@@ -26,7 +26,8 @@ function expiryOf({ validFrom, validTo: date }: X509Certificate, subject: string
 /** A CA file may keep old certificates, so only the longest-lived one counts: among this side's issuers, if it has any of them. */
 function expiriesOf({ cert = '', ca = '', outgoing }: Certificates): readonly Expiry[] {
   const [own, trusted] = [[...certificatesIn(cert), ...certificatesIn(outgoing?.cert ?? '')], certificatesIn(ca)]
-  const named = (each: X509Certificate): Expiry => expiryOf(each, each === own[0] ? 'it' : `the certificate ${JSON.stringify(each.subject ?? '')}`)
+  const named = (each: X509Certificate): Expiry =>
+    expiryOf(each, each === own[0] ? 'it' : `the certificate ${JSON.stringify(each.subject ?? '')}`)
   const issuers = trusted.filter((issuer) => own.some((each) => each.checkIssued(issuer)))
   const anchors = (issuers.length > 0 ? issuers : trusted).map(named).sort((a, b) => b.endMs - a.endMs)
   return [...own.map(named), ...anchors.slice(0, 1)].sort((a, b) => a.endMs - b.endMs)

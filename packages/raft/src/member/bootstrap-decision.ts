@@ -16,6 +16,8 @@ export interface StartPlan {
   readonly name: string
   /** This member's peer addresses, the advertised one first. */
   readonly addresses: readonly string[]
+  /** Whether two texts spell one address. Default: only equal texts do. */
+  readonly sameAddress?: (a: string, b: string) => boolean
   /** What follows from the options alone. Without members: the id under which this member expects to be added. */
   readonly initial: StartingPoint
   /** Never bootstrap. */
@@ -60,9 +62,13 @@ export function decide(plan: StartPlan, peers: readonly Peer[]): Decision {
   return informed[0] === undefined ? withoutCluster(plan, peers) : (asListed(plan, informed) ?? asUnlisted(plan, informed[0]))
 }
 
+const isOwnAddress = ({ addresses, sameAddress = Object.is }: StartPlan, address: string): boolean =>
+  addresses.some((own) => sameAddress(own, address))
+
 /** The entry with this member's name, or without a name at its address. During a replacement under the same name, the new one. */
-export function ownEntry({ name, addresses }: StartPlan, { members }: ClusterView): ListedMember | undefined {
-  const isHere = ({ address }: Member): boolean => addresses.includes(address)
+export function ownEntry(plan: StartPlan, { members }: ClusterView): ListedMember | undefined {
+  const { name } = plan
+  const isHere = ({ address }: Member): boolean => isOwnAddress(plan, address)
   const named = members.filter((member) => member.name === name)
   // The newest entry is last. A new witness has the same role as the one that it replaces.
   const fresh = named.filter(({ role }) => role !== 'voter')
@@ -77,7 +83,7 @@ function asListed(plan: StartPlan, running: readonly Running[]): Decision | null
     if (entry === undefined) return []
     // A voter that has never run is an initial member. It must start with the initial configuration, which is in no log entry.
     const isAdded = entry.role !== 'voter' || entry.met === true
-    const isHere = entry.id === initial.memberId || plan.addresses.includes(entry.address)
+    const isHere = entry.id === initial.memberId || isOwnAddress(plan, entry.address)
     const isOwn = plan.joins || state.clusterId === initial.clusterId || (isAdded && isHere)
     return isOwn ? [{ ...entry, clusterId: state.clusterId }] : []
   })

@@ -38,6 +38,8 @@ export interface MemberNetwork {
   aloneAfterMs(storage: DurableStorage, peers: IncarnationTable): number
   /** The addresses that the log should have for this member. Without them it announces nothing. */
   readonly advertise?: { readonly peer: string; readonly client?: string } | undefined
+  /** Whether the member may take its configured name although the log has another one. Default: no. */
+  readonly mayRename?: ((configuration: Configuration) => boolean) | undefined
 }
 
 export interface Growth {

@@ -40,9 +40,9 @@ export function checkOwner(
       hint: `Open it with id: ${JSON.stringify(logged)}, members: ${listed}. If the others are lost, run balsactl recover.`,
     })
   }
-  if (isNamed) return
+  if (isNamed || network?.mayRename?.(configuration) === true) return
   throw new BalsaError('IDENTITY_MISMATCH', `${directory} belongs to member ${logged}, this is member ${name}`, {
-    hint: 'Use the data directory of this member, or a new one for a new member.',
+    hint: `Start it under the name ${logged}, or give ${name} its own data directory.`,
   })
 }
 

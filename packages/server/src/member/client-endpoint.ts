@@ -2,10 +2,13 @@ import type { Server as HttpServer } from 'node:http'
 import { freeDiskBytes } from '@balsa/host'
 import { type MemberService, type Readiness, statusJson } from '@balsa/service'
 import type { Doorkeeper } from '../auth/doorkeeper.js'
+import { usersWithoutBcrypt } from '../auth/passwords.js'
+import { writeEtcdSnapshot } from '../base/etcd-snapshot/export.js'
+import { openFileLimit } from './open-files.js'
 import { ClientPort } from '../listener/client-port.js'
 import { createHttpServer } from '../listener/http.js'
 import { ClusterView } from '../api/console/cluster-view.js'
-import { EtcdFront } from '../api/etcd/front.js'
+import { EtcdFront, type EtcdFrontOptions } from '../api/etcd/front.js'
 import { etcdMetrics } from '../api/etcd/metrics.js'
 import { collectMetrics } from '../base/metrics/collect.js'
 import { exchangeUrls } from './advertised-urls.js'
@@ -84,12 +87,24 @@ export class ClientEndpoint {
       serveHttp: (connection) => this.#http.emit('connection', connection),
       admin: (request, call, principal) => this.#service.admin(request, call, principal),
       snapshot: () => this.#service.snapshot(),
+      etcdSnapshot: this.#etcdSnapshot(),
+      heartbeatIntervalMs: options.heartbeatIntervalMs,
       disk: machine.disk,
       divergence: () => this.#service.divergence,
       ready: () => this.#health.readiness().ready,
       events: (signal) => this.#parts.replica.events({ signal }),
       logger,
     })
+  }
+
+  #etcdSnapshot(): EtcdFrontOptions['etcdSnapshot'] {
+    const { options, backend, directory, machine, logger } = this.#parts
+    if (options.snapshotFormat !== 'etcd' || backend === undefined) return undefined
+    return (output) => {
+      const users = usersWithoutBcrypt(machine.guard.state)
+      if (users.length > 0) logger.warn({ users }, 'etcd cannot check the passwords of these users in the backup: set them again')
+      return writeEtcdSnapshot(backend, `${directory}/etcd-export`, output)
+    }
   }
 
   #createClusterView(): ClusterView {
@@ -131,6 +146,7 @@ export class ClientEndpoint {
       pendingProposals: replica.status().pendingProposals,
       failedProposals: failed,
       leaderChanges: metrics.leaderChanges.get({}),
+      maxOpenFiles: openFileLimit(),
       watchers: machine.watches.size,
       quotaBytes: options.quotaBackendBytes,
       diskFreeBytes: freeDiskBytes(directory),
@@ -177,7 +193,7 @@ export class ClientEndpoint {
         storage: this.#parts.health.status,
         diskFreeBytes: freeDiskBytes(this.#parts.directory),
       }),
-      metricsText: () => metrics.registry.render() + this.#etcdMetrics() + this.#etcd.grpcMetrics.render(),
+      metricsText: () => metrics.registry.render() + this.#etcdMetrics() + this.#etcd.metricsText,
       allowedHosts: this.#parts.options.allowedHttpHosts,
       cluster: () => cluster.report(),
     }

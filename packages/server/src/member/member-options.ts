@@ -26,6 +26,12 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly maxHistoryBytes?: number
   /** Shared secret that authenticates and encrypts peer traffic (TLS-PSK), instead of `peerTls`. */
   readonly peerSecret?: string | Uint8Array
+  /** Also accepted, while the cluster changes its secret. */
+  readonly peerPreviousSecret?: string | Uint8Array | undefined
+  /** The format of the backups that the client port serves. Default `balsa`. */
+  readonly snapshotFormat?: 'balsa' | 'etcd'
+  /** `name` replaces another name in the data directory if the member is alone, or still at its peer address. Default false. */
+  readonly allowRename?: boolean
   readonly clusterId: number
   readonly memberId: MemberId
   /**

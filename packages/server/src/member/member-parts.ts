@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import { crc32, type DataDirectory, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
 import { nodePorts } from '@balsa/host/internal'
-import { decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import { Lifecycle, type MemberNetwork, type MemberPorts, type RunContext, StorageHealth } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
@@ -24,6 +24,7 @@ import { exportHealth, metersOf, watchReplica } from './member-watch.js'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 import { aloneAfterMs } from './own-directory.js'
 import { peerNetwork } from './peer-network.js'
+import { mayRename } from './rename.js'
 import { RunningMember } from './running-member.js'
 import { type StartOptions, withProbes } from './slow-start.js'
 
@@ -45,6 +46,8 @@ export interface Parts extends MemberHost {
   readonly metrics: MemberMetrics
   readonly storage: DurableStorage
   readonly machine: KvStateMachine
+  /** Undefined if the caller supplied the state machine. */
+  readonly backend: Backend | undefined
   readonly replica: KvReplica
   /** Undefined without a peer port. */
   readonly transport: TcpTransport | undefined
@@ -143,14 +146,15 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
     )
   const settings = { clock, crc32, maxClusterVersion, maxReadHeapBytes: heapBytes / 4 }
   // Before the log is opened, because it refuses the state of a newer release.
-  const machine = options.stateMachine ?? new KvStateMachine({ ...settings, backend: await openMemberTables(host, context, metrics) })
+  const tables = options.stateMachine === undefined ? { backend: await openMemberTables(host, context, metrics) } : undefined
+  const machine = options.stateMachine ?? new KvStateMachine({ ...settings, ...tables })
   const hooks: ReplicaHooks = { service: null }
   const { replica, storage } = await context.startReplica(
     replicaOptions(options, { clock, machine, metrics, hooks }),
     metersOf(metrics, clock),
   )
   const peersUp = watchReplica(replica, metrics, logger)
-  return { ...host, metrics, storage, machine, replica, transport: newest.transport, hooks, peersUp }
+  return { ...host, metrics, storage, machine, backend: tables?.backend, replica, transport: newest.transport, hooks, peersUp }
 }
 
 function networkOf({ options, clock, random }: MemberHost, newest: Newest): MemberNetwork {
@@ -159,6 +163,7 @@ function networkOf({ options, clock, random }: MemberHost, newest: Newest): Memb
   return {
     // A listen address is no proof that the log is wrong.
     advertise: advertisePeer === undefined ? undefined : { peer: advertisePeer, client: clientAddress },
+    mayRename: (configuration) => options.allowRename === true && mayRename(configuration, options),
     aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, advertisedPeerAddress(options)),
     createTransport: ({ incarnation, peers, view }) =>
       (newest.transport = new TcpTransport({

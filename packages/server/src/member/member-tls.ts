@@ -1,14 +1,6 @@
 /** The certificates, keys and secrets that a member's flags name. */
 import { stat } from 'node:fs/promises'
-import {
-  certificateFault,
-  ensureSelfSigned,
-  parseAddress,
-  requireSecret,
-  readTextFile,
-  TlsFiles,
-  type TlsSource,
-} from '@balsa/host'
+import { certificateFault, ensureSelfSigned, parseAddress, requireSecret, readTextFile, TlsFiles, type TlsSource } from '@balsa/host'
 import { watchExpiry } from '@balsa/host/internal'
 import { BalsaError, type Clock, messageOf } from '@balsa/raft'
 import { type JwtTokens, openJwtTokens } from '../auth/jwt-tokens.js'

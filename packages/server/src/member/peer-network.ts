@@ -10,7 +10,8 @@ import { transportLog } from './member-watch.js'
 /** `members` supplies the list that joining members ask for. */
 export function peerPortOf(options: MemberOptions, clock: Clock, members: () => object | null = () => null): PeerPort {
   const { listenPeer, morePeerListeners = [], peerTls, peerSecret, insecure = false } = options
-  const secure = peerSecret === undefined ? (peerTls ? tlsPeerSockets(peerTls) : null) : pskPeerSockets(peerSecret)
+  const secure =
+    peerSecret === undefined ? (peerTls ? tlsPeerSockets(peerTls) : null) : pskPeerSockets(peerSecret, options.peerPreviousSecret)
   return new PeerPort({ listeners: [listenPeer, ...morePeerListeners], secure, insecure, clock, members })
 }
 

@@ -1,0 +1,13 @@
+import { asMemberId } from '@balsa/raft'
+import { expect, it } from 'vitest'
+import { mayRename } from './rename.js'
+
+it.each([
+  [1, 'new', 'elsewhere:1', true],
+  [3, 'new', '[0:0:0:0:0:0:0:1]:1', true],
+  [3, 'new', '[::1]:2', false],
+  [3, 'n2', '[::1]:1', false],
+])('the first of %i members may become %s at %s: %s', (size, name, advertisePeer, expected) => {
+  const members = [1, 2, 3].slice(0, size).map((id) => ({ id: asMemberId(id), name: `n${id}`, address: `[::1]:${id}`, clientAddress: '' }))
+  expect(mayRename({ members }, { name, advertisePeer, memberId: asMemberId(1) })).toBe(expected)
+})
