@@ -194,7 +194,7 @@ async function restore({ api, plane, checks, directory }, onEtcd) {
   await checks.check("restore of etcd's own snapshot file", () => goBack('etcd.db', 2e9, onEtcd))
 }
 
-/** As Kubernetes documents it: stop the API server, restore with `--data-dir` alone, and start the unchanged pod. @param {Context} context */
+/** As documented: stop the API server, restore with `--data-dir` alone, and start the unchanged pod. @param {Context} context */
 async function restoreByRecipe({ api, plane, checks, directory }) {
   await checks.check("Kubernetes' restore recipe gives a member with its own name and address", async () => {
     await api.stop()

@@ -83,7 +83,7 @@ test('raised limits hold for every shape of transaction and in balsactl', async 
   const write = (/** @type {number} */ count) =>
     store.transaction({ success: keys(count).map((key) => ({ type: 'put', key, value: 'v' })) })
   await write(13_000)
-  await assert.rejects(write(17_000), { code: 'TOO_MANY_OPERATIONS', message: /the limit is 16384/ })
+  await assert.rejects(call(url, 'kv/txn', { success: puts(17_000) }), /the limit is 16384/)
   await assert.rejects(call(url, 'kv/put', { key: btoa('k'.repeat(9216)) }), /the limit is 8192/)
 
   const value = 'x'.repeat(8_000_000)

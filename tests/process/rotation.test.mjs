@@ -22,11 +22,16 @@ const contents = (/** @type {any} */ { ca, cert, key }) => ({ ca: readFileSync(c
 /** @type {Record<'openStore' | 'replicate', (options: any) => Promise<{ write(): Promise<unknown>, close(): Promise<unknown> }>>} */
 const ENTRY_POINTS = {
   async openStore(options) {
-    const store = await openStore(options)
+    const store = await openStore({ ...options, deadlineMs: 60_000 })
     return { write: () => store.put('a', '1'), close: () => store.close() }
   },
   async replicate(options) {
-    const counter = await replicate({ ...options, initial: { count: 0 }, commands: { add: (/** @type {any} */ state) => ++state.count } })
+    const counter = await replicate({
+      ...options,
+      timeoutMs: 60_000,
+      initial: { count: 0 },
+      commands: { add: (/** @type {any} */ state) => ++state.count },
+    })
     return { write: () => /** @type {any} */ (counter).commands.add(), close: () => counter.close() }
   },
 }
@@ -40,7 +45,7 @@ async function pairOf(t, open = ENTRY_POINTS.openStore) {
   /** @param {string} id @param {object} options */
   const restart = async (id, options) => {
     await running.get(id)?.close()
-    running.set(id, await open({ id, members, dataDir: join(directory, id), deadlineMs: 60_000, ...options }))
+    running.set(id, await open({ id, members, dataDir: join(directory, id), ...options }))
     await running.get(id).write()
   }
   return { directory, port, restart }

@@ -35,7 +35,10 @@ export function admits(port, files) {
   return getsData(socket)
 }
 
-/** Whether a client talks to a server with this certificate. @param {Files} files @param {(url: string) => () => unknown} start returns a function that stops the client */
+/**
+ * Whether a client talks to a server with this certificate.
+ * @param {Files} files @param {(url: string) => () => unknown} start returns a function that stops the client
+ */
 export function trustsServer(files, start) {
   const server = createServer({ ...showing(files), ALPNProtocols: ['h2'] })
   return listening(server, (port) =>

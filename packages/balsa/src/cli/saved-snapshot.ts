@@ -38,7 +38,7 @@ export interface SavedSnapshot {
 const refused = (path: string, why: string, hint: string): BalsaError => new BalsaError('INVALID', `${path} ${why}`, { hint })
 const DAMAGED_HINT = 'The file is corrupt or incomplete. Use another copy.'
 
-/** Verifies the whole file. Throws INVALID (refused) or NEWER_VERSION. `skipHashCheck` admits an etcd file with a missing or wrong checksum. */
+/** Verifies the whole file. Throws INVALID (refused) or NEWER_VERSION. `skipHashCheck` applies only to files of etcd. */
 export async function readSaved(path: string, skipHashCheck = false): Promise<SavedSnapshot> {
   const file = await open(path, 'r')
   try {

@@ -26,6 +26,7 @@ const MOST_ATTEMPTS = 3
 
 /** A cluster of etcd as something that takes attempts. */
 export class EtcdBackend implements StoreBackend {
+  readonly hasAdjustableLimits = true
   readonly #client: EtcdClient
   readonly #channel: GrpcChannel
   readonly #clock: Clock

@@ -1,4 +1,5 @@
 import { BalsaError } from '@balsa/raft'
+import { MAX_CLUSTER_VERSION, MIN_CLUSTER_VERSION } from '../../model/cluster-version.js'
 import { encodeCommand, payloadBytes, refusalOf, type WriteCommand } from '../../model/command.js'
 import type {
   AppendResult,
@@ -293,7 +294,7 @@ export class SessionStore implements Store {
       'transaction',
       options,
       () => {
-        demandAllowed(command)
+        demandAllowed(command, this.#environment.backend)
         return { type: 'txn', txn }
       },
       (answer) => toReadResult(answer, txn),
@@ -465,7 +466,7 @@ export class SessionStore implements Store {
   #write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result> {
     return this.#run(call, options, true, (resolve, reject) => {
       const command = draft()
-      demandAllowed(command)
+      demandAllowed(command, this.#environment.backend)
       const answered = mapped(resolve, reject, (answer) => map(resultOf(answer)))
       return { work: { draft: command, bytes: payloadBytes(command) }, answered }
     })
@@ -563,8 +564,8 @@ export class SessionStore implements Store {
 }
 
 /** Throws what the state machine would refuse the command for whatever its state is. */
-function demandAllowed(command: Draft): void {
-  const refusal = refusalOf(command)
+function demandAllowed(command: Draft, backend: StoreBackend): void {
+  const refusal = refusalOf(command, backend.hasAdjustableLimits === true ? MAX_CLUSTER_VERSION : MIN_CLUSTER_VERSION)
   if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
 }
 
