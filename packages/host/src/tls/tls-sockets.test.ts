@@ -106,3 +106,13 @@ describe('a member with TLS lets nobody in', () => {
     await until(() => openSockets() === before, 'all sockets to be gone')
   })
 })
+
+it('refuses to renegotiate, so that a checked certificate cannot be replaced', async () => {
+  const { address } = await bench.start(one, {}, { sockets: socketsAs('server') })
+  const credentials = { ca: pem('ca.pem'), cert: pem('client.pem'), key: pem('client.key') }
+  const socket = connect({ host: '127.0.0.1', port: Number(address.split(':')[1]), maxVersion: 'TLSv1.2', ...credentials }).resume()
+  bench.sockets.push(socket)
+  await once(socket, 'secureConnect')
+  const outcome = await new Promise((resolve) => socket.on('error', resolve).renegotiate({}, resolve))
+  expect(String(outcome)).toContain('no renegotiation')
+})

@@ -128,7 +128,8 @@ export interface TlsServerOptions {
 export function createTlsServer(source: TlsSource, options: TlsServerOptions, onConnection: (socket: TLSSocket) => void): Server {
   const { demandCertificate, protocols } = options
   // A session that is resumed shows no certificate: one that has ended would get in for hours more.
-  const secureOptions = demandCertificate ? constants.SSL_OP_NO_TICKET : 0
+  // A renegotiation (TLS 1.2) could replace the certificate after it was checked.
+  const secureOptions = constants.SSL_OP_NO_RENEGOTIATION | (demandCertificate ? constants.SSL_OP_NO_TICKET : 0)
   let anchors: ClientAnchors
   const context = () => {
     const given = secureContextOptions(source.current)
