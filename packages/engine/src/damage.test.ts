@@ -105,13 +105,30 @@ test('a salvage scan returns every entry outside the ranges that it reports as l
   })
 })
 
-test('a read error fails the engine, and the scrub reports an unreadable file as damage', async () => {
+test.each([
+  ['a failed device', '.seg', 'IO_ERROR'],
+  ['bad sectors', null, 'CORRUPT'],
+])('%s: reads and the scrub fail the engine', async (_, all, code) => {
   const { fileSystem } = await closedStore()
   const [reading, scrubbing] = [await open(fileSystem), await open(fileSystem)]
-  fileSystem.failNext({ operation: 'read', code: 'EIO', times: Infinity })
+  for (const path of (await pathsOf(fileSystem)).slice(1, -1))
+    fileSystem.failNext({ operation: 'read', code: 'EIO', times: Infinity, pathContains: all ?? path })
   expect(() => dump(reading)).toThrow(/EIO/)
-  expect(await reading.failed).toMatchObject({ code: 'IO_ERROR' })
-  await expect(scrubbing.verify()).rejects.toMatchObject({ code: 'CORRUPT' })
+  expect(await reading.failed).toMatchObject({ code })
+  await expect(scrubbing.verify()).rejects.toMatchObject({ code })
+})
+
+test('no single sector holds both copies of the manifest or of a branch', async () => {
+  const { fileSystem: original } = await closedStore()
+  for (const path of await pathsOf(original)) {
+    for (let at = 0; at < original.contents(path).length; at += 512) {
+      const fileSystem = original.fork()
+      const handle = await fileSystem.open(path, 'readwrite')
+      handle.write(at, new Uint8Array(512))
+      const scanned = [...((await StoredState.open(filesOf(fileSystem)))?.scan('current') ?? [])]
+      expect(Math.max(...scanned.map((each) => ('lost' in each ? each.lost.keys : 0)))).toBeLessThanOrEqual(5)
+    }
+  }
 })
 
 test('a transfer that was changed, cut or extended is refused and leaves nothing', async () => {

@@ -29,7 +29,7 @@ import { scrub } from './maintenance/scrub.js'
 import { Replacement } from './replacement.js'
 import { State } from './state.js'
 import { IncomingFiles, OutgoingFiles } from './transfer.js'
-import { Tables } from './tree/tables.js'
+import { ForkedTables } from './tree/forked-tables.js'
 import { TablesReader } from './tree/tables-reader.js'
 
 export interface EngineOptions extends EngineFiles {
@@ -171,7 +171,7 @@ export class Engine extends ReadThrough implements Backend {
 
   begin(appliedIndex: number): OpenBatch {
     const state = this.#beforeBatch(appliedIndex)
-    const fork = new Tables(state.nodes, state.tables.freeze(), state.tables.usedBytes)
+    const fork = new ForkedTables(state.tables)
     const time = state.segments.tick()
     state.openBatchTime = time
     const commit = (): void => {
@@ -247,7 +247,7 @@ export class Engine extends ReadThrough implements Backend {
       await this.#switching
       // The work is moot if the state has been replaced.
       if (this.#usable() !== live) return
-      if (hasCode(error, 'CORRUPT', 'IO_ERROR')) this.#fail(error)
+      if (hasCode(error, 'CORRUPT')) this.#fail(error)
       throw error
     }
   }
@@ -264,8 +264,10 @@ export class Engine extends ReadThrough implements Backend {
   }
 
   async #share(): Promise<SharedState> {
-    // Damaged garbage would fail the transfer; the scrub removes it.
-    await this.verify()
+    // Damaged garbage would fail the transfer; the scrub removes it. Without room for that, the transfer reports the damage.
+    await this.verify().catch((error: unknown) => {
+      if (!hasCode(error, 'UNAVAILABLE')) throw error
+    })
     await this.flush()
     return new OutgoingFiles(this.#usable().state)
   }

@@ -22,6 +22,7 @@ import {
   randomKey,
   randomTable,
   randomValue,
+  TINY,
   textOf,
   ticks,
 } from './engine.test-support.js'
@@ -43,7 +44,7 @@ test('batches, open batches, snapshots and restarts agree, and an emptied store 
   let passes = 0
   await forSeeds(8, async (random) => {
     const fileSystem = new MemoryFileSystem()
-    const start = () => open(fileSystem, { onReclaimed: () => passes++ })
+    const start = () => open(fileSystem, { limits: { ...TINY, dirtyBytes: pick(random, [1000, 30_000]) }, onReclaimed: () => passes++ })
     const model = new MemoryBackend()
     let engine = await start()
     const snapshots: [BackendSnapshot, BackendSnapshot][] = []

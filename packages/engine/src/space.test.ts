@@ -89,3 +89,24 @@ test('writers wait while the disk does not', async () => {
   await idle()
   expect(engine.appliedIndex).toBeLessThan(KEYS)
 })
+
+test.each([true, false])('a large open batch writes its leaves early, and leaks no space (committed: %s)', async (isCommitted) => {
+  const [fileSystem, random] = [new MemoryFileSystem(), new SeededRandom(1)]
+  const engine = await open(fileSystem, { limits })
+  await churn(engine, random, KEYS, 20)
+  const [batch, bytesBefore] = [engine.begin(KEYS + 1), await diskBytes(fileSystem)]
+  for (let count = 0; count < 2 * KEYS; count++) {
+    batch.put('current', `key${random.int(KEYS)}`, new Uint8Array(20).fill(count))
+    batch.delete('current', `key${random.int(KEYS)}`)
+  }
+  await engine.flush()
+  expect(await diskBytes(fileSystem)).toBeGreaterThan(2 * bytesBefore)
+  const content = dump(isCommitted ? batch : engine)
+  if (isCommitted) batch.commit()
+  await engine.close()
+  const reopened = await open(fileSystem, { limits })
+  expect(dump(reopened)).toBe(content)
+  reopened.write(KEYS + 2, (last) => last.keys('current', { from: '', to: null }, KEYS).forEach((key) => last.delete('current', key)))
+  await reopened.defragment()
+  expect(await pathsOf(fileSystem)).toEqual(['state/MANIFEST'])
+})

@@ -32,8 +32,7 @@ export class OutgoingFiles implements SharedState {
   readonly #head: Uint8Array
   readonly #files: readonly Passing[]
   readonly #unpin: () => void
-  #reads = 0
-  #isClosed = false
+  #reads: Promise<unknown> = Promise.resolve()
 
   constructor(state: State) {
     const manifest = encodeManifest(state.context, state.manifest)
@@ -48,20 +47,21 @@ export class OutgoingFiles implements SharedState {
     this.sizeBytes = this.#files.reduce((sum, { info }) => sum + info.length, this.#head.length)
   }
 
-  async read(offset: number, length: number): Promise<Uint8Array> {
+  /** One at a time, because the checksum needs the bytes in order. */
+  read(offset: number, length: number): Promise<Uint8Array> {
+    const read = this.#reads.then(() => this.#read(offset, length))
+    this.#reads = read.catch(() => undefined)
+    return read
+  }
+
+  async #read(offset: number, length: number): Promise<Uint8Array> {
     const data = new Uint8Array(length)
     data.set(this.#head.subarray(offset, offset + length))
     let start = this.#head.length
-    this.#reads += 1
-    try {
-      for (const file of this.#files) {
-        const [from, to] = [Math.max(offset, start), Math.min(offset + length, start + file.info.length)]
-        if (from < to) await this.#readFile(file, from - start, data.subarray(from - offset, to - offset))
-        start += file.info.length
-      }
-    } finally {
-      this.#reads -= 1
-      if (this.#isClosed) this.close()
+    for (const file of this.#files) {
+      const [from, to] = [Math.max(offset, start), Math.min(offset + length, start + file.info.length)]
+      if (from < to) await this.#readFile(file, from - start, data.subarray(from - offset, to - offset))
+      start += file.info.length
     }
     return data
   }
@@ -83,8 +83,7 @@ export class OutgoingFiles implements SharedState {
   }
 
   close(): void {
-    this.#isClosed = true
-    if (this.#reads === 0) this.#unpin()
+    void this.#reads.then(this.#unpin)
   }
 }
 

@@ -9,7 +9,7 @@ export const engine = [
   {
     key: 'T1',
     title: 'reads skip the checksum',
-    patches: [['engine/files/segment-set', 'this.context.crc32(into) === crc', 'true']],
+    patches: [['engine/files/segment-set', 'this.context.crc32(into) !== crc', 'false']],
     tests: test('damage'),
   },
   {
@@ -75,7 +75,7 @@ export const engine = [
   {
     key: 'T12',
     title: 'a frozen node is changed in place',
-    patches: [['engine/tree/tree-editor', 'link.owner === owner', '!link.isWritten']],
+    patches: [['engine/tree/tree-editor', 'link.owner === owner && ', '']],
     tests: test('model'),
   },
 ]

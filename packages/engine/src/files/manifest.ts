@@ -4,13 +4,13 @@
  *     "BALSASEG" | u8 version 1 | varint generation, applied index, used bytes
  *     for each table: u8 has root | [link (tree/node.ts)]
  *     varint count | for each segment: varint id | u8 holds nodes | varint length | u32 CRC-32 | varint live bytes
- *     u32 CRC-32 of all the above
+ *     zeros, so that each copy fills whole sectors | u32 CRC-32 of all the above
  *
  * The generation is in the name of every segment. A state that replaces this one is built beside it, under a higher generation.
  */
 import { bytesEqual, keyFromString, TABLES } from '@balsa/kv'
 import { newerVersion } from '@balsa/kv/internal'
-import { ByteReader, ByteWriter } from '@balsa/raft'
+import { type BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import { type Context, corrupt, hasCode } from '../context.js'
 import { type Roots, readLink, writeLink } from '../tree/node.js'
 import { setU32, u32At } from './pointer.js'
@@ -37,7 +37,7 @@ export const emptyManifest = (generation: number): Manifest => ({
   segments: [],
 })
 
-export function encodeManifest({ crc32 }: Context, manifest: Manifest): Uint8Array {
+export function encodeManifest({ crc32, limits }: Context, manifest: Manifest): Uint8Array {
   const writer = new ByteWriter()
   writer.raw(MAGIC)
   writer.u8(VERSION)
@@ -55,6 +55,7 @@ export function encodeManifest({ crc32 }: Context, manifest: Manifest): Uint8Arr
     writer.varint(liveBytes)
   }
   writer.u32(0)
+  writer.raw(new Uint8Array(Math.ceil(writer.length / limits.sectorBytes) * limits.sectorBytes - writer.length))
   const bytes = writer.take()
   setU32(bytes, bytes.length - 4, crc32(bytes.subarray(0, -4)))
   return bytes
@@ -88,7 +89,6 @@ function parse(reader: ByteReader): Manifest {
       liveBytes: reader.varint('live bytes'),
     })),
   }
-  reader.end()
   if (new Set(manifest.segments.map(({ id }) => id)).size < manifest.segments.length) reader.fail('segments', 'an id is repeated')
   return manifest
 }
@@ -97,11 +97,23 @@ function parse(reader: ByteReader): Manifest {
 export async function readManifest(context: Context, name: string): Promise<Manifest & { readonly isIntact: boolean }> {
   const handle = await context.retry(() => context.fileSystem.open(context.path(name), 'read'))
   try {
-    const bytes = await handle.read(0, Math.min(await handle.size(), 2 * MAX_MANIFEST_BYTES))
-    const [first, second] = [bytes.subarray(0, bytes.length >>> 1), bytes.subarray(bytes.length >>> 1)]
-    const manifest = decodeManifest(context, first) ?? decodeManifest(context, second)
-    if (manifest === null) throw corrupt(handle.path, 'wrong checksum')
-    return { ...manifest, isIntact: bytesEqual(first, second) }
+    const half = Math.min(Math.floor((await handle.size()) / 2), MAX_MANIFEST_BYTES)
+    const copies: (Manifest | null)[] = []
+    let failure: BalsaError | undefined
+    for (const position of [0, half]) {
+      try {
+        copies.push(decodeManifest(context, await handle.read(position, half)))
+      } catch (error) {
+        if (!hasCode(error, 'IO_ERROR') || failure !== undefined) throw error
+        failure = error
+      }
+    }
+    const [manifest, spare] = copies.filter((copy) => copy !== null)
+    if (manifest === undefined) throw corrupt(handle.path, failure?.message ?? 'wrong checksum')
+    // A sector that was never written can still hold a copy of an earlier manifest.
+    if (spare !== undefined && !bytesEqual(encodeManifest(context, manifest), encodeManifest(context, spare)))
+      throw corrupt(handle.path, 'its two copies differ')
+    return { ...manifest, isIntact: spare !== undefined }
   } finally {
     await handle.close()
   }

@@ -5,7 +5,7 @@
  * checkpoint's cut. A dead segment is deleted when no older reader pins it. A logical clock orders these events.
  */
 import { invariant } from '@balsa/raft'
-import { type Context, corrupt, stopped } from '../context.js'
+import { asDamage, type Context, corrupt, hasCode, stopped } from '../context.js'
 import type { Pointer } from './pointer.js'
 import { Segment, type SegmentInfo, segmentName, type WriteBuffers } from './segment.js'
 
@@ -83,29 +83,47 @@ export class SegmentSet {
     return segment
   }
 
-  /** Appends `copies` adjacent copies, and returns a pointer to the first. */
-  append(stream: Stream, bytes: Uint8Array, copies = 1): Pointer {
+  append(stream: Stream, bytes: Uint8Array): Pointer {
     if (this.#isClosed) throw stopped()
     const segment = this.#active[stream] ?? this.#begin(stream)
     const pointer = { segment: segment.id, offset: segment.length, length: bytes.length, crc: this.context.crc32(bytes) }
-    for (let count = 0; count < copies; count++) segment.append(bytes)
+    segment.append(bytes)
     if (segment.length >= this.#fullBytes) this.#finish(stream)
     return pointer
   }
 
-  /** Fills `into`, which has the pointer's length, from the first intact copy. Every node and value is read through this check. */
-  read({ segment: id, offset, crc }: Pointer, into: Uint8Array, copies = 1): void {
+  /** Appends two copies that share no sector. The second starts `spacing` bytes after the first. */
+  appendTwice(stream: Stream, bytes: Uint8Array): Pointer & { readonly spacing: number } {
+    if (this.#isClosed) throw stopped()
+    const segment = this.#active[stream] ?? this.#begin(stream)
+    const offset = segment.length
+    segment.append(bytes)
+    segment.padToSector()
+    const second = this.append(stream, bytes)
+    return { ...second, offset, spacing: second.offset - offset }
+  }
+
+  /** Fills `into`, which has the pointer's length. After a failure it tries the second copy, or the same place once more. */
+  read(pointer: Pointer, into: Uint8Array, spacing = 0): void {
     try {
-      const segment = this.get(id)
-      for (let copy = 0; copy < copies; copy++) {
-        segment.read(offset + copy * into.length, into)
-        if (this.context.crc32(into) === crc) return
+      this.#readVerified(pointer, pointer.offset, into)
+    } catch {
+      try {
+        this.#readVerified(pointer, pointer.offset + spacing, into)
+      } catch (cause) {
+        // A bad sector needs a repair. If nothing else can be read either, the device has failed, and a repair cannot help.
+        const error = hasCode(cause, 'IO_ERROR') && this.live.some((segment) => segment.responds) ? asDamage(cause) : cause
+        if (!this.#isDiscarded) this.context.fail(error)
+        throw error
       }
-      throw corrupt(segment.path, `wrong checksum of ${into.length} bytes at offset ${offset}`)
-    } catch (error) {
-      if (!this.#isDiscarded) this.context.fail(error)
-      throw error
     }
+  }
+
+  /** Every node and value is read through this check. */
+  #readVerified({ segment: id, crc }: Pointer, offset: number, into: Uint8Array): void {
+    const segment = this.get(id)
+    segment.read(offset, into)
+    if (this.context.crc32(into) !== crc) throw corrupt(segment.path, `wrong checksum of ${into.length} bytes at offset ${offset}`)
   }
 
   #add(info: SegmentInfo): Segment {

@@ -1,5 +1,5 @@
 import { type FileHandle, invariant } from '@balsa/raft'
-import { asDamage, type Context, corrupt, hasCode } from '../context.js'
+import { type Context, corrupt, hasCode } from '../context.js'
 import { copy } from './pointer.js'
 
 /** What a manifest records about a segment. */
@@ -45,8 +45,6 @@ export class Segment implements SegmentInfo {
   finishedAt = 0
   /** Whether its directory entry is durable. */
   isNamed: boolean
-  /** The scrub has met a read error here. A second one is a bad sector, which needs a repair and not just a restart. */
-  isSuspect = false
   readonly #context: Context
   readonly #buffers: WriteBuffers
   readonly #sealed: Chunk[] = []
@@ -107,10 +105,14 @@ export class Segment implements SegmentInfo {
     if (this.length - this.#syncedLength >= this.#context.limits.segmentBytes) this.#startSync()
   }
 
+  padToSector(): void {
+    const { sectorBytes } = this.#context.limits
+    if (this.length % sectorBytes !== 0) this.append(new Uint8Array(sectorBytes - (this.length % sectorBytes)))
+  }
+
   /** Resolves when all that was appended is durable. `length` and `crc` describe it as soon as the call returns. */
   sync(): Promise<void> {
-    const { sectorBytes } = this.#context.limits
-    if (this.#isAppendable && this.length % sectorBytes !== 0) this.append(new Uint8Array(sectorBytes - (this.length % sectorBytes)))
+    if (this.#isAppendable) this.padToSector()
     if (this.length > this.#syncedLength) this.#startSync()
     return this.#calls
   }
@@ -171,12 +173,18 @@ export class Segment implements SegmentInfo {
     const handle = this.#handle
     if (handle === null) throw corrupt(this.path, 'it is missing')
     invariant(handle.readSync !== undefined, 'the file system of the storage engine reads synchronously')
-    try {
-      if (handle.readSync(offset, into) === into.length) return
-    } catch (error) {
-      throw this.isSuspect ? asDamage(error) : error
-    }
-    throw corrupt(this.path, `it ends before offset ${offset + into.length}`)
+    if (handle.readSync(offset, into) < into.length) throw corrupt(this.path, `it ends before offset ${offset + into.length}`)
+  }
+
+  /** Whether the disk returns the first or the last byte of the file. */
+  get responds(): boolean {
+    return [0, this.#writtenLength - 1].some((offset) => {
+      try {
+        return offset >= 0 && this.#handle?.readSync?.(offset, new Uint8Array(1)) === 1
+      } catch {
+        return false
+      }
+    })
   }
 
   /** Reads synced bytes without blocking; fewer if the file was truncated. The caller verifies them. */

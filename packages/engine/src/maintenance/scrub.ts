@@ -36,19 +36,20 @@ async function damagedSegments({ context, segments }: State, manifest: Manifest,
   for (const { id, length, crc } of manifest.segments) {
     const segment = segments.get(id)
     let found = 0
+    let isUnreadable = false
     for (let offset = 0; offset < length; offset += memory.length) {
       const count = Math.min(memory.length, length - offset)
       try {
         found = context.crc32(await segment.readDurable(offset, count, memory.subarray(0, count)), found)
       } catch (error) {
         if (!hasCode(error, 'IO_ERROR')) throw error
-        segment.isSuspect = true
+        isUnreadable = true
       }
       bytes += count
       onProgress(bytes, totalBytes)
     }
     // A removed file is readable only until the next start.
-    if (found !== crc || segment.isSuspect || !(await context.fileSystem.exists(segment.path))) damaged.push(id)
+    if (found !== crc || isUnreadable || !(await context.fileSystem.exists(segment.path))) damaged.push(id)
   }
   return damaged
 }

@@ -1,5 +1,5 @@
 import type { Table, TableReader } from '@balsa/kv'
-import { asDamage, Context, type EngineFiles, type Progress } from '../context.js'
+import { Context, type EngineFiles, type Progress } from '../context.js'
 import { findManifest } from '../files/directory.js'
 import { State } from '../state.js'
 import { readEverything, type Scanned, scanTable } from './scan.js'
@@ -48,9 +48,7 @@ export class StoredState {
     const { context, nodes, manifest } = this.#state
     // A start refuses a truncated file even if it has lost only garbage.
     await (await State.open(context, manifest, 'check')).segments.close()
-    return context.inSlices(readEverything(nodes, manifest, onProgress)).catch((error: unknown) => {
-      throw asDamage(error)
-    })
+    return context.inSlices(readEverything(nodes, manifest, onProgress))
   }
 
   close(): Promise<void> {

@@ -66,7 +66,7 @@ export class NodeStore {
 
   #readBranch(link: Link): Branch {
     const bytes = new Uint8Array(link.length)
-    this.segments.read(link, bytes, link.copies)
+    this.segments.read(link, bytes, link.spacing)
     try {
       return readBranch(bytes, link)
     } catch (error) {
@@ -113,17 +113,31 @@ export class NodeStore {
     }
     this.#writer.reset()
     writeBranch(this.#writer, branch)
-    this.#append(link, this.#writer.view())
+    const pointer = this.segments.appendTwice('nodes', this.#writer.view())
+    link.pointTo(pointer)
+    link.spacing = pointer.spacing
+    this.#countAndCache(link)
     yield
   }
 
   #writeLeaf(link: Link): void {
-    const { bytes, length } = link.node as Leaf
-    this.#append(link, bytes.subarray(0, length))
+    this.#appendLeaf(link)
+    this.#countAndCache(link)
   }
 
-  #append(link: Link, bytes: Uint8Array): void {
-    link.pointTo(this.segments.append('nodes', bytes, link.copies))
+  /** Writes a leaf outside a checkpoint, to free its memory. The caller counts it as live. */
+  spill(link: Link): void {
+    this.#appendLeaf(link)
+    this.recycle(link.node as Leaf)
+    link.node = null
+  }
+
+  #appendLeaf(link: Link): void {
+    const { bytes, length } = link.node as Leaf
+    link.pointTo(this.segments.append('nodes', bytes.subarray(0, length)))
+  }
+
+  #countAndCache(link: Link): void {
     this.segments.get(link.segment).liveBytes += link.storedBytes
     this.#cache(link)
   }

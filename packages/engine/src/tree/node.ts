@@ -1,10 +1,10 @@
 /**
  * The nodes of a tree, and the links between them.
  *
- *     link     u8 height (0 for a leaf) | varint entries below | varint segment, offset, length | u32 CRC-32
+ *     link     u8 height (0 for a leaf) | varint entries below | varint segment, offset, length | u32 CRC-32 | to a branch: varint spacing
  *     branch   varint count | link | count - 1 times: varint length, separator | link
  *
- * A branch is stored twice in a row, because losing it would lose all the leaves below it.
+ * A branch is stored twice, in different sectors, because losing it would lose all the leaves below it.
  */
 import { type ByteString, keyToString } from '@balsa/kv'
 import { ByteReader, type ByteWriter } from '@balsa/raft'
@@ -25,6 +25,8 @@ export class Link implements Pointer {
   segment = 0
   offset = 0
   length = 0
+  /** From the start of a branch to the start of its second copy. */
+  spacing = 0
   /** Signed, so that V8 stores it without a heap object. */
   #crc = 0
   readonly height: number
@@ -51,20 +53,15 @@ export class Link implements Pointer {
     return this.segment !== 0
   }
 
-  get copies(): number {
-    return this.height === 0 ? 1 : 2
-  }
-
   get storedBytes(): number {
-    return this.copies * this.length
+    return this.spacing + this.length
   }
 
-  pointTo({ segment, offset, length, crc }: Pointer): this {
+  pointTo({ segment, offset, length, crc }: Pointer): void {
     this.segment = segment
     this.offset = offset
     this.length = length
     this.#crc = crc | 0
-    return this
   }
 }
 
@@ -88,6 +85,7 @@ export function writeLink(writer: ByteWriter, link: Link): void {
   writer.varint(link.offset)
   writer.varint(link.length)
   writer.u32(link.crc)
+  if (link.height > 0) writer.varint(link.spacing)
 }
 
 export function readLink(reader: ByteReader): Link {
@@ -98,6 +96,7 @@ export function readLink(reader: ByteReader): Link {
     length: reader.varint('length'),
     crc: reader.u32('checksum'),
   })
+  if (link.height > 0) link.spacing = reader.varint('spacing')
   if (!link.isWritten || link.count === 0 || link.length > MAX_NODE_BYTES) reader.fail('link', 'it leads to no node')
   return link
 }

@@ -12,6 +12,8 @@ export interface Version {
   /** Replaced when the version is frozen. Nodes with another owner are copied before they change. */
   readonly owner: object
   usedBytes: number
+  /** Told of each leaf that is created or copied. */
+  addedLeaf?(link: Link): void
 }
 
 /** Nodes with long keys grow beyond their usual size, so that a tree of such keys stays shallow. */
@@ -51,7 +53,7 @@ export class TreeEditor {
   seek(key: ByteString): boolean {
     const { roots, owner } = this.#version
     const root = roots[this.#table] ?? null
-    if (key === this.#key && root?.owner === owner) return this.position.isFound
+    if (key === this.#key && root?.owner === owner && this.#path[0]?.isWritten === false) return this.position.isFound
     this.#key = key
     if (root === null) {
       NO_LEAF.seek(key, this.position)
@@ -76,7 +78,7 @@ export class TreeEditor {
 
   #own(link: Link): Link {
     const { owner, changes, nodes } = this.#version
-    if (link.owner === owner) return link
+    if (link.owner === owner && !link.isWritten) return link
     const copy = this.#link(link.height, link.count, nodes.copyOf(link))
     copy.wasUsed = true
     changes.replaced(link)
@@ -86,6 +88,7 @@ export class TreeEditor {
   #link(height: number, count: number, node: Leaf | Branch): Link {
     const link = new Link(height, count, node, this.#version.owner)
     this.#version.changes.nodeBytes += memoryOf(link)
+    if (height === 0) this.#version.addedLeaf?.(link)
     return link
   }
 

@@ -332,14 +332,14 @@ class DiskHandle implements FileHandle {
   }
 
   read(position: number, length: number): Promise<Uint8Array> {
-    const read = this.#port.call('read', this.path, () => this.#open().read(position, length))
-    read.catch(() => (this.#hasFailedRead = true))
-    return read
+    return this.#port.call('read', this.path, () => this.#open().read(position, length))
   }
 
   readSync(position: number, into: Uint8Array): number {
-    // These errors are transient. To the engine, a second one in a file means a bad sector.
-    if (this.#port.owner.alive && !this.#hasFailedRead) this.#port.draw('read', this.path)
+    // These errors are transient. To the engine, two in a row mean a bad sector.
+    this.#hasFailedRead = !this.#hasFailedRead
+    if (this.#port.owner.alive && this.#hasFailedRead) this.#port.draw('read', this.path)
+    this.#hasFailedRead = false
     const bytes = this.#open().read(position, into.length)
     into.set(bytes)
     return bytes.length

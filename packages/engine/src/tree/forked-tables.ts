@@ -1,0 +1,44 @@
+import type { ByteString, Table } from '@balsa/kv'
+import { Fifo } from '@balsa/raft'
+import type { Link } from './node.js'
+import { memoryOf } from './node-store.js'
+import { Tables } from './tables.js'
+
+/**
+ * The private tables of an open batch. One command can change a million leaves before a checkpoint may include any of them, so the oldest
+ * are written early. Like the batch's values, they count as live only once it is committed.
+ */
+export class ForkedTables extends Tables {
+  readonly #leaves = new Fifo<Link>()
+
+  constructor(from: Tables) {
+    super(from.nodes, from.freeze(), from.usedBytes)
+  }
+
+  addedLeaf(link: Link): void {
+    this.#leaves.push(link)
+  }
+
+  override put(table: Table, key: ByteString, value: Uint8Array): void {
+    super.put(table, key, value)
+    this.#spill()
+  }
+
+  override delete(table: Table, key: ByteString): void {
+    super.delete(table, key)
+    this.#spill()
+  }
+
+  #spill(): void {
+    const { changes, nodes } = this
+    while (this.#leaves.length * nodes.limits.leafBytes > nodes.limits.dirtyBytes / 2) {
+      const link = this.#leaves.shift() as Link
+      // It has left the tree.
+      if (link.count === 0) continue
+      changes.nodeBytes -= memoryOf(link)
+      nodes.spill(link)
+      changes.countValue(link.segment, link.length)
+      changes.valueBytes += link.length
+    }
+  }
+}
