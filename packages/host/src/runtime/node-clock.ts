@@ -6,6 +6,9 @@ import { defer } from './deferred-work.js'
 /** The longest delay that setTimeout keeps; a longer one would fire at once. */
 const MAX_DELAY_MS = 0x7fff_ffff
 
+/** Node.js counts whole milliseconds, so a timer can fire up to 2 ms early, and its owner must then sleep and wake once more. */
+const ROUND_UP_FROM_MS = 20
+
 /** Monotonic time and timers of the process. Timers keep the process alive until they are cancelled. */
 export class NodeClock implements Clock {
   #awakeUntilMs = -Infinity
@@ -16,7 +19,9 @@ export class NodeClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    const timeout = setTimeout(callback, Math.min(Math.max(0, delayMs), MAX_DELAY_MS))
+    // A fraction marks a delay that was computed from a deadline.
+    const wholeMs = delayMs < ROUND_UP_FROM_MS || Number.isInteger(delayMs) ? delayMs : Math.ceil(delayMs) + 1
+    const timeout = setTimeout(callback, Math.min(Math.max(0, wholeMs), MAX_DELAY_MS))
     return { cancel: () => clearTimeout(timeout) }
   }
 

@@ -103,9 +103,9 @@ describe('collectMetrics', () => {
     const stop = collectMetrics(metrics, { ...SOURCES, clock })
     const longest = () => sampleOf(metrics.registry.render(), 'balsa_event_loop_delay_seconds', { quantile: 'max' })
     await vi.waitFor(() => {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250)
       expect(longest()).toBeGreaterThan(0.01)
-    })
+    }, 10_000)
     const seen = longest()
     clock.advance(59_000)
     expect([longest(), longest()]).toEqual([seen, seen])

@@ -20,7 +20,8 @@ export interface CollectSources {
   diverged(): number
 }
 
-const LOOP_RESOLUTION_MS = 10
+/** Each sample wakes the process. At Node's default of 10 ms, that is most of what an idle member does. */
+const LOOP_RESOLUTION_MS = 200
 const LOOP_WINDOW_MS = 30_000
 const NANOSECONDS = 1e9
 
