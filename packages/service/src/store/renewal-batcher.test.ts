@@ -1,0 +1,37 @@
+import { ManualClock } from '@balsa/raft'
+import { expect, it } from 'vitest'
+import { ServiceCluster } from '../service-cluster.test-support.js'
+import type { ClientCommand } from './member-store.js'
+import { RenewalBatcher } from './renewal-batcher.js'
+
+it('renewals need less than a third of the fsyncs and messages of as many puts', async () => {
+  const cluster = await ServiceCluster.start()
+  const { store } = cluster.withRole('follower').service
+  await cluster.run(store.execute({ type: 'leaseGrant', stamp: null, lease: 1n, ttlMs: 5000 }, cluster.deadline))
+  const costOf = async (command: ClientCommand) => {
+    let fsyncs = 0
+    for (const { fileSystem } of cluster.members) fileSystem.beforeSync = async () => void fsyncs++
+    const { sent } = cluster.network.counters()
+    const calls = []
+    for (let count = 0; count < 200; count++) {
+      calls.push(store.execute(command, cluster.deadline))
+      await cluster.clock.advanceAsync(1)
+    }
+    const results = await cluster.run(Promise.all(calls))
+    return { results, fsyncs, messages: cluster.network.counters().sent - sent }
+  }
+  const puts = await costOf({ type: 'put', stamp: null, key: Uint8Array.of(1), value: Uint8Array.of(1) })
+  const renewals = await costOf({ type: 'leaseKeepAlive', stamp: null, lease: 1n })
+  for (const result of renewals.results) expect(result).toMatchObject({ type: 'leaseKept', ttlMs: 5000 })
+  expect(renewals.fsyncs).toBeLessThan(puts.fsyncs / 3)
+  expect(renewals.messages).toBeLessThan(puts.messages / 3)
+})
+
+it('does not delay a single renewal, and waits 20 ms at most for a stuck one', async () => {
+  const clock = new ManualClock(0)
+  const batcher = new RenewalBatcher(clock)
+  await expect(batcher.run(() => Promise.reject(new Error('refused')))).rejects.toThrow('refused')
+  expect(await batcher.run(async () => clock.now())).toBe(0)
+  void batcher.run(() => new Promise(() => {}))
+  expect([await clock.settled(batcher.run(async () => clock.now())), clock.pending]).toEqual([20, 0])
+})
