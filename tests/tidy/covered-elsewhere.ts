@@ -146,6 +146,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/balsa/src/embedded/', 'cluster.test.ts in it, open-store.test.ts, and tests/process/embedded.test.mjs with real threads'],
   ['packages/kv/src/api/local-backend.ts', 'embedded-store.test.ts beside it'],
   ['packages/server/src/base/backup-file.ts', 'api/etcd/services.test.ts; balsa: embedded/cluster.test.ts'],
+  ['packages/service/src/flow/watch-stream.ts', '@balsa/server: api/etcd/watch-service.test.ts; and the simulator'],
   ['packages/service/src/background/duties.ts', '@balsa/server: member-divergence.test.ts and member-quota.test.ts'],
   ['packages/server/src/member/running-member.ts', 'member.test.ts beside it'],
   ['packages/server/src/member/member-parts.ts', 'member.test.ts beside it'],

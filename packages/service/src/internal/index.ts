@@ -1,2 +1,3 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
 export { memberDetails } from '../admin/member-details.js'
+export { Watch, type WatchEnd, type WatchOutput, WatchStream } from '../flow/watch-stream.js'

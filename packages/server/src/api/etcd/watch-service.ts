@@ -5,12 +5,13 @@ import {
   type WatchResponseInit,
   WatchService as WatchMethods,
 } from '@balsa/proto/etcdserverpb'
+import { Watch, WatchStream } from '@balsa/service/internal'
 import { bidi, type Endpoint, type Sink } from './endpoint.js'
-import { ETCD_ERRORS } from './errors.js'
+import { ETCD_ERRORS, rethrow } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { isEmptyRange } from './range.js'
 import { whileUpToDate } from './stream-end.js'
-import { Watch, WatchStream } from './watch-stream.js'
+import { WatchEncoder } from './watch-encoder.js'
 
 /** etcdserverpb.Watch */
 export class WatchService {
@@ -26,20 +27,21 @@ export class WatchService {
 
   /** A client that says no more goes on watching; the stream ends when it goes away, or the member does. */
   async watch(requests: AsyncIterable<WatchRequest>, sink: Sink<WatchResponseInit>): Promise<void> {
-    const stream = new WatchStream(this.#member, sink)
+    const output = new WatchEncoder(this.#member, sink)
+    const stream = new WatchStream(this.#member, output)
     try {
-      await whileUpToDate(this.#member, sink, Promise.race([stream.failed, this.#listen(requests, stream, sink).then(forEver)]))
+      await whileUpToDate(this.#member, sink, Promise.race([output.failure, this.#listen(requests, stream, output).then(forEver, rethrow)]))
     } finally {
       stream.close()
     }
   }
 
-  async #listen(requests: AsyncIterable<WatchRequest>, stream: WatchStream, sink: Sink<WatchResponseInit>): Promise<void> {
+  async #listen(requests: AsyncIterable<WatchRequest>, stream: WatchStream, output: WatchEncoder): Promise<void> {
     let taken = 0
     for await (const request of requests) {
       if (this.#isForbidden(request)) await this.#member.doorkeeper.catchUp()
-      await stream.inTurn(() => this.#answer(request, stream))
-      if (sink.queuedBytes > MAX_UNREAD_BYTES) await sink.writable()
+      await stream.inTurn(() => this.#answer(request, stream, output))
+      if (output.queuedBytes > MAX_UNREAD_BYTES) await output.writable()
       taken += 1
       if (taken % REQUESTS_PER_TURN === 0) await this.#member.turns.next()
     }
@@ -51,21 +53,21 @@ export class WatchService {
     return requestUnion?.case === 'createRequest' && guard.authorizer.ofWatch(principal, requestUnion.value) === 'PERMISSION_DENIED'
   }
 
-  #answer({ requestUnion }: WatchRequest, stream: WatchStream): void {
-    if (requestUnion?.case === 'createRequest') this.#create(requestUnion.value, stream)
+  #answer({ requestUnion }: WatchRequest, stream: WatchStream, output: WatchEncoder): void {
+    if (requestUnion?.case === 'createRequest') this.#create(requestUnion.value, stream, output)
     else if (requestUnion?.case === 'cancelRequest') stream.cancel(requestUnion.value.watchId)
     else if (requestUnion?.case === 'progressRequest') stream.requestProgress()
   }
 
-  #create(request: WatchCreateRequest, stream: WatchStream): void {
+  #create(request: WatchCreateRequest, stream: WatchStream, output: WatchEncoder): void {
     const { startRevision, filters, watchId } = request
     // No key at all: from the first one on.
     const key = request.key.length === 0 ? ZERO : request.key
     const { rangeEnd } = request
-    if (startRevision < 0) return stream.refuse(ETCD_ERRORS.compacted[1])
-    if (isEmptyRange({ key, rangeEnd })) return stream.refuse('mvcc: watcher range is empty')
+    if (startRevision < 0) return output.refuse(ETCD_ERRORS.compacted[1])
+    if (isEmptyRange({ key, rangeEnd })) return output.refuse('mvcc: watcher range is empty')
     const id = watchId === 0n ? stream.freeId() : watchId
-    if (stream.has(id)) return stream.refuse('mvcc: duplicate watch ID provided on the WatchStream')
+    if (stream.has(id)) return output.refuse('mvcc: duplicate watch ID provided on the WatchStream')
     stream.add(
       new Watch(id, request.fragment, request.progressNotify, startRevision),
       // Views of what was received, which is reused: a watch keeps its own.

@@ -1,15 +1,7 @@
-import type { GuardedWatcher, RefusalCode, StoreEvent, WatchDelivery, WatchRequest } from '@balsa/kv'
+/** The rules of etcd's watch stream, without its encoding, so that the simulator runs them too. */
+import type { GuardedWatcher, RefusalCode, StoreEvent, Turns, WatchDelivery, Watches, WatchRequest } from '@balsa/kv'
 import { MAX_REQUEST_BYTES, PULL_BYTES, TURN_BYTES } from '@balsa/kv'
-import type { Timer } from '@balsa/raft'
-import { GrpcCode } from '@balsa/proto/grpc-code'
-import { type EventInit, Event_EventType } from '@balsa/proto/mvccpb'
-import { decodeWatchResponse, encodeWatchResponse, type WatchResponse, type WatchResponseInit } from '@balsa/proto/etcdserverpb'
-import { tokenOf } from '../guarded-endpoints.js'
-import type { GrpcError } from '../../transport/grpc/status.js'
-import { EncodedAnswer, type Sink } from './endpoint.js'
-import { etcdError, statusOfCode, statusOfError } from './errors.js'
-import type { EtcdMember } from './member.js'
-import { pairOf } from './range.js'
+import { type Clock, messageOf, type Timer } from '@balsa/raft'
 
 /** One watch of a stream. */
 export class Watch {
@@ -36,22 +28,44 @@ export class Watch {
 type Delivery = NonNullable<ReturnType<GuardedWatcher['pull']>>
 type Events = WatchDelivery & { readonly type: 'events' }
 
-/** Of a watch that does not exist, and of the stream as a whole. */
-const NO_WATCH = -1n
 const PROGRESS_RETRY_MS = 100
 /** Of a revision that is gathered in several turns. Small ones fill a turn before they come to that. */
 const PIECE_BYTES = 2 * TURN_BYTES
 
-const NAMES_IN_GO: Readonly<Partial<Record<GrpcCode, string>>> = {
-  [GrpcCode.INVALID_ARGUMENT]: 'InvalidArgument',
-  [GrpcCode.PERMISSION_DENIED]: 'PermissionDenied',
-  [GrpcCode.UNAUTHENTICATED]: 'Unauthenticated',
+/** Why the member ends a watch. */
+export type WatchEnd = Exclude<Delivery, { readonly type: 'events' }>
+
+export interface WatchHost {
+  readonly store: { readonly watches: Watches }
+  readonly clock: Clock
+  readonly turns: Pick<Turns, 'next'>
+  readonly watchProgressIntervalMs: number
+  /** Splits revisions at this size instead of the defaults. */
+  readonly chunkBytes?: number
+}
+
+/** Encodes and sends the responses of one stream. A result of false means that the client must read before more is sent. */
+export interface WatchOutput {
+  readonly queuedBytes: number
+  /** Resolves when the client has read everything, and rejects when it is gone. */
+  writable(): Promise<void>
+  created(id: bigint, revision: number): void
+  notCreated(cause: { readonly refusal: RefusalCode } | { readonly error: unknown }): void
+  canceled(id: bigint): void
+  ended(id: bigint, end: WatchEnd): boolean
+  events(id: bigint, revision: number, events: readonly StoreEvent[], isFragment: boolean): boolean
+  /** Starts one response that is built over several event-loop iterations. */
+  beginEvents(): { add(events: readonly StoreEvent[]): void; send(id: bigint, revision: number): boolean }
+  /** Every event up to `revision` was sent. A null id means all watches of the stream. */
+  progress(id: bigint | null, revision: number): void
+  /** The stream has closed itself, because the history cannot be read or the client is gone. */
+  failed(error: unknown): void
 }
 
 /** The watches of one client. A client that does not read costs the position of each watch, and what is on its way. */
 export class WatchStream {
-  readonly #member: EtcdMember
-  readonly #sink: Sink<WatchResponseInit>
+  readonly #host: WatchHost
+  readonly #output: WatchOutput
   readonly #watches = new Map<bigint, Watch>()
   /** Watches that may have something to deliver, in turn. */
   readonly #ready = new Set<Watch>()
@@ -71,14 +85,10 @@ export class WatchStream {
   #progressWanted = false
   #timer: Timer | null = null
   #retry: Timer | null = null
-  /** Rejects with GrpcError when the history cannot be read any more; never resolves. */
-  readonly failed: Promise<never>
-  #fail: (error: GrpcError) => void = () => {}
 
-  constructor(member: EtcdMember, sink: Sink<WatchResponseInit>) {
-    this.#member = member
-    this.#sink = sink
-    this.failed = new Promise((_, reject) => (this.#fail = reject))
+  constructor(host: WatchHost, output: WatchOutput) {
+    this.#host = host
+    this.#output = output
   }
 
   /**
@@ -94,7 +104,7 @@ export class WatchStream {
         try {
           resolve(act())
         } catch (error) {
-          reject(statusOfError(error))
+          reject(error instanceof Error ? error : new Error(messageOf(error)))
         }
       }
     })
@@ -111,36 +121,31 @@ export class WatchStream {
 
   /** Its client hears that it was created before it hears of any event. */
   add(watch: Watch, request: WatchRequest): void {
-    const { watches } = this.#member.store
+    const { watches } = this.#host.store
     let watcher: GuardedWatcher
     try {
       watcher = watches.open(request, () => this.#wake(watch))
     } catch (error) {
-      return this.refuse(statusOfError(error).message)
+      return this.#output.notCreated({ error })
     }
     if (watcher.refusal) {
       watcher.close()
-      return this.refuse(this.#reasonOf(watcher.refusal))
+      return this.#output.notCreated({ refusal: watcher.refusal })
     }
     this.#watches.set(watch.id, watch)
     watch.watcher = watcher
     this.#latestStart = Math.max(this.#latestStart, watch.startRevision)
     watch.reported = watches.revision
-    this.#sink.send({ header: this.#member.header(watch.reported), watchId: watch.id, created: true })
+    this.#output.created(watch.id, watch.reported)
     this.#wake(watch)
     if (watch.progress) this.#startTimer()
-  }
-
-  /** No such watch is made; the stream lives on. */
-  refuse(reason: string): void {
-    this.#sink.send({ header: this.#member.header(), watchId: NO_WATCH, created: true, canceled: true, cancelReason: reason })
   }
 
   cancel(id: bigint): void {
     const watch = this.#watches.get(id)
     if (watch === undefined) return
     this.#remove(watch)
-    this.#sink.send({ header: this.#member.header(), watchId: id, canceled: true })
+    this.#output.canceled(id)
   }
 
   /** Answered when all watches are where the store is, once. */
@@ -189,8 +194,7 @@ export class WatchStream {
       }
       this.#answerProgress()
     } catch (error) {
-      // When the client has gone, whoever waits for its next request hears of it as well.
-      if (this.#sink.cancelled === null) this.#fail(statusOfError(error))
+      this.#output.failed(error)
       this.close()
     } finally {
       this.#pumping = false
@@ -199,8 +203,8 @@ export class WatchStream {
 
   /** Thousands of clients may have much to catch up on at the same moment, above all when they read again: each waits for its turn. */
   async #nextTurn(): Promise<void> {
-    await this.#sink.writable()
-    await this.#member.turns.next()
+    await this.#output.writable()
+    await this.#host.turns.next()
     this.#room = TURN_BYTES
   }
 
@@ -223,26 +227,24 @@ export class WatchStream {
     if (delivery.type !== 'events') return this.#end(watch, delivery)
     this.#ready.add(watch)
     watch.quiet = false
-    if (watch.fragment) return this.#sendPart(watch, delivery)
-    return delivery.more ? this.#sendWhole(watch, delivery) : this.#sink.send(this.#report(watch, delivery.events))
+    watch.reported = Math.max(watch.reported, delivery.events.at(-1)?.revision ?? 0)
+    return delivery.more && !watch.fragment ? this.#sendWhole(watch, delivery) : this.#sendPart(watch, delivery)
   }
 
-  #end(watch: Watch, delivery: Exclude<Delivery, { readonly type: 'events' }>): boolean {
+  #end(watch: Watch, delivery: WatchEnd): boolean {
     this.#remove(watch)
-    const end = { header: this.#member.header(0), watchId: watch.id, canceled: true }
-    if (delivery.type === 'refused') return this.#sink.send({ ...end, cancelReason: this.#reasonOf(delivery.code) })
-    return this.#sink.send({ ...end, compactRevision: delivery.compactedRevision })
+    return this.#output.ended(watch.id, delivery)
   }
 
   #pull({ watcher, fragment }: Watch): Delivery | null {
-    const delivery = watcher?.pull(fragment ? MAX_REQUEST_BYTES : PIECE_BYTES) ?? null
+    const delivery = watcher?.pull(this.#host.chunkBytes ?? (fragment ? MAX_REQUEST_BYTES : PIECE_BYTES)) ?? null
     this.#room -= PULL_BYTES + (delivery?.type === 'events' ? delivery.bytes + delivery.passedBytes : 0)
     return delivery
   }
 
   #sendPart(watch: Watch, { events, more }: Events): boolean {
     this.#divided = more ? watch : null
-    return this.#sink.send({ ...this.#report(watch, events), fragment: more })
+    return this.#output.events(watch.id, watch.reported, events, more)
   }
 
   /**
@@ -251,29 +253,27 @@ export class WatchStream {
    */
   async #sendWhole(watch: Watch, first: Events): Promise<boolean> {
     this.#divided = watch
-    const parts = [encodeWatchResponse(this.#report(watch, first.events))]
+    const response = this.#output.beginEvents()
+    response.add(first.events)
     for (let isWhole = false; !isWhole; ) {
-      await this.#member.turns.next()
+      await this.#host.turns.next()
       if (this.#closed) return true
       const next = this.#pull(watch)
       if (next === null) continue
       // It gets nothing of the revision, and knows from where to watch again.
       if (next.type !== 'events') return this.#end(watch, next)
-      parts.push(encodeWatchResponse({ events: next.events.map(eventOf) }))
+      response.add(next.events)
+      // The last chunk may bring later revisions along.
+      watch.reported = Math.max(watch.reported, next.events.at(-1)?.revision ?? 0)
       isWhole = !next.more
     }
     this.#divided = null
-    return this.#sink.send(new EncodedAnswer(parts, decoded(parts)))
-  }
-
-  #report(watch: Watch, events: readonly StoreEvent[]): WatchResponseInit {
-    watch.reported = Math.max(watch.reported, events.at(-1)?.revision ?? 0)
-    return { header: this.#member.header(watch.reported), watchId: watch.id, events: events.map(eventOf) }
+    return response.send(watch.id, watch.reported)
   }
 
   /** Every event up to the revision of the store has been sent. */
   #isInSync(watch: Watch): boolean {
-    const { revision } = this.#member.store.watches
+    const { revision } = this.#host.store.watches
     return (
       this.#divided === null && !this.#ready.has(watch) && (watch.watcher?.position ?? 0) >= revision && revision >= watch.startRevision
     )
@@ -281,7 +281,7 @@ export class WatchStream {
 
   /** There may be a hundred thousand of them, and clients ask often: mostly nobody has to look at each. */
   #areInSync(): boolean {
-    const { revision, areCaughtUp } = this.#member.store.watches
+    const { revision, areCaughtUp } = this.#host.store.watches
     if (areCaughtUp && this.#latestStart <= revision && this.#divided === null && this.#ready.size === 0) return true
     for (const watch of this.#watches.values()) if (!this.#isInSync(watch)) return false
     return true
@@ -292,30 +292,20 @@ export class WatchStream {
     if (!this.#areInSync()) return this.#retryProgress()
     this.#progressWanted = false
     // What any of them reports next is newer.
-    this.#sink.send({ header: this.#member.header(this.#member.store.watches.revision), watchId: NO_WATCH })
+    this.#output.progress(null, this.#host.store.watches.revision)
   }
 
   /** A watch that catches up without finding anything tells nobody. */
   #retryProgress(): void {
-    this.#retry ??= this.#member.clock.setTimer(PROGRESS_RETRY_MS, () => {
+    this.#retry ??= this.#host.clock.setTimer(PROGRESS_RETRY_MS, () => {
       this.#retry = null
       void this.#pump()
     })
   }
 
-  /**
-   * As Go writes an error of gRPC: by this text etcd's clients know that they have to log in again. Those without a name must not read it:
-   * they would try for ever.
-   */
-  #reasonOf(refusal: RefusalCode): string {
-    const isNameless = refusal === 'UNAUTHENTICATED' && this.#member.principal === null && tokenOf(this.#sink) === ''
-    const { code, message } = isNameless ? etcdError('emptyUser') : statusOfCode(refusal, refusal)
-    return `rpc error: code = ${NAMES_IN_GO[code] ?? 'Unknown'} desc = ${message}`
-  }
-
   #startTimer(): void {
     if (this.#closed) return
-    this.#timer ??= this.#member.clock.setTimer(this.#member.watchProgressIntervalMs, () => this.#tick())
+    this.#timer ??= this.#host.clock.setTimer(this.#host.watchProgressIntervalMs, () => this.#tick())
   }
 
   #tick(): void {
@@ -324,26 +314,12 @@ export class WatchStream {
     for (const watch of this.#watches.values()) {
       if (!watch.progress) continue
       wanted = true
-      if (watch.quiet && this.#isInSync(watch) && this.#sink.queuedBytes === 0) {
-        watch.reported = Math.max(watch.reported, this.#member.store.watches.revision)
-        this.#sink.send({ header: this.#member.header(watch.reported), watchId: watch.id })
+      if (watch.quiet && this.#isInSync(watch) && this.#output.queuedBytes === 0) {
+        watch.reported = Math.max(watch.reported, this.#host.store.watches.revision)
+        this.#output.progress(watch.id, watch.reported)
       }
       watch.quiet = true
     }
     if (wanted) this.#startTimer()
-  }
-}
-
-function* decoded(parts: readonly Uint8Array[]): Generator<WatchResponse, void, void> {
-  for (const part of parts) yield decodeWatchResponse(part)
-}
-
-/** A deletion has the key and its own revision alone. */
-function eventOf({ type, key, record, previous, revision }: StoreEvent): EventInit {
-  const kv = record === null ? { key, modRevision: revision } : pairOf(key, record)
-  return {
-    type: type === 'put' ? Event_EventType.PUT : Event_EventType.DELETE,
-    kv,
-    prevKv: previous === null ? null : pairOf(key, previous),
   }
 }
