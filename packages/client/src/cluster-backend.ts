@@ -66,6 +66,7 @@ const NEVER_AGAIN_MS = 24 * 3_600_000
 const DEAD_AFTER_TIMEOUTS = 3
 /** A member answers every request within five seconds, if only that its time is over: at the default this is a little longer. */
 const LOST_AFTER_TIMEOUTS = 12
+const MIN_WRITE_WAIT_MS = 6000
 /** A client in use asks so often who the members are. */
 const LEARN_EVERY_MS = 30_000
 
@@ -292,7 +293,8 @@ export class ClusterBackend implements StoreBackend {
     const nowMs = clock.now()
     if (connection.isPasswordChecked) return null
     // An open connection loses nothing: a working member has the write, and will respond to it.
-    if (leaving.own > 0 && pinger.isWorking && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs) return null
+    if (leaving.own > 0 && pinger.isWorking && nowMs - beganMs < Math.max(MIN_WRITE_WAIT_MS, LOST_AFTER_TIMEOUTS * attemptTimeoutMs))
+      return null
     const unheardMs = nowMs - connection.lastProgressMs
     // Over a thin line a repetition would be in its own way.
     const isAnswering = unheardMs < attemptTimeoutMs
