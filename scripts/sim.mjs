@@ -52,6 +52,7 @@ const MEMORY = {
 }
 /** A loop of promises never yields to the simulator, so only the parent can end it. */
 const SEED_LIMIT_SECONDS = 1800
+const PROGRESS_MS = 30_000
 const env = { ...process.env, ...MEMORY }
 
 const values = readFlags(import.meta.url, {
@@ -141,7 +142,12 @@ async function batch(from, count) {
     totals.failed++
     console.log(failure(report))
   }
-  await spread(from, count, take)
+  const progress = setInterval(() => {
+    const minutesLeft = (((performance.now() - startedMs) / 60_000) * (count - totals.done)) / totals.done
+    const estimate = totals.done === 0 ? '' : `, about ${Math.ceil(minutesLeft)} min left`
+    console.error(`${totals.done} of ${count} seeds, ${totals.failed} failed${estimate}`)
+  }, PROGRESS_MS)
+  await spread(from, count, take).finally(() => clearInterval(progress))
   const seconds = (performance.now() - startedMs) / 1000
   const hours = totals.virtualMs / 3_600_000
   const missed = summary(coverage)

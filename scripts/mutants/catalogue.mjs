@@ -8,6 +8,7 @@ import { elections } from './catalogue/elections.mjs'
 import { engine } from './catalogue/engine.mjs'
 import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
+import { progress } from './catalogue/progress.mjs'
 import { reads } from './catalogue/reads.mjs'
 import { repair } from './catalogue/repair.mjs'
 import { replication } from './catalogue/replication.mjs'
@@ -45,6 +46,7 @@ export const catalogue = [
   ...safety,
   ...liveness,
   ...repair,
+  ...progress,
   ...service,
 ]
 

@@ -19,6 +19,7 @@ const SECTIONS = {
   H: 'Overload and operations',
   I: 'Store, watches, locks and other safety rules',
   L: 'Liveness',
+  P: "Hung disks, slow links and etcd's watch stream",
   S: 'Forwarding, authorization, versions and history',
   T: 'Storage engine',
 }

@@ -20,7 +20,10 @@ function forAWhile(arena: Arena, name: string, victim: SimMember, change: Partia
 
 export const slowDisk: Fault = (arena) => {
   const { random } = arena
-  forAWhile(arena, 'slowDisk', random.pick(arena.world.members), { syncMinMs: 5 * 600 ** random.next() }, duration(arena))
+  const victim = random.pick(arena.world.members)
+  // The fsyncs that begin in the next half second hang for several seconds.
+  if (random.bool(0.3)) forAWhile(arena, 'hungDisk', victim, { syncMinMs: 3000 + random.int(4000), syncAtOnceRate: 0 }, 500)
+  else forAWhile(arena, 'slowDisk', victim, { syncMinMs: 5 * 600 ** random.next() }, duration(arena))
 }
 
 export const diskFull: Fault = (arena) => {

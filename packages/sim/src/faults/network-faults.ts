@@ -148,11 +148,14 @@ export const slowLink: Fault = (arena) => {
   const [from, to] = ids
   if (from === undefined || to === undefined) return
   const link = world.network.link(from, to)
-  link.bytesPerSecond = 1000 * 100 ** random.next()
+  const bytesPerSecond = 1000 * 100 ** random.next()
+  if (random.bool()) link.bytesPerSecond = bytesPerSecond
+  else link.appendLane = { bytesPerSecond: 4 * bytesPerSecond, freeAtMs: 0, sizes: [] }
   world.coverage.hit('fault slowLink')
-  world.trace.add(world.nowMs, from, 'fault slowLink', to, Math.round(link.bytesPerSecond))
+  world.trace.add(world.nowMs, from, 'fault slowLink', to, Math.round(bytesPerSecond))
   arena.later(duration(arena), () => {
     link.bytesPerSecond = Infinity
+    link.appendLane = undefined
   })
 }
 

@@ -7,9 +7,11 @@ import type { SeededRandom } from '@balsa/raft'
 import type { Survival } from '../faults/survival.js'
 import { converged, describeMembers } from '../swarm/convergence.js'
 import type { Plan } from '../swarm/plan.js'
+import type { KvMembers } from '../world/kv-members.js'
 import type { AnyReplica, SimMember } from '../world/sim-member.js'
 import { holdsWithin, outcomeWithin, Tracked } from '../world/waiting.js'
 import type { World } from '../world/world.js'
+import { hungDiskDrill, slownessDrill } from './slowness-drills.js'
 import { violate } from './violate.js'
 
 /** In election timeouts. The adaptive timeout is at most four; the rest covers clock drift and the last heartbeat. */
@@ -130,8 +132,18 @@ class Drill {
   }
 }
 
+async function slowness(world: World, plan: Plan, { serving }: KvMembers, ...chosen: readonly Running[]): Promise<void> {
+  const [leader, follower] = chosen.map(({ replica }) => serving.find((member) => member.replica === replica))
+  // Cluster version 1 has neither forwarding nor stall reports.
+  if (leader === undefined || follower === undefined || (leader.replica.supportedClusterVersion() ?? 1) === 1) return
+  if (plan.seed % 3 === 0) return slownessDrill(world, plan, leader, follower)
+  const victim = plan.seed % 3 === 1 ? leader : follower
+  const others = serving.filter((member) => member !== victim)
+  await hungDiskDrill(world, plan, victim, others)
+}
+
 /** Call on a converged cluster, last in a run: the drill's fault is not healed. */
-export async function checkLiveness(world: World, plan: Plan, survival: Survival, random: SeededRandom): Promise<void> {
+export async function checkLiveness(world: World, plan: Plan, members: KvMembers, survival: Survival, random: SeededRandom): Promise<void> {
   const running = world.members.flatMap((member) => {
     const replica = member.life?.replica ?? null
     return replica === null ? [] : [{ member, replica }]
@@ -149,7 +161,8 @@ export async function checkLiveness(world: World, plan: Plan, survival: Survival
   if (expendable.length === 0 || !survival.mayLose(leader.member)) return
   // Chosen by the seed alone, so that a recorded seed keeps its drill when other code changes.
   const kind = plan.seed % 5
-  if (kind === 2 && plan.core.preVote !== false) await drill.rejoin(random.pick(expendable))
+  if (kind === 1) await slowness(world, plan, members, leader, random.pick(expendable))
+  else if (kind === 2 && plan.core.preVote !== false) await drill.rejoin(random.pick(expendable))
   else if (kind >= 3) await drill.transfer(random.pick(expendable), kind === 4)
   // Without pre-vote, a member that sends but cannot receive disrupts every election.
   else await drill.failover(plan.core.preVote !== false && random.bool() ? 'inbound' : 'both')

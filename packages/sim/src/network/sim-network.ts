@@ -75,6 +75,8 @@ export interface Link {
   freeAtMs: number
   queued: number
   lost: number
+  /** Limits the bandwidth of the append lane alone, without loss, as TCP does. `sizes` records its messages. */
+  appendLane?: { readonly bytesPerSecond: number; freeAtMs: number; readonly sizes: number[] } | undefined
   /** The newest arrival on each lane: numbers in memory of their own, as they change with every message. */
   readonly lastArrivalMs: Float64Array
 }
@@ -149,6 +151,7 @@ export class SimNetwork {
       link.cloggedUntilMs = 0
       link.bytesPerSecond = Infinity
       link.freeAtMs = 0
+      link.appendLane = undefined
     }
   }
 
@@ -229,6 +232,12 @@ export class SimNetwork {
       arrivalMs += link.freeAtMs - nowMs
       link.queued++
       this.#scheduler.at(link.freeAtMs, null, () => link.queued--)
+    }
+    const { appendLane } = link
+    if (appendLane !== undefined && lane === 'append') {
+      appendLane.sizes.push(message.length)
+      appendLane.freeAtMs = Math.max(appendLane.freeAtMs, nowMs) + (message.length / appendLane.bytesPerSecond) * 1000
+      arrivalMs += appendLane.freeAtMs - nowMs
     }
     const newest = link.lastArrivalMs
     const at = LANES.indexOf(lane)

@@ -8,6 +8,7 @@ import { CallLoops } from '../clients/call-loops.js'
 import type { ExclusiveWorkload } from '../clients/exclusive-workload.js'
 import { ModelWorkload } from '../clients/model-workload.js'
 import { SessionWorkload } from '../clients/session-workload.js'
+import { EtcdWatcher } from '../clients/etcd-watcher.js'
 import { Operator } from '../clients/operator.js'
 import { checkRecreation } from '../clients/recreation-workload.js'
 import { LocalReaders } from '../clients/local-readers.js'
@@ -237,6 +238,7 @@ class Run {
     if (plan.storeThinkMs !== undefined) {
       const clients = [101, 102, 103].map((number) => workload.openClient(number, Infinity))
       activities.push(new StoreWorkload(world, world.random.fork(), clients, plan.maxDrift, plan.storeThinkMs))
+      if (plan.profile === 'store' || plan.seed % 2 === 0) activities.push(new EtcdWatcher(world, members))
     }
     return activities
   }
@@ -268,7 +270,8 @@ class Run {
     if (plan.profile === 'diverged') return checkDivergence(world, this.members, nemesis.random)
     if (plan.profile === 'refetch') return checkStateLoss(world, this.members, nemesis.random)
     const recreation = plan.service?.recreation ?? null
-    if (recreation === null || world.members.some(({ lost }) => lost)) await checkLiveness(world, plan, nemesis.survival, nemesis.random)
+    if (recreation === null || world.members.some(({ lost }) => lost))
+      await checkLiveness(world, plan, this.members, nemesis.survival, nemesis.random)
     else await checkRecreation(world, this.members, recreation, () => workload.openClient(121, Infinity))
   }
 
@@ -305,6 +308,8 @@ class Run {
 
   async #converge(): Promise<void> {
     const { world } = this
+    // An fsync that began to hang before healing can still make its member transfer leadership.
+    for (const member of world.members) await world.run(world.nowMs + RECOVERY_MS, () => (member.life?.port.busy ?? 0) === 0)
     // Healing does not speed up messages that are already queued on a slow link, and later ones wait behind them.
     await world.run(Math.max(world.nowMs, world.network.latestArrivalMs) + RECOVERY_MS, () => converged(world))
     checkConverged(world)
