@@ -14,7 +14,7 @@ const MAX_LAG_MS = 5000
 
 /**
  * A member is ready when it knows a leader and has applied a ReadIndex of the current term, so a restarted member does not
- * serve old data. A member that falls behind again, for example while it receives a snapshot, is not ready meanwhile.
+ * serve old data. A follower that falls behind again, for example while it receives a snapshot, is not ready meanwhile.
  */
 export class ReadinessTracker {
   readonly #replica: Watched
@@ -50,7 +50,7 @@ export class ReadinessTracker {
     return { ready: reason === null, reason: reason ?? `${status.role} in term ${status.term}, applied ${status.appliedIndex}` }
   }
 
-  #whyNot({ state, leaderId, term, appliedIndex, commitIndex }: ReplicaStatus): string | null {
+  #whyNot({ state, role, leaderId, term, appliedIndex, commitIndex }: ReplicaStatus): string | null {
     if (state === 'failed') return 'the replica has stopped after a fatal error'
     if (this.#stopping || state !== 'running') return 'the member is stopping'
     if (this.#replica.stall) return `the disk is stalled: ${this.#replica.stall.reason}`
@@ -58,7 +58,7 @@ export class ReadinessTracker {
     if (this.#caughtUpTerm !== term) return `catching up in term ${term}: applied ${appliedIndex} of ${commitIndex} known to be committed`
     const { ageMs } = this.#replica
     // Infinity means that it has just caught up and does not know its age yet.
-    const isBehind = ageMs > MAX_LAG_MS && ageMs < Infinity
+    const isBehind = role !== 'leader' && ageMs > MAX_LAG_MS && ageMs < Infinity
     return isBehind ? `catching up in term ${term}: its state may be ${Math.round(ageMs / 1000)} s old` : null
   }
 

@@ -1,6 +1,8 @@
+import { asMemberId, ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'
 import { countedClient, holdSyncs } from '../stalled-disks.test-support.js'
+import { LagWatch } from './lag-watch.js'
 
 /** Watches at a member. `write` puts the key elsewhere, and returns the longest delay of an event. */
 async function watchingAt(role: 'leader' | 'follower') {
@@ -48,4 +50,17 @@ it('a watch leaves a follower that gets heartbeats but no entries', async () => 
   const { cluster, member, write } = await watchingAt('follower')
   cluster.network.addFilter(({ to, lane }) => to !== member.replica.id || lane === 'control')
   expect(await write(3, 100)).toBeLessThan(6200)
+})
+
+it.each([
+  [250, 2],
+  [10_000, 0],
+])('with an election timeout of %i ms, a state 6 s old is reported %i times in three checks', async (electionTimeoutMs, expected) => {
+  const clock = new ManualClock()
+  let reports = 0
+  const watch = new LagWatch({ id: asMemberId(1), leaderId: asMemberId(2), ageMs: 6000 }, clock, electionTimeoutMs)
+  const unsubscribe = watch.subscribe(() => reports++)
+  await clock.advanceAsync(3500)
+  unsubscribe()
+  expect([reports, clock.pending]).toEqual([expected, 0])
 })

@@ -11,12 +11,15 @@ export type LaggingReplica = Pick<Replica, 'id' | 'leaderId'> & Partial<Pick<Rep
 export class LagWatch {
   readonly #replica: LaggingReplica
   readonly #clock: Clock
+  readonly #maxLagMs: number
   readonly #listeners = new Set<(error: BalsaError) => void>()
   /** Runs only while there are listeners. */
   #timer: Timer | null = null
   #wasLagging = false
 
-  constructor(replica: LaggingReplica, clock: Clock) {
+  constructor(replica: LaggingReplica, clock: Clock, electionTimeoutMs = 0) {
+    // A healthy follower's state is up to three heartbeat intervals old.
+    this.#maxLagMs = Math.max(MAX_LAG_MS, 2 * electionTimeoutMs)
     this.#replica = replica
     this.#clock = clock
   }
@@ -35,7 +38,7 @@ export class LagWatch {
 
   #check(): void {
     const { id, leaderId, stall, ageMs = 0 } = this.#replica
-    const isLagging = leaderId !== null && leaderId !== id && ageMs > MAX_LAG_MS && ageMs < Infinity
+    const isLagging = leaderId !== null && leaderId !== id && ageMs > this.#maxLagMs && ageMs < Infinity
     // After a pause or an election the state looks old for a few heartbeats, so one observation is not enough.
     const error = stall?.refusal ?? (isLagging && this.#wasLagging ? laggingError(ageMs) : null)
     this.#wasLagging = isLagging

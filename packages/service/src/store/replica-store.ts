@@ -28,6 +28,7 @@ export interface ReplicaStoreOptions {
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
   readonly peers: Pick<PeerClient, 'write'>
   readonly clock: Clock
+  readonly electionTimeoutMs?: number
   readonly disk?: { readonly isFull: boolean }
   readonly metrics: Pick<ServiceMetrics, 'proposals' | 'commitLatency'>
   readonly status: () => MemberStatus
@@ -56,7 +57,7 @@ export class ReplicaStore implements MemberStore {
     this.clusterId = options.clusterId
     this.memberId = options.replica.id
     this.watches = options.machine.watches
-    this.#lag = new LagWatch(options.replica, options.clock)
+    this.#lag = new LagWatch(options.replica, options.clock, options.electionTimeoutMs)
   }
 
   term(): number {
