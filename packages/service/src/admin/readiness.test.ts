@@ -131,3 +131,17 @@ describe('ReadinessTracker', () => {
     expect(replica.waiting).toHaveLength(1)
   })
 })
+
+it('becomes ready for the first time after a catch-up that took longer than the allowed lag', async () => {
+  const replica = new FakeReplica()
+  replica.leaderId = asMemberId(2)
+  const tracker = new ReadinessTracker(replica)
+  for (const ageMs of [18_000, 10]) {
+    expect(replica.waiting).toHaveLength(1)
+    replica.ageMs = ageMs
+    replica.waiting.pop()?.resolve()
+    await Promise.resolve()
+  }
+  await tracker.first
+  expect(replica.waiting).toEqual([])
+})

@@ -20,6 +20,7 @@ export class ReadinessTracker {
   readonly #replica: Watched
   #caughtUpTerm: Term | null = null
   #stopping = false
+  #wasReady = false
   /** Resolves when the member is ready for the first time; never when it stops before. */
   readonly first: Promise<void>
   #resolveFirst: () => void = () => undefined
@@ -56,15 +57,23 @@ export class ReadinessTracker {
     if (this.#replica.stall) return `the disk is stalled: ${this.#replica.stall.reason}`
     if (leaderId === null) return `no leader is known in term ${term}: an election is in progress, or no majority can be reached`
     if (this.#caughtUpTerm !== term) return `catching up in term ${term}: applied ${appliedIndex} of ${commitIndex} known to be committed`
+    return this.#isBehind(role) ? `catching up in term ${term}: its state may be ${Math.round(this.#replica.ageMs / 1000)} s old` : null
+  }
+
+  #isBehind(role: ReplicaStatus['role']): boolean {
     const { ageMs } = this.#replica
     // Infinity means that it has just caught up and does not know its age yet.
-    const isBehind = role !== 'leader' && ageMs > MAX_LAG_MS && ageMs < Infinity
-    return isBehind ? `catching up in term ${term}: its state may be ${Math.round(ageMs / 1000)} s old` : null
+    return role !== 'leader' && ageMs > MAX_LAG_MS && ageMs < Infinity
   }
 
   /** The leader may have been lost during the ReadIndex round. The next role event then checks again. */
   #resolveIfReady(): void {
-    if (this.current.ready) this.#resolveFirst()
+    if (this.#wasReady || this.#stopping) return
+    const { role, term } = this.#replica.status()
+    this.#wasReady = this.current.ready
+    if (this.#wasReady) this.#resolveFirst()
+    // After a long catch-up the applied ReadIndex is itself old, and no event tells when the state is fresh.
+    else if (this.#isBehind(role)) void this.#confirm(term)
   }
 
   async #confirm(term: Term): Promise<void> {
