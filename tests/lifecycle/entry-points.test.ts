@@ -1,6 +1,6 @@
 /** The guarantees of the member lifecycle, at every entry point. */
 import { rename, rm } from 'node:fs/promises'
-import { assert, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { simulatedSite } from './simulated-site.js'
 import { ENTRY_POINTS, type EntryPoint, type Node, nodeSite, type Site } from './sites.js'
 
@@ -14,16 +14,23 @@ async function startAll(site: Site) {
   return nodes
 }
 
-/** The first write may be refused, or wait. Either way the member is still there afterwards. */
-async function survives(site: Site, nodes: readonly Node[], code: 'ENOSPC' | 'EMFILE', logged: string) {
-  const [first] = nodes
-  assert(first)
-  const before = await first.add()
+/** Writes until the shortage is logged. Each write may wait or be refused. `highest` is the highest sum that was acknowledged. */
+async function starve(site: Site, node: Node, code: 'ENOSPC' | 'EMFILE', logged: string) {
+  const sums = [Promise.resolve(await node.add())]
   site.starve(code)
-  const during = first.add().catch(() => before)
-  await expect.poll(() => site.log(), PATIENT).toContain(logged)
+  const writeAndLook = () => {
+    sums.push(node.add().catch(() => 0))
+    return site.log()
+  }
+  await expect.poll(writeAndLook, PATIENT).toContain(logged)
+  return { highest: Promise.all(sums).then((all) => Math.max(...all)) }
+}
+
+/** Returns the log, once every member has served again. */
+async function survives(site: Site, nodes: readonly [Node, ...Node[]], code: 'ENOSPC' | 'EMFILE', logged: string) {
+  const { highest } = await starve(site, nodes[0], code, logged)
   site.starve(null)
-  const acknowledged = await during
+  const acknowledged = await highest
   for (const node of nodes) await expect.poll(() => node.add(), PATIENT).toBeGreaterThan(acknowledged)
   return site.log()
 }
@@ -183,13 +190,10 @@ describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entry
   it.each(SHORTAGES)('closes during %s, and loses nothing', async (code, logged) => {
     const site = await nodeSite(entryPoint)
     const node = await site.start('m1', { single: true })
-    await node.add()
-    site.starve(code)
-    const during = node.add().catch(() => 1)
-    await expect.poll(() => site.log(), PATIENT).toContain(logged)
+    const { highest } = await starve(site, node, code, logged)
     await node.close()
     site.starve(null)
-    expect(await (await site.start('m1', { single: true })).add()).toBeGreaterThan(await during)
+    expect(await (await site.start('m1', { single: true })).add()).toBeGreaterThan(await highest)
   })
 
   it('stops when its directory is removed', async () => {

@@ -198,7 +198,7 @@ export const ENTRY_POINTS = {
     const stateMachine = () => new Counter()
     const replica = await Replica.open({ ...clusterOf(options), dataDir, logger, core, openTimeoutMs, stateMachine, exactlyOnce: true })
     return {
-      add: async () => (await replica.propose(Uint8Array.of(1))).result,
+      add: () => replica.waitFor('caught-up').then(async () => (await replica.propose(Uint8Array.of(1))).result),
       view: () => viewOf(replica.status()),
       addLearner: (address) => replica.changeMembership(learnerAt(address)),
       replace: (name) => replica.replaceMember(name, { deadlineMs: TIMEOUT_MS }),
@@ -240,7 +240,7 @@ export async function nodeSite(usual: EntryPoint) {
     starve: starvable(NodeFileSystem.prototype),
     /** Each name with a checksum of its contents. */
     async files(name: string) {
-      const names = await readdir(path(name), { recursive: true }).catch(() => [])
+      const names = await readdir(path(name), { recursive: true }).catch((): string[] => [])
       const sumOf = (file: string) => readFile(path(name, file)).then(crc32, () => 'directory')
       return Promise.all(names.sort().map(async (file) => `${file} ${await sumOf(file)}`))
     },

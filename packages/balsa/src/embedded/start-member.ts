@@ -5,7 +5,7 @@ import { describePeer } from '@balsa/raft/internal'
 import { Member, type MemberOptions, SILENT_LOGGER } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
 import { withCredentials } from '../credentials.js'
-import { findPlace } from '../peer-discovery.js'
+import { findPlace, type Place } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening } from './opening.js'
 import type { StoreSettings } from './store-options.js'
 
@@ -22,12 +22,13 @@ async function start(settings: StoreSettings, source: TlsSource | undefined, con
   // Locked first, so that an unusable directory is reported before any wait for peers. With a logger, the member repeats the warnings.
   const lock = await openDataDirectory(settings.dataDir, { onWarning: logger === undefined ? warn : () => undefined })
   const search = { kind: 'store', directory: lock.path, aloneAfterMs: Infinity, opening, logger, warn } as const
-  const place = await findPlace(settings.cluster, search).finally(() => lock.close())
-  const options: MemberOptions & EmbeddingOptions = {
-    ...commonOptions(settings, context),
-    ...place,
-    clientTls: source === undefined ? null : { source, demandCertificate: true },
+  let place: Place
+  try {
+    place = await findPlace(settings.cluster, search)
+  } finally {
+    await lock.close()
   }
+  const options: MemberOptions & EmbeddingOptions = { ...commonOptions(settings, context), ...place, clientTls: source === undefined ? null : { source, demandCertificate: true } }
   const member = await Member.start(options)
   try {
     await untilReady(member, opening)

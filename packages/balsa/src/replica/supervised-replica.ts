@@ -1,6 +1,14 @@
 /** One `Replica` for the application, in front of the replicas that the lifecycle opens one after another. */
 import type { DataDirectory } from '@balsa/host'
-import { BalsaError, type CallOptions, type CloseOptions, type EventStreamOptions, Replica, type ReplicaEvent } from '@balsa/raft'
+import {
+  BalsaError,
+  type CallOptions,
+  type CloseOptions,
+  type EventStreamOptions,
+  Replica,
+  type ReplicaEvent,
+  type WaitCondition,
+} from '@balsa/raft'
 import { FAIL, type Lifecycle } from '@balsa/raft/internal'
 import type { ReplicaMetrics } from '@balsa/server/internal'
 import { type MembershipCalls, membershipCalls } from '../embedded/membership-calls.js'
@@ -86,7 +94,11 @@ export class SupervisedReplica {
 
   async #close(options?: CloseOptions): Promise<void> {
     // The replica refuses new calls at once, and does the leadership transfer itself.
-    await Promise.all([this.#current.close(options), this.#parts.lifecycle.close({})]).finally(() => this.replica.closed)
+    try {
+      await Promise.all([this.#current.close(options), this.#parts.lifecycle.close({})])
+    } finally {
+      await this.replica.closed
+    }
   }
 
   #setUp(key: unknown, setup: (replica: Replica) => void): void {
@@ -115,7 +127,7 @@ export class SupervisedReplica {
     }
   }
 
-  readonly #waitFor: Replica['waitFor'] = async (condition, call = {}) => {
+  async #waitFor(condition: WaitCondition, call: CallOptions = {}): Promise<void> {
     const untilMs = Math.min(call.untilMs ?? Infinity, performance.now() + (call.timeoutMs ?? Infinity))
     for (let options = call; ; options = { ...call, untilMs }) {
       try {
@@ -149,7 +161,10 @@ function delegate<Own extends object>(current: () => Replica, own: Own): Replica
     if (name === 'constructor') continue
     const descriptor =
       typeof value === 'function'
-        ? { writable: true, value: (...args: unknown[]): unknown => Reflect.apply(value, current(), args) }
+        ? {
+            writable: true,
+            value: (...args: unknown[]): unknown => Reflect.apply(value as (...args: unknown[]) => unknown, current(), args),
+          }
         : { get: (): unknown => Reflect.get(current(), name) }
     Object.defineProperty(prototype, name, { ...descriptor, configurable: true })
   }

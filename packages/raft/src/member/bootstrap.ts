@@ -54,7 +54,13 @@ export async function findStartingPoint(options: BootstrapOptions): Promise<Star
 async function discover(options: BootstrapOptions): Promise<StartingPoint> {
   const { logger, warn = (message: string) => logger.info({}, message) } = options
   const stopAnswering = await options.answerProbes?.()
-  const { outcome, unheard } = await awaitDecision(options).finally(stopAnswering)
+  let decision: Decision
+  try {
+    decision = await awaitDecision(options)
+  } finally {
+    await stopAnswering?.()
+  }
+  const { outcome, unheard } = decision
   if (outcome instanceof BalsaError) throw outcome
   if (outcome.members.length === 0)
     logger.info({ clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }, 'joining the cluster')

@@ -47,7 +47,8 @@ export function changesAtLeader(replica: Replica, clock: Clock): Replica['change
   const call = atLeader(replica, clock, 'balsa.member.change', ({ changes, force }: Request, options) =>
     replica.changeMembership(changes, { ...options, force }),
   )
-  return (changes, { force = false, ...options }: ChangeOptions = {}): Promise<MembershipChanged> => {
+  return (changes, given?: ChangeOptions): Promise<MembershipChanged> => {
+    const { force = false, ...options } = given ?? {}
     const malformed = malformedChanges(changes)
     return malformed === null ? call({ changes, force }, options) : Promise.reject(malformed)
   }

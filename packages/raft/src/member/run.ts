@@ -92,7 +92,7 @@ export class Run implements RunContext {
     const ports = { clock, random, storage, transport: meters.transport?.(guarded) ?? guarded }
     const replica = await Replica.open({ ...options, ...ports, id: identity.memberId, identity, core })
     const { electionTimeoutMs = DEFAULT_ELECTION_TIMEOUT_MS } = core
-    this.#consensus = { replica: replica as Replica, storage, transport, electionTimeoutMs }
+    this.#consensus = { replica, storage, transport, electionTimeoutMs }
     this.#watch(this.#consensus)
     return { replica, storage }
   }

@@ -5,7 +5,14 @@ import { crc32, type DataDirectory, openDataDirectory, TcpTransport, withFreePor
 import { nodePorts } from '@balsa/host/internal'
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
-import { Lifecycle, type MemberNetwork, type MemberPorts, type RunContext, StorageHealth } from '@balsa/raft/internal'
+import {
+  Lifecycle,
+  type MemberNetwork,
+  type MemberPorts,
+  type RunContext,
+  StorageHealth,
+  waitingForDescriptors,
+} from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
@@ -90,7 +97,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
       network: hasPeerPort(options) ? networkOf(host, newest) : null,
       growth: given.growth,
       storage: { walDirectory: walDir === undefined ? undefined : resolve(walDir) },
-      repair: { maxClusterVersion, ...tableRepairs(fileSystem, lock.path) },
+      repair: { maxClusterVersion, ...tableRepairs(waitingForDescriptors(fileSystem, health.descriptors), lock.path) },
       hidesPartialState: true,
       waitsAtStart: given.waitForSpace,
       signal: given.signal,

@@ -111,12 +111,20 @@ export class Member implements AsyncDisposable {
    * Resolves when no socket, timer or file is left. Idempotent.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#lifecycle.close().finally(() => this.#lock.close())
+    this.#closing ??= this.#close()
     return this.#closing
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  async #close(): Promise<void> {
+    try {
+      await this.#lifecycle.close()
+    } finally {
+      await this.#lock.close()
+    }
   }
 }
 

@@ -62,7 +62,7 @@ export class SimProcess {
   #exit(error: unknown): void {
     if (!this.#life.alive) return
     const isRefusal = error instanceof BalsaError && (error.code === 'REMOVED' || error.code === 'DISK_REPLACED')
-    if (isRefusal) this.#member.noteRefusal(this.#life, error.code as 'REMOVED' | 'DISK_REPLACED')
+    if (isRefusal) this.#member.noteRefusal(this.#life, error.code)
     // A stop that interrupts a repair leaves the damage to the next process.
     this.#member.world.lifeEnded(this.#life, isRefusal || (this.#isStopping && isDamage(error)) ? null : error)
   }
