@@ -28,7 +28,11 @@ async function start(settings: StoreSettings, source: TlsSource | undefined, con
   } finally {
     await lock.close()
   }
-  const options: MemberOptions & EmbeddingOptions = { ...commonOptions(settings, context), ...place, clientTls: source === undefined ? null : { source, demandCertificate: true } }
+  const options: MemberOptions & EmbeddingOptions = {
+    ...commonOptions(settings, context),
+    ...place,
+    clientTls: source === undefined ? null : { source, demandCertificate: true },
+  }
   const member = await Member.start(options)
   try {
     await untilReady(member, opening)
