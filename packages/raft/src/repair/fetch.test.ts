@@ -73,20 +73,23 @@ describe('a member with a damaged state and an intact log', () => {
     expect(cluster.members.map(({ machine }) => machine.openSnapshots)).toEqual([0, 0, 0])
   })
 
-  it('turns to another peer if the first finds damage while it sends', async () => {
+  it.each([
+    ['CORRUPT', 1],
+    ['UNAVAILABLE', 0],
+  ] as const)('turns to another peer if the first fails with %s', async (code, repairs) => {
     const cluster = await written()
     const [first, second, member] = cluster.three
     await member.stop()
     for (const { machine } of [first, second]) {
       machine.snapshot = () => {
         for (const peer of [first, second]) Reflect.deleteProperty(peer.machine, 'snapshot')
-        throw new BalsaError('CORRUPT', 'a block is damaged')
+        throw new BalsaError(code, 'a block cannot be read')
       }
     }
     member.isStateDamaged = true
     member.start()
     await cluster.converge()
-    expect([member.repairs, first.repairs.length + second.repairs.length]).toEqual([['fetch'], 1])
+    expect([member.repairs, first.repairs.length + second.repairs.length]).toEqual([['fetch'], repairs])
   })
 
   it('resets if its log is an older copy', async () => {

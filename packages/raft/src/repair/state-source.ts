@@ -124,8 +124,10 @@ export class StateSource {
     return next.value
   }
 
+  /** This member may have the only good state, so a refusal ends the transfer and nothing else. */
   #failed(error: unknown): undefined {
-    this.#driver.fail(machineFailure('snapshot', error))
+    if (!(error instanceof BalsaError)) this.#driver.fail(machineFailure('snapshot', error))
+    else if (error.family === 'fatal') this.#driver.fail(error)
   }
 
   #keep(peer: MemberId, transfer: Transfer): void {
