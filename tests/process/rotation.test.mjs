@@ -110,7 +110,8 @@ test('an expired certificate is named in warnings and errors, on both sides', { 
   const waiting = restart('b', { tls: contents(expired), signal: stop.signal, openTimeoutMs: Infinity }).catch(() => undefined)
   const named = () =>
     restart('a', { tlsFiles: good, openTimeoutMs: 300 }).catch((error) => /b: certificate has expired/.test(error.message))
-  await until(named, { what: "the peer's expiry in the error", timeoutMs: 60_000 }).finally(() => (stop.abort(), waiting))
+  await until(named, { what: "the peer's expiry in the error", timeoutMs: 60_000 }).finally(() => stop.abort())
+  await waiting
 })
 
 test('balsad with a new and the previous secret joins a member that has only the old one', async (t) => {

@@ -9,5 +9,6 @@ it.each([
   [3, 'n2', '[::1]:1', false],
 ])('the first of %i members may become %s at %s: %s', (size, name, advertisePeer, expected) => {
   const members = [1, 2, 3].slice(0, size).map((id) => ({ id: asMemberId(id), name: `n${id}`, address: `[::1]:${id}`, clientAddress: '' }))
-  expect(mayRename({ members }, { name, advertisePeer, memberId: asMemberId(1) })).toBe(expected)
+  expect(mayRename({ members }, { name, advertisePeer, memberId: asMemberId(1), members: [] })).toBe(expected)
+  expect(mayRename({ members }, { name, advertisePeer, memberId: asMemberId(1), members })).toBe(false)
 })

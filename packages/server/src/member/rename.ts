@@ -8,8 +8,11 @@ import type { MemberOptions } from './member-options.js'
  */
 export function mayRename(
   { members }: Pick<Configuration, 'members'>,
-  own: Pick<MemberOptions, 'name' | 'memberId' | 'advertisePeer'>,
+  own: Pick<MemberOptions, 'name' | 'memberId' | 'advertisePeer' | 'members'>,
 ): boolean {
   if (members.some(({ name }) => name === own.name)) return false
-  return members.length === 1 || members.some(({ id, address }) => id === own.memberId && sameAddress(address, own.advertisePeer ?? ''))
+  const logged = members.find(({ id }) => id === own.memberId)
+  // The flags say that the directory's name is that of another member.
+  if (own.members.some(({ name }) => name === logged?.name)) return false
+  return members.length === 1 || (logged !== undefined && sameAddress(logged.address, own.advertisePeer ?? ''))
 }

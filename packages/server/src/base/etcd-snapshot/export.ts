@@ -33,7 +33,11 @@ export async function withScratchTables<Result>(prefix: string, use: (backend: B
   try {
     await rm(path, { recursive: true, force: true })
     const { directory, backend } = await openTables(await openDataDirectory(path))
-    return await use(backend).finally(() => directory.close())
+    try {
+      return await use(backend)
+    } finally {
+      await directory.close()
+    }
   } finally {
     await rm(path, { recursive: true, force: true }).finally(() => scratchInUse.delete(path))
   }
