@@ -233,6 +233,8 @@ export class Lifecycle<Parts, Front extends MemberFront> {
 
   async #nextRun(): Promise<BalsaError | null | 'reopened'> {
     const { run, front } = this.#current
+    // Closing the log can take long on a failing disk, and probes must report the failure meanwhile.
+    run.consensus.replica.on('fatal', (event) => this.#options.clock.defer(() => front.stopping?.(event.error)))
     const error = await run.ended()
     front.stopping?.(error)
     if (error === null || !this.reopensAfter(error)) return error

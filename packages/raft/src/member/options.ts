@@ -78,7 +78,7 @@ export interface Meters {
 
 /** What serves callers on top of one replica. */
 export interface MemberFront {
-  /** The member begins to stop: with null before the leadership transfer of a graceful stop, otherwise with the fatal error. */
+  /** Called, possibly repeatedly, with null before the leadership transfer of a graceful stop, or with the fatal error. */
   stopping?(error: BalsaError | null): void
   /** Takes a change to the leader. */
   changeMembership(changes: readonly MembershipChange[], timeoutMs: number): Promise<unknown>
