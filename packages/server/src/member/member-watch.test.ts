@@ -1,4 +1,4 @@
-import { asMemberId, BalsaError, type EventOf, foundingConfiguration, type ReplicaEventType } from '@balsa/raft'
+import { asMemberId, type EventOf, foundingConfiguration, type ReplicaEventType } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { withNames } from '@balsa/service'
 import { SILENT_LOGGER } from '../base/logger.js'
