@@ -52,8 +52,8 @@ for (const [name, open] of Object.entries(writers)) {
     const dataDir = await damagedCopy('<overwritten>')
     assert.match((await balsactl('doctor', '--data-dir', dataDir)).output, /Start the member: .* old revisions/)
     const warnings = []
-    const logger = { debug() {}, info() {}, error() {}, warn: (_, message) => warnings.push(message) }
-    const store = await openStore({ dataDir, logger, deadlineMs: 60_000 })
+    process.on('warning', ({ message }) => warnings.push(message))
+    const store = await openStore({ dataDir, deadlineMs: 60_000 })
     t.after(() => store.close())
     await until(() => warnings.some((message) => /compacted the history/.test(message)), { what: 'the warning', timeoutMs: 60_000 })
     await assertKeys(store)

@@ -10,6 +10,14 @@ export interface OpenContext {
   readonly warn: (message: string) => void
 }
 
+/** The default logger of a single node. A repair may drop history, and points to a failing disk. */
+export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
+  ...SILENT_LOGGER,
+  warn: (_, message) => {
+    if (message.startsWith('repair:')) warn(message)
+  },
+})
+
 /** The default logger of a cluster member. It may wait long for peers or disk space, which must not happen silently. */
 export const errorsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,

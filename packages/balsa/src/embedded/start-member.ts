@@ -2,11 +2,11 @@
 import { openDataDirectory, type TlsSource } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
 import { describePeer } from '@balsa/raft/internal'
-import { Member, type MemberOptions, SILENT_LOGGER } from '@balsa/server'
+import { Member, type MemberOptions } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
 import { withCredentials } from '../credentials.js'
 import { findPlace, type Place } from '../peer-discovery.js'
-import { errorsAsWarnings, type OpenContext, Opening } from './opening.js'
+import { errorsAsWarnings, type OpenContext, Opening, repairsAsWarnings } from './opening.js'
 import type { StoreSettings } from './store-options.js'
 
 type CommonOptions = Omit<MemberOptions, 'name' | 'clusterId' | 'memberId' | 'members'> & { readonly signal: AbortSignal }
@@ -44,7 +44,7 @@ async function start(settings: StoreSettings, source: TlsSource | undefined, con
 }
 
 function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { signal, logger, warn }: OpenContext): CommonOptions {
-  const fallback = cluster === null ? SILENT_LOGGER : errorsAsWarnings(warn)
+  const fallback = cluster === null ? repairsAsWarnings(warn) : errorsAsWarnings(warn)
   const withoutClients = cluster === null ? 'none' : 'peer'
   const withClients = cluster === null ? 'client' : 'all'
   return {
