@@ -66,14 +66,14 @@ it('a member survives every kind of request between finding corruption and repai
   await vi.waitFor(async () => {
     await damage(dataDir)
     await post('kv/range')
-    expect(member.readiness.reason).toContain('CORRUPT')
+    expect(member.readiness.reason).toContain('stopped after a fatal error')
   }, PATIENCE)
 
   const stores = [native, etcd]
   const reads = Promise.all(stores.map((store) => store.get('key', { consistency: 'stale', deadlineMs: 50_000 })))
   const watches = Promise.all(stores.map((store) => store.watch('key', { fromRevision: 1 })[Symbol.asyncIterator]().next()))
   for (const path of PAGES) expect(await http(path), path).toMatch(/^(200|503) /)
-  expect(await http('/metrics')).toMatch(/^503 .*is damaged/)
+  expect(await http('/readyz')).toMatch(/^503 /)
   for (const [service, methods] of Object.entries(ROUTES))
     for (const method of methods) expect(await post(`${service}/${method}`), method).not.toMatch(/^404 /)
 

@@ -48,7 +48,7 @@ async function crashesDuring(disk: MemoryFileSystem, work: () => Promise<unknown
 
 async function receive(backend: LmdbBackend, index: number, bytes: Uint8Array): Promise<boolean> {
   const incoming = await backend.transfer.receive(index)
-  for (const [from, to] of [[0, 3], [3, 5000], [5000]]) await incoming.write(bytes.subarray(from, to))
+  for (const [from, to] of [[0, 3], [3, 5000], [5000]]) await incoming.write(new Uint8Array(bytes.subarray(from, to)))
   return incoming.finish()
 }
 

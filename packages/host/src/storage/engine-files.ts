@@ -3,6 +3,7 @@ import { type Clock, type FileHandle, type FileSystem, invariant } from '@balsa/
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { crc32 } from '../runtime/crc32.js'
 import { NodeClock } from '../runtime/node-clock.js'
+import { thenClose } from './then-close.js'
 
 export const tablesPath = (dataDir: string): string => `${dataDir}/tables`
 
@@ -48,6 +49,6 @@ function joinHandles(handle: FileHandle, direct: FileHandle): FileHandle {
     write: (position, data) => handle.write(position, data),
     datasync: () => handle.datasync(),
     truncate: (size) => handle.truncate(size),
-    close: () => handle.close().finally(() => direct.close()),
+    close: () => thenClose(handle.close(), direct),
   }
 }

@@ -20,6 +20,7 @@ import type { LmdbBackendOptions } from './lmdb-options.js'
 import type { Progress } from './lmdb/lmdb-reader.js'
 import { OlderReleases } from './older-releases.js'
 import { Scrub } from './scrub.js'
+import { thenClose } from './then-close.js'
 
 /** The store's tables on disk: the storage engine with a background scrub. The name is from releases 0.1.0 and 0.2.0, which used LMDB. */
 export class LmdbBackend extends ReadThrough implements Backend {
@@ -132,7 +133,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   /** `flush: false` leaves the files as a crash would. */
   close({ flush = true }: { readonly flush?: boolean } = {}): Promise<void> {
     this.#scrub.stop()
-    return this.#engine.close({ flush }).finally(() => this.#older.close())
+    return thenClose(this.#engine.close({ flush }), this.#older)
   }
 }
 

@@ -6,6 +6,7 @@ import { commandsAfter } from '@balsa/raft/internal'
 import { openUnconverted } from './conversion.js'
 import { tablesIn } from './engine-files.js'
 import { Slice } from './slice.js'
+import { thenClose } from './then-close.js'
 
 /** Surveys the tables and keeps them open for `use`. Null if there are none. @throws CORRUPT if even their entries cannot be found. */
 export async function withSalvage<Result>(files: EngineFiles, use: (salvage: Salvage) => Promise<Result>): Promise<Result | null> {
@@ -36,7 +37,7 @@ export async function dropDamagedHistory(
       if (!(await salvage.losesOnlyHistory(commandsAfter({ ...files, directory: dataDir }, salvage.appliedIndex)))) return null
       if (!dryRun) {
         const engine = await Engine.open(files)
-        await salvage.copyTo(engine).finally(() => engine.close({ flush: false }))
+        await thenClose(salvage.copyTo(engine), engine)
       }
       return salvage.compactedRevision
     })

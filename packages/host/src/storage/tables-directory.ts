@@ -8,6 +8,7 @@ import type { LmdbBackendOptions, Verification } from './lmdb-options.js'
 import { openUnconverted } from './conversion.js'
 import { tablesIn, tablesPath } from './engine-files.js'
 import { LmdbDirectory } from './lmdb/lmdb-directory.js'
+import { thenClose } from './then-close.js'
 
 export interface VerifyOptions {
   /** Called every few milliseconds. Throwing from it cancels the verification. */
@@ -57,7 +58,7 @@ export async function openTables(
 export async function verifyTables(dataDir: string, { onProgress }: VerifyOptions = {}): Promise<Verification | null> {
   const [files, startMs] = [tablesIn(dataDir), performance.now()]
   const old = await openUnconverted(files)
-  if (old !== null) return { ...(await old.verify(onProgress).finally(() => old.close())), ms: performance.now() - startMs }
+  if (old !== null) return { ...(await thenClose(old.verify(onProgress), old)), ms: performance.now() - startMs }
   const stored = await StoredState.open(files)
   if (stored === null) return null
   try {

@@ -14,6 +14,7 @@ import { checksumOf } from './lmdb/digests.js'
 import { findDamagedValues, restoredValues, storedValue, writeValues } from './lmdb/file-patcher.js'
 import type { LmdbReader } from './lmdb/lmdb-reader.js'
 import { viewOf } from './lmdb/page-format.js'
+import { thenClose } from './then-close.js'
 
 const MAX_VALUES = 512
 const MAX_ANSWER_BYTES = 4 * 1024 * 1024
@@ -43,7 +44,7 @@ export class ValuePatcher implements StatePatcher {
         patch: (answers) => damage.patch([toEngineAnswer(request, answers)]),
       }
     }
-    const damaged = await findDamagedValues(old).finally(() => old.close())
+    const damaged = await thenClose(findDamagedValues(old), old)
     if (damaged.length === 0) return null
     const request = new ByteWriter()
     for (const name of damaged) writeName(request, name)

@@ -1,6 +1,7 @@
 import { type FileHandle, type IncomingState, isDamage } from '@balsa/raft'
 import type { LmdbDirectory } from './lmdb-directory.js'
 import { LmdbReader } from './lmdb-reader.js'
+import { thenClose } from '../then-close.js'
 
 /** A larger sync would delay those of the log. */
 const SYNC_EVERY_BYTES = 8 * 1024 * 1024
@@ -59,7 +60,7 @@ export class IncomingFile implements IncomingState {
   async #isIntact(): Promise<boolean> {
     try {
       const reader = await LmdbReader.open(this.#directory.fileSystem, this.#directory.path(this.#name))
-      return (await reader.verify().finally(() => reader.close())).appliedIndex === this.#index
+      return (await thenClose(reader.verify(), reader)).appliedIndex === this.#index
     } catch (error) {
       if (isDamage(error)) return false
       throw error
