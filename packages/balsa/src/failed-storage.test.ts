@@ -66,7 +66,7 @@ it('a member survives every kind of request between finding corruption and repai
   await vi.waitFor(async () => {
     await damage(dataDir)
     await post('kv/range')
-    expect(member.readiness.reason).toContain('stopped after a fatal error')
+    expect(member.readiness.reason).toContain('CORRUPT')
   }, PATIENCE)
 
   const stores = [native, etcd]
