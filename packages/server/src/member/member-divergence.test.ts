@@ -44,16 +44,16 @@ async function start(size: number, isBreakable = true): Promise<void> {
   await cluster.ready()
 }
 
-const memberAt = (at: number) => cluster.members[at]
+const memberAt = (at: number) => cluster.members[at] ?? expect.unreachable()
 const machineOf = (member: Member) => cluster.options[cluster.members.indexOf(member)]?.stateMachine as BreakableMachine
-const reopen = async (at: number) => void (cluster.members[at] = await Member.start(cluster.options[at]))
+const reopen = async (at: number) => void (cluster.members[at] = await Member.start(cluster.options[at] ?? expect.unreachable()))
 const deadline = () => ({ untilMs: performance.now() + 20_000 })
 const put = (member: Member, key: string, value: string) =>
   member.store.execute({ type: 'put', stamp: null, key: bytes(key), value: bytes(value) }, deadline())
 const page = async (member: Member, path: string) => (await fetch(`http://${member.clientAddress}${path}`)).text()
 
 async function ownerAt({ store }: Pick<Member, 'store'>): Promise<string> {
-  const { answer } = await store.readWithAge({ type: 'get', key: bytes('owner') }, deadline())
+  const { answer } = await store.readWithAge({ type: 'get', key: bytes('owner') }, { ...deadline(), consistency: 'linearizable' })
   return answer.type === 'get' ? new TextDecoder().decode(answer.record?.value) : ''
 }
 
