@@ -13,6 +13,7 @@ export default {
         'scripts/*.mjs',
         'scripts/mutants/*.mjs',
         'scripts/compat/runtime-smoke.mjs',
+        'tests/release/record-fixtures.mjs',
         'bench/load/app.mjs',
         'bench/*.{ts,mjs}',
         'tests/**/*.test.{ts,mjs}',

@@ -11,6 +11,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/users.test.ts',
   'packages/client/src/exactly-once.test.ts',
   'packages/client/src/watching.test.ts',
+  'packages/engine/src/crash.test.ts',
   'packages/host/src/fs/node-file-system.test.ts',
   'packages/kv/src/api/coordination/left-behind.test.ts',
   'packages/kv/src/api/coordination/mutual-exclusion.test.ts',

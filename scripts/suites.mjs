@@ -51,7 +51,7 @@ export const fullSuites = [
     name: 'unit-slow',
     run: vitest([...SLOW_TESTS.filter((path) => !hasVirtualTime(path)), `--testTimeout=${5 * minutes}`], { deadlineMs: 25 * minutes }),
   },
-  { name: 'integration', run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**']) },
+  { name: 'integration', run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**'], { deadlineMs: 15 * minutes }) },
   // Only now: each of their steps has a limit of ten minutes, and unit tests leave them hardly any time. `process` mostly waits.
   { name: 'mutants', ...inBackground([process.execPath, 'scripts/mutants.mjs', '--no-build', '--quick']) },
   {

@@ -53,6 +53,7 @@ for (const release of RELEASES)
     const below = (/** @type {number} */ limit) => Math.floor(random.next() * limit)
     const [ours, theirs] = [new current.KvStateMachine(), new released.KvStateMachine()]
     for (let index = 1, timeMs = 0; index <= 5000; index++, timeMs += below(80) === 0 ? 3000 : below(10)) {
+      /** @type {current.Command} */
       const command = release === '0.2.0' && index === 2 ? epoch : commandOf(below, index)
       const entry = /** @type {Entry} */ ({ index, term: 1 + (index >> 9), timeMs, command: current.encodeCommand(command) })
       assert.deepEqual(entry.command, released.encodeCommand(command))

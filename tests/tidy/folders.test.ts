@@ -5,7 +5,7 @@ import { importsOf } from './imports.js'
 import { isCode, isTest, readRepository, type Source } from './source.js'
 
 const ROOT = 'packages/server/src/'
-const LAYERS = ['base', 'auth', 'transport', 'api', 'listener', 'config', 'member', 'index.ts']
+const LAYERS = ['base', 'auth', 'transport', 'api', 'listener', 'config', 'member', 'internal', 'index.ts']
 
 const layerOf = (path: string): number => LAYERS.indexOf(path.slice(ROOT.length).split('/')[0] ?? '')
 

@@ -25,7 +25,7 @@ describe('import direction', () => {
 
   it.each([
     ['packages/raft/src/a.ts', `import { x } from '@balsa/kv'`, /floor 0, kv on floor 1/],
-    ['packages/host/src/a.ts', `import { x } from '@balsa/client'`, /host is on floor 2, client on floor 2/],
+    ['packages/host/src/a.ts', `import { x } from '@balsa/client'`, /host is on floor 3, client on floor 3/],
     ['packages/host/src/a.ts', `export * from '@balsa/host'`, /go down only/],
     ['packages/host/src/a.test.ts', `import { x } from 'balsa'`, /go down only/],
     ['packages/raft/src/a.ts', `const load = () => import('@balsa/kv')`, /go down only/],

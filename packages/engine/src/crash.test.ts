@@ -3,7 +3,7 @@ import { BalsaError, CRASH_MODES, MemoryFileSystem, SeededRandom } from '@balsa/
 import { expect, test } from 'vitest'
 import { hasCode } from './context.js'
 import type { Engine, EngineOptions } from './engine.js'
-import { ALL, dump, fill, forSeeds, open, pick, randomBatch, send, ticks } from './engine.test-support.js'
+import { ALL, dump, fill, forSeeds, open, randomBatch, send, ticks } from './engine.test-support.js'
 
 const RECEIVED_INDEX = 100
 
@@ -94,7 +94,7 @@ test('an I/O error at every file call loses nothing that was durable', () =>
       }
       await scenario.run(seed, 10).catch((error) => expect(error).toMatchObject({ code: 'IO_ERROR' }))
       await scenario.engine?.close()
-      scenario.fileSystem.crash(pick(random, CRASH_MODES), random)
+      scenario.fileSystem.crash(random.pick(CRASH_MODES), random)
       await scenario.checkRestart()
     }
   }))

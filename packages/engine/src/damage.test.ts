@@ -2,7 +2,7 @@ import { keyFromString, TABLES, type TableReader } from '@balsa/kv'
 import { MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { describe, expect, test } from 'vitest'
 import { hasCode } from './context.js'
-import { ALL, dump, filesOf, fill, forSeeds, idle, open, pathsOf, pick, randomKey, send, textOf } from './engine.test-support.js'
+import { ALL, dump, filesOf, fill, forSeeds, idle, open, pathsOf, randomKey, send, textOf } from './engine.test-support.js'
 import { EnginePatcher } from './maintenance/patcher.js'
 import { StoredState } from './maintenance/stored-state.js'
 
@@ -18,13 +18,13 @@ async function closedStore(options = {}) {
 /** One of: a flipped bit, zeros, noise, intact bytes from elsewhere (a stale or misdirected write), truncation, removal. */
 async function corrupt(fileSystem: MemoryFileSystem, random: SeededRandom) {
   const paths = await pathsOf(fileSystem)
-  const path = pick(random, paths)
+  const path = random.pick(paths)
   const { length } = fileSystem.contents(path)
   const [at, kind] = [random.int(length), random.int(8)]
   if (kind < 3) return fileSystem.flipBit(path, at, random.int(8))
   if (kind === 3) return random.bool() ? fileSystem.cut(path, at) : fileSystem.remove(path)
-  const size = Math.min(length - at, pick(random, [2, 512]))
-  const other = fileSystem.contents(pick(random, paths))
+  const size = Math.min(length - at, random.pick([2, 512]))
+  const other = fileSystem.contents(random.pick(paths))
   const bytes = kind < 6 ? other.subarray(at, at + size) : new Uint8Array(size).map(() => (kind === 6 ? 0 : random.int(256)))
   const handle = await fileSystem.open(path, 'readwrite')
   handle.write(at, bytes)
@@ -93,7 +93,7 @@ test('a salvage scan returns every entry outside the ranges that it reports as l
   const all = (await open(original.fork())).page('current', ALL, 1e6)
   await forSeeds(100, async (random) => {
     const fileSystem = original.fork()
-    const path = pick(random, await pathsOf(fileSystem))
+    const path = random.pick(await pathsOf(fileSystem))
     fileSystem.flipBit(path, random.int(fileSystem.contents(path).length), 0)
     const scanned = [...((await StoredState.open(filesOf(fileSystem)))?.scan('current') ?? [])]
     const losses = scanned.flatMap((each) => ('lost' in each ? [each.lost] : []))
@@ -137,8 +137,8 @@ test('a transfer that was changed, cut or extended is refused and leaves nothing
   const follower = await open(fileSystem)
   await forSeeds(60, async (random) => {
     const alter = (bytes: Uint8Array) => {
-      const at = random.int(pick(random, [12, 200, bytes.length]))
-      return pick(random, [bytes.with(at, (bytes[at] as number) ^ 16), bytes.subarray(0, at), Buffer.concat([bytes, Buffer.of(0)])])
+      const at = random.int(random.pick([12, 200, bytes.length]))
+      return random.pick([bytes.with(at, (bytes[at] ?? 0) ^ 16), bytes.subarray(0, at), Buffer.concat([bytes, Buffer.of(0)])])
     }
     expect(await send(leader, follower, alter)).toBe(false)
     expect(await pathsOf(fileSystem)).toEqual(['state/MANIFEST'])
@@ -149,7 +149,7 @@ test('a sender notices damage that arises during a transfer', async () => {
   const { fileSystem } = await closedStore()
   const engine = await open(fileSystem)
   const shared = await engine.transfer.share()
-  fileSystem.flipBit((await pathsOf(fileSystem))[0] as string, 0, 0)
+  fileSystem.flipBit((await pathsOf(fileSystem))[0] ?? '', 0, 0)
   await expect(shared.read(0, shared.sizeBytes)).rejects.toMatchObject({ code: 'CORRUPT' })
 })
 

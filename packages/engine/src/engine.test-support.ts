@@ -51,14 +51,12 @@ export const textOf = (bytes: Uint8Array | undefined) => bytes && Buffer.from(by
 export const dump = (reader: TableReader) =>
   TABLES.flatMap((table) => reader.page(table, ALL, 1e9).map(({ key, value }) => `${table} ${key} ${textOf(value)}`)).join('\n')
 
-export const pick = <Item>(random: SeededRandom, items: readonly Item[]) => items[random.int(items.length)] as Item
-
-export const randomTable = (random: SeededRandom) => pick<Table>(random, ['current', 'current', 'history', 'meta'])
+export const randomTable = (random: SeededRandom) => random.pick<Table>(['current', 'current', 'history', 'meta'])
 
 export const randomKey = (random: SeededRandom) =>
-  Array.from({ length: 1 + random.int(3) }, () => pick(random, ['\0', 'a', 'b', 'ab', '\u00ff', 'long'.repeat(9)])).join('')
+  Array.from({ length: 1 + random.int(3) }, () => random.pick(['\0', 'a', 'b', 'ab', '\u00ff', 'long'.repeat(9)])).join('')
 
-export function randomValue(random: SeededRandom, length = random.int(pick(random, [5, 40, 300, 900]))) {
+export function randomValue(random: SeededRandom, length = random.int(random.pick([5, 40, 300, 900]))) {
   return new Uint8Array(Buffer.alloc(length, `${random.int(1e9)},`))
 }
 

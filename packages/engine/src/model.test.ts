@@ -8,7 +8,7 @@ import {
   MemoryBackend,
   type TableReader,
 } from '@balsa/kv'
-import { MemoryFileSystem, type SeededRandom } from '@balsa/raft'
+import { asIndex, asTerm, MemoryFileSystem, type SeededRandom } from '@balsa/raft'
 import { expect, test } from 'vitest'
 import {
   ALL,
@@ -17,7 +17,6 @@ import {
   forSeeds,
   open,
   pathsOf,
-  pick,
   randomBatch,
   randomKey,
   randomTable,
@@ -44,7 +43,7 @@ test('batches, open batches, snapshots and restarts agree, and an emptied store 
   let passes = 0
   await forSeeds(8, async (random) => {
     const fileSystem = new MemoryFileSystem()
-    const start = () => open(fileSystem, { limits: { ...TINY, dirtyBytes: pick(random, [1000, 30_000]) }, onReclaimed: () => passes++ })
+    const start = () => open(fileSystem, { limits: { ...TINY, dirtyBytes: random.pick([1000, 30_000]) }, onReclaimed: () => passes++ })
     const model = new MemoryBackend()
     let engine = await start()
     const snapshots: [BackendSnapshot, BackendSnapshot][] = []
@@ -63,7 +62,7 @@ test('batches, open batches, snapshots and restarts agree, and an emptied store 
       model.write(index, change)
       if (random.bool(0.05)) snapshots.push([engine.snapshot(), model.snapshot()])
       if (random.bool(0.03)) background.push(random.bool() ? engine.defragment() : engine.verify())
-      await ticks(random.int(pick(random, [1, 20, 200])))
+      await ticks(random.int(random.pick([1, 20, 200])))
       compareReads(random, engine, model)
       for (const [actual, expected] of snapshots.splice(0, index % 100 === 0 ? 99 : Number(random.bool(0.03)))) {
         expect(dump(actual)).toBe(dump(expected))
@@ -103,12 +102,12 @@ function randomCommand(random: SeededRandom, revision: number): Command {
     { type: 'delete', stamp, key },
     txn({ type: 'put', key, value, lease, previous }),
   ]
-  return pick<object>(random, random.bool(0.1) ? rare : usual) as Command
+  return random.pick<object>(random.bool(0.1) ? rare : usual) as Command
 }
 
 const EPOCH: Command = { type: 'epoch', clusterVersion: 3, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }
 const apply = (machine: KvStateMachine, command: Command) =>
-  machine.applyAtOnce([{ index: machine.appliedIndex + 1, term: 1, timeMs: 0, command: encodeCommand(command) }])
+  machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: 0, command: encodeCommand(command) }])
 
 test('commands give the same results and tables when the history shares its values', () =>
   forSeeds(5, async (random) => {

@@ -15,7 +15,7 @@ export function engineFiles(directory: string, fileSystem: FileSystem, clock: Cl
 export const tablesIn = (dataDir: string, fileSystem: FileSystem = new NodeFileSystem()): EngineFiles =>
   engineFiles(tablesPath(dataDir), fileSystem)
 
-/** A file system written for an earlier release has no `readSync`. LMDB required its paths to be real files, so they can be read directly. */
+/** A file system written for an earlier release has no `readSync`. LMDB required its paths to be real files, so we read those directly. */
 function withSyncReads(inner: FileSystem): FileSystem {
   return {
     async open(path, mode) {
