@@ -176,6 +176,11 @@ export class MemberService {
     return hasAlarm ? { ready: false, reason: 'a CORRUPT alarm is raised' } : current
   }
 
+  /** Readiness apart from corruption, which etcd's health pages report as a check of its own. */
+  get isCaughtUp(): boolean {
+    return this.#readinessTracker.current.ready
+  }
+
   /** Resolves when the member is first ready. Never settles if it stops before that. */
   whenReady(): Promise<void> {
     return this.#readinessTracker.first

@@ -92,6 +92,7 @@ export class ClientEndpoint {
       disk: machine.disk,
       divergence: () => this.#service.divergence,
       ready: () => this.#health.readiness().ready,
+      caughtUp: () => this.#service.isCaughtUp,
       events: (signal) => this.#parts.replica.events({ signal }),
       logger,
     })

@@ -53,7 +53,7 @@ export class EtcdFront implements HttpFront {
     })
     this.#gateway = new Gateway(endpoints, options.clock, options.corsOrigins, undefined, undefined, options.requestLimits.maxRequestBytes)
     this.#servesGateway = options.gateway ?? true
-    this.#health = new HealthChecks(this.#member, options.ready)
+    this.#health = new HealthChecks(this.#member, options.caughtUp ?? options.ready)
     if (options.heartbeatIntervalMs !== undefined)
       this.#member.counters.watchHeartbeats(options.clock, options.heartbeatIntervalMs, () => this.#followers())
     const methods = grpcMethods(endpoints)

@@ -67,6 +67,8 @@ export interface EtcdMemberOptions {
   readonly divergence: () => Divergence | null
   /** Whether the member may be sent traffic. */
   readonly ready: () => boolean
+  /** The same, apart from corruption. Default `ready`. */
+  readonly caughtUp?: () => boolean
   /** Of consensus, from now on, until the signal is aborted. */
   readonly events: (signal: AbortSignal) => AsyncIterable<ReplicaEvent>
 }
