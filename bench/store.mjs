@@ -459,10 +459,9 @@ async function main() {
     if (parts.has('popular')) await write(member, 'keys of which few are popular (Zipf 0.99, as YCSB has them)', skewedKeys())
     // The follower is measured against this rate.
     const rate = parts.has('random') || parts.has('follower') ? await write(member, 'random keys', () => random(KEYS)) : 0
-    // Briefly: the change buffer is full now, and is soon emptied.
+    // Reads while the engine still reclaims space.
     if (parts.has('reads') && rate > 0) await read(member, 2)
     console.log(`  on disk  ${count(sizeOf(directory) / MIB)} MiB with the log`)
-    // Before the restart: after it a member maps its pages for some seconds.
     if (parts.has('follower')) await follow(member, directory, ports, rate)
     await member.close()
     if (parts.has('restart')) await (await restart(options)).close()
