@@ -1,1 +1,0 @@
-/** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
