@@ -128,8 +128,12 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     const { run, front } = this.#current
     this.#stop.abort()
     front.stopping?.(null)
+    const hasFailed = run.consensus.replica.status().state === 'failed'
     try {
       await run.close(options)
+    } catch (error) {
+      // A last checkpoint fails on the same disk, and `stopped` already reports the cause.
+      if (!hasFailed) throw error
     } finally {
       await this.stopped
     }
