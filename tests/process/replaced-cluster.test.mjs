@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import { MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { dailyCallConformance } from '@balsa/kv/conformance'
 import { connect } from '../../packages/balsa/dist/connect.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
@@ -48,7 +49,7 @@ async function setUp(t, options) {
   }
   const client = await connect({ endpoints: cluster.endpoints })
   stores.push(client)
-  const version = options.program === undefined ? 2 : 1
+  const version = options.program === undefined ? MAX_CLUSTER_VERSION : 1
   await until(async () => (await client.status()).clusterVersion === version, { what: `cluster version ${version}` })
   return { cluster, directory, open, restart, balsactl }
 }
