@@ -65,6 +65,7 @@ export class RepairMember {
       random,
       segmentBytes: SEGMENT_BYTES,
       maxClusterVersion: this.maxClusterVersion,
+      expectsPeers: this.#cluster.members.length > 1,
       createTransport: () => network.transport(this.id),
       quarantineState: async () => void Object.assign(this, { platter: { index: 0, words: [] }, isStateDamaged: false }),
       withState: async (use) => use(this.#openState().durable),

@@ -9,6 +9,7 @@ import { ManualClock } from '../memory/manual-clock.js'
 import { MemoryFileSystem } from '../memory/memory-file-system.js'
 import { MemoryNetwork } from '../memory/memory-transport.js'
 import { SeededRandom } from '../memory/seeded-random.js'
+import { RepairCluster } from './cluster.test-support.js'
 import { SelfRepair } from './self-repair.js'
 
 async function member(hasNetwork: boolean) {
@@ -65,6 +66,27 @@ describe('SelfRepair', () => {
       hint: expect.stringContaining('move the directory away'),
     })
     expect(events).toEqual([])
+  })
+
+  it('stops with advice, and leaves the leader alone, if its only log head is damaged at cluster version 1', async () => {
+    const cluster = new RepairCluster(3)
+    for (const each of cluster.members) each.maxClusterVersion = 1
+    cluster.start()
+    await cluster.write(2, 10)
+    await cluster.converge()
+    const term = cluster.leader?.status().term
+    const follower = cluster.three[0].replica === cluster.leader ? cluster.three[1] : cluster.three[0]
+    await follower.stop()
+    const path = '/data/wal-0000000000000001.log'
+    const membershipAt = Buffer.from(follower.fileSystem.contents(path)).indexOf('host1:1')
+    for (let byte = 0; byte < 8; byte++) follower.fileSystem.flipBit(path, membershipAt + byte, 1)
+    follower.start()
+    await cluster.clock.advanceAsync(20_000)
+    expect(await cluster.clock.settled(follower.stopped)).toMatchObject({
+      message: expect.stringContaining('cannot send the lost membership'),
+      hint: expect.stringContaining('member replace'),
+    })
+    expect(cluster.leader?.status().term).toBe(term)
   })
 
   it('gives up on damage that keeps coming back', async () => {

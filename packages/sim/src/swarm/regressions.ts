@@ -163,8 +163,13 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     name: 'a login from before authentication was enabled',
     what: 'A follower that had not applied "auth enable" relayed the UNAUTHENTICATED of an old leader to a client with valid credentials.',
-    profile: 'swarm',
+    profile: 'access',
     seed: 50_360,
+    adjust: (plan) => ({
+      ...plan,
+      rates: { ...plan.rates, change: 0 },
+      ...(plan.service && { service: { ...plan.service, upgrade: true } }),
+    }),
     reaches: ['auth enable', 'member upgraded', 'lock acquired'],
   },
   {
@@ -180,12 +185,5 @@ export const REGRESSIONS: readonly Regression[] = [
     profile: 'swarm',
     seed: 702_746,
     reaches: ['fault wipe'],
-  },
-  {
-    name: 'a damaged log head at cluster version 1',
-    what: 'The member waited for ever for a base configuration that no peer could send.',
-    profile: 'disk',
-    seed: 810_257,
-    reaches: ['repair waiting'],
   },
 ]
