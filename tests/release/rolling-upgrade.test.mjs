@@ -40,6 +40,8 @@ for (const name of RELEASES) {
     const fallBehind = async (member) => {
       await cluster.stop(member)
       const leaderLog = () => until(async () => cluster.status(await cluster.leader()), { what: 'the status of the leader' })
+      // More than may be in flight, so that appends which the leader has queued for the member cannot close the gap.
+      for (let at = 0; at < 18; at++) await store.put('bulk', Buffer.alloc(1_000_000, at))
       const { lastIndex } = await leaderLog()
       const isCompacted = async () => {
         for (let at = 0; at < 20; at++) await store.put('bulk', Buffer.alloc(100_000, at))
