@@ -1,5 +1,5 @@
 /** The flags of `balsad` as data. The parser, `--help` and docs/flags.md all follow this table. */
-import { DEFAULT_TXN_OPERATIONS, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { DEFAULT_TXN_OPERATIONS, MAX_CLUSTER_VERSION, MAX_REQUEST_BYTES } from '@balsa/kv'
 import { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS } from '@balsa/raft'
 import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 import { LOG_FORMATS, LOG_LEVELS } from '../base/logger.js'
@@ -73,7 +73,12 @@ const CLUSTER = {
   'initial-cluster-state': choice('state', ['new', 'existing'], 'new', 'On an empty data directory: bootstrap a cluster, or join one.'),
   join: own(text('host:port,...', 'Client addresses of the cluster to join. Run balsactl member add first.')),
   'max-cluster-version': own(
-    integer('version', [1, 3], 3, 'Highest cluster version to announce. 2 allows a rollback to 0.2.0, 1 to 0.1.0.'),
+    integer(
+      'version',
+      [1, MAX_CLUSTER_VERSION],
+      MAX_CLUSTER_VERSION,
+      'Highest cluster version to announce. 2 allows a rollback to 0.2.0, 1 to 0.1.0.',
+    ),
   ),
   'heartbeat-interval': integer('ms', [5, 10_000], DEFAULT_HEARTBEAT_INTERVAL_MS, "Time between an idle leader's heartbeats."),
   'election-timeout': integer(

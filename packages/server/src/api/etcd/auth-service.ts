@@ -141,12 +141,12 @@ export class AuthService {
 
   async #hash(password: string, hashed: string): Promise<Uint8Array> {
     const { doorkeeper, etcdSnapshot, clusterVersion } = this.#member
-    const isForEtcd = etcdSnapshot !== undefined && clusterVersion() >= 2
+    const allowsBcrypt = hasRule(clusterVersion(), 'hashedPasswords')
+    const isForEtcd = etcdSnapshot !== undefined && allowsBcrypt
     if (hashed === '') return (isForEtcd ? doorkeeper.passwords.hashForEtcd(password) : doorkeeper.passwords.hash(password)).catch(rethrow)
     const hash = Buffer.from(hashed, 'base64')
     if (!BCRYPT.test(hash.toString('latin1'))) throw statusOfCode('INVALID', 'hashedPassword must be a bcrypt hash in base64')
-    if (!hasRule(this.#member.clusterVersion(), 'hashedPasswords'))
-      throw statusOfCode('INVALID', 'hashedPassword needs cluster version 2: upgrade all members')
+    if (!allowsBcrypt) throw statusOfCode('INVALID', 'hashedPassword needs cluster version 2: upgrade all members')
     return new Uint8Array(hash)
   }
 
