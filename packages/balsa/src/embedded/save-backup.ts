@@ -13,14 +13,7 @@ export async function saveBackup(path: string, state: () => AsyncIterable<Uint8A
   if (existing?.isFile() === false) throw new BalsaError('INVALID', `backup: ${path} exists and is not a regular file`)
   const partial = `${path}.${randomUUID()}.part`
   try {
-    const file = await open(partial, 'wx', 0o600)
-    try {
-      const hash = await writeBackup(state(), (chunk) => file.writeFile(chunk))
-      await file.writeFile(hash)
-      await file.sync()
-    } finally {
-      await file.close()
-    }
+    await createBackupFile(partial, state)
     const { head, fileBytes, sha256 } = await readSaved(partial)
     await rename(partial, path)
     await new NodeFileSystem().syncDirectory(dirname(path))
@@ -30,5 +23,17 @@ export async function saveBackup(path: string, state: () => AsyncIterable<Uint8A
     if (cause instanceof BalsaError) throw cause
     const hint = 'Choose a writable directory with enough space. The member is not affected.'
     throw new BalsaError('UNAVAILABLE', `backup: cannot write ${path}: ${messageOf(cause)}`, { cause, hint })
+  }
+}
+
+/** Writes and fsyncs a new file that only its owner can read. */
+export async function createBackupFile(path: string, state: () => AsyncIterable<Uint8Array>): Promise<void> {
+  const file = await open(path, 'wx', 0o600)
+  try {
+    const hash = await writeBackup(state(), (chunk) => file.writeFile(chunk))
+    await file.writeFile(hash)
+    await file.sync()
+  } finally {
+    await file.close()
   }
 }

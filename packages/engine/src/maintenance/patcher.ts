@@ -109,7 +109,7 @@ export class EnginePatcher implements StatePatcher {
   }
 }
 
-function writeName(writer: ByteWriter, table: Table, key: ByteString): void {
+export function writeName(writer: ByteWriter, table: Table, key: ByteString): void {
   writer.u8(TABLES.indexOf(table))
   writer.string(key)
 }

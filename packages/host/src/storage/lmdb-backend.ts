@@ -12,6 +12,7 @@ import {
   TABLES,
   type WriteBatch,
 } from '@balsa/kv'
+import { countOf } from '@balsa/kv/internal'
 import type { BalsaError } from '@balsa/raft'
 import { freeDiskBytes } from '../fs/disk-space.js'
 import { openConverted } from './conversion.js'
@@ -138,14 +139,5 @@ export class LmdbBackend extends ReadThrough implements Backend {
 }
 
 /** The engine's trees store their counts, so this reads a few nodes. */
-function countEntries(tables: TableReader): number {
-  let entries = 0
-  for (const table of TABLES) {
-    for (let from: ByteString | null = ''; from !== null; ) {
-      const { keys, rest } = tables.countSome(table, { from, to: null }, Number.MAX_SAFE_INTEGER)
-      entries += keys
-      from = rest
-    }
-  }
-  return entries
-}
+const countEntries = (tables: TableReader): number =>
+  TABLES.reduce((sum, table) => sum + countOf(tables, table, { from: '', to: null }, Number.MAX_SAFE_INTEGER), 0)

@@ -1,8 +1,8 @@
 /** Salvage on the files of a stopped member. The rules are in kv/salvage. */
 import { Engine, type EngineFiles, StoredState } from '@balsa/engine/internal'
 import { Salvage } from '@balsa/kv/internal'
-import { type FileSystem, isDamage } from '@balsa/raft'
-import { commandsAfter } from '@balsa/raft/internal'
+import type { FileSystem } from '@balsa/raft'
+import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
 import { openUnconverted } from './conversion.js'
 import { tablesIn } from './engine-files.js'
 import { Slice } from './slice.js'
@@ -42,7 +42,6 @@ export async function dropDamagedHistory(
       return salvage.compactedRevision
     })
   } catch (error) {
-    if (isDamage(error)) return null
-    throw error
+    return nullIfDamaged(error)
   }
 }

@@ -4,9 +4,10 @@
  *     request   per value: u8 table | string key
  *     answer    per value that the peer has: bytes value with its checksum (lmdb/checksum.ts), which also identifies the key
  */
-import { type EngineFiles, EnginePatcher } from '@balsa/engine/internal'
+import { type EngineFiles, EnginePatcher, writeName } from '@balsa/engine/internal'
 import { type ByteString, type Table, TABLES } from '@balsa/kv'
-import { ByteReader, ByteWriter, isDamage, type StateDamage, type StatePatcher } from '@balsa/raft'
+import { ByteReader, ByteWriter, type StateDamage, type StatePatcher } from '@balsa/raft'
+import { nullIfDamaged } from '@balsa/raft/internal'
 import { openUnconverted } from './conversion.js'
 import { tablesIn } from './engine-files.js'
 import { CHECKSUM_BYTES, fnv1a, murmur3, withChecksum } from './lmdb/checksum.js'
@@ -47,7 +48,7 @@ export class ValuePatcher implements StatePatcher {
     const damaged = await thenClose(findDamagedValues(old), old)
     if (damaged.length === 0) return null
     const request = new ByteWriter()
-    for (const name of damaged) writeName(request, name)
+    for (const { table, key } of damaged) writeName(request, table, key)
     return {
       request: request.take(),
       canPatch: (answers) => restoredValues(damaged, copiesIn(answers)).length > 0,
@@ -71,16 +72,8 @@ export class ValuePatcher implements StatePatcher {
   }
 
   #unconverted(): Promise<LmdbReader | null> {
-    return openUnconverted(this.#files).catch((error: unknown) => {
-      if (isDamage(error)) return null
-      throw error
-    })
+    return openUnconverted(this.#files).catch(nullIfDamaged)
   }
-}
-
-function writeName(writer: ByteWriter, { table, key }: Name): void {
-  writer.u8(TABLES.indexOf(table))
-  writer.string(key)
 }
 
 const readName = (reader: ByteReader): Name => ({
@@ -117,7 +110,7 @@ function toEngineAnswer(request: Uint8Array, answers: readonly Uint8Array[]): Ui
     const value = copy.subarray(0, -CHECKSUM_BYTES)
     const keyHash = checksumOf(copy) ^ murmur3(viewOf(value), 0, value.length)
     for (const name of names.filter(({ hash }) => hash === keyHash)) {
-      writeName(named, name)
+      writeName(named, name.table, name.key)
       named.bytes(value)
     }
   }

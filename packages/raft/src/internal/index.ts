@@ -8,3 +8,4 @@ export { decodeReplicaMessage, type Forward, type ForwardResponse, replicaMessag
 export * from '../member/index.js'
 export { commandsAfter } from '../log/commands-after.js'
 export { FAIL } from '../replica/fail.js'
+export { nullIfDamaged } from '../repair/files.js'

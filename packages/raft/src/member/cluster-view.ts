@@ -30,7 +30,7 @@ export type PeerState =
 export const describePeer = ({ name, address }: Pick<Member, 'name' | 'address'>): string =>
   name === '' ? address : `${name} (${address})`
 
-function roleOf({ witnesses, learners }: Configuration, id: MemberId): string {
+export function roleOf({ witnesses, learners }: Configuration, id: MemberId): 'voter' | 'learner' | 'witness' {
   if (witnesses.includes(id)) return 'witness'
   return learners.includes(id) ? 'learner' : 'voter'
 }

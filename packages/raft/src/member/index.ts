@@ -1,7 +1,7 @@
 export { waitingForDescriptors } from '../repair/waiting-file-system.js'
 export { type BootstrapOptions, findStartingPoint } from './bootstrap.js'
 export { ownEntry, type StartingPoint } from './bootstrap-decision.js'
-export { type ClusterView, describePeer, type ListedMember, type PeerState } from './cluster-view.js'
+export { type ClusterView, describePeer, type ListedMember, type PeerState, roleOf } from './cluster-view.js'
 export { REPLICATE_TAG, type StateKind } from './directory-kind.js'
 export { atLeader, changesAtLeader, type LeaderCall, transfersAtLeader } from './leader-calls.js'
 export { Lifecycle } from './lifecycle.js'

@@ -2,6 +2,5 @@
 export type { EmbeddingOptions } from '../member/member-parts.js'
 export { ReplicaMetrics } from '../member/replica-metrics.js'
 export { transportLog } from '../member/member-watch.js'
-export { writeBackup } from '../base/backup-file.js'
 export { Passwords, usersWithoutBcrypt } from '../auth/passwords.js'
 export { withScratchTables, writeEtcdSnapshot } from '../base/etcd-snapshot/export.js'

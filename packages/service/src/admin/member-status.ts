@@ -1,5 +1,6 @@
 import type { KvStats, MembershipRole, MemberStatus, MemberSummary } from '@balsa/kv'
 import { type Configuration, formatId, type MemberId, type ReplicaStatus } from '@balsa/raft'
+import { roleOf } from '@balsa/raft/internal'
 import type { Divergence } from '../background/divergence-watch.js'
 import type { Readiness } from './readiness.js'
 
@@ -22,10 +23,7 @@ const clientAddressOf = (configuration: Configuration, id: MemberId, parts: Stat
 }
 
 /** A witness that is still catching up counts as a witness, and a voter that is being removed as a voter. */
-export function kindOf(configuration: Configuration, id: MemberId): MembershipRole {
-  if (configuration.witnesses.includes(id)) return 'witness'
-  return configuration.learners.includes(id) ? 'learner' : 'voter'
-}
+export const kindOf: (configuration: Configuration, id: MemberId) => MembershipRole = roleOf
 
 export function memberStatus(parts: StatusParts): MemberStatus {
   const { replica, store } = parts

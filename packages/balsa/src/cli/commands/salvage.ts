@@ -1,6 +1,6 @@
 /** `balsactl salvage`: saves the intact data of a damaged directory as a backup, and says what is lost. */
 import { existsSync } from 'node:fs'
-import { mkdtemp, open, rename, rm } from 'node:fs/promises'
+import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { crc32, LmdbBackend, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { tablesIn, withSalvage } from '@balsa/host/internal'
@@ -9,7 +9,7 @@ import type { Salvage } from '@balsa/kv/internal'
 import { BalsaError, isDamage } from '@balsa/raft'
 import { commandsAfter } from '@balsa/raft/internal'
 import { escapeControl } from '@balsa/server'
-import { writeBackup } from '@balsa/server/internal'
+import { createBackupFile } from '../../embedded/save-backup.js'
 import { displayBytes, jsonBytes } from '../bytes.js'
 import { requireMember } from '../doctor/stopped-member.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
@@ -67,7 +67,7 @@ async function save(found: Salvage, directory: string, path: string): Promise<Sa
       ...new Set(found.losses.flatMap(({ table }) => CONSEQUENCES[table] ?? [])),
       ...(await replay(found, directory, machine, backend)),
     ]
-    await writeFile(join(scratch, 'backup'), machine)
+    await createBackupFile(join(scratch, 'backup'), () => machine.snapshot())
     await rename(join(scratch, 'backup'), path)
     await fileSystem.syncDirectory(dirname(path))
     const { revision, keys, compactedRevision } = machine.query({ type: 'stats' })
@@ -96,16 +96,6 @@ async function replay(found: Salvage, directory: string, machine: KvStateMachine
   if (commands > 0 && found.losses.length > 0)
     warnings.push(`The log after revision ${before} was applied again. A write in it that read lost data may have had another result.`)
   return warnings
-}
-
-async function writeFile(path: string, machine: KvStateMachine): Promise<void> {
-  const file = await open(path, 'wx', 0o600)
-  try {
-    await file.writeFile(await writeBackup(machine.snapshot(), (chunk) => file.writeFile(chunk)))
-    await file.sync()
-  } finally {
-    await file.close()
-  }
 }
 
 const lossAsJson = ({ from, to, keys }: Loss): object => ({
