@@ -1,11 +1,10 @@
-import { readdirSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, readlink, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { NodeFileSystem } from '@balsa/host'
 import { type ClientRequest, encodeCommand } from '@balsa/kv'
 import { BalsaError, type FileSystem } from '@balsa/raft'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
 import { formatId } from '../base/ids.js'
 import { Member } from './member.js'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
@@ -298,6 +297,14 @@ describe('a disk that fails', () => {
   })
 })
 
+/** Other test files run in threads of this process, so only the files in one directory can be counted. */
+async function openFilesIn(directory: string): Promise<string[]> {
+  const descriptors = process.platform === 'linux' ? await readdir('/proc/self/fd') : []
+  const paths = await Promise.all(descriptors.map((name) => readlink(`/proc/self/fd/${name}`).catch(() => '')))
+  const prefix = await realpath(directory)
+  return paths.filter((path) => path.startsWith(prefix))
+}
+
 describe('starting', () => {
   it('a second member on the same data directory is refused, and the first goes on', async () => {
     const { members, options } = await start(1)
@@ -321,20 +328,20 @@ describe('starting', () => {
       code: 'CONFIG',
       message: expect.stringContaining('EADDRINUSE'),
     })
+    if (process.platform === 'linux') expect(await openFilesIn(own.dataDir)).not.toEqual([])
     await members[0].close()
     const clash = { ...own, clusterId: own.clusterId + 1 }
     await expect(Member.start(clash)).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH' })
     const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length
-    const files = () => (process.platform === 'linux' ? readdirSync('/proc/self/fd').length : 0)
-    const before = { timers: timers(), files: files() }
+    const before = timers()
     await expect(Member.start({ ...own, name: 'other' })).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH' })
     const open = { listenClient: { host: '0.0.0.0', port: 0 }, autoCompaction: { mode: 'periodic', retentionMs: 3_600_000 } } as const
     await expect(Member.start({ ...own, ...open })).rejects.toMatchObject({ code: 'CONFIG' })
     // What others have left may still go meanwhile.
     // Not vi.waitFor, whose own two timers would be counted from its second attempt on.
-    for (let attempt = 0; attempt < 50 && timers() > before.timers; attempt++) await new Promise((resolve) => setTimeout(resolve, 20))
-    expect(timers()).toBeLessThanOrEqual(before.timers)
-    await vi.waitFor(() => expect(files()).toBeLessThanOrEqual(before.files))
+    for (let attempt = 0; attempt < 50 && timers() > before; attempt++) await new Promise((resolve) => setTimeout(resolve, 20))
+    expect(timers()).toBeLessThanOrEqual(before)
+    await eventually(async () => (await openFilesIn(own.dataDir)).length === 0)
     await expect(Member.start({ ...own, dataDir: process.execPath })).rejects.toMatchObject({
       code: 'DATA_DIRECTORY',
       message: expect.stringContaining('not a directory'),
