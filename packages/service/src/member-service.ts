@@ -13,7 +13,7 @@ import { AdminRequests } from './admin/admin-requests.js'
 import { AdminRouter } from './admin/admin-router.js'
 import { memberStatus, withNames } from './admin/member-status.js'
 import { type Readiness, ReadinessTracker } from './admin/readiness.js'
-import type { Divergence } from './background/divergence-watch.js'
+import { type Divergence, refuseBackupIfDiverged } from './background/divergence-watch.js'
 import { type Duties, startDuties } from './background/duties.js'
 import type { ClientInfo } from './native/client-session.js'
 import type { RequestHandler } from './native/handler.js'
@@ -142,17 +142,11 @@ export class MemberService {
 
   /** The applied state, for a backup. Fails with CORRUPT, also midway, once a majority contradicts this member. */
   async *snapshot(): AsyncIterable<Uint8Array> {
-    this.#refuseIfDiverged()
+    refuseBackupIfDiverged(this.divergence)
     for await (const chunk of this.#settings.machine.snapshotAtRest()) {
       yield chunk
-      this.#refuseIfDiverged()
+      refuseBackupIfDiverged(this.divergence)
     }
-  }
-
-  #refuseIfDiverged(): void {
-    const { divergence } = this
-    if (divergence?.suspect !== 'this') return
-    throw new BalsaError('CORRUPT', `cannot take a backup: ${divergence.text}`, { hint: 'Take it from another member.' })
   }
 
   status(): MemberStatus {

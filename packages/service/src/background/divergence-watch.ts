@@ -211,3 +211,9 @@ export class DivergenceWatch {
     }
   }
 }
+
+/** Throws CORRUPT if a majority contradicts this member's state. */
+export function refuseBackupIfDiverged(divergence: Divergence | null): void {
+  if (divergence?.suspect !== 'this') return
+  throw new BalsaError('CORRUPT', `cannot take a backup: ${divergence.text}`, { hint: 'Take it from another member.' })
+}

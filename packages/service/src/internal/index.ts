@@ -1,3 +1,4 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
 export { memberDetails } from '../admin/member-details.js'
+export { refuseBackupIfDiverged } from '../background/divergence-watch.js'
 export { Watch, type WatchEnd, type WatchOutput, WatchStream } from '../flow/watch-stream.js'

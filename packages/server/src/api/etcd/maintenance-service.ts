@@ -19,6 +19,7 @@ import {
 } from '@balsa/proto/etcdserverpb'
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import { BalsaError, fromPublicId, toPublicId } from '@balsa/raft'
+import { refuseBackupIfDiverged } from '@balsa/service/internal'
 import { GrpcError } from '../../transport/grpc/index.js'
 import { type Endpoint, serverStream, type Sink, unary } from './endpoint.js'
 import { ETCD_ERRORS, etcdError, rethrow, statusOfError } from './errors.js'
@@ -151,6 +152,7 @@ export class MaintenanceService {
     const write = async (chunk: Uint8Array, remainingBytes: number): Promise<void> => {
       // A cancelled sink accepts everything at once, so the rest would be read and hashed for nobody.
       if (sink.cancelled !== null) throw sink.cancelled
+      refuseBackupIfDiverged(this.#member.divergence)
       if (!send(chunk, remainingBytes)) await sink.writable()
     }
     // The length of Balsa's format is only an estimate, but must not reach 0 before the end.

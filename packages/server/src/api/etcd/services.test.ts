@@ -165,6 +165,19 @@ describe('a snapshot', () => {
     await expect(new MaintenanceService(etcdMember(store, { snapshot })).snapshot(sink)).rejects.toBe(gone)
     expect([read, sink.messages.length]).toEqual([3, 3])
   })
+
+  it("in etcd's format ends without its hash when a majority contradicts the member", async () => {
+    const sink = new TestSink<object>()
+    const member = etcdMember(store, {
+      divergence: () => (sink.messages.length === 0 ? null : { suspect: 'this', members: [], text: 'differs' }),
+      etcdSnapshot: async ({ write }) => {
+        for (const remainingBytes of [1, 0]) await write(new Uint8Array(1), remainingBytes)
+        return new Uint8Array(32)
+      },
+    })
+    await expect(new MaintenanceService(member).snapshot(sink)).rejects.toMatchObject({ code: 'CORRUPT' })
+    expect(sink.messages).toHaveLength(1)
+  })
 })
 
 describe('a witness', () => {
