@@ -8,9 +8,9 @@ import { isVoter } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
 import { bestSuccessor, handOver } from './transfer.js'
 
-/** Changes of membership as a leader makes them: thesis, chapter 4. */
+/** The leader's side of membership changes: thesis, chapter 4. */
 
-/** Asked for by a caller, who hears when the whole change is committed. */
+/** Starts a change. The caller gets its outcome when the final, non-joint configuration is committed. */
 export function change(state: CoreState, leadership: Leadership, input: Extract<Input, { type: 'change' }>): void {
   const { ref, changes, force } = input
   const next = notNow(state, leadership) ?? permitted(state, leadership, nextConfiguration(state.configuration, changes), force)
@@ -22,12 +22,12 @@ export function change(state: CoreState, leadership: Leadership, input: Extract<
   appendConfiguration(state, leadership, next.configuration)
 }
 
-/** Why no change at all can be made at this moment. */
+/** Why the leader cannot start any change now, or null. */
 function notNow(state: CoreState, leadership: Leadership): ChangeRefusal | null {
   if (leadership.transfer !== null || leadership.retiresAtMs !== null) {
     return { refused: 'TRANSFER_IN_PROGRESS', reason: 'leadership is being transferred' }
   }
-  // Two leaders' changes could otherwise both pass, and have no member in common.
+  // Otherwise changes by two successive leaders could both take effect, with quorums that do not overlap.
   if (state.log.termAt(state.commitIndex) !== state.term) {
     return { refused: 'UNAVAILABLE', reason: 'the leader is new: it does not know yet what is committed' }
   }
@@ -37,7 +37,7 @@ function notNow(state: CoreState, leadership: Leadership): ChangeRefusal | null 
   return null
 }
 
-/** May these vote? Who comes in must keep up, and a majority must be able to go on without a pause. */
+/** Checks availability: each new voter must be caught up, and so must a majority of the new configuration. */
 function permitted(state: CoreState, leadership: Leadership, next: NextConfiguration, force: boolean): NextConfiguration {
   if ('refused' in next || !isJoint(next.configuration)) return next
   const { voters } = next.configuration
@@ -52,7 +52,7 @@ function permitted(state: CoreState, leadership: Leadership, next: NextConfigura
     .filter((id) => !live.includes(id))
     .map(formatId)
     .join(', ')
-  // Not yet heard is not the same as silent: the next answers may change everything.
+  // A new leader has not heard from its followers yet, so the caller should retry.
   if (state.nowMs - leadership.electedAtMs < state.options.electionTimeoutMs) {
     return { refused: 'UNAVAILABLE', reason: `the leader is new: it does not know yet whether ${missing} can be reached` }
   }
@@ -62,7 +62,7 @@ function permitted(state: CoreState, leadership: Leadership, next: NextConfigura
   }
 }
 
-/** Heard within an election time-out, and not more than one behind with the log. */
+/** Whether the member responded within an election timeout, and can catch up with the log within another. */
 function keepsUp(state: CoreState, leadership: Leadership, id: MemberId): boolean {
   if (id === state.id) return true
   const progress = leadership.progress.get(id)
@@ -72,14 +72,14 @@ function keepsUp(state: CoreState, leadership: Leadership, id: MemberId): boolea
 }
 
 /**
- * Learners that keep up become voters, all that are ready in one step, and whom they replace goes out in the same one (thesis, section
- * 4.2.1). One that never keeps up stays a learner and slows nobody down.
+ * Promotes the joining learners that have caught up, and removes the voters they replace in the same change (thesis, section 4.2.1). A
+ * learner that never catches up stays a learner and delays no commit.
  */
 export function promoteJoining(state: CoreState, leadership: Leadership): void {
   const { joining } = state.configuration
   if (joining.length === 0 || notNow(state, leadership) !== null) return
   const ready = joining.filter(({ id }) => keepsUp(state, leadership, id))
-  // Together when that is possible, otherwise the first that is possible alone.
+  // Try all of them together, then each alone.
   for (const group of [ready, ...ready.map((one) => [one])]) {
     const changes = group.map(({ id }) => ({ type: 'promote' as const, id }))
     const next = permitted(state, leadership, nextConfiguration(state.configuration, changes), false)
@@ -89,7 +89,7 @@ export function promoteJoining(state: CoreState, leadership: Leadership): void {
   }
 }
 
-/** The newest configuration is committed and not joint: whoever asked for it may know. */
+/** Called when the latest configuration is committed and not joint. Reports success to the waiting caller. */
 export function changeCommitted(state: CoreState, leadership: Leadership): void {
   const { change: pending } = leadership
   if (pending === null) return
@@ -97,7 +97,7 @@ export function changeCommitted(state: CoreState, leadership: Leadership): void 
   state.changeOutcome({ ref: pending.ref, index: state.membership.activeIndex, configuration: state.configuration })
 }
 
-/** Leadership ended: a successor may finish the change, or never hear of it. */
+/** Called when the leader steps down. The outcome is unknown: the next leader may complete the change or overwrite it. */
 export function leaveWithChange(state: CoreState, leadership: Leadership): void {
   if (leadership.change === null) return
   const reason = 'this member lost its leadership before the change was committed: it may still be made'
@@ -106,13 +106,13 @@ export function leaveWithChange(state: CoreState, leadership: Leadership): void 
 }
 
 /**
- * A leader that is not in the committed configuration steps down (thesis, section 4.2.2). Before that it lets what it took in be committed
- * and names its successor, for one election time-out at the most: it takes nothing new in, and it does not count itself.
+ * A leader that is not in the committed configuration steps down (thesis, section 4.2.2). It first waits up to one election timeout to
+ * commit its entries and choose a successor. Meanwhile it refuses proposals and does not count itself in quorums.
  */
 export function retire(state: CoreState, leadership: Leadership): void {
   if (leadership.retiresAtMs === null) {
     leadership.retiresAtMs = state.nowMs + state.options.electionTimeoutMs
-    // Who receives nothing more from now on should know why: the commit index tells.
+    // The followers learn from the commit index that the leader was removed.
     sendHeartbeats(state, leadership)
   }
   const successor = bestSuccessor(state, leadership)

@@ -22,27 +22,27 @@ export interface PeerStatus {
   readonly matchIndex: LogIndex
   readonly nextIndex: LogIndex
   readonly lastContactMs: number
-  /** What it said last of its own disk and event loop. */
+  /** The peer's latest report on its disk and event loop. */
   readonly health: Health
-  /** For a learner that joins: rounds of catching up that it has ended (thesis, section 4.2.1); null for everybody else. */
+  /** The catch-up rounds that a joining learner has completed (thesis, section 4.2.1). Null for other peers. */
   readonly rounds: number | null
 }
 
 /**
- * One member of a Raft cluster as a pure function with memory: inputs go in by `step`, effects come out by `takeEffects`. No clock, no
- * random of its own, no I/O, no callbacks, nothing asynchronous: a protocol decision can not be interrupted.
+ * One Raft member as a deterministic state machine: `step` takes inputs, and `takeEffects` returns what the driver must do. The core has no
+ * clock, I/O or callbacks and never awaits, so no protocol decision can be interrupted.
  *
- * A broken invariant throws INVARIANT, evidence of lost durable data throws CORRUPT (both fatal): the core must not be used afterwards.
+ * A broken invariant throws INVARIANT, and evidence of lost durable data throws CORRUPT. Both are fatal: the core is unusable afterwards.
  */
 export class RaftCore {
   readonly #state: CoreState
-  /** Null when a step may have moved it: it is asked for several times in a turn. */
+  /** Caches `deadlineMs()`, which the driver calls several times per iteration. Each step clears it. */
   #deadlineMs: number | null = null
 
   constructor(options: CoreOptions, recovered: RecoveredState, nowMs: number) {
     this.#state = new CoreState(resolveCoreOptions(options), recovered, nowMs)
     requireData(this.#state)
-    // Alone, there is nobody to wait for, unless the log is wrong about that.
+    // A sole voter needs no election timeout. It waits only in case its configuration is outdated.
     if (this.#isOnlyVoter) this.#state.electionDeadlineMs = nowMs + this.#state.options.aloneAfterMs
     else resetElectionTimer(this.#state)
   }
@@ -54,7 +54,7 @@ export class RaftCore {
 
   step(input: Input, nowMs: number): void {
     const state = this.#state
-    // Asked twice: the details of an invariant are made also when it holds, and this is every step.
+    // The `if` avoids allocating the details on every step.
     if (!(nowMs >= state.nowMs)) invariant(false, 'the monotonic clock never goes back', { nowMs, before: state.nowMs })
     state.nowMs = nowMs
     this.#deadlineMs = null
@@ -68,12 +68,12 @@ export class RaftCore {
     invariant(state.commitIndex <= state.log.lastIndex, 'commit never passes the end of the log')
   }
 
-  /** Everything that has to happen since the last call. Take it once per turn: what came together is written and sent together. */
+  /** The effects of all steps since the last call. Call it once per event-loop iteration, so that writes and messages are batched. */
   takeEffects(): Effects {
     return this.#state.takeEffects()
   }
 
-  /** When the next tick matters, on the scale of `nowMs`; Infinity when time alone changes nothing. */
+  /** When the core next needs a tick, on the clock of `nowMs`. Infinity if no timer is running. */
   deadlineMs(): number {
     this.#deadlineMs ??= this.#nextDeadlineMs()
     return this.#deadlineMs
@@ -87,7 +87,7 @@ export class RaftCore {
     return Math.min(election, handover, state.voteRetryAtMs, state.reads.retryAtMs(state.options.electionTimeoutMs))
   }
 
-  /** Campaigns now, as if the election time-out had passed. For tests and tools. */
+  /** Starts an election as if the election timeout had elapsed. For tests and tools. */
   campaign(nowMs: number): void {
     this.#state.nowMs = nowMs
     this.#deadlineMs = null
@@ -95,21 +95,21 @@ export class RaftCore {
     for (let own = this.#state.takeSelfMessage(); own !== undefined; own = this.#state.takeSelfMessage()) receive(this.#state, own)
   }
 
-  /** Entries of the log that are still in memory, about `maxBytes` of payload, at least one; null when storage must be asked for `from`. */
+  /** Cached entries, up to about `maxBytes` of payload but at least one. Null if `from` must be read from storage. */
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | null {
     if (from < this.#state.log.firstIndex) return null
     return this.#state.log.slice(from, to, maxBytes, Infinity)
   }
 
   /**
-   * The latest moment, on the scale of `nowMs`, of which it is known that a state with everything up to `applied` applied holds all that
-   * was committed anywhere by then; -Infinity when nothing is known.
+   * The latest time, on the clock of `nowMs`, at which a state applied up to `applied` is known to have held every committed entry.
+   * -Infinity if unknown.
    */
   freshAsOfMs(applied: LogIndex, nowMs: number): number {
     return freshAsOfMs(this.#state, applied, nowMs)
   }
 
-  /** What this member finds of its own disk and event loop; told to the leader, which decides by it whom it would rather see lead. */
+  /** Sets the health of this member's disk and event loop. The leader uses it to choose the target of a leadership transfer. */
   reportHealth(health: Health): void {
     this.#state.health = health
   }
@@ -123,7 +123,7 @@ export class RaftCore {
     return this.#state.log.termAt(index)
   }
 
-  /** The configuration in force right after the entry at `index`: what a snapshot up to there must carry. */
+  /** The active configuration just after the entry at `index`. A snapshot at that index must include it. */
   configurationAt(index: LogIndex): Configuration {
     return this.#state.membership.at(index)
   }
@@ -180,7 +180,7 @@ export class RaftCore {
     return this.#state.configuration
   }
 
-  /** Does this member hold the log without its commands? Then there is nothing to apply, to query or to lead with. */
+  /** Whether this member stores the log without commands. A witness applies nothing, serves no reads and cannot lead. */
   get isWitness(): boolean {
     return this.#state.isWitness
   }
@@ -189,7 +189,7 @@ export class RaftCore {
     return this.#state.leadership?.uncommittedBytes ?? 0
   }
 
-  /** What the leader knows about its peers; empty on everybody else. */
+  /** The leader's view of each peer. Empty in other roles. */
   peers(): readonly PeerStatus[] {
     const { configuration, leadership } = this.#state
     const joining = new Set(configuration.joining.map(({ id }) => id))
@@ -211,14 +211,13 @@ function peerRole(configuration: Configuration, id: MemberId): PeerRole {
   return isVoter(configuration, id) ? 'voter' : 'learner'
 }
 
-/** What a message's term means comes before what it says (paper, section 5.1). */
+/** Applies the term rules (paper, section 5.1), then dispatches the message. */
 function receive(state: CoreState, message: Message): void {
-  // Each asked for once: every kind of message has a shape of its own, which makes a look at one dear.
+  // Read each field once: messages have many shapes, so these property accesses are slow.
   const { to, type, term } = message
   if (to !== state.id) invariant(false, 'messages reach whom they are meant for', { to, id: state.id })
   if (type === 'requestVote' && term > state.term && isSticky(state, message)) {
-    // A real request is not even answered: answering would mean to take up its term and depose a leader that is alive (thesis, section
-    // 4.2.3).
+    // A real vote request is ignored, because adopting its term would depose a live leader (thesis, section 4.2.3).
     if (message.preVote) refuseVote(state, message)
     return
   }
@@ -236,12 +235,12 @@ function receive(state: CoreState, message: Message): void {
 }
 
 /**
- * A damaged member asks for a new term (repair/fence.ts); ordinary answers to an outdated leader report no health. There is no rival, so
+ * A damaged member asks for a new term (repair/fence.ts); ordinary responses to an outdated leader report no health. There is no rival, so
  * the leader campaigns at once instead of leaving the cluster idle for an election timeout. A campaign is safe at any time.
  */
 const isResetRequest = (message: Message): boolean => message.type === 'heartbeatResponse' && message.health === 'slow'
 
-/** A pre-vote and its grant carry a term that nobody is in yet: they move nobody. */
+/** A pre-vote request and its grant carry a future term, which the receiver must not adopt. */
 function isPreVoteTraffic(message: Message): boolean {
   return (
     (message.type === 'requestVote' && message.preVote) || (message.type === 'requestVoteResponse' && message.preVote && message.granted)
@@ -249,8 +248,8 @@ function isPreVoteTraffic(message: Message): boolean {
 }
 
 /**
- * A sender that is behind is told this member's term: an old leader steps down, a candidate catches up. Silence would leave it stuck.
- * Answers of old terms say nothing that could be counted.
+ * Responds to a request from an older term with the current term, so that a deposed leader steps down and a candidate catches up. Responses
+ * from older terms are dropped.
  */
 function answerOldTerm(state: CoreState, message: Message): void {
   switch (message.type) {

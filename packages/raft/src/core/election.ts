@@ -13,26 +13,26 @@ import { settleHandover } from './transfer.js'
 /** Roles, terms and votes: paper, section 5.2 and 5.4.1; pre-vote and stickiness: thesis, sections 9.6 and 4.2.3. */
 
 /**
- * Called only for a granted vote, a message of the current leader, an election of its own, and when a leader steps down: any other reset
- * lets a server that can not win keep those that could from trying.
+ * Called only when this member grants a vote, hears from the current leader, starts an election or steps down as leader. Any other reset
+ * would let a candidate that cannot win suppress those that can.
  */
 export function resetElectionTimer(state: CoreState): void {
   const timeoutMs = state.leaderId === null ? openElectionMs(state) : state.patience.ms(state.nowMs)
   state.electionDeadlineMs = state.nowMs + timeoutMs + state.random.next() * timeoutMs
 }
 
-/** A write that took longer was hardly the disk's: the machine was suspended, or the disk is of no use to an election. */
+/** Caps the timeout below. A slower write suggests a suspended machine, or a disk too slow for any election. */
 const MOST_TIMEOUTS = 10
 
 /**
- * The time-out while nobody leads. No vote comes before a disk has it, and the request for it waits for another disk: where that takes
- * longer than an election may, members would take the votes from each other for ever. Others' disks are taken to be like the own one.
+ * The election timeout while there is no leader. A vote takes two fsyncs, the candidate's and the voter's. If they outlasted the timeout,
+ * candidates would keep preempting each other. This member's last fsync of its term is the estimate for both.
  */
 function openElectionMs({ options: { electionTimeoutMs }, termTookMs }: CoreState): number {
   return Math.max(electionTimeoutMs, Math.min(2 * termTookMs, MOST_TIMEOUTS * electionTimeoutMs))
 }
 
-/** A message of the current leader was heard. */
+/** Called for each message from the current leader. */
 export function followLeader(state: CoreState, leaderId: MemberId): void {
   invariant(state.role !== 'leader' || leaderId === state.id, 'one leader per term', { term: state.term, other: leaderId })
   if (state.role !== 'follower' || state.leaderId !== leaderId) {
@@ -44,10 +44,9 @@ export function followLeader(state: CoreState, leaderId: MemberId): void {
 }
 
 /**
- * The connections to `peer` have broken. If it leads, its process is likely to be gone, and nobody needs to wait for the time-out: after
- * more than a heart-beat without a word of it (it may have connected again) this member asks whether it would be elected, and from now on
- * it helps others who ask. That is safe, as every campaign begins with a pre-vote: nothing comes of it unless a majority has lost the
- * leader as well. Only leases rest on promises that must be kept to their end.
+ * Called when the connections to `peer` have closed. If it is the leader, it has probably crashed. The follower gives it one to two
+ * heartbeat intervals to reconnect, then starts a pre-vote, and grants others' pre-votes from now on. That cannot depose a live leader
+ * unless a majority has lost it too. With lease reads, the follower must still wait until its promise to the leader expires.
  */
 export function leaderMayBeGone(state: CoreState, peer: MemberId): void {
   const { preVote, checkQuorum, leaseReads, heartbeatIntervalMs } = state.options
@@ -59,7 +58,7 @@ export function leaderMayBeGone(state: CoreState, peer: MemberId): void {
 }
 
 export function becomeFollower(state: CoreState, term: Term, leaderId: MemberId | null, reason: string): void {
-  // The vote is forgotten only when the term moves: otherwise this member could vote twice in one term.
+  // Only a new term clears the vote. Otherwise this member could vote twice in one term.
   if (term > state.term) state.setTerm(term, null)
   changeRole(state, 'follower', leaderId, reason)
 }
@@ -83,7 +82,7 @@ function refuseForwardedReads(state: CoreState): void {
   for (const ref of state.reads.clearForwarded()) state.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
 }
 
-/** The election time-out has passed without a leader. */
+/** Starts an election, with a pre-vote if that is enabled. */
 export function campaign(state: CoreState, reason: string): void {
   if (!state.promotable) return
   resetElectionTimer(state)
@@ -92,8 +91,8 @@ export function campaign(state: CoreState, reason: string): void {
 }
 
 /**
- * An election has not ended in its time. Where nobody has refused, whoever is silent may have nothing but a slow disk, and is asked once
- * more in the same term: with a new one all would have to write another vote, and that would be too late again, for ever.
+ * Called when a candidate's election times out. If no voter has refused, the silent ones may just have slow disks, so the candidate asks
+ * again in the same term. A new term would need new fsyncs, which would again be too late.
  */
 export function electionTookLong(state: CoreState): void {
   const isOpen = state.role === 'candidate' && state.options.preVote && [...state.votes.values()].every((granted) => granted)
@@ -102,25 +101,25 @@ export function electionTookLong(state: CoreState): void {
     return
   }
   resetElectionTimer(state)
-  // Before the own vote is on the disk, the requests have not even left.
+  // The first requests are still held back until the candidate's own vote is durable.
   if (state.votes.has(state.id)) askVotersAgain(state)
   else state.voteRetryAtMs = Infinity
 }
 
 function preCampaign(state: CoreState, reason: string): void {
   changeRole(state, 'preCandidate', null, reason)
-  // A pre-vote binds nobody, so the own one needs no disk.
+  // A pre-vote promises nothing, so it needs no fsync.
   state.votes.set(state.id, true)
   requestVotes(state, true, null)
   countVotes(state)
 }
 
-/** `transfer`: what the old leader's TimeoutNow allowed, or null. */
+/** Increments the term and requests votes. `transfer` is the `untilRound` of the leader's TimeoutNow, or null. */
 export function campaignForReal(state: CoreState, transfer: number | null, reason: string): void {
   state.setTerm(asTerm(state.term + 1), state.id)
   changeRole(state, 'candidate', null, reason)
   resetElectionTimer(state)
-  // The own vote counts when it is durable, like everybody's: it comes back as a message to itself.
+  // The candidate's own vote counts only once it is durable, so it arrives as a message like any other.
   state.sendAfterPersist({ type: 'requestVoteResponse', from: state.id, to: state.id, term: state.term, preVote: false, granted: true })
   requestVotes(state, false, transfer)
 }
@@ -131,10 +130,10 @@ function requestVotes(state: CoreState, preVote: boolean, transfer: number | nul
   askVoters(state, preVote, transfer)
 }
 
-/** A vote request or its answer may have been lost: those that have said nothing are asked once more, in the same term. */
+/** Repeats the vote request, in the same term, to the voters that have not responded. */
 export function askVotersAgain(state: CoreState): void {
   state.voteRetryAtMs = nextRetryMs(state.options.retryMs, ++state.voteRetries, state.nowMs)
-  // What a transfer allowed, it allowed once.
+  // Only the first request of a leadership transfer may bypass leader stickiness.
   askVoters(state, state.role === 'preCandidate', null)
 }
 
@@ -154,19 +153,22 @@ function askVoters(state: CoreState, preVote: boolean, transfer: number | null):
   }
 }
 
-/** Heard of a live leader too recently to help to depose it (thesis, section 4.2.3)? A leader's own lease is its check-quorum. */
+/**
+ * Leader stickiness (thesis, section 4.2.3): a member that recently heard from a leader grants no vote. A leader never grants one, because
+ * check-quorum makes it step down when it loses its majority.
+ */
 export function isSticky(state: CoreState, message: RequestVote): boolean {
   if (!state.options.checkQuorum) return false
   if (message.transfer !== null && permitsTransfer(state, message.term - 1, message.transfer)) return false
   if (state.role === 'leader') return true
-  // The last leader itself may ask: it has lost its leadership and can be elected again.
+  // The former leader is exempt: its request shows that it has stepped down.
   if (state.promisedTo === message.from) return false
   return state.nowMs < state.promisedUntilMs
 }
 
 /**
- * A transfer that the leader of `leaderTerm` began is over for whoever has heard a later round of it. A restarted member may have heard
- * one and forgotten it.
+ * Whether a transfer by the leader of `leaderTerm` is still valid. A round above `untilRound` shows that the leader has aborted it. A
+ * member that has just restarted may have seen such a round before its restart.
  */
 export function permitsTransfer(state: CoreState, leaderTerm: number, untilRound: number): boolean {
   const { leaseReads, electionTimeoutMs } = state.options
@@ -174,7 +176,7 @@ export function permitsTransfer(state: CoreState, leaderTerm: number, untilRound
   return state.heardTerm !== leaderTerm || state.heardRound <= untilRound
 }
 
-/** Paper, section 5.4.1: the later term wins, then the longer log. Counts what a snapshot replaced. */
+/** The election restriction (paper, section 5.4.1): compare the last terms, then the last indexes, compacted entries included. */
 function isUpToDate(state: CoreState, message: RequestVote): boolean {
   if (message.lastLogTerm < state.voteFloor) return false
   const { lastTerm, lastIndex } = state.log
@@ -182,8 +184,8 @@ function isUpToDate(state: CoreState, message: RequestVote): boolean {
 }
 
 /**
- * Somebody has lost the leader, as this member has, and cannot be elected for what it lacks: a member that does not lack it need not wait
- * for its own time-out. At random, for others may think the same.
+ * Called after refusing a pre-vote for an outdated log. If this follower has lost the leader too, it is the better candidate and campaigns
+ * early. The delay is random because other followers may do the same.
  */
 function stepInFor(state: CoreState): void {
   const { heartbeatIntervalMs } = state.options
@@ -196,7 +198,7 @@ export function handleRequestVote(state: CoreState, message: RequestVote): void 
   const mayVote = message.preVote
     ? message.term > state.term
     : message.term === state.term && (state.votedFor === null || state.votedFor === message.from)
-  // Also of a term that it is in already: another's message may have moved it there before its promise ended.
+  // Stickiness applies in the current term too: another message may have advanced the term before the promise expired.
   const promised = !message.preVote && state.votedFor === null && isSticky(state, message)
   const upToDate = isUpToDate(state, message)
   if (!mayVote || promised || !upToDate) {
@@ -214,7 +216,7 @@ export function handleRequestVote(state: CoreState, message: RequestVote): void 
   state.sendAfterPersist({ type: 'requestVoteResponse', from: state.id, to: message.from, term: state.term, preVote: false, granted: true })
 }
 
-/** Answers with this member's own term, so that one that is behind catches up instead of asking for ever. */
+/** The refusal carries the current term, so that an outdated candidate catches up. */
 export function refuseVote(state: CoreState, message: RequestVote): void {
   state.send({ type: 'requestVoteResponse', from: state.id, to: message.from, term: state.term, preVote: message.preVote, granted: false })
 }
@@ -224,7 +226,7 @@ export function handleVoteResponse(state: CoreState, message: RequestVoteRespons
   const expected = state.role === (message.preVote ? 'preCandidate' : 'candidate')
   const term = message.preVote && message.granted ? state.term + 1 : state.term
   if (!expected || message.term !== term) return
-  // A set of voters, never a counter: a duplicated answer is one vote. Strangers are not counted by voteResult.
+  // Votes are recorded per member, so a duplicated response counts once. `voteResult` ignores non-voters.
   if (!state.votes.has(message.from)) state.votes.set(message.from, message.granted)
   countVotes(state)
 }

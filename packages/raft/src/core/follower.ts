@@ -13,7 +13,7 @@ import { requireData } from './witness.js'
 /** The receiver's side of AppendEntries: paper, figure 2. */
 
 function hear(state: CoreState, { from, term, round, fresh, keepFrom }: AppendEntries | Heartbeat): void {
-  // In the same term it is the same leader, in the same life.
+  // A term has one leader, which cannot restart within it, so this gap measures the delay of a live leader.
   if (state.heardTerm === term) state.patience.outlived(state.nowMs - state.heardAtMs, state.nowMs)
   state.heardAtMs = state.nowMs
   followLeader(state, from)
@@ -25,7 +25,7 @@ function hear(state: CoreState, { from, term, round, fresh, keepFrom }: AppendEn
   if (fresh !== null) state.freshness.heard(fresh, state.appliedIndex)
 }
 
-/** A quarter of a heart-beat more or less in what is known of the own age matters to nobody. */
+/** Timestamps for bounded stale reads. A quarter of a heartbeat interval is precise enough. */
 const stampOf = (state: CoreState): number => state.freshness.stamp(state.nowMs, state.options.heartbeatIntervalMs / 4)
 
 export function handleAppend(state: CoreState, message: AppendEntries): void {
@@ -36,12 +36,12 @@ export function handleAppend(state: CoreState, message: AppendEntries): void {
     respond(state, message, prevLogIndex, rejection(state, prevLogIndex))
     return
   }
-  // What is committed here is the same everywhere, also where it is compacted away: only what lies above needs a look.
+  // Committed entries match the leader's even if they are compacted, so a mismatch here means divergence.
   if (term !== null && term !== message.prevLogTerm) throw contradiction(prevLogIndex, term, message.prevLogTerm)
   const unseen = firstDifference(state, message)
   if (unseen !== null) replaceFrom(state, entries.slice(unseen))
   const lastNew = asIndex(prevLogIndex + entries.length)
-  // Never beyond what this message has shown to agree: the own tail behind it may differ.
+  // Commit only as far as this message proves a match: later entries in this log may conflict with the leader's.
   state.commitTo(asIndex(Math.min(message.leaderCommit, lastNew)))
   respond(state, message, lastNew, null)
 }
@@ -50,7 +50,7 @@ export function handleAppend(state: CoreState, message: AppendEntries): void {
 const contradiction = (index: LogIndex, own: number, leaders: number): LostLogError =>
   new LostLogError(`this member has diverged: its committed entry ${index} has term ${own}, but the leader's has term ${leaders}`, 'peer')
 
-/** Position of the first entry that is not here already; null when all are. An old message thus never cuts off newer entries. */
+/** The position of the first entry that the log lacks, or null. Skipping the others keeps a delayed message from truncating the log. */
 function firstDifference(state: CoreState, { prevLogIndex, entries }: AppendEntries): number | null {
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i]
@@ -87,7 +87,7 @@ function replaceFrom(state: CoreState, entries: readonly Entry[]): void {
   requireData(state)
 }
 
-/** Tells the leader how far to go back, by whole terms (paper, end of section 5.3). Never below what is committed here: that agrees. */
+/** The hint for fast log backup by whole terms (paper, end of section 5.3). It stays above the commit index, where the logs match. */
 function rejection(state: CoreState, prevLogIndex: LogIndex): AppendRejection {
   const { lastIndex } = state.log
   const term = state.log.termAt(prevLogIndex)
@@ -109,7 +109,7 @@ function respond(state: CoreState, message: AppendEntries, matchIndex: LogIndex,
     matchIndex,
     rejected,
   } as const
-  // An acknowledgement promises that the entries are on disk; a refusal promises nothing.
+  // An acknowledgement promises that the entries are durable. A rejection promises nothing.
   if (rejected === null) state.sendAfterPersist(response)
   else state.send(response)
 }
@@ -131,7 +131,7 @@ export function handleHeartbeat(state: CoreState, message: Heartbeat): void {
     )
   }
   state.commitTo(message.commit)
-  // A read's confirmation does not wait for a disk; the term it carries does (see CoreState.send).
+  // The response confirms reads, so it waits for the disk only if its term is not durable yet (see CoreState.send).
   const { id, term } = state
   const health = state.isDiskFull ? ({ health: 'slow', diskFull: true } as const) : { health: state.isDiskStalled ? 'slow' : state.health }
   state.send({ type: 'heartbeatResponse', from: id, to: message.from, term, round: message.round, stamp: stampOf(state), ...health })

@@ -1,22 +1,23 @@
 import type { LogIndex } from '../types.js'
 import type { Freshness } from './messages.js'
 
-/** Marks that may come back; older ones are forgotten, and what is said of them then is of no use. */
+/** How many timestamps are remembered. A proof for an older one is ignored. */
 const MAX_ISSUED = 256
 const MAX_PROOFS = 128
 
 /**
- * How old the state of a member can be at most, told without anybody's clock but its own.
+ * Bounds the staleness of a member's state, using only that member's clock.
  *
- * 1. Every answer to the leader carries a mark, whose time is kept here.
- * 2. The leader notes the newest mark of each peer when it begins a round, beside its commit index of that moment.
- * 3. When a quorum has confirmed the round, the leader tells each peer its mark and that index.
+ *  1. Each response to the leader carries a timestamp: a counter whose local time is recorded here.
+ *  2. When the leader starts a heartbeat round, it records its commit index and each peer's latest timestamp.
+ *  3. When a quorum has confirmed the round, the leader sends each peer its timestamp and that index.
  *
- * The mark was made before the round began, and whoever confirmed the round had not voted in a later term when the round reached it. So any
- * later leader was elected after the round began, and everything that was committed when the mark was made is at or below the index (the
- * argument of ReadIndex, thesis, section 6.4). A member that has applied up to there is at most as old as its mark. Marks begin at a random
- * number in every life: an answer to a mark of an earlier life means nothing here. Such answers come only until the leader has heard the
- * new life once, when it has made a mark or two: one number of 2^30 is not taken for another then, and every heartbeat carries one.
+ * The timestamp precedes the round, and no member that confirmed the round had voted in a later term by then. So every later leader was
+ * elected after the round started, and all entries committed at the timestamp are at or below the index. This is the argument for ReadIndex
+ * (thesis, section 6.4). A state applied up to that index is therefore no older than the timestamp.
+ *
+ * The counter starts at a random number below 2^30, so that a proof from before a restart is not mistaken for a new one. Such proofs stop
+ * once the leader hears from the restarted member, which has issued only a timestamp or two by then.
  */
 export class FreshnessLog {
   #last: number
@@ -28,7 +29,7 @@ export class FreshnessLog {
     this.#last = firstStamp
   }
 
-  /** The mark of now. One serves for `granularityMs`: it is then a little older than it could be, which is on the safe side. */
+  /** The current timestamp. It is reused for `granularityMs`, which can only overestimate staleness. */
   stamp(nowMs: number, granularityMs: number): number {
     const newest = this.#issued[this.#issued.length - 1]
     if (newest !== undefined && nowMs - newest.atMs < granularityMs) return newest.stamp
@@ -37,7 +38,7 @@ export class FreshnessLog {
     return this.#last
   }
 
-  /** The leader has proved something about one of the marks. `applied` is what the state machine has reached. */
+  /** Records the leader's proof for a timestamp. `applied` is the applied index. */
   heard({ stamp, index }: Freshness, applied: LogIndex): void {
     let at = 0
     while (at < this.#issued.length && this.#issued[at]?.stamp !== stamp) at++
@@ -50,7 +51,7 @@ export class FreshnessLog {
   /** With everything up to `index` applied, the state holds all that was committed anywhere at `atMs`. */
   prove(atMs: number, index: LogIndex, applied: LogIndex): void {
     const proofs = this.#proofs
-    // Most come in order and are applied already: every one before it is of no use any more.
+    // The common case: the proof is the latest and its index is applied, so it supersedes all others.
     const last = proofs[proofs.length - 1]
     if (index <= applied && (last === undefined || (atMs > last.atMs && index >= last.index))) {
       if (proofs.length > 1) proofs.length = 1
@@ -63,13 +64,11 @@ export class FreshnessLog {
     kept.sort((a, b) => a.atMs - b.atMs)
     const newest = kept.findLastIndex((proof) => proof.index <= applied)
     if (newest > 0) kept.splice(0, newest)
-    // Only a member that applies far behind has so many; every second one will do.
+    // Proofs accumulate only while applying lags far behind. Dropping half of them just loses precision.
     this.#proofs = kept.length > MAX_PROOFS ? kept.filter((_, at) => at % 2 === 0) : kept
   }
 
-  /**
-   * The latest moment of which it is known that a state with everything up to `applied` holds all that was committed then; or -Infinity.
-   */
+  /** The latest time at which a state applied up to `applied` is known to have held every committed entry, or -Infinity. */
   asOfMs(applied: LogIndex): number {
     for (let at = this.#proofs.length - 1; at >= 0; at--) {
       const proof = this.#proofs[at]

@@ -21,7 +21,7 @@ import { leaveWithTransfer } from './transfer.js'
 
 const EMPTY = new Uint8Array(0)
 
-/** Just elected: paper, section 5.3 and 8. */
+/** Initializes a newly elected leader: paper, sections 5.3 and 8. */
 export function lead(state: CoreState): void {
   const patience = new Patience(state.options.electionTimeoutMs)
   const leadership: Leadership = {
@@ -33,7 +33,7 @@ export function lead(state: CoreState): void {
     uncommittedBytes: 0,
     outrun: null,
     transfer: null,
-    // The first answers show how far away the others are. Until then it may be far.
+    // The round-trip times are unknown until the first responses, so start with the longest timeout.
     quorumUntilMs: state.nowMs + patience.mostMs,
     change: null,
     retiresAtMs: null,
@@ -58,7 +58,7 @@ export function stopLeading(state: CoreState): void {
   leaveWithChange(state, leadership)
 }
 
-/** One progress per receiver of the log: new ones begin, removed ones are dropped and never counted again, the others are kept. */
+/** Keeps one Progress for each peer in the active configuration. A removed peer no longer counts in any quorum. */
 function syncProgress(state: CoreState, leadership: Leadership): void {
   const targets = new Set(replicationTargets(state.configuration))
   for (const [id, progress] of leadership.progress) {
@@ -78,7 +78,7 @@ function clusterTimeMs(state: CoreState, leadership: Leadership): number {
   return Math.max(state.timeMs, leadership.timeBaseMs + Math.floor(state.nowMs - leadership.electedAtMs))
 }
 
-/** Appends to the own log; returns the index of the first entry. */
+/** Appends to the leader's log and returns the index of the first new entry. */
 function append(
   state: CoreState,
   leadership: Leadership,
@@ -102,7 +102,7 @@ function append(
   return firstIndex
 }
 
-/** A configuration holds from the moment it is in the log (thesis, section 4.1). */
+/** A configuration takes effect as soon as it is in the log (thesis, section 4.1). */
 export function adoptConfiguration(state: CoreState, entry: Entry): void {
   const configuration = configurationAt(entry.payload, `entry ${entry.index}`)
   state.membership.append(entry.index, configuration)
@@ -115,9 +115,9 @@ export function configurationChanged(state: CoreState): void {
   if (leadership === null) return
   leadership.quorumUntilMs = -Infinity
   syncProgress(state, leadership)
-  // Who is quickest to make a quorum of this one has to show.
+  // The fastest quorum of the new configuration is not known yet.
   for (const progress of leadership.peers) progress.isAwaited = true
-  // Those who have answered already may be a quorum of the new configuration, and none of them would answer this round again.
+  // The responses so far may already be a quorum of the new configuration, and no peer confirms a round twice.
   confirmReads(state, leadership)
 }
 
@@ -130,10 +130,10 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   const { logCacheBytes, maxUncommittedBytes } = state.options
   const accepted: Proposal[] = []
   let bytes = leadership.uncommittedBytes
-  // Peers commit without the own disk, but what that has not written stays in memory. What it has is never more than the half of this.
+  // Followers can commit without the leader's disk, but unwritten entries stay in memory. Written ones take at most half of this limit.
   const isDiskBehind = state.log.cacheBytes > 2 * (logCacheBytes + maxUncommittedBytes)
   for (const proposal of proposals) {
-    // A single proposal larger than the limit is accepted when nothing else waits: otherwise it could never get in.
+    // A proposal above the limit is accepted if nothing else is uncommitted. Otherwise it could never be appended.
     const overloaded = isDiskBehind || (bytes > 0 && bytes + proposal.payload.length > maxUncommittedBytes)
     const refused = overloaded
       ? 'OVERLOADED'
@@ -157,7 +157,7 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   broadcast(state, leadership, false)
 }
 
-/** One change at a time, and only after an entry of this term is committed: two leaders' changes could otherwise both pass. */
+/** One change at a time, and only after an entry of this term is committed. Otherwise two leaders' changes could both take effect. */
 function configurationRefusal(state: CoreState, accepted: readonly Proposal[], proposal: Proposal): 'INVALID' | null {
   if (proposal.type !== EntryType.configuration) return null
   const pending = state.membership.activeIndex > state.commitIndex || accepted.some(({ type }) => type === EntryType.configuration)
@@ -177,8 +177,8 @@ export function broadcast(state: CoreState, leadership: Leadership, evenEmpty: b
 }
 
 /**
- * The commit rule (paper, section 5.4.2): the quorum-th durable index, and only over an entry of the current term. The leader's own log
- * counts by what its disk has completed, like everybody's.
+ * The commit rule (paper, section 5.4.2): commit the highest index that is durable on a quorum, but only if its entry is of the current
+ * term. Figure 8 shows why. The leader counts itself only up to the index that its own disk has synced.
  */
 export function advanceCommit(state: CoreState, leadership: Leadership): void {
   const matchIndexOf = (id: MemberId): number =>
@@ -201,9 +201,9 @@ export function advanceCommit(state: CoreState, leadership: Leadership): void {
 }
 
 /**
- * Whose answers committed what is committed now are those that the next commit will wait for. One that happened to be quicker for once
- * replaces nobody: that takes a commit that was so late that entries had set out to the others on its account. Then the next one is a race
- * between those who were late and those who stood in for them: after one hiccup, commits must not wait for somebody slower for good.
+ * Chooses the followers that get entries without delay: those that acknowledged this commit. Another follower joins them only if the commit
+ * was so late that the delayed entries were sent on its account. The late followers and their substitutes then race for the next commit, so
+ * that one slow fsync does not leave a slower follower in the quorum for good.
  */
 function chooseAwaited(state: CoreState, leadership: Leadership, index: LogIndex): void {
   const waitedMs = state.nowMs - (leadership.uncommitted[0]?.atMs ?? -Infinity)
@@ -212,7 +212,7 @@ function chooseAwaited(state: CoreState, leadership: Leadership, index: LogIndex
   for (const progress of leadership.peers) progress.isAwaited = progress.matchIndex >= index || (stoodIn && progress.isAwaited)
 }
 
-/** The own disk has written. */
+/** Called when the leader's own log write is durable. */
 export function ownLogGrew(state: CoreState, leadership: Leadership): void {
   advanceCommit(state, leadership)
   const { outrun } = leadership
@@ -222,8 +222,8 @@ export function ownLogGrew(state: CoreState, leadership: Leadership): void {
 }
 
 /**
- * Peers have committed without this member's disk, which was hardly later. As long as all of them are asked at once all disks are busy at
- * once, and it will be later again: one of them is not needed when the own disk counts.
+ * The followers committed just before the leader's fsync ended. That would keep happening while all of them write at once, although one of
+ * them is not needed once the leader counts. So delay the entries for one of them.
  */
 function awaitOneLess(state: CoreState, leadership: Leadership): void {
   const { configuration, id } = state
@@ -232,9 +232,7 @@ function awaitOneLess(state: CoreState, leadership: Leadership): void {
   if (decideAlone && last !== undefined && isVoter(configuration, id)) last.isAwaited = false
 }
 
-/**
- * A committed joint configuration is left; a leader that is not in the committed configuration steps down (thesis, sections 4.2.2 and 4.3).
- */
+/** Acts on a committed configuration: leaves joint consensus, or steps down if the leader was removed (thesis, sections 4.2.2 and 4.3). */
 function settleConfiguration(state: CoreState, leadership: Leadership): void {
   if (state.membership.activeIndex > state.commitIndex) return
   if (isJoint(state.configuration)) {
@@ -245,7 +243,7 @@ function settleConfiguration(state: CoreState, leadership: Leadership): void {
   if (!isVoter(state.configuration, state.id)) retire(state, leadership)
 }
 
-/** Some peers may not know how far they can commit: tell them soon, unless an append does. */
+/** Schedules a heartbeat for each follower that lacks the commit index. An earlier append cancels it. */
 export function notifyCommit(state: CoreState, leadership: Leadership): void {
   for (const progress of leadership.peers) {
     if (!lacksCommit(state, progress)) continue
@@ -263,7 +261,7 @@ export function sendHeartbeats(state: CoreState, leadership: Leadership): void {
 
 export function sendHeartbeat(state: CoreState, progress: Progress): void {
   beat(state)
-  // Without a consistency check of its own, it may only commit what is known to match.
+  // A heartbeat has no consistency check, so it may commit only entries that are known to match.
   const commit = asIndex(Math.min(progress.matchIndex, state.commitIndex))
   progress.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
   progress.notifyAtMs = Infinity
@@ -282,7 +280,7 @@ export function sendHeartbeat(state: CoreState, progress: Progress): void {
   })
 }
 
-/** The leader's clock work. */
+/** Runs the leader's timers. */
 export function tickLeader(state: CoreState, leadership: Leadership): void {
   if (state.nowMs >= checkQuorumDeadlineMs(state, leadership)) {
     becomeFollower(state, state.term, null, 'no contact with a majority for an election timeout')
@@ -299,7 +297,7 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
   promoteJoining(state, leadership)
 }
 
-/** Answers whether entries had waited for this moment. */
+/** Runs one peer's timers. Returns whether delayed entries were sent. */
 function tickPeer(state: CoreState, leadership: Leadership, progress: Progress): boolean {
   const hasFed = state.nowMs >= progress.pacedUntilMs && feedLate(state, leadership, progress)
   if (state.nowMs >= progress.retryAtMs) retry(state, progress)
@@ -309,8 +307,8 @@ function tickPeer(state: CoreState, leadership: Leadership, progress: Progress):
 const isBeatDue = ({ nextHeartbeatMs, notifyAtMs }: Progress, nowMs: number): boolean => nextHeartbeatMs <= nowMs || notifyAtMs <= nowMs
 
 /**
- * A peer is due. Whoever else would be in a moment is served with it: otherwise beats drift apart with every message that only one of them
- * gets, and the leader wakes for each peer on its own. Not those that lack entries, which would bring the same a little later.
+ * Sends the heartbeats that are due, and those that are almost due. Otherwise the peers' timers drift apart, and the leader wakes up for
+ * each separately. A peer that lacks entries gets no early heartbeat, because an append will follow soon.
  */
 function beatTogether(state: CoreState, leadership: Leadership): void {
   const { nowMs, log, options } = state
@@ -318,15 +316,15 @@ function beatTogether(state: CoreState, leadership: Leadership): void {
   for (const progress of leadership.peers) {
     if (isBeatDue(progress, progress.matchIndex === log.lastIndex ? soonMs : nowMs)) sendHeartbeat(state, progress)
   }
-  // Found anew while the leader is awake anyway, not at a time of its own.
+  // Extend the check-quorum deadline now, to save a separate wake-up.
   if (leadership.quorumUntilMs <= nowMs + options.heartbeatIntervalMs)
     leadership.quorumUntilMs = Math.max(leadership.quorumUntilMs, patientUntilMs(state, leadership))
 }
 
-/** No earlier than this will the leader have been without a quorum for longer than its patience (thesis, section 6.2). */
+/** Check-quorum (thesis, section 6.2): the earliest time at which the leader may have to step down for lack of responses. */
 export function checkQuorumDeadlineMs(state: CoreState, leadership: Leadership): number {
   if (!state.options.checkQuorum) return Infinity
-  // As long as the configuration stays, contacts only grow: what was found earlier holds at least until it passes.
+  // Contact times only increase, so the cached deadline is valid until it passes or the configuration changes.
   if (leadership.quorumUntilMs <= state.nowMs) leadership.quorumUntilMs = patientUntilMs(state, leadership)
   return leadership.quorumUntilMs
 }

@@ -3,20 +3,21 @@ import { quorumValue } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
 
 /**
- * What the rounds of a leader prove when a quorum has answered them: that nobody had elected another leader when they began. Reads rest on
- * it (read-index.ts), leases do, and what members know about the age of their state (freshness.ts).
+ * Heartbeat rounds. When a quorum confirms a round, no other leader had been elected when it started. ReadIndex (read-index.ts), bounded
+ * stale reads (freshness.ts) and leader leases rely on that.
  *
- * Leases (thesis, section 6.4.1), only with the option `leaseReads`. The argument:
- * - A round begins at S by the leader's clock. Whoever answers it heard it after S, and promises from then on to help nobody else to be
- *   elected for one election time-out by its own clock: it grants no vote and no pre-vote (`isSticky`), whatever term it has moved to
- *   meanwhile, and its own campaign begins later still. Any quorum that elects shares a member with any quorum that answered, also in a
- *   joint configuration, where both halves count each time. So nobody else is elected before S + election time-out.
- * - Clocks may run differently: when none advances by more than the factor 1 + maxClockDrift of another's, an election time-out of any
- *   follower lasts at least electionTimeoutMs / (1 + maxClockDrift) of the leader's clock. That is the lease.
- * - A restarted member has forgotten its promise: it keeps still for one election time-out after its start.
- * - A transfer of leadership breaks promises on purpose. There is no lease while one runs, and after it failed only from rounds
- *   whose numbers lie above everything that the transfer allowed: whoever has heard one of those ignores what is left of the transfer.
- * - The last leader itself may be voted for: the lease was its own, and ended with its leadership.
+ * Leases (thesis, section 6.4.1) need the option `leaseReads`. They are safe for these reasons:
+ *
+ *  - A round starts at time S on the leader's clock. A follower that responds received it after S. For one election timeout on its own
+ *    clock, it then grants no vote or pre-vote (`isSticky`), even if its term changes, and does not campaign. Every election quorum
+ *    overlaps the quorum that responded, also in a joint configuration. So no other leader is elected before S + election timeout.
+ *  - If no clock runs more than 1 + maxClockDrift times as fast as another, a follower's election timeout lasts at least electionTimeoutMs
+ *    / (1 + maxClockDrift) on the leader's clock. That is the length of the lease.
+ *  - A restarted member has lost its promise, so it grants no vote for one election timeout.
+ *  - A leadership transfer overrides the promises, so there is no lease during one. After a failed transfer only rounds above its
+ *    `untilRound` give a lease: a follower that has seen one of them ignores the transfer's delayed messages.
+ *  - Followers may vote for the former leader, because its lease ended when it stepped down.
+ *
  * All members need the same `electionTimeoutMs`, check-quorum and `leaseReads`.
  */
 
@@ -24,16 +25,16 @@ import type { CoreState, Leadership } from './state.js'
 export interface RoundRecord {
   readonly number: number
   readonly startedMs: number
-  /** Its commit index when the round began; null before an entry of its own term was committed. */
+  /** The commit index when the round started. Null if no entry of the leader's term was committed yet. */
   readonly index: LogIndex | null
-  /** The newest mark of time that each peer had sent by then. */
+  /** The latest timestamp that each peer had sent by then. */
   readonly stamps: readonly { readonly id: MemberId; readonly stamp: number }[]
 }
 
-/** Rounds that nobody has confirmed; then no more are begun until somebody does. */
+/** With this many unconfirmed rounds, the leader starts no more periodic ones. */
 const MAX_ROUNDS = 64
 
-/** Before a message to a peer leaves: begins a round if the last one is half a heart-beat old. No message is sent on account of that. */
+/** Called before sending to a peer. Starts a round if the last one is half a heartbeat interval old. Causes no extra message. */
 export function beat(state: CoreState): void {
   const { leadership } = state
   if (leadership === null) return
@@ -43,7 +44,7 @@ export function beat(state: CoreState): void {
   noteRound(state, leadership)
 }
 
-/** A round has begun just now. */
+/** Records the round that has just started. */
 export function noteRound(state: CoreState, leadership: Leadership): void {
   const stamps: { readonly id: MemberId; readonly stamp: number }[] = []
   for (const { id, stamp } of leadership.peers) if (stamp !== 0) stamps.push({ id, stamp })
@@ -51,13 +52,13 @@ export function noteRound(state: CoreState, leadership: Leadership): void {
   leadership.rounds.push({ number: state.reads.currentRound, startedMs: state.nowMs, index, stamps })
 }
 
-/** The newest round that a quorum of the configuration in force has confirmed. */
+/** The latest round that a quorum of the active configuration has confirmed. */
 export function confirmedRound(state: CoreState, leadership: Leadership): number {
   const own = state.reads.currentRound
   return quorumValue(state.configuration, (id) => (id === state.id ? own : (leadership.progress.get(id)?.confirmedRound ?? -1)))
 }
 
-/** Perhaps a later round than before is confirmed: what it proves is kept, and told to the peers with the next message to each. */
+/** Records what a newly confirmed round proves about staleness. Each peer gets its proof with the next message. */
 export function learnFromRounds(state: CoreState, leadership: Leadership, round: number): void {
   const { rounds } = leadership
   let at = rounds.length - 1
@@ -74,7 +75,7 @@ export function learnFromRounds(state: CoreState, leadership: Leadership, round:
   }
 }
 
-/** May reads be answered now without asking anybody? Asked anew for every read: a changed configuration changes the answer. */
+/** Whether the leader may serve a read without a round. Not cached, because it depends on the configuration. */
 export function leaseHolds(state: CoreState, leadership: Leadership, nowMs: number): boolean {
   const { leaseReads, electionTimeoutMs } = state.options
   if (leaseReads === null || leadership.transfer !== null || leadership.retiresAtMs !== null) return false
@@ -85,7 +86,7 @@ export function leaseHolds(state: CoreState, leadership: Leadership, nowMs: numb
   return nowMs < record.startedMs + electionTimeoutMs / (1 + leaseReads.maxClockDrift)
 }
 
-/** The latest moment of which it is known that a state with everything up to `applied` holds all that was committed then; or -Infinity. */
+/** The latest time at which a state applied up to `applied` is known to have held every committed entry, or -Infinity. */
 export function freshAsOfMs(state: CoreState, applied: LogIndex, nowMs: number): number {
   const { leadership } = state
   if (leadership !== null && applied >= state.commitIndex) {

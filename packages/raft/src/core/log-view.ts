@@ -9,7 +9,7 @@ interface TermRun {
 }
 
 /**
- * The core's view of the log: which terms stand where, the newest entries themselves, and how far storage has come.
+ * The core's view of the log: the term at each index, a cache of the latest entries, and how much is durable.
  *
  *     firstIndex            cacheFirst        stableIndex        lastIndex
  *     |--- on disk only ----|--- in memory ---|--- being written --|
@@ -27,13 +27,13 @@ export class LogView {
   #cache: Entry[]
   #cacheFirst: number
   #cacheBytes = 0
-  /** Everything up to here is durable in this log (and was not cut off since). */
+  /** Entries up to this index are durable. Truncation lowers it. */
   #stableIndex: number
   /** First entry that no persist effect has carried yet. */
   #nextToPersist: number
   /**
-   * Writes under way: which index is durable once the sequence is. Lowered when the log is cut, so that a late completion proves no more
-   * than it should.
+   * Writes in flight, each with the last index that it makes durable. Truncation lowers that index, so that a write of the old entries does
+   * not count for their replacements.
    */
   #writes: { readonly sequence: number; lastIndex: number }[] = []
 
@@ -101,8 +101,8 @@ export class LogView {
   }
 
   /**
-   * Entries from..to (inclusive), cut after `maxBytes` of payload or `maxEntries`, but at least one. Null when the first one is no longer
-   * in memory: storage has it.
+   * Entries from..to inclusive, limited to `maxBytes` of payload and `maxEntries` but at least one. Null if the first is no longer cached
+   * and must be read from storage.
    */
   slice(from: LogIndex, to: LogIndex, maxBytes: number, maxEntries: number): readonly Entry[] | null {
     invariant(from >= this.#firstIndex && to <= this.#lastIndex && from <= to, 'the slice lies in the log', { from, to })
@@ -155,7 +155,7 @@ export class LogView {
     for (const write of this.#writes) write.lastIndex = Math.min(write.lastIndex, index)
   }
 
-  /** Drops everything below `index` (a durable snapshot covers it). Returns whether anything went. */
+  /** Drops the entries below `index`, which a durable snapshot covers. Returns whether there were any. */
   compactBelow(index: LogIndex): boolean {
     if (index <= this.#firstIndex) return false
     invariant(index <= this.#stableIndex + 1, 'only durable entries are compacted', { index, stableIndex: this.#stableIndex })
@@ -210,7 +210,7 @@ export class LogView {
     return this.#nextToPersist <= this.#lastIndex
   }
 
-  /** Hands the entries that storage has not been given yet to the write with this sequence number. */
+  /** Returns the entries that no write has taken yet, and assigns them to the write with this sequence number. */
   takeUnpersisted(sequence: number): readonly Entry[] {
     const entries = this.#cache.slice(this.#nextToPersist - this.#cacheFirst)
     this.#nextToPersist = this.#lastIndex + 1
@@ -229,7 +229,7 @@ export class LogView {
     this.#writes.splice(0, done)
   }
 
-  /** Position of the run that covers `index`. Searches from the end: almost every question is about the newest entries. */
+  /** The position of the run that covers `index`. Searches backwards, because most lookups are for recent entries. */
   #runAt(index: number): number {
     for (let i = this.#runs.length - 1; i >= 0; i--) {
       const run = this.#runs[i]

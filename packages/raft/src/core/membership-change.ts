@@ -5,25 +5,25 @@ import { isJoint } from './membership.js'
 /** A membership change. Several changes in one call are applied atomically. */
 export type MembershipChange =
   /**
-   * A new member, always as a learner first. With `promote` it becomes a voter by itself once it keeps up. A witness votes and holds no
-   * data; it stays a witness for ever.
+   * Adds a member as a learner. With `promote`, the leader makes it a voter once it has caught up. A witness votes but stores no data, and
+   * can never become a full member.
    */
   | { readonly type: 'add'; readonly member: Member; readonly promote: boolean; readonly witness: boolean }
-  /** A learner becomes a voter now; refused while it does not keep up. */
+  /** Makes a learner a voter. Refused until it has caught up. */
   | { readonly type: 'promote'; readonly id: MemberId }
   /** A voter becomes a learner. */
   | { readonly type: 'demote'; readonly id: MemberId }
-  /** Its id is never admitted again. */
+  /** Removes a member. Its id can never be used again. */
   | { readonly type: 'remove'; readonly id: MemberId }
   /**
-   * `member` joins as a learner (a witness in place of a witness); once it keeps up it comes in and `id` goes out, in one joint step. It
-   * may have the address and the name of the one that it replaces.
+   * Adds `member` as a learner, or as a witness if `id` is one. Once it has caught up, one joint change promotes it and removes `id`. It
+   * may reuse the address and name of the member that it replaces.
    */
   | { readonly type: 'replace'; readonly id: MemberId; readonly member: Member }
-  /** Other addresses or another name for the member with the same id. */
+  /** Changes a member's addresses or name. */
   | { readonly type: 'update'; readonly member: Member }
 
-/** Why a change is not made, for the caller and for people. */
+/** Why a change is refused, as an error code and a message. */
 export interface ChangeRefusal {
   readonly refused: ErrorCode
   readonly reason: string
@@ -34,9 +34,9 @@ export type NextConfiguration = { readonly configuration: Configuration } | Chan
 const refuse = (refused: ErrorCode, reason: string): ChangeRefusal => ({ refused, reason })
 
 /**
- * The configuration that these changes make of the one in force, or why they must not be made: MEMBERSHIP_PENDING, MEMBER_EXISTS,
- * MEMBER_UNKNOWN, MEMBER_REMOVED or INVALID. Joint whenever the voters change, however little (paper, section 6): one rule for every change
- * is one rule to get right. Knows nothing of who is alive or keeps up.
+ * Applies the changes to the active configuration, or refuses them with MEMBERSHIP_PENDING, MEMBER_EXISTS, MEMBER_UNKNOWN, MEMBER_REMOVED
+ * or INVALID. Any change of voters, even of one, uses joint consensus (paper, section 6), so there is only one rule to get right. The
+ * caller checks whether members are reachable and caught up.
  */
 export function nextConfiguration(active: Configuration, changes: readonly MembershipChange[]): NextConfiguration {
   if (isJoint(active)) return refuse('MEMBERSHIP_PENDING', 'the previous membership change is still in progress')
@@ -89,10 +89,10 @@ function replace(draft: Draft, id: MemberId, member: Member): ChangeRefusal | nu
   return draft.admissionRefusal(member, id) ?? draft.admit(member, draft.witnesses.has(id), id)
 }
 
-/** A configuration under construction: members by id, each voter, learner, or gone. */
+/** A configuration under construction, in which each member is a voter, a learner or removed. */
 class Draft {
   readonly #active: Configuration
-  /** Everybody of the active configuration, and who comes in. Those that go stay in here: a joint configuration still needs them. */
+  /** All current and new members. Removed ones stay here, because a joint configuration still needs their addresses. */
   readonly #described: Map<MemberId, Member>
   readonly #gone = new Set<MemberId>()
   readonly voters: Set<MemberId>
@@ -133,7 +133,7 @@ class Draft {
     return this.clashRefusal(member, replaces)
   }
 
-  /** Two members that answer to one address, or that people cannot tell apart. */
+  /** Refuses an address or name that another member has. */
   clashRefusal(member: Member, except: MemberId | null): ChangeRefusal | null {
     for (const other of this.#described.values()) {
       if (other.id === member.id || other.id === except || !this.#isMember(other.id)) continue
@@ -145,7 +145,7 @@ class Draft {
     return null
   }
 
-  /** As a learner. `replaces` undefined: it stays one until somebody promotes it. */
+  /** Adds a learner. If `replaces` is undefined, it is not promoted automatically. */
   admit(member: Member, witness: boolean, replaces: MemberId | null | undefined): null {
     this.#described.set(member.id, member)
     this.learners.add(member.id)
@@ -172,7 +172,7 @@ class Draft {
     if (this.voters.size === 0) return refuse('INVALID', 'no voter would remain')
     const witnesses = [...this.voters].filter((id) => this.witnesses.has(id)).length
     if (witnesses === this.voters.size) return refuse('INVALID', 'only witnesses would vote: no voter would hold the data')
-    // More of them could commit what only one member holds, though most members with data are alive.
+    // Otherwise an entry could commit with one copy of its command even while most members with data are up.
     if (witnesses > this.voters.size - witnesses) return refuse('INVALID', 'more witnesses than members with data would vote')
     return null
   }

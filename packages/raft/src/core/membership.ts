@@ -8,8 +8,8 @@ export interface IndexedConfiguration {
 }
 
 /**
- * Which configuration is in force. A configuration holds from the moment its entry is in the log, committed or not, and is rolled
- * back when the entry is cut off (thesis, section 4.1). There is one source of truth: the log and the snapshot below it.
+ * Tracks the active configuration. A configuration takes effect as soon as its entry is in the log, committed or not, and is rolled back if
+ * that entry is truncated (thesis, section 4.1). The log and its snapshot are the only source of truth.
  */
 export class Membership {
   /** Ascending by index; the first one is the base: the snapshot's or the initial configuration. Never empty. */
@@ -27,7 +27,7 @@ export class Membership {
     return this.#newest.index
   }
 
-  /** The configuration in force right after the entry at `index`. */
+  /** The active configuration just after the entry at `index`. */
   at(index: LogIndex): Configuration {
     for (let i = this.#stack.length - 1; i > 0; i--) {
       const candidate = this.#stack[i]
@@ -41,7 +41,7 @@ export class Membership {
     this.#stack.push({ index, configuration })
   }
 
-  /** The log was cut: entries from `index` on are gone, and their configurations with them. Returns whether the active one changed. */
+  /** Drops the configurations of the truncated entries, from `index` on. Returns whether the active one changed. */
   truncateFrom(index: LogIndex): boolean {
     const before = this.#stack.length
     invariant(this.#base.index < index || this.#base.index === ZERO_INDEX, 'the base configuration is never cut off', { index })
@@ -49,7 +49,7 @@ export class Membership {
     return this.#stack.length !== before
   }
 
-  /** Everything up to `index` is in a snapshot: the configuration in force there becomes the base. */
+  /** Called when a snapshot covers the log up to `index`. The configuration at that index becomes the base. */
   compact(index: LogIndex): void {
     const configuration = this.at(index)
     this.#stack = [{ index, configuration }, ...this.#stack.filter((entry) => entry.index > index)]
@@ -75,7 +75,7 @@ export class Membership {
 
 export const isJoint = (configuration: Configuration): boolean => configuration.votersOutgoing.length > 0
 
-/** The configuration that ends a joint one: the outgoing half leaves (paper, section 6), and who is nothing else is removed for ever. */
+/** The new configuration that follows a joint one (paper, section 6). Outgoing voters that are not learners are removed for good. */
 export function leaveJoint(configuration: Configuration): Configuration {
   const staying = new Set<MemberId>([...configuration.voters, ...configuration.learners])
   const leaving = configuration.members.map(({ id }) => id).filter((id) => !staying.has(id))
@@ -92,16 +92,15 @@ export function leaveJoint(configuration: Configuration): Configuration {
   }
 }
 
-/** Everybody who receives the log: voters of both halves and learners, each once, ascending. */
+/** All members that receive the log, in ascending order: old voters, new voters and learners. */
 export function replicationTargets(configuration: Configuration): readonly MemberId[] {
   const ids = new Set<MemberId>([...configuration.voters, ...configuration.votersOutgoing, ...configuration.learners])
   return [...ids].sort((a, b) => a - b)
 }
 
 /**
- * May `next` come right after `active`? Every quorum of the one must share a member with every quorum of the other: the voters stay, one
- * comes or goes (thesis, section 4.1), or one of the two is joint and holds the other's voters as one of its halves (paper, section 6). And
- * nobody who holds no data may become one who is counted on for it.
+ * Whether `next` may directly follow `active`. Their quorums must overlap: either at most one voter changes (thesis, section 4.1), or one
+ * of them is joint and has the other's voters as one half (paper, section 6). No member may become or stop being a witness.
  */
 export function mayFollow(active: Configuration, next: Configuration): boolean {
   const isWitness = new Set(next.witnesses)

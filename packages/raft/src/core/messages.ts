@@ -1,6 +1,6 @@
 import type { Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 
-/** What members say to each other. Every message carries the sender's term (for a pre-vote: the term it would campaign in). */
+/** The fields of every message. `term` is the sender's term, or for a pre-vote the term in which it would campaign. */
 interface Envelope {
   readonly from: MemberId
   readonly to: MemberId
@@ -8,8 +8,8 @@ interface Envelope {
 }
 
 /**
- * Paper, figure 2; `preVote` is thesis section 9.6; `transfer` skips leader stickiness, thesis section 3.10: the number that the old
- * leader's TimeoutNow carried, or null when this is no transfer. Whoever has heard a later round of that leader knows that it leads on.
+ * Paper, figure 2, with pre-vote (thesis, section 9.6). In a leadership transfer (thesis, section 3.10), `transfer` is the `untilRound` of
+ * the leader's TimeoutNow and bypasses leader stickiness, unless the voter has seen a later round. Otherwise it is null.
  */
 export interface RequestVote extends Envelope {
   readonly type: 'requestVote'
@@ -26,8 +26,8 @@ export interface RequestVoteResponse extends Envelope {
 }
 
 /**
- * For one member: what it holds once it has applied everything up to `index` includes everything that was committed anywhere when it sent
- * the message with this `stamp`. Always true, whoever leads by now.
+ * A proof for one follower: every entry that was committed when it sent the timestamp `stamp` is at or below `index`. It stays true after a
+ * leader change.
  */
 export interface Freshness {
   readonly stamp: number
@@ -35,8 +35,8 @@ export interface Freshness {
 }
 
 /**
- * Paper, figure 2. `round` is the leader's current round (thesis, section 6.4). From `keepFrom` on the leader keeps its log for peers that
- * lack it, and everybody else does, too: who leads next would have to send them the whole state otherwise.
+ * Paper, figure 2. `round` is the leader's current heartbeat round (thesis, section 6.4). The leader keeps the entries from `keepFrom` on
+ * for lagging peers. Followers keep them too, so that the next leader need not send a snapshot.
  */
 export interface AppendEntries extends Envelope {
   readonly type: 'appendEntries'
@@ -56,7 +56,7 @@ export interface AppendEntries extends Envelope {
 export interface AppendEntriesResponse extends Envelope {
   readonly type: 'appendEntriesResponse'
   readonly round: number
-  /** The sender's own mark of the time when it made this message; comes back in a {@link Freshness}. 0: none. */
+  /** The follower's timestamp, which the leader returns in a {@link Freshness}. 0 if there is none. */
   readonly stamp: number
   readonly matchIndex: LogIndex
   readonly rejected: AppendRejection | null
@@ -72,7 +72,7 @@ export interface AppendRejection {
   readonly lastIndex: LogIndex
 }
 
-/** Small and apart from appends, so that neither waits for the other. `commit` never exceeds what the leader knows to match. */
+/** Separate from AppendEntries, so that it never queues behind entries. `commit` is at most the follower's match index. */
 export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat'
   readonly commit: LogIndex
@@ -82,7 +82,7 @@ export interface Heartbeat extends Envelope {
   readonly keepFrom: LogIndex
 }
 
-/** How a member finds its own disk and event loop: what the leader looks for when its own are slow. */
+/** A member's report on its own disk and event loop. A slow leader transfers leadership to a healthy follower. */
 export type Health = 'unknown' | 'healthy' | 'slow'
 
 export interface HeartbeatResponse extends Envelope {
@@ -104,7 +104,7 @@ export interface InstallSnapshot extends Envelope {
   readonly done: boolean
 }
 
-/** `nextOffset` is where the receiver wants to go on; `installed` when the snapshot (or more) is durable there. */
+/** `nextOffset` is the offset that the follower expects next. `installed` means that it durably holds all that the snapshot covers. */
 export interface InstallSnapshotResponse extends Envelope {
   readonly type: 'installSnapshotResponse'
   readonly snapshotIndex: LogIndex
@@ -112,9 +112,7 @@ export interface InstallSnapshotResponse extends Envelope {
   readonly installed: boolean
 }
 
-/**
- * Thesis, section 3.10: campaign now, without waiting for a time-out. Void for whoever has heard a round of this leader above `untilRound`.
- */
+/** Tells a follower to campaign at once (thesis, section 3.10). Ignored after a round of this leader above `untilRound`. */
 export interface TimeoutNow extends Envelope {
   readonly type: 'timeoutNow'
   readonly untilRound: number
@@ -132,7 +130,7 @@ export interface ReadIndexRequest extends Envelope {
 export interface ReadIndexResponse extends Envelope {
   readonly type: 'readIndexResponse'
   readonly request: number
-  /** Or why there is none: the asked member does not lead (any more), or too many reads wait there. */
+  /** The read index, or a refusal: the receiver is not the leader, or has too many pending reads. */
   readonly index: LogIndex | 'NOT_LEADER' | 'OVERLOADED'
 }
 

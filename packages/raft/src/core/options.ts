@@ -7,69 +7,69 @@ import type { MemberId } from '../types.js'
 export interface CoreOptions {
   readonly id: MemberId
   readonly random: Random
-  /** How often an idle leader is heard. Default 50. */
+  /** The interval between an idle leader's heartbeats. Default 50. */
   readonly heartbeatIntervalMs?: number
   /**
-   * Silence after which a follower campaigns; drawn anew between this and twice this (paper, section 5.2). Default 250.
-   * Where members that live are silent for longer, it is up to four times as long (patience.ts).
+   * A follower campaigns after a random time between this and twice this without a leader's message (paper, section 5.2). Default 250. On a
+   * slow network the timeout adapts, up to four times this value (adaptive-timeout.ts).
    */
   readonly electionTimeoutMs?: number
   /** Ask whether an election could be won before raising the term (thesis, section 9.6). */
   readonly preVote?: boolean
-  /** A leader that has not heard a majority for one election time-out steps down (thesis, section 6.2). */
+  /** A leader steps down if it has not heard from a majority for one election timeout (thesis, section 6.2). */
   readonly checkQuorum?: boolean
   /**
-   * The leader answers linearizable reads without asking anybody while a majority has confirmed it recently enough (thesis, section 6.4.1).
-   * Safe only when no member's monotonic clock advances by more than the factor 1 + `maxClockDrift` of another's, also across a suspended
-   * machine, and all members have this option and the same time-outs. Needs check-quorum. Default: off (null).
+   * The leader serves linearizable reads locally while a majority has confirmed it recently (thesis, section 6.4.1). Safe only if no
+   * member's monotonic clock runs more than 1 + `maxClockDrift` times as fast as another's, even when a machine is suspended. All members
+   * need this option, the same timeouts and check-quorum. Default: off (null).
    */
   readonly leaseReads?: { readonly maxClockDrift: number } | null
-  /** How long a member that is the only voter keeps still after its start: there may be others that know better. Default 0. */
+  /** How long a sole voter waits before it campaigns, in case its configuration is outdated. Default 0. */
   readonly aloneAfterMs?: number
   /** A new leader appends a blank entry of its term at once (paper, section 8). Off only for the course suites, which count indexes. */
   readonly noop?: boolean
-  /** Payload bytes in one AppendEntries; a larger single entry travels alone. */
+  /** The most payload bytes in one AppendEntries. A larger entry is sent alone. */
   readonly maxMessageBytes?: number
   readonly maxEntriesPerMessage?: number
-  /** Appends under way to one peer before its first answer. */
+  /** The most unacknowledged appends to one peer. */
   readonly maxInflightMessages?: number
   readonly maxInflightBytes?: number
   /**
-   * Payload bytes a leader accepts beyond what is committed; then proposals are refused as OVERLOADED. So they are while its own disk lacks
-   * more than this and `logCacheBytes` together, whatever others have committed.
+   * The most uncommitted payload bytes; further proposals are refused as OVERLOADED. They are also refused while the leader's own disk lags
+   * by more than this plus `logCacheBytes`, even if the followers have committed the entries.
    */
   readonly maxUncommittedBytes?: number
-  /** Reads waiting for confirmation; then reads are refused as OVERLOADED. */
+  /** The most reads that may wait for confirmation; further ones are refused as OVERLOADED. */
   readonly maxPendingReads?: number
   /**
-   * Payload bytes of applied entries kept in memory at most, for followers that are up and a little behind. What all of those have leaves
-   * memory sooner. What is not applied yet may take `maxUncommittedBytes` more.
+   * The most payload bytes of applied entries cached for live followers that lag. Entries that all of them have are evicted sooner.
+   * Unapplied entries may take another `maxUncommittedBytes`.
    */
   readonly logCacheBytes?: number
   /**
-   * Who is there, or was less than this ago, finds the log that it lacks, also when a snapshot would let it go: neither a restart nor a
-   * change of leader must cost the whole state. It is kept up to a quarter of the size of the state. 0: it finds what happens to be there.
+   * Compaction keeps the entries needed by any peer seen within this time, up to a quarter of the state's size, so that a restart or a
+   * leader change causes no snapshot transfer. 0 disables this.
    */
   readonly absenceMs?: number
   readonly snapshotChunkBytes?: number
-  /** Bytes of a snapshot that may be under way to one peer before it has answered; at least one chunk always may. */
+  /** The most unacknowledged snapshot bytes to one peer. One chunk is always allowed. */
   readonly snapshotWindowBytes?: number
   /**
-   * How long a new commit index may wait for an append to ride on before idle followers are told, and entries for company on their way to
-   * peers that no commit waits for. 0: at once.
+   * How long the leader waits for an append to carry a new commit index before it sends a heartbeat. Also how long it batches entries for
+   * followers outside the commit quorum. 0: no delay.
    */
   readonly commitNotifyMs?: number
   /**
-   * The same for peers that no commit waits for and nobody reads from, as long as commits come in time without them: the longer, the fewer
-   * messages and syncs, and the older their state. What is less than `commitNotifyMs` counts as that.
+   * A longer delay for followers outside the commit quorum that serve no reads, used while commits are timely without them. It saves
+   * messages and fsyncs, but makes their state staler. Values below `commitNotifyMs` have no effect.
    */
   readonly spareDelayMs?: number
   /**
-   * Silence after which a request without an answer is repeated (paper, section 5.1), twice, each time after double the wait; then
-   * heart-beats take over. For networks that lose single messages. 0: never, as a connection repeats what is lost by itself.
+   * Resends a request after this time without a response (paper, section 5.1). After two retries with exponential backoff, heartbeats
+   * detect any further loss. For networks that drop single messages. 0: never, which suits TCP.
    */
   readonly retryMs?: number
-  /** Least time between two appends to a peer that keeps up; what is proposed meanwhile travels together. 0: at once. */
+  /** The minimum time between two appends to a follower that is caught up. Entries proposed meanwhile are batched. 0: no delay. */
   readonly appendIntervalMs?: number
   /** While `isFull`, the member reports itself as slow; a leader refuses proposals and transfers leadership. Default: none (null). */
   readonly disk?: { readonly isFull: boolean } | null
@@ -77,7 +77,7 @@ export interface CoreOptions {
 
 export type ResolvedCoreOptions = Required<CoreOptions>
 
-/** A dead leader is replaced in well under half a second, and five heart-beats must be lost before anybody thinks that it is dead. */
+/** Five heartbeats must be lost before an election starts, and a dead leader is replaced in under half a second. */
 export const DEFAULT_HEARTBEAT_INTERVAL_MS = 50
 export const DEFAULT_ELECTION_TIMEOUT_MS = 250
 

@@ -1,18 +1,15 @@
 import type { Configuration, MemberId } from '../types.js'
 
-/**
- * The arithmetic of majorities, with no knowledge of Raft. Checked against brute force in the test: a clever structure here has
- * lost data in a real system.
- */
+/** Majority arithmetic, independent of the rest of Raft. Commits depend on it, so the tests compare it with brute force. */
 
-/** The largest value that a majority of `ids` has reached: the median of the sorted values. Infinity for nobody. */
+/** The largest value that a majority of `ids` has reached. Infinity if `ids` is empty. */
 export function majorityValue(ids: readonly MemberId[], valueOf: (id: MemberId) => number): number {
   if (ids.length === 0) return Infinity
   const values = descending(ids, valueOf)
   return values[Math.floor(values.length / 2)] ?? -Infinity
 }
 
-/** Asked for at every turn of a leader, and always short: an insertion into one array beats a new one and a general sort. */
+/** The lists are short and sorted often, so an insertion sort into a reused array is faster than `sort`. */
 function descending(ids: readonly MemberId[], valueOf: (id: MemberId) => number): readonly number[] {
   const values = scratch
   values.length = ids.length
@@ -26,7 +23,7 @@ function descending(ids: readonly MemberId[], valueOf: (id: MemberId) => number)
   return values
 }
 
-/** Shared by all calls: each is over before the next begins. */
+/** Shared by all calls, which never overlap. */
 const scratch: number[] = []
 
 /** The largest value that a quorum of the configuration has reached: a majority of each half when joint (paper, section 6). */
@@ -36,7 +33,7 @@ export function quorumValue(configuration: Configuration, valueOf: (id: MemberId
 
 export type VoteResult = 'won' | 'lost' | 'pending'
 
-/** Counts each voter once, and nobody else. */
+/** Counts each voter once, and ignores non-voters. */
 export function voteResult(configuration: Configuration, votes: ReadonlyMap<MemberId, boolean>): VoteResult {
   const incoming = majorityVote(configuration.voters, votes)
   if (configuration.votersOutgoing.length === 0) return incoming

@@ -24,7 +24,7 @@ export function readOnLeader(state: CoreState, leadership: Leadership, origin: R
   startRound(state, leadership)
 }
 
-/** A read on a follower: the leader is asked for the index; the state is read here. */
+/** A follower asks the leader for a read index, then reads its own state. */
 export function readOnFollower(state: CoreState, ref: number): void {
   if (state.leaderId === null) {
     state.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
@@ -44,8 +44,8 @@ export function askLeader(state: CoreState): void {
 }
 
 /**
- * Begins a round if reads wait, none is under way, and an entry of this leader's term is committed: before that it does not know which
- * entries of its predecessors are committed.
+ * Starts a round if reads are waiting and none is in flight. The leader must first commit an entry of its own term: until then it does not
+ * know which earlier entries are committed.
  */
 export function startRound(state: CoreState, leadership: Leadership): void {
   if (!state.reads.hasWaiting || state.reads.hasActiveRound) return
@@ -56,7 +56,7 @@ export function startRound(state: CoreState, leadership: Leadership): void {
   confirmReads(state, leadership)
 }
 
-/** A peer has answered a message that carried this round. */
+/** Called when a peer responds to a message that carried this round. */
 export function confirmRound(
   state: CoreState,
   leadership: Leadership,
@@ -66,12 +66,12 @@ export function confirmRound(
   if (stamp !== 0) progress.stamp = stamp
   if (round <= progress.confirmedRound || round > state.reads.currentRound) return
   progress.confirmedRound = round
-  // A quorum has confirmed it before: one more changes nothing, and half of all answers are that.
+  // A quorum has already confirmed this round. That is true for about half of all responses.
   if (leadership.provenRound !== null && round <= leadership.provenRound.number) return
   confirmReads(state, leadership)
 }
 
-/** Gives out the reads of the round under way if a quorum has confirmed it. */
+/** Releases the reads of the round in flight if a quorum has confirmed it. */
 export function confirmReads(state: CoreState, leadership: Leadership): void {
   const round = confirmedRound(state, leadership)
   learnFromRounds(state, leadership, round)
@@ -95,12 +95,12 @@ function refuseRead(state: CoreState, origin: ReadOrigin, code: 'OVERLOADED' | '
   else answer(state, origin, code)
 }
 
-/** For a member that does not lead, or not in the term of the question. */
+/** Used by a member that is not the leader of the request's term. */
 export function refuseReadRequest(state: CoreState, { from, request }: ReadIndexRequest): void {
   answer(state, { kind: 'remote', from, request }, 'NOT_LEADER')
 }
 
-/** Leadership ended: nothing that waits can be confirmed any more. */
+/** Called when the leader steps down and can no longer confirm its pending reads. */
 export function refuseAllReads(state: CoreState): void {
   for (const origin of state.reads.clear()) refuseRead(state, origin, 'NOT_LEADER')
 }
@@ -108,7 +108,7 @@ export function refuseAllReads(state: CoreState): void {
 export function handleReadIndexRequest(state: CoreState, leadership: Leadership, message: ReadIndexRequest): void {
   const progress = leadership.progress.get(message.from)
   if (progress !== undefined) {
-    // Its clients wait for what it lacks, and whoever asks once asks again.
+    // The follower's clients now wait for its log, and more reads are likely, so stop delaying its entries.
     progress.readsUntilMs = state.nowMs + state.options.heartbeatIntervalMs
     progress.neededIndex = Math.max(progress.neededIndex, state.commitIndex)
     feed(state, progress, false)
@@ -129,7 +129,7 @@ function confirmsLeadership(state: CoreState, { from, request }: ReadIndexReques
   return hasCommittedInTerm && isQuorum && request < FIRST_UNCOUNTED_REQUEST
 }
 
-/** Counts only from the leader of the current term, and only for the question that is open. */
+/** Accepts only the current leader's response to a pending request. */
 export function handleReadIndexResponse(state: CoreState, message: ReadIndexResponse): void {
   if (message.from !== state.leaderId) return
   const asked = state.reads.answered(message.request)

@@ -1,11 +1,11 @@
 import type { LogIndex, MemberId } from '../types.js'
 
-/** Who wants to know a read index: a local caller, or a follower on behalf of its callers. */
+/** The source of a read: a local caller, or a follower on behalf of its callers. */
 export type ReadOrigin =
   | { readonly kind: 'local'; readonly ref: number }
   | { readonly kind: 'remote'; readonly from: MemberId; readonly request: number }
 
-/** What a follower asked its leader, on account of the reads that had come since the question before. */
+/** A follower's ReadIndex request, with the reads that arrived since its previous one. */
 interface Question {
   readonly request: number
   readonly refs: readonly number[]
@@ -19,28 +19,25 @@ interface Round {
 }
 
 /**
- * Book-keeping of ReadIndex (thesis, section 6.4). A round is confirmed by a quorum that answered a message carrying its number. Numbers
- * are the leader's own and only rise, never a caller's: with reused ids, late answers to an earlier try would confirm a later one. One
- * round is under way at a time; reads that arrive meanwhile wait and share the next one, so any number of reads costs one round.
+ * The state of ReadIndex (thesis, section 6.4). A round is confirmed when a quorum responds to messages that carry its number. The leader
+ * assigns increasing numbers, so a delayed response cannot confirm a later round. One round is in flight at a time, and all reads that
+ * arrive meanwhile share the next.
  */
 export class Reads {
   #round = 0
   #active: Round | null = null
   #waiting: ReadOrigin[] = []
-  /** On a follower: asked of the leader and not yet answered, the newest last, and what waits for the next question. */
+  /** A follower's state: its request counter, its pending requests in order, and the reads that wait for the next request. */
   #requestNumber: number
   #asked: Question[] = []
   #toAsk: number[] = []
 
-  /**
-   * `firstRequest` must differ from one start of the member to the next: a late answer to a question of an earlier life, in the same term,
-   * must never be taken for the answer to a new one.
-   */
+  /** `firstRequest` must differ at each start, so that a delayed response from before a restart cannot match a new request. */
   constructor(firstRequest: number) {
     this.#requestNumber = firstRequest
   }
 
-  /** A round that no read waits for: its confirmation tells how long this leader is sure to lead. */
+  /** Starts a round without reads. Its confirmation extends the lease and the staleness bounds. */
   beat(): void {
     this.#round++
   }
@@ -72,13 +69,13 @@ export class Reads {
     this.#waiting.push(origin)
   }
 
-  /** Starts a round for everything that waits. Each of these reads arrived before now, so the commit index of now covers it. */
+  /** Starts a round for all waiting reads. They arrived earlier, so the current commit index is a valid read index for each. */
   startRound(commitIndex: LogIndex): void {
     this.#active = { number: ++this.#round, index: commitIndex, origins: this.#waiting }
     this.#waiting = []
   }
 
-  /** A quorum has confirmed `round`. Returns the reads that may go on, if they belong to it. */
+  /** Called when a quorum has confirmed `round`. Returns the reads that this releases, if any. */
   confirm(round: number): { readonly index: LogIndex; readonly origins: readonly ReadOrigin[] } | null {
     const active = this.#active
     if (active === null || round < active.number) return null
@@ -86,7 +83,7 @@ export class Reads {
     return active
   }
 
-  /** Leadership ended: everything that waits is given back. Round numbers start anew with the next leadership's term. */
+  /** Returns all pending reads when the leader steps down. Round numbers restart in each term. */
   clear(): readonly ReadOrigin[] {
     const origins = [...(this.#active?.origins ?? []), ...this.#waiting]
     this.#active = null
@@ -101,31 +98,31 @@ export class Reads {
     this.#toAsk.push(ref)
   }
 
-  /** The next question for the leader, if none is under way (or the newest is older than `retryAfterMs`: then one with another number). */
+  /** The number of a new request to the leader. Null if no read waits, or if a pending request is younger than `retryAfterMs`. */
   nextQuestion(nowMs: number, retryAfterMs: number): number | null {
-    // Compared like `retryAtMs` computes it: rounded otherwise, a deadline could have come that nothing answers to, again and again.
+    // Use `retryAtMs` itself: with different rounding, its deadline could fire repeatedly without causing a retry.
     if (this.#asked.length > 0 ? nowMs < this.retryAtMs(retryAfterMs) : this.#toAsk.length === 0) return null
     this.#asked.push({ request: ++this.#requestNumber, refs: this.#toAsk, askedMs: nowMs })
     this.#toAsk = []
     return this.#requestNumber
   }
 
-  /** When a question that was not answered is asked anew; Infinity when none is under way. */
+  /** When to repeat a pending request. Infinity if there is none. */
   retryAtMs(retryAfterMs: number): number {
     const newest = this.#asked[this.#asked.length - 1]
     return newest === undefined ? Infinity : newest.askedMs + retryAfterMs
   }
 
   /**
-   * An answer holds for all reads that had come before its question. One to an earlier question does, too: where every answer takes longer
-   * than the time after which the leader is asked anew, there are no others.
+   * Returns all reads that arrived before this request was sent. A response to a request that was already repeated counts too. Otherwise no
+   * read would complete while the round-trip time exceeds the retry interval.
    */
   answered(request: number): { readonly refs: readonly number[]; readonly askedMs: number } | null {
     const at = this.#asked.findIndex((question) => question.request === request)
     const question = this.#asked[at]
     if (question === undefined) return null
     const refs = this.#asked.splice(0, at + 1).flatMap((answered) => answered.refs)
-    // Those that were only asked on account of these are no questions any more.
+    // Drop the later requests if they were only retries.
     if (this.#asked.every((later) => later.refs.length === 0)) this.#asked = []
     return { refs, askedMs: question.askedMs }
   }

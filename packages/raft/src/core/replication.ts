@@ -13,37 +13,35 @@ import type { CoreState, Leadership } from './state.js'
 import { advanceTransfer } from './transfer.js'
 import { entriesTo, lastIndexFor } from './witness.js'
 
-/** How a leader feeds one peer: paper, section 5.3, with pipelining. */
+/** Log replication from the leader to one follower: paper, section 5.3, with pipelining. */
 
-/** Payload bytes of entries that stay in memory though they are applied, and nobody who is up lacks them. */
+/** How many payload bytes stay cached after they are applied and every live follower has them. */
 const SETTLED_CACHE_BYTES = 256 * 1024
 
 /**
- * Frees memory of applied entries. What every peer has that is up goes early: whatever outlives a young collection or two is promoted, and
- * then it takes a collection of everything to free it. Storage has them all.
+ * Evicts applied entries from the cache; storage still has them. Entries that all live followers have are evicted early, before the garbage
+ * collector promotes them to the old generation.
  */
 export function forgetApplied(state: CoreState): void {
   const { log, appliedIndex, leadership } = state
   const { logCacheBytes, electionTimeoutMs } = state.options
   let settled: number = appliedIndex
   for (const { lastContactMs, matchIndex, sending } of leadership?.peers ?? []) {
-    // What follows a snapshot is long gone from memory when it has arrived.
+    // Ignore a follower that is receiving a snapshot: the entries after it will be evicted before it needs them.
     if (sending === null && state.nowMs - lastContactMs < electionTimeoutMs) settled = Math.min(settled, matchIndex)
   }
   log.evict(asIndex(settled), Math.min(SETTLED_CACHE_BYTES, logCacheBytes))
   log.evict(appliedIndex, logCacheBytes)
 }
 
-/**
- * Sends what the peer lacks and its window allows, now or in a moment. `evenEmpty`: at least one append now, so that a loss is found out.
- */
+/** Sends or schedules the entries that the follower lacks. `evenEmpty` sends an append now even without entries, to detect a loss. */
 export function replicate(state: CoreState, progress: Progress, evenEmpty: boolean): void {
   if (evenEmpty || !mayGoLater(state, progress)) feed(state, progress, evenEmpty)
 }
 
 /**
- * Entries go at once to those whose answers commit them, and to members that are read from. For the others they wait as long as news of a
- * commit may, and bring that along: one message instead of many, while disks and processors are left to those that somebody waits for.
+ * Delays the entries for a spare follower, and returns whether it did. They are then sent in one batch with the next commit index, which
+ * leaves disk and CPU time to the followers that commits and reads wait for.
  */
 function mayGoLater(state: CoreState, progress: Progress): boolean {
   const { nowMs, options } = state
@@ -53,17 +51,17 @@ function mayGoLater(state: CoreState, progress: Progress): boolean {
   return true
 }
 
-/** No commit waits for its answers, and nobody for what it applies. */
+/** A follower is spare if it is outside the commit quorum and no client waits for it to apply entries. */
 const isSpare = ({ nowMs }: CoreState, { isAwaited, readsUntilMs, toldCommit, neededIndex }: Progress): boolean =>
   !isAwaited && nowMs >= readsUntilMs && toldCommit >= neededIndex
 
-/** How long news of a commit may wait for company on its way to this peer. */
+/** How long the leader may delay sending a new commit index to this follower. */
 export const newsDelayMs = (state: CoreState, progress: Progress): number =>
   isSpare(state, progress) ? Math.max(state.options.spareDelayMs, state.options.commitNotifyMs) : state.options.commitNotifyMs
 
 /**
- * The time of entries that waited for company has come. They wait on, up to `spareDelayMs` from the last ones, as long as commits come in
- * time without this peer: an entry that nobody has acknowledged soon needs it. Answers whether they have left.
+ * Called when a follower's delay ends. While commits are timely without that follower, the delay is extended, up to `spareDelayMs` after
+ * its last append. Otherwise its entries are sent. Returns whether they were.
  */
 export function feedLate(state: CoreState, leadership: Leadership, progress: Progress): boolean {
   const { nowMs, options } = state
@@ -78,7 +76,7 @@ export function feedLate(state: CoreState, leadership: Leadership, progress: Pro
   return true
 }
 
-/** As `replicate`, but nothing waits for company. */
+/** Sends as many entries as the follower's window allows, even if it is spare. */
 export function feed(state: CoreState, progress: Progress, evenEmpty: boolean): void {
   if (progress.hasLeft) return
   const { maxInflightMessages, maxInflightBytes } = state.options
@@ -102,7 +100,7 @@ export function feed(state: CoreState, progress: Progress, evenEmpty: boolean): 
   }
 }
 
-/** Appends to a peer that keeps up are paced; the first one after a pause leaves at once. */
+/** Enforces `appendIntervalMs` for a follower that is caught up. The first append after a pause is not delayed. */
 function mustWait(state: CoreState, progress: Progress): boolean {
   const readyAtMs = progress.lastAppendMs + state.options.appendIntervalMs
   if (progress.state !== 'replicate' || state.options.appendIntervalMs === 0 || state.nowMs >= readyAtMs) return false
@@ -110,7 +108,7 @@ function mustWait(state: CoreState, progress: Progress): boolean {
   return true
 }
 
-/** Null when the entries are no longer in memory: then storage is asked, and `loaded` goes on from there. */
+/** Null if the entries are not cached. They are then requested from storage, and `handleLoaded` continues. */
 function entriesFor(state: CoreState, progress: Progress): readonly Entry[] | null {
   const { maxMessageBytes, maxEntriesPerMessage } = state.options
   const last = lastIndexFor(state, progress)
@@ -139,7 +137,7 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
     keepFrom: state.keepFrom,
     entries,
   })
-  // An append stands in for a heart-beat, unless earlier ones are unanswered: they may be stuck behind a slow link.
+  // An append replaces a heartbeat only if no earlier one is in flight: it might queue behind those on a slow link.
   if (progress.inflightCount === 0) progress.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
   progress.lastAppendMs = state.nowMs
   progress.beginRound(state.log.lastIndex, state.nowMs)
@@ -157,7 +155,7 @@ function payloadBytes(entries: readonly Entry[]): number {
   return bytes
 }
 
-/** More of the log may be given to witnesses: a voter with data has come to hold it. */
+/** Called when a voter with data has synced more entries, which witnesses may now receive. */
 export function feedWitnesses(state: CoreState, leadership: Leadership): void {
   for (const id of state.configuration.witnesses) {
     const progress = leadership.progress.get(id)
@@ -165,13 +163,13 @@ export function feedWitnesses(state: CoreState, leadership: Leadership): void {
   }
 }
 
-/** Storage has read what the core no longer held. */
+/** Called when storage has read entries for this follower. */
 export function handleLoaded(state: CoreState, progress: Progress, from: LogIndex, read: readonly Entry[]): void {
   if (progress.loadingFrom !== from) return
   progress.loadingFrom = null
   const last = lastIndexFor(state, progress)
   const entries = (read[read.length - 1]?.index ?? 0) <= last ? read : read.filter(({ index }) => index <= last)
-  // The log or the peer's position may have changed while the disk was read; then these entries are not what is wanted now.
+  // The log or nextIndex may have changed during the read.
   const prevLogIndex = asIndex(from - 1)
   const prevLogTerm = state.log.termAt(prevLogIndex)
   const usable = progress.nextIndex === from && prevLogTerm !== null && entries.length > 0 && stillInLog(state, entries)
@@ -194,7 +192,7 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
     if (goBack(state, progress, message.rejected)) replicate(state, progress, true)
     return
   }
-  // Nobody can hold what this leader does not have: a peer that says so is broken, and its word is not counted.
+  // A follower cannot match beyond the leader's log. Ignore such a faulty response.
   if (message.matchIndex > state.log.lastIndex) return
   const news = progress.acknowledged(message.matchIndex, state.commitIndex)
   // A delayed acknowledgement must not end a probe: each one would make the leader send its whole window again.
@@ -203,7 +201,7 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
     startReplicating(state, progress)
   }
   if (news) advanceCommit(state, leadership)
-  // The commit index may have made this member give up its leadership.
+  // Committing its own removal makes a leader step down.
   if (state.leadership !== leadership) return
   if (news) feedWitnesses(state, leadership)
   replicate(state, progress, false)
@@ -214,8 +212,8 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
 }
 
 /**
- * The log has grown while a snapshot was on its way. Who takes entries a quarter faster than they are written has caught up after four
- * times as long as the snapshot took. Who is slower hardly ever gets there, and must not fill this disk.
+ * After a snapshot transfer, the log is kept for this multiple of the transfer's duration. That is enough for a follower that takes entries
+ * 25 % faster than they are written. A slower one may never catch up, and must not fill the leader's disk.
  */
 const CATCHING_UP_PER_TRANSFER = 4
 
@@ -230,8 +228,8 @@ export function startReplicating(state: CoreState, progress: Progress): void {
 }
 
 /**
- * Fast back-up by whole terms (paper, end of section 5.3). Returns false for a refusal that is not the answer to what is under way: a
- * late one would move nextIndex to where it has been already, or below what is known to match.
+ * Fast log backup by whole terms (paper, end of section 5.3). Returns false for an outdated rejection, which would repeat a probe or move
+ * nextIndex below matchIndex.
  */
 function goBack(state: CoreState, progress: Progress, rejection: AppendRejection): boolean {
   const { prevLogIndex, conflictTerm, conflictIndex } = rejection
@@ -239,7 +237,7 @@ function goBack(state: CoreState, progress: Progress, rejection: AppendRejection
   if (progress.state === 'probe' && prevLogIndex !== progress.nextIndex - 1) return false
   const knownLast = conflictTerm === 0 ? null : state.log.lastIndexOfTerm(conflictTerm)
   const wanted = knownLast === null ? conflictIndex : knownLast + 1
-  // Never past what was refused, or the leader would loop.
+  // nextIndex must decrease, or the leader would loop.
   const next = asIndex(Math.max(1, Math.min(wanted, prevLogIndex)))
   if (progress.state === 'replicate') state.event({ type: 'peerState', peer: progress.id, state: 'probe' })
   progress.becomeProbe(next)
@@ -260,8 +258,8 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
   if (progress.state === 'probe') {
     probeAgain(state, progress)
   } else if (progress.matchIndex < lastIndexFor(state, progress)) {
-    // Heart-beats get through, yet something is unanswered. An append that is long under way may be lost: an empty one behind it is
-    // refused then, which shows where to go on.
+    // Heartbeats arrive, but entries are unacknowledged. If an append was lost, the follower rejects a later empty one, and the rejection
+    // tells the leader where to resume.
     const stalled = state.nowMs - progress.lastAppendMs >= state.options.heartbeatIntervalMs
     const isFull = progress.windowFull(state.options.maxInflightMessages, state.options.maxInflightBytes)
     if (stalled && isFull) sendEmptyAppend(state, progress)
@@ -280,7 +278,7 @@ function probeAgain(state: CoreState, progress: Progress): void {
   replicate(state, progress, true)
 }
 
-/** Without entries: a peer whose disk hangs answers heart-beats all the same, and holds in memory whatever it is sent. */
+/** Carries no entries, because a follower with a hung disk still responds to heartbeats and would buffer everything in memory. */
 function sendEmptyAppend(state: CoreState, progress: Progress): void {
   const prevLogIndex = asIndex(progress.nextIndex - 1)
   const prevLogTerm = state.log.termAt(prevLogIndex)

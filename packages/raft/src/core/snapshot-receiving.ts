@@ -22,8 +22,8 @@ export function handleInstallSnapshot(state: CoreState, message: InstallSnapshot
 }
 
 /**
- * Nothing to install when everything in it is committed here, or when the log holds its last entry: then the log up to there agrees with
- * the leader's, is committed, and what lies behind it is kept.
+ * The follower needs no snapshot if it has committed that far, or if its log has the snapshot's last entry. By log matching, its log is
+ * then committed up to that entry, and it keeps the later entries (paper, figure 13, step 6).
  */
 function alreadyCovered(state: CoreState, snapshot: SnapshotMeta): boolean {
   if (snapshot.index <= state.commitIndex) return true
@@ -58,13 +58,13 @@ export function handleChunkStored(state: CoreState, input: Extract<Input, { type
   })
 }
 
-/** The whole file is here. The world may have moved on while it was written: decide now, in one step. */
+/** Called when the whole file is durable. The log may have changed meanwhile, so check again whether to install it. */
 export function handleSnapshotReceived(state: CoreState, meta: SnapshotMeta): void {
   if (!alreadyCovered(state, meta)) {
-    // A candidate whose log is replaced is no longer the one that was voted for.
+    // A candidate requested its votes for the old log.
     if (state.role !== 'follower') becomeFollower(state, state.term, state.leaderId, 'a snapshot replaces its log')
     state.log.reset(meta.index, meta.term)
-    // Every configuration that the old log held goes with it, committed or not.
+    // The old log's configurations are discarded with it, committed or not.
     state.membership.reset(meta.index, meta.configuration)
     state.snapshotMeta = meta
     state.strippedFrom = null
@@ -77,7 +77,7 @@ export function handleSnapshotReceived(state: CoreState, meta: SnapshotMeta): vo
   acknowledge(state, meta.index)
 }
 
-/** A snapshot of the own state is durable: the log below it may go, except what slow followers and running transfers still need. */
+/** Called when a local snapshot is durable. Compacts the log, except for entries that lagging followers still need. */
 export function handleSnapshotTaken(state: CoreState, input: Extract<Input, { type: 'snapshotTaken' }>): void {
   const { meta } = input
   if (state.snapshotMeta !== null && meta.index <= state.snapshotMeta.index) return
@@ -87,7 +87,7 @@ export function handleSnapshotTaken(state: CoreState, input: Extract<Input, { ty
   compactLog(state)
 }
 
-/** Drops what the newest local snapshot allows; what had to stay goes as soon as nobody needs it any more. */
+/** Compacts as far as the latest snapshot and the followers allow. Called again as the followers catch up. */
 export function compactLog(state: CoreState): void {
   const { leadership, log, compactTo } = state
   if (leadership !== null) {
@@ -96,7 +96,7 @@ export function compactLog(state: CoreState): void {
     state.keepFrom = asIndex(held + 1)
   }
   if (compactTo <= log.firstIndex) return
-  // What is applied is committed, yet its own copy may still be on the way to this disk.
+  // An entry can be committed and applied before it is durable on this member.
   let keepFrom: number = Math.min(compactTo, log.stableIndex + 1)
   if (state.keepFrom > 0 && (leadership !== null || !state.isLogCostly)) keepFrom = Math.min(keepFrom, state.keepFrom)
   if (!log.compactBelow(asIndex(keepFrom))) return
@@ -105,20 +105,19 @@ export function compactLog(state: CoreState): void {
 }
 
 /**
- * Election time-outs after which a snapshot that does not move holds the log no longer: a peer whose disk hangs answers heart-beats all the
- * same, and would fill the leader's. Generous, for the receiver checks and syncs all of a large state before it says that it has it.
+ * A transfer without progress for this many election timeouts stops holding back compaction. Otherwise a follower with a hung disk would
+ * fill the leader's disk. The limit is high because a follower verifies and syncs the whole state before it acknowledges.
  */
 const STUCK_TIMEOUTS = 1000
 
-/** Whether the log is kept that this peer lacks. */
+/** Whether compaction must keep the entries that this peer lacks. */
 function needsLog(state: CoreState, progress: Progress): boolean {
   const { nowMs, options } = state
-  // A live peer that is being sent a snapshot must find the log behind it, and that as long as it may take to go through it, or it would
-  // need another one for ever.
+  // A live follower needs the entries after its snapshot until it has caught up. Otherwise it would need one snapshot after another.
   if (!isLongGone(state, progress)) {
     if (progress.sending !== null) return nowMs - progress.sending.movedMs < STUCK_TIMEOUTS * options.electionTimeoutMs
     if (nowMs < progress.catchesUpUntilMs) return true
   }
-  // A new leader has heard nobody yet: one of its peers may have led before, and be restarting.
+  // A new leader counts every peer as just seen, because one of them may be the former leader, restarting.
   return progress.sending === null && !state.isLogCostly && nowMs - progress.lastContactMs < options.absenceMs
 }

@@ -13,14 +13,15 @@ import { isStateless, snapshotTo } from './witness.js'
 const NOTHING = new Uint8Array(0)
 
 /**
- * The leader's side of InstallSnapshot (paper, section 7), with several chunks under way. Each is answered with where the receiver wants to
- * go on. What is lost or refused shows as answers that do not move: then everything from there on is sent again.
+ * The leader's side of InstallSnapshot (paper, section 7), with a window of chunks in flight. The follower acknowledges each chunk with the
+ * offset that it expects next. If that offset stops advancing, the leader resends from there.
  *
- * A chunk that comes twice is answered like one behind a gap. So, as in TCP (RFC 6582, 6298), answers mean no loss while repetitions may be
- * under way, and the time-out follows the link: or one needless repetition would bring the next, for as long as the transfer lasts.
+ * A duplicate chunk gets the same response as a chunk after a gap. So, as in TCP (RFC 6582, 6298), duplicate acknowledgements signal no
+ * loss while retransmissions may be in flight, and the timeout adapts to the link. Otherwise each needless retransmission would cause the
+ * next.
  */
 
-/** In election time-outs: of the silence after which everything is sent again, the least and the most. */
+/** The bounds of the retransmission timeout, in election timeouts. */
 const LEAST_SILENCE = 4
 const MOST_SILENCE = 64
 
@@ -33,7 +34,7 @@ export function beginSnapshot(state: CoreState, progress: Progress): void {
   requestChunks(state, progress)
 }
 
-/** From where the peer has everything, or from where it said that it wants to go on. */
+/** Resends from the offset that the follower requested, or else from the last one that it acknowledged. */
 export function sendSnapshotAgain(state: CoreState, progress: Progress): void {
   const { sending } = progress
   if (sending === null) return
@@ -46,7 +47,7 @@ export function sendSnapshotAgain(state: CoreState, progress: Progress): void {
   requestChunks(state, progress)
 }
 
-/** Asks storage for what the window has room for. */
+/** Requests chunks from storage until the window is full. */
 function requestChunks(state: CoreState, progress: Progress): void {
   const { sending } = progress
   if (sending === null) return
@@ -56,7 +57,7 @@ function requestChunks(state: CoreState, progress: Progress): void {
     return
   }
   const { snapshotChunkBytes, snapshotWindowBytes } = state.options
-  // Whoever has everything and does not say that it is whole is sent its end, which is empty, once more.
+  // A follower that has all bytes but has not reported the installation gets an empty final chunk.
   while (sending.offset < meta.sizeBytes || sending.stored >= meta.sizeBytes) {
     const underWay = sending.offset - sending.stored
     if (underWay > 0 && underWay + snapshotChunkBytes > snapshotWindowBytes) return
@@ -74,7 +75,7 @@ export const isSameSnapshot = (a: SnapshotMeta, b: SnapshotMeta): boolean =>
 export function handleSnapshotRead(state: CoreState, progress: Progress, input: Extract<Input, { type: 'snapshotRead' }>): void {
   const { sending } = progress
   if (sending === null || !isSameSnapshot(sending.meta, input.meta)) return
-  // Read before it was gone back, or before the peer said that it has more.
+  // The window has moved since this chunk was requested.
   if (input.offset < sending.stored || input.offset + input.data.length > sending.offset) return
   sendChunk(state, progress, sending, input)
 }
@@ -86,7 +87,7 @@ function sendChunk(state: CoreState, progress: Progress, sending: SnapshotSendin
   state.send({ type: 'installSnapshot', from: state.id, to: progress.id, term: state.term, snapshot, offset, data, done })
 }
 
-/** The state itself is ready to be sent, in place of a snapshot that refers to it. It holds that much, or more. */
+/** Switches from a snapshot that only refers to the durable state to a copy of that state, at the same or a later index. */
 export function handleSnapshotOffered(state: CoreState, progress: Progress, meta: SnapshotMeta): void {
   if (progress.sending === null || meta.index < progress.sending.meta.index || isStateless(progress.sending.meta)) return
   progress.becomeSnapshot(meta, state.nowMs)
@@ -94,8 +95,8 @@ export function handleSnapshotOffered(state: CoreState, progress: Progress, meta
 }
 
 /**
- * The file went away under the transfer. If a newer one replaced it, begin with that. Otherwise it can not be read now: begin anew after a
- * while (`continueSnapshot`), for asking at once would turn in circles.
+ * Called when the snapshot cannot be read. If a newer one has replaced it, the leader sends that. Otherwise `continueSnapshot` restarts the
+ * transfer later, because an immediate retry would spin.
  */
 export function handleSnapshotReadFailed(state: CoreState, progress: Progress): void {
   const { sending } = progress
@@ -110,7 +111,7 @@ export function handleSnapshotReadFailed(state: CoreState, progress: Progress): 
   }
 }
 
-/** Heart-beats get through, but nothing moves: chunks or answers were lost. */
+/** Called for each heartbeat response during a transfer. Retransmits if chunks or acknowledgements appear to be lost. */
 export function continueSnapshot(state: CoreState, progress: Progress): void {
   const { sending } = progress
   if (sending === null) return
@@ -151,9 +152,9 @@ export function handleInstallResponse(
 }
 
 function storedUpTo(state: CoreState, progress: Progress, sending: SnapshotSending, nextOffset: number): void {
-  // No more than there is: a receiver that says otherwise means something else.
+  // An offset past the end belongs to a different file.
   if (nextOffset > sending.meta.sizeBytes) return
-  // An answer after a time-out may be to either attempt, and says nothing of how long a chunk takes.
+  // Karn's rule: after a timeout, the response may belong to either attempt, so it gives no round-trip time.
   if (!sending.hasTimedOut) sending.patienceMs = 4 * (state.nowMs - sending.answeredMs)
   sending.hasTimedOut = false
   sending.answeredMs = state.nowMs
@@ -166,8 +167,8 @@ function storedUpTo(state: CoreState, progress: Progress, sending: SnapshotSendi
     requestChunks(state, progress)
     return
   }
-  // The same answer twice (a duplicate), or one that was late, would double the stream for good: it is gone back seldom, and where an
-  // answer does not move, only when nothing else does.
+  // Rewinding for every duplicate or delayed response would double the traffic. So rewind at most once per heartbeat interval, and for a
+  // duplicate only if nothing was sent for that long.
   const { heartbeatIntervalMs } = state.options
   const sinceMs = nextOffset === sending.stored ? sending.sentMs : sending.rewoundMs
   sending.wanted = nextOffset

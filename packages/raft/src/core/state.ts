@@ -25,10 +25,10 @@ import type { RoundRecord } from './lease.js'
 import { Reads } from './reads.js'
 import { isStateless, isWitness } from './witness.js'
 
-/** What only a leader has; made anew at every election, so that nothing of an earlier leadership can be counted. */
+/** A leader's volatile state (paper, figure 2). Created at each election, so that no acknowledgement of an earlier term counts. */
 export interface Leadership {
   readonly progress: Map<MemberId, Progress>
-  /** The same, for those who go through all of them at every turn. */
+  /** The values of `progress`, for fast iteration. */
   peers: readonly Progress[]
   /** Cluster time = base + monotonic time since the election. */
   readonly timeBaseMs: number
@@ -36,27 +36,27 @@ export interface Leadership {
   /** Appended and not yet committed by this leader: last index and payload bytes of each proposal batch. */
   uncommitted: { readonly lastIndex: LogIndex; readonly bytes: number; readonly atMs: number }[]
   uncommittedBytes: number
-  /** What peers have committed before the own disk had it, and since when that is written; null = nothing. */
+  /** An index that the followers committed before the leader had synced it, and when that write started. */
   outrun: { readonly index: LogIndex; readonly sinceMs: number } | null
   /** A change of membership that a caller waits for. */
   change: { readonly ref: number } | null
-  /** It is no longer a voter: when it stops to lead at the latest. Null while it is one. */
+  /** When a leader that is no longer a voter must step down. Null while it is a voter. */
   retiresAtMs: number | null
-  /** Whoever has heard a round above `untilRound` knows that the transfer is over. */
+  /** The leadership transfer in progress. A round above `untilRound` tells followers that it was aborted. */
   transfer: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number; readonly untilRound: number } | null
-  /** The newest round that is confirmed, and those behind it that are not yet. */
+  /** The latest confirmed round, followed by the unconfirmed ones. */
   readonly rounds: RoundRecord[]
-  /** The last one that something was learned from. */
+  /** The latest round whose confirmation has been processed. */
   provenRound: RoundRecord | null
-  /** Only rounds above this one give a lease: below it, a transfer that failed may still take effect. */
+  /** Only later rounds give a lease. Until one is confirmed, an aborted transfer may still take effect. */
   leaseAboveRound: number
-  /** A quorum was heard so lately that check-quorum need not be asked again before this. */
+  /** The cached check-quorum deadline. */
   quorumUntilMs: number
-  /** How long the others may be silent for the leader. Ends with it: whoever stood still for a while as a leader has learned nothing. */
+  /** The timeout for check-quorum. It starts afresh in each term, because a paused leader measures its own pause, not the network. */
   readonly patience: Patience
 }
 
-/** Messages that rely on a write that is under way. */
+/** A message that must not be sent until the write with this sequence number is durable. */
 interface HeldMessage {
   readonly sequence: number
   readonly message: Message
@@ -70,10 +70,7 @@ const repeats = ({ sequence, message }: HeldMessage, { sequence: earlierSequence
   message.to === earlier.to &&
   acknowledgedIndex(message) === acknowledgedIndex(earlier)
 
-/**
- * All memory of one member's core. The rooms of the core (election, leader, follower, reads, snapshot, transfer) are functions over
- * it; nothing here decides anything about the protocol.
- */
+/** All state of one member's core, and its pending effects. The protocol rules are functions over it in the other files of this folder. */
 export class CoreState {
   readonly options: ResolvedCoreOptions
   readonly id: MemberId
@@ -91,48 +88,48 @@ export class CoreState {
   commitIndex: LogIndex
   appliedIndex: LogIndex
   snapshotMeta: SnapshotMeta | null
-  /** First entry of the log that stands for a command that is not here; null when there is none. */
+  /** The first entry whose command was stripped for a witness, or null. */
   strippedFrom: LogIndex | null
-  /** The newest local snapshot lets the log below go. */
+  /** The latest snapshot allows compacting the entries below this index. */
   compactTo: LogIndex = ZERO_INDEX
-  /** Peers lack what stands from here on, as the leader found last: this member, or the one that it heard. 0: none was heard. */
+  /** The first entry that a lagging peer needs, according to the latest leader. 0 if unknown. */
   keepFrom: LogIndex = ZERO_INDEX
-  /** The log is too long to be kept for them. */
+  /** The log has grown too large to keep for lagging peers. */
   isLogCostly = false
   /**
-   * Cluster time of the last entry. It goes back with a log that is cut: the time of an entry that was never committed may be far ahead of
-   * the log that others went on with, and a leader that began there would end leases early.
+   * The cluster time of the last entry. Truncation moves it back: an uncommitted entry's time may be far ahead of the committed log, and a
+   * leader that continued from there would expire leases early.
    */
   timeMs: number
 
-  /** What the driver has measured of the own disk and event loop. */
+  /** The driver's assessment of this member's disk and event loop. */
   health: Health = 'unknown'
   isDiskStalled = false
 
   electionDeadlineMs = Infinity
-  /** When voters that have not answered are asked again; Infinity when none are. */
+  /** When a candidate repeats its vote requests, or Infinity. */
   voteRetryAtMs = Infinity
   voteRetries = 0
-  /** Campaigns in a row that nobody has answered: then this member is cut off, and asking more often helps nobody. */
+  /** Consecutive campaigns without any response. They indicate a partition, in which retries are useless. */
   unansweredCampaigns = 0
   /**
-   * Leader stickiness (thesis, section 4.2.3): until then this member helps nobody but `promisedTo`, the leader that it heard last, to be
-   * elected, whatever term it moves to meanwhile.
+   * Leader stickiness (thesis, section 4.2.3): until this time, the member votes only for `promisedTo`, its latest leader, even if its term
+   * changes.
    */
   promisedUntilMs = -Infinity
   promisedTo: MemberId | null = null
-  /** The highest round heard of a leader, and its term: a transfer of that term which began before is over. */
+  /** The term and highest round received from a leader, used to recognize an aborted leadership transfer. */
   heardTerm: Term = ZERO_TERM
   heardRound = 0
   heardAtMs = -Infinity
-  /** How long a leader may be silent for its followers. */
+  /** A follower's election timeout while it has a leader. */
   readonly patience: Patience
   readonly startedMs: number
   votes = new Map<MemberId, boolean>()
   leadership: Leadership | null = null
   readonly reads: Reads
   readonly freshness: FreshnessLog
-  /** A transfer that this member gave its leadership up for, until it knows who leads. */
+  /** The transfer for which this member stepped down, kept until it learns who the new leader is. */
   handedOver: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number } | null = null
 
   #restoredTerm: Term | null
@@ -141,9 +138,9 @@ export class CoreState {
   #sequence = 0
   #persistedSequence = 0
   #held: HeldMessage[] = []
-  /** Terms on their way to the disk. */
+  /** Writes of the term and vote that are in flight. */
   readonly #hardStates: { readonly sequence: number; readonly term: Term; readonly sinceMs: number }[] = []
-  /** So long the disk took for the last one. */
+  /** How long the last of them took. */
   termTookMs = 0
   #installing: SnapshotMeta | null = null
   #compactBelow: LogIndex | null = null
@@ -171,10 +168,10 @@ export class CoreState {
     this.nowMs = nowMs
     this.startedMs = nowMs
     this.patience = new Patience(options.electionTimeoutMs)
-    // What it promised in its last life is forgotten, and leases rely on it: better to keep still until that must have ended.
+    // Leases rely on promises that a restart loses, so grant no vote until any such promise has expired.
     if (options.leaseReads !== null) this.promisedUntilMs = nowMs + options.electionTimeoutMs
     const { hardState, snapshot } = recovered
-    // A snapshot has a file of its own, and may be durable before the term of its last entry is. No vote of that term was shown to anybody.
+    // A snapshot file can become durable before the term of its last entry does. The member has then sent no vote in that term.
     const isBehind = snapshot !== null && snapshot.term > hardState.term
     this.term = isBehind ? snapshot.term : hardState.term
     this.#durableTerm = this.term
@@ -185,8 +182,7 @@ export class CoreState {
     this.snapshotMeta = recovered.snapshot
     this.strippedFrom = recovered.strippedFrom ?? null
     const snapshotIndex = recovered.snapshot?.index ?? ZERO_INDEX
-    // What is applied was committed. Without that, a snapshot could be taken above the commit index, and an older one of a leader would
-    // replace both.
+    // Applied entries are committed. With a lower commit index, an older snapshot from the leader could replace a newer local state.
     const applied = asIndex(Math.max(snapshotIndex, recovered.appliedIndex ?? ZERO_INDEX))
     this.commitIndex = applied
     this.appliedIndex = applied
@@ -203,7 +199,7 @@ export class CoreState {
     return this.membership.active
   }
 
-  /** False for a member that was sent a log or a snapshot without commands: for ever. */
+  /** False for good once this member has received entries or a snapshot stripped for a witness. */
   get holdsData(): boolean {
     return this.strippedFrom === null && (this.snapshotMeta === null || !isStateless(this.snapshotMeta))
   }
@@ -217,16 +213,15 @@ export class CoreState {
   }
 
   /**
-   * May this member campaign? Learners and strangers never do. A voter that an uncommitted configuration leaves out still does: the only
-   * complete logs may be with those that leave, and without one of them as a leader that configuration could never be committed
-   * (thesis, section 4.2.2). It does not count itself then.
+   * Whether this member may campaign. Learners and non-members may not. A voter that an uncommitted configuration removes still may,
+   * because the leaving voters may have the only up-to-date logs (thesis, section 4.2.2). It does not count its own vote.
    */
   get promotable(): boolean {
     if (this.log.lastTerm < this.voteFloor) return false
     if (this.isWitness) return false
     if (isVoter(this.configuration, this.id)) return true
     const { membership, commitIndex } = this
-    // The configuration before the active one is committed, also where the commit index, forgotten in a restart, is far below it.
+    // The previous configuration is committed, even if a restart has reset the commit index to far below it.
     return membership.activeIndex > commitIndex && isVoter(membership.at(asIndex(membership.activeIndex - 1)), this.id)
   }
 
@@ -258,7 +253,7 @@ export class CoreState {
     this.commitIndex = index
   }
 
-  /** Sends; held back until the term it carries is durable, so that nobody acts on a term that a crash could take back. */
+  /** Sends the message once its term is durable, so that no peer acts on a term that a crash could undo. */
   send(message: Message): void {
     const promisesTerm =
       !(message.type === 'requestVote' && message.preVote) && message.term > this.#durableTerm && message.term <= this.term
@@ -266,7 +261,7 @@ export class CoreState {
     else this.#push(message)
   }
 
-  /** Sends once everything that stands in memory now is durable. */
+  /** Sends the message once the current term, vote and log are durable. */
   sendAfterPersist(message: Message): void {
     const sequence = this.#isDirty ? this.#sequence + 1 : this.#sequence
     if (sequence > this.#persistedSequence) this.#hold({ sequence, message })
@@ -284,7 +279,7 @@ export class CoreState {
     else this.#push(message)
   }
 
-  /** Most turns send one message: an array that is made with it is a tenth of one that grows by `push`. */
+  /** Most iterations send one message, and an array literal allocates a tenth of what the first `push` does. */
   #push(message: Message): void {
     if (this.#messages.length === 0) this.#messages = [message]
     else this.#messages.push(message)
@@ -294,7 +289,7 @@ export class CoreState {
     return this.#hardStateDirty || this.log.hasUnpersisted || this.#installing !== null || this.#compactBelow !== null
   }
 
-  /** Storage has completed every write up to `sequence`: what was held back for it may leave. */
+  /** Called when all writes up to `sequence` are durable. Releases the messages that waited for them. */
   persisted(sequence: number): void {
     invariant(sequence > this.#persistedSequence && sequence <= this.#sequence, 'writes complete in order', {
       sequence,
@@ -303,8 +298,7 @@ export class CoreState {
     })
     this.#persistedSequence = sequence
     this.log.persisted(sequence)
-    // What is not applied leaves memory as well when it is more than a leader can have under way: a slow state machine reads it back, and
-    // would need all memory there is otherwise.
+    // Bound the cache even if applying lags. A slow state machine reads evicted entries back from storage.
     this.log.evict(this.log.stableIndex, this.options.logCacheBytes + this.options.maxUncommittedBytes)
     while (this.#hardStates.length > 0 && (this.#hardStates[0]?.sequence ?? Infinity) <= sequence) {
       const written = this.#hardStates.shift()
@@ -316,13 +310,13 @@ export class CoreState {
     for (const { sequence: needed, message } of this.#held) {
       if (needed > sequence) break
       released++
-      // What was promised in a term that has passed is of no use to anybody.
+      // Drop messages of past terms.
       if (message.term >= this.term) this.#release(message)
     }
     this.#held.splice(0, released)
   }
 
-  /** A message to itself that became due: the member's own vote is counted like everybody's. */
+  /** The next message addressed to this member itself: its own vote, once that is durable. */
   takeSelfMessage(): Message | undefined {
     return this.#selfMessages.shift()
   }
@@ -379,7 +373,7 @@ export class CoreState {
     )
   }
 
-  /** Most turns fill one or two of the lists: an empty one stays here, and the same nothing is given instead. */
+  /** Most lists are empty in most iterations. Those are kept, and the caller gets a shared empty list. */
   takeEffects(): Effects {
     if (this.#isQuiet) return NO_EFFECTS
     const none = NO_EFFECTS

@@ -28,9 +28,8 @@ import { handleInstallResponse, handleSnapshotOffered, handleSnapshotRead, handl
 import type { CoreState, Leadership } from './state.js'
 
 /**
- * Every role's answer to every input and every message, as tables: a new one does not compile until each role answers it.
- * Messages arrive here only with the member's own term (or as a pre-vote for a later one); what other terms mean is decided before, in
- * `receive` of core.ts.
+ * The handler of every input and message in every role. A new input or message does not compile until each role handles it. `receive` in
+ * core.ts has already applied the term rules, so each message here is of the current term, or is part of a pre-vote.
  */
 
 type InputHandler<T extends InputType> = (state: CoreState, input: Extract<Input, { type: T }>) => void
@@ -41,14 +40,14 @@ type MessageTable = { readonly [R in Role]: { readonly [T in MessageType]: Messa
 
 const ignore = (): void => {}
 
-/** Runs only with the leadership that is in force. */
+/** Runs the handler only on a leader. */
 const leading =
   <A>(handler: (state: CoreState, leadership: Leadership, argument: A) => void) =>
   (state: CoreState, argument: A): void => {
     if (state.leadership !== null) handler(state, state.leadership, argument)
   }
 
-/** Runs only for a peer that receives the log: answers of removed members and strangers are not counted. */
+/** Runs the handler only for a peer in the configuration, so that responses of removed members never count. */
 const fromPeer = <A extends { readonly from: Message['from'] }>(
   handler: (state: CoreState, leadership: Leadership, progress: Progress, message: A) => void,
 ) =>
@@ -85,7 +84,7 @@ const SILENCE = 'no contact with a leader for an election timeout'
 const tickFollower: InputHandler<'tick'> = (state) => {
   const isLeaderless = state.nowMs >= state.electionDeadlineMs
   if (isLeaderless && state.promotable) campaign(state, SILENCE)
-  // Learners and witnesses never campaign, but whoever asks them must hear that nobody leads.
+  // Learners and witnesses never campaign, but must still tell clients that there is no leader.
   else if (isLeaderless && state.leaderId !== null) becomeFollower(state, state.term, null, SILENCE)
   else askLeader(state)
 }
@@ -95,7 +94,7 @@ const tickCandidate: InputHandler<'tick'> = (state) => {
   else if (state.nowMs >= state.voteRetryAtMs) askVotersAgain(state)
 }
 
-/** What every role does alike: storage and the state machine report to the member, not to its role. */
+/** Inputs that do not depend on the role. */
 const everyRole = {
   persisted: (state, { sequence }) => state.persisted(sequence),
   applied: (state, { index }) => {
@@ -136,7 +135,7 @@ export const inputTable: InputTable = {
       if (state.leadership !== null) ownLogGrew(state, state.leadership)
       if (state.leadership !== null) feedWitnesses(state, state.leadership)
     },
-    // A snapshot that was received before this member was elected can no longer be news: what it won with holds everything committed.
+    // By leader completeness, a leader already has everything in a snapshot that it received before its election.
     snapshotReceived: ignore,
     tick: leading((state, leadership) => tickLeader(state, leadership)),
     propose: leading((state, leadership, { proposals }) => propose(state, leadership, proposals)),
@@ -182,7 +181,7 @@ export const messageTable: MessageTable = {
   },
 }
 
-/** The tables guarantee that a handler only ever sees its own kind; TypeScript can not follow that through an indexed access. */
+/** The table's type pairs each handler with its input, but TypeScript loses that pairing in an indexed access. */
 export function dispatchInput(state: CoreState, input: Exclude<Input, { type: 'message' }>): void {
   const handler = inputTable[state.role][input.type] as (state: CoreState, input: Input) => void
   handler(state, input)

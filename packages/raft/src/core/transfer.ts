@@ -9,13 +9,10 @@ import type { Progress } from './progress.js'
 import type { CoreState, Leadership } from './state.js'
 import { isWitness } from './witness.js'
 
-/** More rounds than any leader can make in one election time-out: later ones tell that a transfer is over. */
+/** More rounds than a leader can start during a transfer. Skipping past them signals that the transfer was aborted. */
 const ROUNDS_OF_TRANSFER = 2 ** 32
 
-/**
- * Leadership transfer: thesis, section 3.10. While it runs no proposal is accepted. It ends within one election time-out, later where
- * answers take longer.
- */
+/** Leadership transfer: thesis, section 3.10. The leader refuses proposals meanwhile, and aborts after one adaptive election timeout. */
 export function startTransfer(state: CoreState, leadership: Leadership, input: Extract<Input, { type: 'transfer' }>): void {
   if (leadership.transfer !== null || leadership.retiresAtMs !== null) {
     state.transferOutcome({ ref: input.ref, refused: 'TRANSFER_IN_PROGRESS' })
@@ -37,7 +34,7 @@ export function startTransfer(state: CoreState, leadership: Leadership, input: E
   advanceTransfer(state, leadership)
 }
 
-/** The live voter with data that is furthest, rather one that does not find itself slow; null when there is none. */
+/** The live voter with data and the highest match index, preferring those that are not slow. Null if there is none. */
 export function bestSuccessor(state: CoreState, leadership: Leadership): MemberId | null {
   let best: Progress | null = null
   for (const progress of leadership.progress.values()) {
@@ -50,16 +47,16 @@ export function bestSuccessor(state: CoreState, leadership: Leadership): MemberI
 const isBetter = (one: Progress, other: Progress): boolean =>
   (one.health === 'slow') === (other.health === 'slow') ? one.matchIndex > other.matchIndex : other.health === 'slow'
 
-/** A witness votes, but has nothing to lead with. Whom a change under way removes would have to hand over at once. */
+/** Excludes witnesses, which have no data, and outgoing voters, which would have to step down at once. */
 export const mayLead = ({ configuration }: CoreState, id: MemberId): boolean =>
   configuration.voters.includes(id) && !isWitness(configuration, id)
 
-/** Asks a member that has the whole log to campaign, by a leader that makes no more rounds. */
+/** Tells an up-to-date follower to campaign. Only for a leader that is stepping down and starts no more rounds. */
 export function handOver(state: CoreState, target: MemberId): void {
   state.send({ type: 'timeoutNow', from: state.id, to: target, term: state.term, untilRound: state.reads.currentRound })
 }
 
-/** Tells the target to campaign as soon as it has the whole log. Repeated by every later answer of the target: the message may be lost. */
+/** Sends TimeoutNow once the target has the whole log, and again after each of its responses in case the message was lost. */
 export function advanceTransfer(state: CoreState, leadership: Leadership): void {
   if (leadership.retiresAtMs !== null) retire(state, leadership)
   if (state.leadership !== leadership) return
@@ -69,12 +66,12 @@ export function advanceTransfer(state: CoreState, leadership: Leadership): void 
   state.send({ type: 'timeoutNow', from: state.id, to: target, term: state.term, untilRound })
 }
 
-/** The old leader goes on when the target did not take over in time. */
+/** Aborts a transfer at its deadline. The leader then accepts proposals again. */
 export function expireTransfer(state: CoreState): void {
   const transfer = state.leadership?.transfer
   if (state.leadership !== null && transfer !== null && transfer !== undefined && state.nowMs >= transfer.deadlineMs) {
     state.leadership.transfer = null
-    // Whoever hears of the next round ignores what is left of the transfer; until a quorum has, there is no lease.
+    // A follower that sees the next round ignores the transfer's delayed messages. There is no lease until a quorum has seen it.
     state.reads.skipTo(transfer.untilRound)
     state.leadership.leaseAboveRound = transfer.untilRound
     state.transferOutcome({ ref: transfer.ref, refused: 'TRANSFER_FAILED' })
@@ -85,7 +82,7 @@ export function expireTransfer(state: CoreState): void {
   }
 }
 
-/** Leadership ended while a transfer was under way: whether it went to the target shows when a leader is known. */
+/** Called when the leader steps down. A pending transfer gets its outcome when the new leader is known. */
 export function leaveWithTransfer(state: CoreState, leadership: Leadership): void {
   if (leadership.transfer === null) return
   invariant(state.handedOver === null, 'one transfer at a time')
@@ -100,7 +97,7 @@ export function settleHandover(state: CoreState): void {
   else state.transferOutcome({ ref: handedOver.ref, refused: 'TRANSFER_FAILED' })
 }
 
-/** The leader asks this member to take over. Of the current term only: an old one would start an election that nobody wants. */
+/** Accepts TimeoutNow only from the current leader, because an outdated one would start a needless election. */
 export function handleTimeoutNow(state: CoreState, message: TimeoutNow): void {
   if (!state.promotable || state.leaderId !== message.from) return
   if (!permitsTransfer(state, message.term, message.untilRound)) return

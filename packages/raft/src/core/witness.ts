@@ -5,16 +5,15 @@ import type { Progress } from './progress.js'
 import type { CoreState } from './state.js'
 
 /**
- * Witnesses vote and hold the log without commands: a leader strips the commands off what it sends them, and sends them snapshots that hold
- * no state. Stripped entries say so (a type of their own), and so do such snapshots (0 bytes): whoever holds one can never lead, whatever
- * any configuration says, for it could not hand on what it does not have.
+ * A witness votes and stores the log without commands. The leader sends it entries of the type `stripped` and snapshots of 0 bytes. A
+ * member that holds either can never lead, whatever the configuration says, because it could not replicate the missing data.
  */
 
 const EMPTY = new Uint8Array(0)
 
 export const isWitness = (configuration: Configuration, id: MemberId): boolean => configuration.witnesses.includes(id)
 
-/** What leaves for this peer. */
+/** The entries as this peer receives them. */
 export function entriesTo(state: CoreState, progress: Progress, entries: readonly Entry[]): readonly Entry[] {
   return isWitness(state.configuration, progress.id) ? entries.map(stripped) : entries
 }
@@ -23,8 +22,8 @@ const stripped = (entry: Entry): Entry =>
   entry.type === EntryType.command ? { ...entry, type: EntryType.stripped, payload: EMPTY } : entry
 
 /**
- * How much of the log this peer may be given. A witness gets nothing before a voter with data has it on its disk: with the only copy, it
- * could vote for nobody any more, and nobody could give the others what it holds.
+ * The last index that this peer may receive. A witness gets an entry only after a voter with data has synced it. With the only copy, the
+ * witness would refuse every candidate, and no member could obtain the command.
  */
 export function lastIndexFor(state: CoreState, progress: Progress): LogIndex {
   const { configuration, log } = state
@@ -37,20 +36,20 @@ export function lastIndexFor(state: CoreState, progress: Progress): LogIndex {
   return asIndex(Math.min(held, log.lastIndex))
 }
 
-/** What this peer is told of a snapshot. */
+/** The snapshot as this peer receives it. */
 export function snapshotTo(state: CoreState, progress: Progress, meta: SnapshotMeta): SnapshotMeta {
   if (!isWitness(state.configuration, progress.id)) return meta
-  // Nothing travels, so nothing of what says how it would (`form`): a witness has no state that could take one.
+  // Omit `form`: a witness receives no data, and has no state machine that could accept a format.
   const { index, term, timeMs, configuration } = meta
   return { index, term, timeMs, configuration, sizeBytes: 0, checksum: 0 }
 }
 
-/** A witness' snapshot: it says where the log begins, and holds no state. */
+/** Whether this is a witness's snapshot, which only records where the log starts. */
 export const isStateless = (meta: SnapshotMeta): boolean => meta.sizeBytes === 0
 
 /**
- * A member that lacks data must not be counted on for them. It can come to that when a change that admitted it as a witness was never
- * committed, and another one admits it as a member with data: CORRUPT (fatal) then, before it acknowledges anything.
+ * Throws CORRUPT (fatal) before a member without data acknowledges anything as a full member. That happens if the change that added it as a
+ * witness was never committed, and a later change adds it as a full member.
  */
 export function requireData(state: CoreState): void {
   const { configuration, id } = state

@@ -37,9 +37,8 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
 }
 
 /**
- * Checks the shape only: every id is a member, none is listed twice, nobody is voter and learner, who joins is a learner and replaces a
- * member, and who was removed is no member. Whether the configuration may follow another is for consensus to say. Throws MALFORMED
- * (refused).
+ * Checks only internal consistency: every listed id is a member and appears once, no voter is a learner, joining members are learners that
+ * replace existing members, and removed ids are not members. The core decides whether a change is safe. Throws MALFORMED (refused).
  */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
   const reader = new ByteReader(bytes, 'configuration')

@@ -1,4 +1,4 @@
-/** The log as a list of records, for people and tests. Read-only; goes as far as the files can be read and says where they cannot. */
+/** Lists the log's records, for diagnosis and tests. It changes nothing, and reports where a file becomes unreadable. */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
@@ -21,7 +21,7 @@ export type DumpedRecord =
   | { readonly type: 'end'; readonly path: string; readonly offset: number; readonly reason: string }
   | { readonly type: 'problem'; readonly path: string; readonly reason: string }
 
-/** Every record of every segment in order, including entries that later ones made void. */
+/** Every record of every segment in order, including entries that later ones replaced. */
 export async function* dumpLog(
   fileSystem: FileSystem,
   directory: string,

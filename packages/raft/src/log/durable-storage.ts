@@ -1,4 +1,4 @@
-/** Everything durable of one member, over the FileSystem port: identity, log and snapshots in one directory. */
+/** A member's persistent state on the FileSystem port: identity, log and snapshots in one directory. */
 import type { PersistEffect } from '../core/effects.js'
 import { LostLogError } from '../core/lost-log.js'
 import { BalsaError } from '../errors.js'
@@ -29,7 +29,7 @@ import { placeLog, refuseForeignLog } from './wal-directory.js'
 
 export interface DurableStorageOptions {
   readonly fileSystem: FileSystem
-  /** Created when it is missing. Must belong to this member alone (the host's data directory guard sees to that). */
+  /** Created if missing. The host's directory lock must ensure that no other process uses it. */
   readonly directory: string
   /**
    * Absolute path of a separate directory for the log segments. An existing log is moved there. From then on the option is required, and a
@@ -37,19 +37,17 @@ export interface DurableStorageOptions {
    */
   readonly walDirectory?: string | undefined
   readonly identity: Identity
-  /** Written when the directory is new; otherwise ignored. All founding members give the same; a member that joins gives an empty one. */
+  /** Used only for a new directory. It must be the same on all initial members, and empty on a joining member. */
   readonly initialConfiguration: Configuration
   readonly crc32: Crc32
   /**
-   * Drawn at random by the caller, for a directory that is new, and kept from clients: peers know this directory by it, and it salts the
-   * log. Default 0: peers are told nothing, and whoever may propose commands could imitate the log's framing in them.
+   * A random number for a new directory, kept secret from clients. It identifies the directory to peers and salts the log. With the default
+   * of 0, peers cannot detect a replaced directory, and a client could forge a batch header inside a command.
    */
   readonly incarnation?: number
   /** Length of a segment file. Default 16 MiB, at least 4 KiB. May differ from run to run. */
   readonly segmentBytes?: number
-  /**
-   * Bytes of the newest entries that opening hands over in memory. Default 8 MiB. Later on only those that wait for their sync are kept.
-   */
+  /** The bytes of recent entries that recovery keeps for `takeTail`. Default 8 MiB. Afterwards only unsynced entries are cached. */
   readonly cacheBytes?: number
 }
 
@@ -60,9 +58,9 @@ const DEFAULT_CACHE_BYTES = 8 * 1024 * 1024
 export class DurableStorage implements Storage {
   readonly recovered: Storage['recovered']
   readonly snapshots: FileSnapshotStore
-  /** Where a write did not complete before the last crash; for people. */
+  /** The position of a torn write from the last crash, for diagnosis. */
   readonly tornAt: { readonly path: string; readonly offset: number } | null
-  /** Of this directory: what it was given when it was new. */
+  /** The incarnation that the directory was created with. */
   readonly incarnation: number
   readonly #wal: Wal
   readonly #writer: SegmentWriter
@@ -81,9 +79,9 @@ export class DurableStorage implements Storage {
   }
 
   /**
-   * Recovers what is in the directory, or founds it when it is empty. Never deletes anything that could be needed, never starts with less
-   * than was acknowledged. Throws, all fatal: CORRUPT (file and offset in the text), MISSING_SEGMENT, IDENTITY_MISMATCH, DISK_FULL,
-   * NEWER_VERSION, DATA_DIRECTORY, IO_ERROR, SYNC_FAILED; INVALID (refused) for impossible options.
+   * Recovers the directory, or initializes an empty one. It never deletes data that may be needed, and never opens with less than was
+   * acknowledged. Throws CORRUPT (with file and offset), MISSING_SEGMENT, IDENTITY_MISMATCH, DISK_FULL, NEWER_VERSION, DATA_DIRECTORY,
+   * IO_ERROR or SYNC_FAILED (all fatal), or INVALID (refused) for bad options.
    */
   static async open(given: DurableStorageOptions): Promise<DurableStorage> {
     const { fileSystem, identity, crc32 } = given
@@ -111,7 +109,7 @@ export class DurableStorage implements Storage {
     await spares.removeLeftovers(logNames)
     if (log !== null) base = log.headConfiguration
     const opened = log === null ? await foundLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest)
-    // Only now: the store that counts is known to be good.
+    // Safe only now that the current store has been verified.
     if (!isNew) await clearOtherHomes(fileSystem, given.directory, home)
     if (isNew) await writeIdentity(fileSystem, directory, { ...identity, incarnation, home: 0 }, crc32)
     const { writer, state } = opened
@@ -195,7 +193,7 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   readonly restrictions?: { readonly voteFloor?: Term; readonly restoredTerm?: Term }
 }> {
   await fileSystem.makeDirectory(directory)
-  // A name that a killed process left behind may not be durable yet, and what follows relies on what it sees.
+  // A killed process may have left directory entries that are not durable yet, and recovery relies on the listing.
   await fileSystem.syncDirectory(directory)
   if (!(await fileSystem.list(directory)).includes(IDENTITY_NAME)) return { directory, home: 0, incarnation, isNew: true }
   const stored = await readIdentity(fileSystem, directory, crc32)
@@ -210,7 +208,7 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   return { directory: home, home: stored.home, incarnation: stored.incarnation, isNew: false, restrictions }
 }
 
-/** What a recovery from a lost quorum left behind: the old store, or the beginning of a new one that never came to count. */
+/** Removes the leftovers of forcing a new cluster (refound.ts): the old store, or an incomplete new one. */
 async function clearOtherHomes(fileSystem: FileSystem, directory: string, home: number): Promise<void> {
   for (const number of [home - 1, home + 1]) {
     const other = homeOf(directory, number)
@@ -269,11 +267,11 @@ async function resumeLog(
 ): Promise<{ readonly writer: SegmentWriter; readonly state: LogState }> {
   const writer = await SegmentWriter.resume(options, log.place)
   let { state } = log
-  // Only now: the newest segments are known to be good, so nothing older is needed.
+  // Safe only now that the later segments have been verified.
   for (const number of log.leftovers) await options.fileSystem.remove(`${options.directory}/${segmentName(number)}`)
   const { hardState } = state
-  // A snapshot of committed entries can be durable before the term in which this member learned of them. It never voted in that term:
-  // a vote leaves only when it is durable.
+  // A snapshot can become durable before its term does. This member has sent no vote in that term, because a vote is sent only once it is
+  // durable.
   const term = snapshot !== null && snapshot.term > hardState.term ? snapshot.term : hardState.term
   const known = term === hardState.term ? hardState : { term, votedFor: null }
   if (log.discard && snapshot !== null) {
@@ -287,7 +285,7 @@ async function resumeLog(
     await writer.flush()
     writer.mark()
   }
-  // A removal that the last run did not live to see.
+  // Finish a compaction that a crash interrupted.
   await writer.compact(state.firstIndex)
   return { writer, state }
 }

@@ -68,8 +68,7 @@ export class EntryCache {
 
   #dropFirst(): void {
     this.#bytes -= this.#sizes[this.#start] ?? 0
-    // Its place is freed with its group, its payload now: under load there is always an entry behind it, and a thousand large ones would
-    // stay.
+    // Release the payload now. Under load the cache is never empty, so a whole group of large payloads would stay in memory.
     this.#entries[this.#start] = undefined
     this.#start += 1
     if (this.#start === this.#entries.length) this.#clear()

@@ -1,7 +1,7 @@
 /**
- * A member of a new cluster whose state is not empty at its beginning: a snapshot at one index, and an empty log behind it. All founding
- * members are made of the same state, so they agree about everything up to there. The store is written in a folder of its own, read back,
- * and then the identity file makes it the member's: a crash before that leaves a directory that belongs to nobody.
+ * Bootstraps a member of a new cluster from an existing state: a snapshot followed by an empty log. All initial members get the same state,
+ * so they agree up to its index. The store is written to its own folder and read back. Writing the identity file then activates it, so an
+ * earlier crash leaves an uninitialized directory.
  */
 import { BalsaError, invariant } from '../errors.js'
 import { asIndex, asTerm, type Configuration, type Identity } from '../types.js'
@@ -13,11 +13,11 @@ import { SparePool } from './spare-pool.js'
 import { readHome, type StoreOptions } from './survey.js'
 
 export interface FoundingState {
-  /** What the state holds was applied up to there; the log of the new cluster begins behind it. */
+  /** The applied index of the state. The new cluster's log starts after it. */
   readonly index: number
-  /** Cluster time of the state: it goes on from there. */
+  /** The cluster time from which the new cluster continues. */
   readonly timeMs: number
-  /** As the state machine reads it back. */
+  /** The state, in the state machine's snapshot format. */
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
@@ -25,7 +25,7 @@ export interface FoundOptions extends StoreOptions {
   readonly identity: Identity
   /** Drawn at random. */
   readonly incarnation: number
-  /** The founding members, the same for all of them. */
+  /** The initial configuration, which must be the same on all members. */
   readonly configuration: Configuration
   readonly state: FoundingState
   /** Length of a segment file; see DurableStorageOptions. Default 16 MiB. */

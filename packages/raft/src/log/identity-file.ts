@@ -1,10 +1,10 @@
 /**
- * The file `identity`: whose data directory this is. 40 bytes: u32 crc over bytes 4..39 | u32 magic "BALI" | u32 version (2) | u32 home |
+ * The file `identity`: the member that owns this directory. 40 bytes: u32 crc over bytes 4..39 | u32 magic "BALI" | u32 version (2) | u32 home |
  * u64 clusterId | u64 memberId | u64 incarnation.
  *
- * The incarnation is drawn at random when the directory is made, so that peers tell it from another one of the same member (0: none was
- * given). Log and snapshots stand beside the file when `home` is 0, else in the folder `store-<home>`: a recovery from a lost quorum
- * builds a whole new store in a folder of its own and then replaces this file, so that there is only the old one or only the new one.
+ * The incarnation is drawn at random when the directory is made, so that peers notice a replaced directory (0: none was
+ * given). Log and snapshots are beside the file when `home` is 0, else in the folder `store-<home>`: a recovery from a lost quorum
+ * builds a whole new store in a folder of its own and then replaces this file, which switches between them atomically.
  *
  * During a repair a trailer follows, under the same checksum: u8 stage (1 lost, 2 reset, 3 catch-up, 4 restored). Stages 2 and 3 add
  * u64 term | u64 leader | configuration, and stage 4 adds u64 term. Release 0.1.0 accepts exactly 40 bytes and 0.2.0 only stages 1 to 3,
@@ -46,7 +46,7 @@ export type RepairRecord =
   | { readonly stage: 'restored'; readonly term: Term }
 
 export interface StoredIdentity extends Identity {
-  /** Which data directory of the member this is; 0 when it was made without. */
+  /** Distinguishes the data directories that one member has had. 0 if none was given. */
   readonly incarnation: number
   /** Number of the folder that log and snapshots are in; 0 = beside the identity file. */
   readonly home: number
@@ -82,7 +82,7 @@ export async function writeIdentity(fileSystem: FileSystem, directory: string, i
   await replaceFile(fileSystem, directory, IDENTITY_NAME, bytes)
 }
 
-/** Whose data directory it is; null when it is nobody's yet. Throws CORRUPT, IO_ERROR (fatal). */
+/** The directory's identity, or null if it is uninitialized. Throws CORRUPT, IO_ERROR (fatal). */
 export async function findIdentity(fileSystem: FileSystem, directory: string, crc32: Crc32): Promise<StoredIdentity | null> {
   return (await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) ? readIdentity(fileSystem, directory, crc32) : null
 }

@@ -1,11 +1,11 @@
 /**
- * The file `peers`: with which data directory each other member was first met. A member that comes with another one has lost what it
- * promised (votes, acknowledged entries), and must not take part under the same id.
+ * The file `peers`: the incarnation with which each peer first connected. A peer that presents another one has a new data directory. It has
+ * lost its votes and acknowledged entries, and must not take part under the same id.
  *
- *   u32 crc over all that follows | u32 magic "BALP" | u32 version (1) | u32 count | u64 clusterId | count times: u64 memberId, u64
- *   incarnation
+ *   u32 crc over all that follows | u32 magic "BALP" | u32 version (1) | u32 count | u64 clusterId
+ *   | count times: u64 memberId, u64 incarnation
  *
- * Replaced as a whole: written under another name, synced, renamed. Entries of another cluster (after a recovery) do not count.
+ * The file is replaced atomically. Rows with another cluster id, left by forcing a new cluster, are ignored.
  */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -20,9 +20,9 @@ const MAGIC = 0x504c4142
 const FORMAT_VERSION = 1
 const HEAD_BYTES = 24
 const ROW_BYTES = 16
-/** Far more than are ever remembered; a larger file is damaged. */
+/** Far above the size of any real table. A larger file is corrupt. */
 const MAX_ROWS = 65_536
-/** Of callers that the log does not tell of, the last ones are remembered: without certificates anybody may call, under ever new ids. */
+/** The most peers outside the configuration that are remembered. Without authentication, a client can connect with any number of ids. */
 const MAX_STRANGERS = 1024
 
 export interface IncarnationTableOptions {
@@ -34,12 +34,12 @@ export interface IncarnationTableOptions {
 
 export class IncarnationTable {
   readonly #options: IncarnationTableOptions
-  /** In the order in which they were met. */
+  /** In order of first contact. */
   readonly #known: Map<MemberId, number>
   #members: ReadonlySet<MemberId> = new Set()
   /** The last write, which includes everything that was known when it began. */
   #saving: Promise<void> = Promise.resolve()
-  /** Met, but not durable yet. */
+  /** Peers whose rows are not durable yet. */
   readonly #fresh = new Map<MemberId, Promise<number>>()
 
   private constructor(options: IncarnationTableOptions, known: Map<MemberId, number>) {
@@ -54,19 +54,19 @@ export class IncarnationTable {
     return new IncarnationTable(options, await readTable(path, options))
   }
 
-  /** The incarnation on record; null for a member that was never met. */
+  /** The recorded incarnation, or null if the member has never connected. */
   known(id: MemberId): number | null {
     return this.#known.get(id) ?? null
   }
 
-  /** Was anybody met who is none of these? */
+  /** Whether any peer outside `members` has connected. */
   hasOthersThan(members: readonly MemberId[]): boolean {
     return [...this.#known.keys()].some((id) => !members.includes(id))
   }
 
   /**
-   * The incarnation that this member was first met with: the given one when this is the first time, then durable before it is answered.
-   * Rejects with DISK_FULL, IO_ERROR, SYNC_FAILED when it cannot be written; then nothing is remembered.
+   * Returns the member's recorded incarnation. On first contact it records the given one, and resolves once that is durable. Rejects with
+   * DISK_FULL, IO_ERROR or SYNC_FAILED, and then records nothing.
    */
   meet(id: MemberId, incarnation: number): number | Promise<number> {
     const fresh = this.#fresh.get(id)
@@ -88,7 +88,7 @@ export class IncarnationTable {
     return saved
   }
 
-  /** What the log says: members are never forgotten, until they are gone for good. */
+  /** Sets the current members, whose rows are never evicted, and deletes the rows of removed ones. */
   async setMembers(members: readonly MemberId[], removed: readonly MemberId[]): Promise<void> {
     this.#members = new Set(members)
     const found = removed.filter((id) => this.#known.delete(id))
@@ -108,7 +108,7 @@ export class IncarnationTable {
   #save(): Promise<void> {
     const write = (): Promise<void> => this.#write()
     const saved = this.#saving.then(write, write)
-    // A failure belongs to whoever asked for this write; the next one begins all the same.
+    // The caller handles a failure. It must not block the next write.
     this.#saving = saved.catch(() => undefined)
     return saved
   }

@@ -31,7 +31,7 @@ export async function readEntriesFromDisk(options: LogReaderOptions, from: LogIn
     const info = options.segments.find((segment) => segment.number === place?.checkpoint.segment)
     if (place === null || info === undefined) break
     const path = `${options.directory}/${segmentName(info.number)}`
-    // From here to the end the file may be unlinked but not overwritten.
+    // While it has readers, the file may be unlinked but not recycled.
     info.readers += 1
     try {
       const handle = await options.fileSystem.open(path, 'read')

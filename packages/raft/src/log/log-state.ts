@@ -1,4 +1,4 @@
-/** What the log says, in memory: bounds, runs of terms, hard state and the newest entries. Not where anything is on disk. */
+/** The log's logical state in memory: bounds, terms, hard state and the latest entries. position-index.ts has the file positions. */
 import { invariant } from '../errors.js'
 import { asIndex, type Entry, type HardState, type LogIndex, type Term } from '../types.js'
 import { EntryCache } from './entry-cache.js'
@@ -19,7 +19,7 @@ export class LogState {
   /** Term of the entry at firstIndex - 1; null when the segment that held it is gone. */
   #previousTerm: Term | null
   #runs: TermRun[] = []
-  /** Record bytes of the entries that are in the log but no longer in the cache. An estimate after a cut in their midst. */
+  /** The record bytes of entries that are no longer cached. An estimate after some of them were truncated or compacted. */
   #bytesOnDiskOnly = 0
   readonly cache: EntryCache
 
@@ -71,7 +71,7 @@ export class LogState {
     return this.#runs[low]?.term ?? null
   }
 
-  /** Puts an entry at its index; whatever was there and behind it is void. The caller has checked that there is no gap. */
+  /** Appends an entry, truncating the log from its index first. The caller has checked that there is no gap. */
   append(entry: Entry): void {
     invariant(entry.index <= this.#lastIndex + 1, 'an entry continues or replaces the log', {
       index: entry.index,
@@ -96,7 +96,7 @@ export class LogState {
     this.#lastIndex = index - 1
   }
 
-  /** Forgets entries below `firstIndex`. */
+  /** Drops the entries below `firstIndex`. */
   compact(firstIndex: LogIndex): void {
     if (firstIndex <= this.#firstIndex) return
     invariant(firstIndex <= this.#lastIndex + 1, 'the log is compacted inside its bounds', { firstIndex, lastIndex: this.#lastIndex })
@@ -116,9 +116,7 @@ export class LogState {
     this.#bytesOnDiskOnly = count <= 0 ? 0 : Math.round((this.#bytesOnDiskOnly * keep) / count)
   }
 
-  /**
-   * Drops the oldest entries from memory while there are more than `maxBytes`; never one at or behind `from`, which may not be on disk yet.
-   */
+  /** Evicts the oldest entries down to `maxBytes`. Keeps those from the index `from` on, which may not be on disk yet. */
   evict(maxBytes: number, from: number): void {
     this.#bytesOnDiskOnly += this.cache.evict(maxBytes, from)
   }

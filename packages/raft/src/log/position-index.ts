@@ -1,6 +1,6 @@
 /**
  * Where entries are on disk: one checkpoint every 64 KiB of log, at every segment's first entry and wherever an entry replaced older
- * ones. From a checkpoint up to the index of the next one the entries stand one behind the other in one file, none of them void.
+ * ones. From a checkpoint up to the index of the next one the entries are consecutive in one file, and none was replaced.
  * A log of 1 GiB needs about 16,000 checkpoints.
  */
 
@@ -32,7 +32,7 @@ export class PositionIndex {
     this.#checkpoints.push({ index, segment, offset })
   }
 
-  /** The checkpoint to read `index` from, and the first index that it does not lead to. */
+  /** The checkpoint to read `index` from, and the first index after its range. */
   find(index: number): { readonly checkpoint: Checkpoint; readonly end: number } | null {
     let low = 0
     let high = this.#checkpoints.length
@@ -46,7 +46,7 @@ export class PositionIndex {
     return { checkpoint, end: this.#checkpoints[low]?.index ?? this.#lastIndex + 1 }
   }
 
-  /** Forgets segments below `segment`. */
+  /** Drops the checkpoints of segments below `segment`. */
   dropSegmentsBelow(segment: number): void {
     let count = 0
     while ((this.#checkpoints[count]?.segment ?? segment) < segment) count += 1

@@ -2,7 +2,7 @@
  * Batches and records: the bytes inside a segment. Everything is little-endian; a u64 holds a safe integer.
  *
  * One write to the log is one batch. A batch begins at a sector (512 bytes) and fills whole sectors, so that no later write ever
- * touches a sector that was acknowledged. Where the next batch will go stands a mark: a batch header without records.
+ * touches a sector that was acknowledged. The last batch is followed by a marker: a batch header without records.
  *
  *   batch header (56 bytes)
  *     0  u32 crc            over bytes 4..55
@@ -11,25 +11,25 @@
  *    16  u64 number         of the batch, counted through all segments without a gap
  *    24  u32 offset         in the file: a write that landed elsewhere is not valid there
  *    28  u32 kind           1 data | 2 synced: all before it was durable when this was written | 3 closed: and the next segment exists
- *    32  u32 bodyBytes      length of all records (0 for a mark)
- *    36  u32 records        how many (0 for a mark)
- *    40  u64 firstSequence  of its first record (for a mark: of the record to come)
+ *    32  u32 bodyBytes      length of all records (0 for a marker)
+ *    36  u32 records        how many (0 for a marker)
+ *    40  u64 firstSequence  of its first record (for a marker: of the next record)
  *    48  u32 bodyCrc        over all records: a mixture of two attempts at the same place is not valid
  *    52  u32 salt           of the segment: a value that imitates a batch header lacks it
- *   records, one behind the other, then zeros up to the sector's end
+ *   records, back to back, then zeros up to the sector's end
  *     0  u32 crc            over bytes 4..end of the record
- *     4  u32 bodyBytes      behind these 16 bytes
+ *     4  u32 bodyBytes      after these 16 bytes
  *     8  u8 type            1 head | 2 hard state | 3 entry
  *     9  u8 flags           1 = last record of its batch
  *    10  u48 sequence       of the record, counted through all segments without a gap
  *    16  body
  *   body of an entry:      u64 index | u64 term | f64 timeMs | u8 entry type | payload
- *   body of a hard state:  u64 term | u64 votedFor (0 = nobody)
+ *   body of a hard state:  u64 term | u64 votedFor (0 = no vote)
  *   body of a head:        u8 origin | u64 lastIndex | u64 lastTerm | f64 timeMs | u64 term | u64 votedFor | configuration
  *
  * The head is the first record of every segment: what a reader must know when all segments before are gone. Origins: 1 initial (an
- * empty log, with the founding configuration), 2 continued (the log goes on behind lastIndex), 3 installed (a snapshot replaced the
- * log; nothing before counts). The configuration is the one below everything in the log: the snapshot's or the founding one.
+ * empty log, with the initial configuration), 2 continued (the log continues after lastIndex), 3 installed (a snapshot replaced the
+ * log; nothing before counts). The configuration is the one below everything in the log: the snapshot's or the initial one.
  */
 import { BalsaError, invariant } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -67,7 +67,7 @@ export type BatchKind = (typeof BatchKind)[keyof typeof BatchKind]
 export const HeadOrigin = { initial: 1, continued: 2, installed: 3 } as const
 export type HeadOrigin = (typeof HeadOrigin)[keyof typeof HeadOrigin]
 
-/** Where a batch stands: it is valid nowhere else. */
+/** The position of a batch. A copy anywhere else is invalid. */
 export interface BatchPlace {
   readonly segment: number
   readonly salt: number
@@ -124,7 +124,7 @@ export function setU64(view: DataView, at: number, value: number): void {
 /** A number above 2^53 - 1 comes back as NaN, which no comparison accepts. */
 export function getU64(view: DataView, at: number): number {
   const high = view.getUint32(at + 4, true)
-  // The product would be a floating-point number to V8, and so would every index and term that is counted on from it after a restart.
+  // V8 would represent the product as a double, and so every index and term computed from it after a restart.
   if (high === 0) return view.getUint32(at, true)
   const value = high * TWO_32 + view.getUint32(at, true)
   return Number.isSafeInteger(value) ? value : Number.NaN
@@ -233,7 +233,7 @@ export class BatchEncoder {
     this.#view.setUint32(this.#newest, this.#checksumFrom(this.#newest + 4), true)
   }
 
-  /** Of the bytes from `from` to the end of the newest record. */
+  /** The checksum of the bytes from `from` to the end of the last record. */
   #checksumFrom(from: number): number {
     let at = from
     let checksum = 0
@@ -245,7 +245,7 @@ export class BatchEncoder {
     return at === this.#end ? checksum : this.#crc32(this.#bytes.subarray(at, this.#end), checksum)
   }
 
-  /** The whole batch, filled up to a sector. */
+  /** The whole batch, padded to a sector boundary. */
   finish({ segment, salt, number, offset }: BatchPlace): Uint8Array {
     invariant(this.#records > 0, 'a batch has a record')
     this.#sealNewest(true)
@@ -281,10 +281,10 @@ function writeBatchHeader(bytes: Uint8Array, crc32: Crc32, header: BatchHeader):
   view.setUint32(0, crc32(bytes.subarray(4, BATCH_HEADER_BYTES)), true)
 }
 
-/** Shared by all marks: each is written, which copies it, before the next is made. Behind the header there are always zeros. */
+/** Shared by all markers, because a write copies it at once. The bytes after the header stay zero. */
 const markSector = new Uint8Array(SECTOR_BYTES)
 
-/** A mark: one sector that says what is known to be durable when it is written. The bytes are valid until the next call. */
+/** A marker: one sector that records that all earlier batches were durable. The bytes are valid until the next call. */
 export function encodeMark(crc32: Crc32, kind: BatchKind, place: BatchPlace & { readonly nextSequence: number }): Uint8Array {
   const { segment, salt, number, offset, nextSequence } = place
   const header = { segment, salt, number, offset, kind, bodyBytes: 0, records: 0, firstSequence: nextSequence, bodyCrc: 0 }
@@ -292,7 +292,7 @@ export function encodeMark(crc32: Crc32, kind: BatchKind, place: BatchPlace & { 
   return markSector
 }
 
-/** The batch header at `at`, or null when there is none. Says nothing about segment, number and place. */
+/** The batch header at `at`, or null. The caller must check its segment, number and offset. */
 export function decodeBatchHeader(bytes: Uint8Array, at: number, crc32: Crc32): BatchHeader | null {
   if (at + BATCH_HEADER_BYTES > bytes.length) return null
   const view = viewOf(bytes)
@@ -392,7 +392,7 @@ function decodeHead(view: DataView, bytes: Uint8Array, at: number, length: numbe
   }
 }
 
-/** A configuration out of the log: what cannot be decoded behind a right checksum is CORRUPT (fatal), not merely malformed. */
+/** Decodes a stored configuration. Its checksum has been verified, so a decoding error is CORRUPT (fatal) rather than MALFORMED. */
 export function configurationAt(bytes: Uint8Array, where: string): Configuration {
   const format = bytes[0] ?? 0
   if (format > CONFIGURATION_FORMAT) throw newerVersion(where, `membership format ${format}, this version reads ${CONFIGURATION_FORMAT}`)

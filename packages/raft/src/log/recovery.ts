@@ -30,19 +30,19 @@ export interface RecoveredLog {
   readonly place: WriterPlace
   /** Every configuration entry in the log, ascending. */
   readonly configurations: readonly { readonly index: LogIndex; readonly configuration: Configuration }[]
-  /** First entry in the log that a witness holds in place of a command. */
+  /** The first entry whose command was stripped for a witness. */
   readonly strippedFrom: LogIndex | null
   /** The configuration below everything in the log, without regard to a snapshot. */
   readonly headConfiguration: Configuration
-  /** Segments that nothing needs any more: older than a gap below what the snapshot covers. */
+  /** Segments left by an interrupted compaction: they precede a gap, and the snapshot covers them. */
   readonly leftovers: readonly number[]
-  /** The log does not go with the snapshot: it must be replaced by a head at the snapshot before anything is appended. */
+  /** The log does not match the snapshot. It must be replaced by an empty log at the snapshot before any append. */
   readonly discard: boolean
   /** Bytes of a write that did not complete; not part of the log. */
   readonly tornAt: { readonly path: string; readonly offset: number } | null
 }
 
-/** The log behind `snapshot`; null when there is no segment. Throws CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH (all fatal). */
+/** The log after `snapshot`; null when there is no segment. Throws CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH (all fatal). */
 export async function recoverLog(options: RecoveryOptions, names: readonly string[]): Promise<RecoveredLog | null> {
   const numbers = segmentNumbers(names)
   const newest = numbers.at(-1)
@@ -71,18 +71,18 @@ class Recovery {
   #strippedFrom: LogIndex | null = null
   #nextBatch = 0
   #nextSequence = 0
-  /** Where the segment before ended: the place to name when the next one says that something is missing. */
+  /** Where the previous segment ended, for the error message if the next one does not continue it. */
   #end = { path: '', offset: 0 }
   #torn: { path: string; offset: number } | null = null
   readonly #opened: OpenedSegment[] = []
   /** The segment that is being read. */
   #segment: SegmentHeader | null = null
   /**
-   * The first segment begins behind what the snapshot covers. No loss when a later one does not, because a snapshot replaced the log or
-   * its end was cut: then it waits for its removal, and those before it are gone already.
+   * Set if the log starts after the snapshot's index. A later segment that starts at or below that index clears it: the log was then
+   * replaced or truncated, and the earlier segments only await removal.
    */
   #missing: BalsaError | null = null
-  /** The newest batch, with what the log was before it. */
+  /** The last batch, and the log's state before it. */
   #last: { batch: number; sequence: number; tail: Tail; records: LogRecord[] } | null = null
 
   constructor(options: RecoveryOptions) {
@@ -134,7 +134,7 @@ class Recovery {
         throw new BalsaError('CORRUPT', `${path}: the head of the segment is damaged (byte ${FIRST_BATCH_OFFSET})`)
       }
       if (next === null) await this.#checkEnd(scanner, handle, header)
-      // Behind a mark everything was synced; without one nobody knows.
+      // A sync marker proves that the last batch was durable. Without one, it must be rewritten.
       if (scanner.stoppedAt === 'synced' || this.#last?.batch === header.firstBatch) this.#last = null
     } finally {
       await handle.close()
@@ -149,7 +149,7 @@ class Recovery {
     )
   }
 
-  /** In the newest segment: is what follows the last good batch a torn write, or damage? */
+  /** Decides whether the bytes after the last valid batch of the log are a torn write or corruption. */
   async #checkEnd(scanner: SegmentScanner, handle: FileHandle, header: SegmentHeader): Promise<void> {
     const { crc32 } = this.#options
     const { offset } = scanner
@@ -285,7 +285,7 @@ class Recovery {
     const headConfiguration = this.#headConfiguration
     if (headConfiguration === null) throw new BalsaError('CORRUPT', `no configuration in ${this.#end.path}`)
     const snapshot = this.#options.snapshot
-    // What the writer's head must agree with is the log as written, before anything below is left out.
+    // The writer's next head must match the log as written, before the compaction below.
     const tail = tailOf(state)
     const discard = snapshot !== null && !this.#holds(state, snapshot)
     if (!discard) this.#dropUnanchored(state, snapshot)
@@ -309,12 +309,12 @@ class Recovery {
     }
   }
 
-  /** Paper, section 7: the log behind the snapshot is kept if it has an entry with the snapshot's last index and term. */
+  /** Paper, section 7: the log after the snapshot is kept if it has an entry with the snapshot's last index and term. */
   #holds(state: LogState, snapshot: SnapshotMeta): boolean {
     return state.termAt(snapshot.index) === asTerm(snapshot.term)
   }
 
-  /** An entry whose predecessor's term is unknown cannot be checked against others: the snapshot stands in for it. */
+  /** The consistency check needs the term before the first entry. If that is unknown, drops the first entry, which the snapshot covers. */
   #dropUnanchored(state: LogState, snapshot: SnapshotMeta | null): void {
     if (state.previousTerm !== null || this.#options.startsAnywhere === true) return
     if (snapshot === null || state.firstIndex > snapshot.index) {

@@ -1,11 +1,10 @@
 /**
- * The way back from a lost quorum: what one member holds becomes the beginning of a new cluster. A whole new store is written in a folder
- * of its own beside the old one, made durable, read back, and then one atomic rename of the identity file makes it the member's. A crash
- * before that leaves the old store as it was, a crash behind it the new one; what is left over goes at the next start.
+ * Forces a new cluster from one member's data after a quorum is lost. A complete new store is written to its own folder, synced and read
+ * back. An atomic rename of the identity file then activates it. A crash leaves either the old store or the new one, and the next start
+ * removes the other.
  *
- * The new cluster has another id, so no member of the old one can ever talk to it. Everything in the log stays at its index with its term,
- * whether the old cluster committed it or not; only its configurations go (blank entries stand in their place), since the members that they
- * name belong to the old cluster.
+ * The new cluster has a new id, so old members cannot connect to it. Every entry keeps its index and term, whether or not it was committed.
+ * Configuration entries become no-ops, because they list the old cluster's members.
  */
 import { isStateless } from '../core/witness.js'
 import { BalsaError, invariant } from '../errors.js'
@@ -20,11 +19,11 @@ import { SparePool } from './spare-pool.js'
 import { type ReadStore, readHome, readStore, type StoreOptions } from './survey.js'
 
 export interface RefoundOptions extends StoreOptions {
-  /** Of the new cluster. The member keeps its id, or gets another one. */
+  /** The identity in the new cluster. The member id may stay the same. */
   readonly identity: Identity
-  /** Another one than before, drawn at random. */
+  /** A new random incarnation. */
   readonly incarnation: number
-  /** What the new cluster begins with: this member as its only voter. */
+  /** The initial configuration, with this member as the only voter. */
   readonly configuration: Configuration
   /** Appended after the old log, with the term and time of its last entry. They are applied before any new command. */
   readonly commands?: readonly Uint8Array[]
@@ -38,7 +37,7 @@ const NOTHING = new Uint8Array(0)
 
 /**
  * Throws NOT_RECOVERABLE (refused) for a store without data; CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH, DISK_FULL, IO_ERROR, SYNC_FAILED
- * (fatal). After any error before the last step the old store stands; run it again.
+ * (fatal). After any error before the last step the old store is intact; run it again.
  */
 export async function refoundStore(options: RefoundOptions): Promise<void> {
   const { fileSystem, directory, crc32, identity, incarnation } = options
@@ -74,14 +73,14 @@ async function copySnapshot({ fileSystem, crc32, identity, configuration }: Refo
   }
 }
 
-/** Where the new log begins: right behind the snapshot, or at the beginning of time. */
+/** The head of the new log: just after the snapshot, or at index 0 without one. */
 function headOf(old: ReadStore, configuration: Configuration): LogHead {
   const { hardState } = old.log.state
   const meta = old.snapshot?.meta
   if (meta === undefined) {
     return { origin: HeadOrigin.initial, lastIndex: ZERO_INDEX, lastTerm: ZERO_TERM, timeMs: 0, hardState, configuration }
   }
-  // As at a start: a snapshot can be durable before the term in which this member learned of it.
+  // A snapshot can become durable before its term does.
   const known = meta.term > hardState.term ? { term: meta.term, votedFor: null } : hardState
   return { origin: HeadOrigin.installed, lastIndex: meta.index, lastTerm: meta.term, timeMs: meta.timeMs, hardState: known, configuration }
 }
@@ -130,7 +129,7 @@ async function* entriesBehind({ fileSystem, crc32 }: RefoundOptions, old: ReadSt
   }
 }
 
-/** What was written is read back from the beginning before anything relies on it. */
+/** Reads the new store back before it is activated. */
 async function verify(options: RefoundOptions, old: ReadStore, home: string, stored: StoredIdentity): Promise<void> {
   const { log, snapshot } = await readHome({ ...options, directory: home }, stored)
   const lastIndex = log.state.lastIndex - (options.commands?.length ?? 0)
@@ -142,7 +141,7 @@ async function verify(options: RefoundOptions, old: ReadStore, home: string, sto
   invariant(!log.discard && log.configurations.length === 0 && log.tornAt === null, 'the new store is whole')
 }
 
-/** The runs of terms behind an index. */
+/** The term runs after `index`. */
 function trimmed(runs: ReadStore['log']['state']['runs'], index: number, last: number): ReadStore['log']['state']['runs'] {
   const ends = runs.map((_, at) => (runs[at + 1]?.firstIndex ?? last + 1) - 1)
   return runs

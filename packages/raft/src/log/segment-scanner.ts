@@ -18,7 +18,7 @@ export interface ScannedBatch {
   readonly fileOffset: number
 }
 
-/** Where the batches end: at a mark, at bytes that are no batch (torn, damaged or never used), or at the end of the file. */
+/** Why the scan ended: at a marker, at invalid bytes (torn, corrupt or unused), or at the end of the file. */
 export type ScanEnd = 'synced' | 'closed' | 'invalid' | 'end'
 
 const belongs = (header: BatchHeader, { segment, salt }: SegmentHeader, offset: number): boolean =>
@@ -31,15 +31,15 @@ export class SegmentScanner {
   readonly #endBatch: number
   #window: Uint8Array = new Uint8Array(0)
   #windowAt = 0
-  /** Where the next batch must stand. */
+  /** The expected offset of the next batch. */
   offset = FIRST_BATCH_OFFSET
   nextBatch: number
   nextSequence: number
   stoppedAt: ScanEnd | null = null
-  /** Where to look for later batches once the scan has stopped: behind the incomplete batch, so that its payloads cannot look like one. */
+  /** Where to look for later batches once the scan has stopped: after the incomplete batch, so that its payloads cannot look like one. */
   resumeSearchAt = FIRST_BATCH_OFFSET
 
-  /** `endBatch`: the first batch of the next segment; what stands here from that number on does not count. */
+  /** `endBatch` is the next segment's first batch. Batches from that number on were rewritten there, and are ignored here. */
   constructor(handle: FileHandle, segment: SegmentHeader, crc32: Crc32, endBatch = Number.POSITIVE_INFINITY) {
     this.#handle = handle
     this.#segment = segment
@@ -90,8 +90,8 @@ export class SegmentScanner {
 }
 
 /**
- * Looks behind `from` for a batch or mark of this segment with at least the number `number`: proof that everything before it had been
- * synced. Null when there is none.
+ * Searches from the offset `from` for a batch or marker of this segment numbered `number` or higher. Finding one proves that everything
+ * before it was synced. Null if there is none.
  */
 export async function findLaterBatch(
   handle: FileHandle,

@@ -30,9 +30,9 @@ export interface SegmentInfo {
   readonly number: number
   readonly salt: number
   readonly capacity: number
-  /** The last index of the log when this segment was started: everything at or below stands in older segments (or a snapshot). */
+  /** The last index of the log when this segment was started: everything at or below is in older segments (or a snapshot). */
   readonly headLastIndex: number
-  /** Reads under way: while there are any, the file must not be overwritten. */
+  /** Reads in flight. The file must not be recycled while there are any. */
   readers: number
 }
 
@@ -43,16 +43,16 @@ export interface WriterPlace {
   readonly offset: number
   readonly nextBatch: number
   readonly nextSequence: number
-  /** What the records up to there amount to. */
+  /** The log's state at that offset. */
   readonly tail: Tail
-  /** The last batch, when nothing says that it was ever synced. */
+  /** The last batch, unless a marker proves that it was synced. */
   readonly redo: Redo | null
 }
 
-/** What the records up to some place amount to. */
+/** The log's last entry and hard state at some position. */
 export type Tail = Omit<LogHead, 'origin' | 'configuration'>
 
-/** A batch to write once more: its number and first sequence, what the log was before it, and its records. */
+/** A batch to rewrite: its number, its first sequence number, the log's state before it, and its records. */
 export interface Redo {
   readonly batch: number
   readonly sequence: number
@@ -64,7 +64,7 @@ export interface WriterOptions {
   readonly fileSystem: FileSystem
   readonly directory: string
   readonly identity: Identity
-  /** Of the directory. It is drawn at random and told to peers only, so the salt of new segments is taken from it. */
+  /** The directory's incarnation. It is random and known only to peers, so it serves as the salt of new segments. */
   readonly incarnation: number
   readonly crc32: Crc32
   readonly segmentBytes: number
@@ -148,9 +148,9 @@ export class SegmentWriter {
   }
 
   /**
-   * Goes on behind a recovered log. The last batch counts as recovered although it may never have been synced, so it must be durable before
-   * anybody relies on it. A sync alone is not enough: after one that failed, the system shows bytes that it takes for durable and that
-   * are not. Writing it again in its place could destroy it. So it begins a new segment; what stands at its old place counts no more.
+   * Continues a recovered log. Its last batch may never have been synced, and must be durable before the member relies on it. Another fsync
+   * is not enough: after a failed one, the kernel treats unwritten pages as clean. Rewriting the batch in place could tear it. So it is
+   * rewritten into a new segment, and the old copy is ignored.
    */
   static async resume(options: WriterOptions, place: WriterPlace): Promise<SegmentWriter> {
     const writer = new SegmentWriter(options, place)
@@ -192,7 +192,7 @@ export class SegmentWriter {
     const { info, offset } = this.#requireActive()
     const used = this.#encoder.usedBytes + bytes
     if (this.#encoder.records > 0 && used > MAX_BATCH_BYTES) return false
-    // One sector always stays free for the mark behind the last batch.
+    // One sector stays free for the marker after the last batch.
     return offset + alignToSector(used) + SECTOR_BYTES <= info.capacity
   }
 
@@ -269,7 +269,7 @@ export class SegmentWriter {
     })
   }
 
-  /** Notes behind the last batch that it is durable. Not synced: see wal.ts for what that is worth. */
+  /** Writes a sync marker after the last batch. The marker itself is not synced; wal.ts explains the consequences. */
   mark(): void {
     this.#writeMark(BatchKind.synced)
   }
@@ -280,7 +280,7 @@ export class SegmentWriter {
     handle.write(offset, encodeMark(this.#options.crc32, kind, place))
   }
 
-  /** Starts the next segment, durable under its name, with room for `bytes` more than its head; or with a batch of the one before. */
+  /** Durably creates the next segment, with room for `bytes` after its head, or with the rewritten batch `redo`. */
   async startSegment(head: LogHead, { bytes = 0, redo = null }: { bytes?: number; redo?: Redo | null } = {}): Promise<void> {
     invariant(this.#encoder.records === 0, 'everything collected is written before the next segment starts')
     const { crc32, identity, segmentBytes, spares, fileSystem, directory } = this.#options
@@ -315,11 +315,11 @@ export class SegmentWriter {
     for (const { record, offset } of again?.places ?? []) this.#count(record, segment, offset)
     this.#encoder.begin(this.#nextSequence)
     this.#noteDurable()
-    // Opened anew, so that errors name the file as it is called now.
+    // Reopened, so that errors report the new file name.
     this.#active = { info, handle: await fileSystem.open(this.#path(segment), 'readwrite'), offset: end + (again?.bytes.length ?? 0) }
   }
 
-  /** Only after the next segment is durable under its name: the mark makes its loss visible. */
+  /** Must follow the durable creation of the next segment: the `closed` marker tells recovery that a successor exists. */
   async #closeActive(): Promise<void> {
     const active = this.#active
     if (active === null) return
@@ -330,8 +330,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Retires whole segments that hold only what is below `firstIndex` or void. The snapshot that covers it must be durable. All before
-   * the newest segment at whose start the log ended below `firstIndex` can go: what it holds is all that a recovery needs.
+   * Retires the segments whose entries are all below `firstIndex` or replaced. A durable snapshot must cover them. Recovery needs the log
+   * only from the last segment whose head is below `firstIndex`.
    */
   async compact(firstIndex: LogIndex): Promise<void> {
     const { fileSystem, directory, segmentBytes, spares } = this.#options
@@ -351,7 +351,7 @@ export class SegmentWriter {
     spares.recycled(retired)
   }
 
-  /** What the log amounts to, for a head that replaces it. */
+  /** The latest hard state, for the head of a log that replaces this one. */
   get hardState(): HardState {
     return this.#tail.hardState
   }
@@ -368,7 +368,7 @@ export class SegmentWriter {
 interface EncodedAgain {
   readonly bytes: Uint8Array
   readonly nextSequence: number
-  /** Where each record stands in the file. */
+  /** The file offset of each record. */
   readonly places: readonly { readonly record: LogRecord; readonly offset: number }[]
 }
 

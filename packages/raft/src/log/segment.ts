@@ -10,13 +10,13 @@
  *   32  u64 segment        must be the number in the name
  *   40  u64 firstBatch     number of the first batch: the segment before must end exactly there
  *   48  u64 firstSequence
- *   56  u64 capacity       the file's length: it never shrinks, so a shorter file was cut by something else
+ *   56  u64 capacity       the file's length: it never shrinks, so a shorter file was truncated by another program
  *
- * A file gets its name only after this sector and the head behind it are durable. So a named segment always has a valid beginning,
+ * A file gets its name only after this sector and the head after it are durable. So a named segment always has a valid beginning,
  * and a bad one is corruption, never a torn write.
  *
- * Behind the end of the log a recycled file holds what clients once wrote, and recovery looks for batches there. All else in the header of
- * a batch can be foreseen: without the salt, which no client knows, a value could pass for one, and stop every member at its next start.
+ * After the end of the log, a recycled file holds old client data, and recovery looks for batches there. All else in the header of
+ * a batch is predictable: without the salt, which no client knows, a value could pass for one, and stop every member at its next start.
  */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -28,7 +28,7 @@ import { requireFormat } from './format-version.js'
 const SEGMENT_MAGIC = 0x574c4142
 const FORMAT_VERSION = 1
 const HEADER_BYTES = 64
-/** Where the first batch stands. */
+/** The offset of the first batch. */
 export const FIRST_BATCH_OFFSET = SECTOR_BYTES
 
 export interface SegmentHeader {

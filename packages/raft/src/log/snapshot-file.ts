@@ -1,9 +1,9 @@
 /**
- * One snapshot as a file; the same bytes travel to other members. Little-endian; a u64 holds a safe integer.
+ * The snapshot file, which is also what InstallSnapshot sends. Little-endian; a u64 holds a safe integer.
  *
  *   header
  *     0  u32 crc            over bytes 4..end of the header
- *     4  u32 magic          "BALS", or "BALW" for a witness' snapshot: no chunks, and nothing that travels
+ *     4  u32 magic          "BALS", or "BALW" for a witness's snapshot, which has no chunks and is never sent
  *     8  u32 version        of the format (1)
  *    12  u32 configuration  its length in bytes
  *    16  u64 clusterId
@@ -46,7 +46,7 @@ const FOOTER_BYTES = 32
 const FOOTER_LENGTH_MARK = 0xffff_ffff
 /** A chunk that is larger is split: a reader holds one chunk in memory. */
 const MAX_CHUNK_BYTES = 1024 * 1024
-/** Bytes between two syncs while writing: no sync of the log has to wait for a large one. */
+/** The file is synced after this many bytes, so that the log's fsyncs never wait behind a large one. */
 export const SYNC_EVERY_BYTES = 4 * 1024 * 1024
 const READ_BYTES = 256 * 1024
 
@@ -61,7 +61,7 @@ export class SnapshotFileWriter {
   #chunks = 0
   #stateBytes = 0
 
-  /** `stateless`: a witness' snapshot. */
+  /** `stateless` writes a witness's snapshot. */
   constructor(handle: FileHandle, crc32: Crc32, clusterId: number, description: SnapshotDescription, stateless = false) {
     this.#handle = handle
     this.#crc32 = crc32
@@ -125,7 +125,7 @@ export class SnapshotFileWriter {
   }
 }
 
-/** What a witness' snapshot says of itself: two of them are the same whoever wrote them. */
+/** The size and checksum of a witness's snapshot, which are the same on every member. */
 const NO_BYTES = { sizeBytes: 0, checksum: 0 } as const
 
 interface Footer {
@@ -134,9 +134,7 @@ interface Footer {
   readonly stateBytes: number
 }
 
-/**
- * What header and footer say. Throws CORRUPT (fatal) with file and offset, IDENTITY_MISMATCH (fatal) for another cluster's file.
- */
+/** Reads the header and footer. Throws CORRUPT with file and offset, or IDENTITY_MISMATCH for another cluster's file (both fatal). */
 export async function readSnapshotMeta(handle: FileHandle, crc32: Crc32, clusterId: number): Promise<SnapshotMeta> {
   const size = await handle.size()
   const header = await readHeader(handle, crc32, size)
@@ -228,7 +226,7 @@ export async function fileChecksum(handle: FileHandle, length: number, crc32: Cr
   return crc
 }
 
-/** The first `length` bytes of a file, one piece after the other. Throws CORRUPT (fatal) when there are fewer. */
+/** The first `length` bytes of a file, in chunks. Throws CORRUPT (fatal) if it is shorter. */
 export async function* piecesOf(handle: FileHandle, length: number): AsyncGenerator<Uint8Array, void, undefined> {
   for (let position = 0; position < length; ) {
     const piece = await handle.read(position, Math.min(READ_BYTES, length - position))

@@ -1,10 +1,12 @@
 /**
- * Snapshots in a directory. Names:
- *  - `snapshot-<index>-<term>.snap`   installed; it got this name after its bytes were durable, so a bad one is damage, never torn
- *  - `snapshot-<index>-<term>-<size>-<checksum>.part`   being received; its length is where the sender goes on, also after a restart. Or, whole, in place of a state that
- *    travelled as it is: a reference to that, which does not count before it is installed
- *  - `snapshot-local.tmp`   being written by this member; removed at the next start
- * Only the newest counts. An older one never stands in for a damaged one: the log between them is gone.
+ * The snapshot files in a directory:
+ *
+ *  - `snapshot-<index>-<term>.snap` is installed. It got its name after it was durable, so an invalid one is corrupt, never torn.
+ *  - `snapshot-<index>-<term>-<size>-<checksum>.part` is being received. The transfer resumes at its length, even after a restart. After a
+ *    direct state transfer it holds the reference to that state until it is installed.
+ *  - `snapshot-local.tmp` is being written by this member, and is removed at the next start.
+ *
+ * Only the latest snapshot is used. An older one cannot replace a corrupt one, because the log between them is compacted.
  */
 import { BalsaError, invariant } from '../errors.js'
 import { isStateless } from '../core/witness.js'
@@ -29,11 +31,11 @@ interface InstalledSnapshot {
   readonly meta: SnapshotMeta
   readonly path: string
   readers: number
-  /** Read since the last installation: a transfer is probably under way, and starting over would cost more than the space. */
+  /** Read since the last installation, so a transfer is probably running. Keeping the file is cheaper than restarting that. */
   inTransfer: boolean
-  /** A transfer of it has begun in this run. */
+  /** This process has started a transfer of the file. */
   begun: boolean
-  /** All its bytes were seen to be good in this run, since the newest transfer began. */
+  /** The checksum verification that covers the latest transfer. */
   verified: Promise<void> | null
 }
 
@@ -78,7 +80,7 @@ export async function findNewestSnapshot(
   }
 }
 
-/** Whether a file of this name belongs to snapshots, whole or half. */
+/** Whether this is the name of a complete or partial snapshot. */
 export const isSnapshotName = (name: string): boolean => name === LOCAL_NAME || INSTALLED_NAME.test(name) || PART_NAME.test(name)
 
 export class FileSnapshotStore implements SnapshotStore {
@@ -86,11 +88,11 @@ export class FileSnapshotStore implements SnapshotStore {
   /** Ascending; the last is the newest. */
   #installed: InstalledSnapshot[] = []
   #receiving: Receiving | null = null
-  /** Received whole and not installed yet, by name: consensus may have decided to install one while pieces of another arrive. */
+  /** Complete but not installed, by file name. The core may decide to install one while chunks of another arrive. */
   readonly #received = new Map<string, SnapshotMeta>()
-  /** What stands in the file of a state that was received elsewhere, by the name of its announcement. */
+  /** For each directly transferred state, by file name: the metadata of the file that refers to it. */
   readonly #adopted = new Map<string, SnapshotMeta>()
-  /** One change of files at a time. */
+  /** Serializes all changes to the files. */
   #turn: Promise<unknown> = Promise.resolve()
 
   private constructor(options: SnapshotStoreOptions) {
@@ -124,7 +126,7 @@ export class FileSnapshotStore implements SnapshotStore {
 
   #exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = this.#turn.then(work, work)
-    // A failure belongs to its caller; the next one in turn starts all the same.
+    // The caller handles a failure. It must not block the next operation.
     this.#turn = result.catch(() => undefined)
     return result
   }
@@ -142,7 +144,7 @@ export class FileSnapshotStore implements SnapshotStore {
     return this.#place(await this.#writeFile(LOCAL_NAME, description, chunks), LOCAL_NAME)
   }
 
-  /** Durable bytes under a name that is not. */
+  /** Writes and syncs the file, but not its directory entry. */
   async #writeFile(name: string, description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null): Promise<SnapshotMeta> {
     const { fileSystem, crc32, identity } = this.#options
     const handle = await fileSystem.open(this.#path(name), 'create')
@@ -173,7 +175,7 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   #find(meta: SnapshotMeta): InstalledSnapshot {
-    // What was installed in place of a state that travelled as it is refers to that state, and has a checksum of its own.
+    // A directly transferred state is installed as a reference file, which has a different checksum.
     const found = this.#installed.find(
       (snapshot) =>
         snapshot.meta.index === meta.index &&
@@ -209,8 +211,7 @@ export class FileSnapshotStore implements SnapshotStore {
       const handle = await this.#options.fileSystem.open(snapshot.path, 'read')
       try {
         if (offset === 0) {
-          // Who begins again may do so because the receiver has refused what it got: the disk may have damaged the file since it was seen
-          // to be good.
+          // A restarted transfer may mean that the follower rejected the checksum, so verify the file again.
           if (snapshot.begun) snapshot.verified = null
           snapshot.begun = true
         }
@@ -225,7 +226,7 @@ export class FileSnapshotStore implements SnapshotStore {
     }
   }
 
-  /** A damaged file must not travel: the receiver would refuse it at the end, again and again. */
+  /** Without this check, the leader would send a corrupt file forever, and the follower would reject it each time. */
   async #verify(snapshot: InstalledSnapshot, handle: FileHandle): Promise<void> {
     const checksum = await fileChecksum(handle, snapshot.meta.sizeBytes, this.#options.crc32)
     if (checksum !== snapshot.meta.checksum) {
@@ -238,7 +239,7 @@ export class FileSnapshotStore implements SnapshotStore {
 
   receive(meta: SnapshotMeta, offset: number, data: Uint8Array, done: boolean): Promise<number | 'complete'> {
     return this.#exclusively(async () => {
-      // A witness' snapshot is nothing but its description: it is written when it is installed.
+      // A witness's snapshot is only metadata, and is written when it is installed.
       if (isStateless(meta) || this.#received.has(partName(meta))) return 'complete'
       const receiving = await this.#openReceiving(meta)
       const overlong = receiving.size + data.length > meta.sizeBytes
@@ -264,7 +265,7 @@ export class FileSnapshotStore implements SnapshotStore {
     if (this.#receiving?.name === name) return this.#receiving
     const { fileSystem, directory } = this.#options
     await this.#closeReceiving()
-    // One transfer at a time: a part of another snapshot is given up.
+    // Only one transfer runs at a time, so delete other partial files.
     for (const other of await fileSystem.list(directory)) {
       if (PART_NAME.test(other) && other !== name && !this.#received.has(other)) await fileSystem.remove(this.#path(other))
     }
@@ -274,8 +275,8 @@ export class FileSnapshotStore implements SnapshotStore {
     const size = await handle.size()
     if (size > meta.sizeBytes) await handle.truncate(0)
     const kept = size > meta.sizeBytes ? 0 : size
-    // What an earlier run has left is written again: if its sync failed, the system may show bytes that it does not hold for the disk any
-    // more, and the next sync would not write them.
+    // Rewrite the bytes that an earlier process received. If its fsync failed, the kernel treats them as clean, and the next fsync would
+    // not write them.
     const receiving: Receiving = { meta, name, handle, size: 0, synced: 0, crc: 0 }
     for await (const piece of piecesOf(handle, kept)) await this.#append(receiving, piece)
     this.#receiving = receiving
@@ -292,7 +293,7 @@ export class FileSnapshotStore implements SnapshotStore {
     })
   }
 
-  /** What was received, whole or half, and is not wanted any more, because something newer came first. It may be as large as the state. */
+  /** Deletes received files that the installed snapshot supersedes. Each may be as large as the state. */
   async #removeOvertaken(installed: number): Promise<void> {
     const { fileSystem, directory } = this.#options
     if (this.#receiving !== null && this.#receiving.meta.index <= installed) await this.#closeReceiving()
@@ -333,7 +334,7 @@ export class FileSnapshotStore implements SnapshotStore {
       const found = await readSnapshotMeta(handle, this.#options.crc32, this.#options.identity.clusterId)
       return found.index === meta.index && found.term === meta.term && found.timeMs === meta.timeMs && found.checksum === meta.checksum
     } catch (error) {
-      // Damage of a file that was never installed is not ours: it is received again.
+      // A corrupt file that was never installed is not fatal: it is received again.
       if (error instanceof BalsaError && error.code === 'CORRUPT') return false
       throw error
     }

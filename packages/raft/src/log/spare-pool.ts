@@ -7,14 +7,13 @@ import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { isSpareName, spareName } from './segment.js'
 
 /**
- * What is written between two syncs, in one turn of the event loop: little, so that neither that nor a sync of the log next to it waits
- * long. Each page is new memory, which takes a virtual machine up to 10 us.
+ * The bytes written per fsync and event-loop iteration. Small, so that neither the loop nor the log's fsyncs wait long: allocating a page
+ * takes a virtual machine up to 10 us.
  */
 const SYNCED_BYTES = 256 * 1024
 /**
- * Written at a time. Linux keeps what one write makes as one piece of its page cache, and whoever writes a sector into it later, or syncs
- * that, has all blocks of the piece gone through: with pieces of 1 MiB a small write and its sync take a sixth more CPU time. One for all:
- * no memory of its own for each new file.
+ * The unit of each write, shared by all files. Linux caches one write as one folio, and a later small write or fsync visits all of that
+ * folio's blocks. With units of 1 MiB, that costs a sixth more CPU time.
  */
 const ZEROS = new Uint8Array(16 * 1024)
 /** More retired segments than these are deleted instead of kept. Several, since a compaction frees several at once. */
@@ -27,7 +26,7 @@ export class SparePool {
   #ready: string[] = []
   #nextNumber = 1
   #preparing: Promise<void> | null = null
-  /** The disk is full, most likely: each attempt takes what is left of it for a moment, from the state and from everybody else. */
+  /** Preparing a spare failed, probably on a full disk. Each retry would briefly take the remaining space from other files. */
   #hasFailed = false
 
   constructor(fileSystem: FileSystem, directory: string, segmentBytes: number) {
@@ -96,7 +95,7 @@ export class SparePool {
     await this.#preparing
   }
 
-  /** A durable file of at least `bytes`, open for writing; only its bytes matter, not its name. */
+  /** Returns an open, preallocated file of at least `bytes`. Its contents are durable, but its name need not be. */
   async take(bytes: number): Promise<{ readonly handle: FileHandle; readonly path: string; readonly capacity: number }> {
     if (bytes > this.#segmentBytes) {
       const { handle, name } = await this.#create(bytes)

@@ -1,18 +1,14 @@
 import type { PersistEffect, RecoveredState } from '../core/effects.js'
 import type { Configuration, Entry, LogIndex, SnapshotMeta, Term } from '../types.js'
 
-/** Everything durable of one member: log, hard state and snapshots. Implemented by `DurableStorage` over the FileSystem port. */
+/** A member's persistent state: log, hard state and snapshots. `DurableStorage` implements it on the FileSystem port. */
 export interface Storage {
   readonly recovered: Omit<RecoveredState, 'tail'>
-  /**
-   * The newest entries of what was recovered, contiguous up to its last index, as many as are worth keeping in memory. Handed over once, so
-   * that nobody else keeps them: whoever asks again gets none.
-   */
+  /** The latest recovered entries, contiguous up to the last index. Storage drops its reference, so a second call returns none. */
   takeTail(): readonly Entry[]
   /**
-   * Makes the effect durable; resolves in the order of the calls. Effects that arrive while a sync is under way leave together in
-   * one write and one sync (group commit). Null: it is durable already, and so is everything before it. A rejection is final and fatal:
-   * nothing later will be accepted.
+   * Makes the effect durable, and resolves in call order. Effects that arrive during an fsync share the next write and fsync (group
+   * commit). Returns null if this and all earlier effects are already durable. A rejection is fatal, and all later calls fail too.
    */
   persist(effect: PersistEffect): Promise<void> | null
   /**
@@ -37,9 +33,9 @@ export interface SnapshotStore {
   /** The newest installed snapshot. */
   readonly latest: SnapshotMeta | null
   /**
-   * Writes a local snapshot; durable and installed when it resolves. Older files go once nobody reads them. Without chunks it is a witness'
-   * snapshot: no state, 0 bytes and checksum 0, also when it is found again at the next start. With `replace` it takes the place of a
-   * snapshot at the same index.
+   * Writes a local snapshot, and resolves when it is durable and installed. Older files are deleted once they have no readers. Without
+   * chunks it writes a witness's snapshot, whose size and checksum are always reported as 0. `replace` allows replacing a snapshot at the
+   * same index.
    */
   write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace?: boolean): Promise<SnapshotMeta>
   /** The state machine's bytes of an installed snapshot, verified chunk by chunk; throws CORRUPT (fatal). */
@@ -47,15 +43,14 @@ export interface SnapshotStore {
   /** Raw bytes of the file for a transfer. Fails with COMPACTED (refused) when the file is gone. */
   readFile(meta: SnapshotMeta, offset: number, length: number): Promise<Uint8Array>
   /**
-   * Stores a received piece. Resolves to the offset where it wants to go on (resumable: also after a restart, another leader, a
-   * duplicate or a gap), or to `complete` when the whole file is verified and durable, but not yet installed: `persist` does that.
-   * A file whose checksum is wrong is dropped and restarts at 0. A witness' snapshot is complete at once.
-   * Only for snapshot files: see `adopt` for a state that travels as it is.
+   * Stores a chunk of a snapshot file. Resolves to the next expected offset, so that a transfer can resume after a restart, a leader
+   * change, a duplicate or a gap. Resolves to `complete` when the file is verified and durable; `persist` then installs it. A wrong
+   * checksum restarts the transfer at 0. A witness's snapshot is complete at once. For a direct state transfer, see `adopt`.
    */
   receive(meta: SnapshotMeta, offset: number, data: Uint8Array, done: boolean): Promise<number | 'complete'>
   /**
-   * The state that `meta` announces (of form `state`) was received elsewhere; `chunks` refer to it. Durable, but not yet installed, when it
-   * resolves, as with `receive`.
+   * Stores the reference `chunks` to a state that the state machine received directly (`meta.form` is `state`). As with `receive`, the
+   * snapshot is then durable but not installed.
    */
   adopt(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void>
 }

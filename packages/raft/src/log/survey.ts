@@ -1,4 +1,4 @@
-/** What a stopped member's data directory holds, without changing a byte of it. */
+/** Read-only inspection of a stopped member's data directory. */
 import { isStateless, isWitness } from '../core/witness.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
@@ -20,7 +20,7 @@ import { findLogDirectory } from './wal-directory.js'
 
 export interface StoreOptions {
   readonly fileSystem: FileSystem
-  /** Of one member; nobody else uses it (the host's data directory guard sees to that). */
+  /** One member's directory. The host's directory lock must ensure that no other process uses it. */
   readonly directory: string
   readonly crc32: Crc32
 }
@@ -28,19 +28,19 @@ export interface StoreOptions {
 export interface StoreSurvey {
   readonly identity: StoredIdentity
   readonly hardState: HardState
-  /** Of the newest entry, in the log or covered by the snapshot. */
+  /** The index of the last entry in the log or the snapshot. */
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
   /** Up to here everything is known to be committed; 0 without a snapshot. */
   readonly snapshotIndex: LogIndex
   readonly snapshotTerm: Term
-  /** The newest in the log, committed or not: what the member goes by. */
+  /** The active configuration: the latest in the log, committed or not. */
   readonly configuration: Configuration
-  /** Its commands and its state are whole: false for a witness, and for what was one. */
+  /** False for a current or former witness, which lacks commands and state. */
   readonly holdsData: boolean
 }
 
-/** The files of a store as a start would read them. */
+/** A store as recovery reads it. */
 export interface ReadStore {
   readonly identity: StoredIdentity
   readonly logDirectory: string
@@ -48,7 +48,7 @@ export interface ReadStore {
   readonly log: RecoveredLog
 }
 
-/** Entries to keep in memory while reading: they are not needed. */
+/** A survey needs no cached entries. */
 const CACHE_BYTES = 0
 
 /** Throws CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH, IO_ERROR (all fatal). */

@@ -1,46 +1,48 @@
 /**
  * The write-ahead log: one ordered stream of hard states and entries in segment files.
  *
- * Layout. `wal-0000000000000001.log`, 2, 3 … of equal length, filled with zeros (or an older segment) ahead of time. segment.ts owns
- * the first sector, record.ts batches and records, snapshot-file.ts the snapshots beside them.
+ * Layout. The segments `wal-0000000000000001.log`, 2, 3 … have equal length, and are preallocated with zeros or recycled. segment.ts
+ * specifies the first sector, record.ts batches and records, and snapshot-file.ts the snapshots beside them.
  *
- * Group commit. Everything that `persist` is given while a sync is under way leaves as one batch: one write, one sync. Without load
- * a batch is one effect, which needs no queue then. A batch is valid as a whole or not at all, so what an effect replaces and what it
- * appends change together.
- * (An effect larger than 4 MiB, or than the room in the segment, is several batches, synced in order; it is acknowledged after the last.)
+ * Group commit. All effects that arrive during an fsync form the next batch: one write and one fsync. An idle log writes a single effect
+ * without queueing it. A batch is valid entirely or not at all, and an entry at index i replaces all earlier records of entries from i on.
+ * So truncating and appending is one atomic write. An effect above 4 MiB, or above the room in the segment, becomes several batches that
+ * are synced in order. It is acknowledged after the last.
  *
- * An entry at index i voids everything from i on that stands before it: cutting the log and appending is one write.
+ * What recovery (recovery.ts) finds after a crash:
  *
- * Crash cases, and what recovery (recovery.ts) finds
- *  1. In a write: the last batch is incomplete, whichever sectors got through. Nobody was told; the batch does not count and the
- *     next one is written over it. Acknowledged batches are in other sectors.
- *  2. After a write, before its sync (or after a sync that failed): the batch is whole or it is case 1. If whole and no
- *     mark stands behind it, recovery begins a new segment with it before it counts. A segment is read up to the first batch of the
- *     next one.
- *  3. Stale bytes behind the end: an old segment's carry another segment number; those of a lost batch lack a matching bodyCrc;
- *     what a client has made to look like a batch lacks the salt.
- *  4. While the next segment is made: it is a spare file until header and head are durable, then gets its name, then the directory
- *     is synced. Until then nothing was written to it and the older segment is still the last one.
- *  5. While old segments are retired: any subset of the names may come back. Segments are needed from the newest backwards without
- *     a gap, up to one whose head the snapshot covers; what is older than a gap below that is left over and is removed. Of a log
- *     that a snapshot has replaced any part may be left, also one that begins behind the end of that snapshot.
+ *  1. During a write, the last batch is torn. It was never acknowledged, so it is ignored and overwritten. Acknowledged batches are in
+ *     other sectors.
+ *  2. Before an fsync completes, or after it fails, the batch is either torn or complete. A complete batch without a sync marker is
+ *     rewritten into a new segment before it is used. Each segment is read only up to the next segment's first batch.
+ *  3. Stale bytes after the end are never valid. A recycled file's have another segment number, a torn batch fails its bodyCrc, and a
+ *     client's imitation of a batch lacks the salt.
+ *  4. A new segment is a spare file until its header and head are durable. It is then renamed, and the directory is synced. Until that is
+ *     done, nothing is appended to it and the previous segment is the last.
+ *  5. During compaction, any subset of the retired files may reappear. Recovery needs consecutive segments from the last back to one whose
+ *     head the snapshot covers, and removes those before a gap. Any part of a log that a snapshot replaced may remain, even a part that
+ *     starts after the snapshot's index.
  *  6. A retired file is overwritten only after its new name is durable, so an old name never shows new bytes.
- *  7. Between the installation of a received snapshot and the head that follows it: recovery decides by the paper's rule (keep the
- *     log behind the snapshot if it holds the snapshot's last entry, else discard it) and writes that head.
- *  8. While a data directory is founded: the identity file comes last; a log without one is checked by its own headers.
+ *  7. A received snapshot may be installed without the head that follows it. Recovery then keeps the log if it has the snapshot's last
+ *     entry. Otherwise it discards the log and writes that head (paper, figure 13).
+ *  8. A new directory gets its identity file last. A log without one is checked against its segment headers.
  *
- * Torn or damaged? A bad batch is torn only if it is the very last thing ever written. It is damage (CORRUPT, never cut) when
+ * Torn write or corruption? An invalid batch is torn only if it was the last write. Recovery throws CORRUPT instead of truncating if:
+ *
  *  - a later segment exists, or
- *  - a batch or mark with a higher number stands behind it: that was written only after the bad one had been synced, or
+ *  - a batch or marker with a higher number follows, because that was written after the invalid batch was synced, or
  *  - the file is shorter than its header says.
- * After each sync without a successor a mark ("synced up to here") is written behind the batch, before the acknowledgement. It is
- * not synced itself, since that would double the cost, so:
- *  - after a crash of the process the mark is always there: damage to the last acknowledged batch is recognised;
- *  - after a loss of power the mark of the last moments (until the system writes it back, at most 30 s by Linux' default) may be
- *    missing. Only then, and only for the last batch, damage cannot be told from a torn write, and the batch is cut.
- * Likewise the mark "closed" ends a segment after its successor is durable: if the newest file disappears, that is MISSING_SEGMENT.
  *
- * Assumed of the disk: a write changes no sector (512 bytes) outside its range, also when the power fails.
+ * After each fsync that no queued batch follows, a sync marker is written before the acknowledgement. The marker is not synced, because
+ * that would double the cost. So:
+ *
+ *  - After a process crash the marker is always there, and corruption of the last acknowledged batch is detected.
+ *  - After a power loss, a marker that the kernel had not written back (within 30 s by Linux's default) is missing. Only then does
+ *    corruption of the last batch look like a torn write, and the batch is truncated.
+ *
+ * Likewise, a `closed` marker ends a segment once its successor is durable, so the loss of the last file is detected (MISSING_SEGMENT).
+ *
+ * The disk is assumed to change no sector (512 bytes) outside a write's range, even during a power loss.
  */
 import { BalsaError, invariant, messageOf } from '../errors.js'
 import type { PersistEffect } from '../core/effects.js'
@@ -72,7 +74,7 @@ export class Wal {
   #running: Promise<void> | null = null
   #failure: BalsaError | null = null
   #closed = false
-  /** Grows whenever entries became void: a read that began before must start again. */
+  /** Incremented whenever entries are replaced. A read that spans an increment must restart. */
   generation = 0
 
   constructor(writer: SegmentWriter, state: LogState, hooks: WalHooks, newState: (meta: SnapshotMeta, hardState: HardState) => LogState) {
@@ -86,7 +88,7 @@ export class Wal {
     return this.#state
   }
 
-  /** See Storage.persist. The checks are those that a mistake of consensus would break; they throw INVARIANT (fatal). */
+  /** See Storage.persist. An effect that breaks a Raft rule indicates a bug in the core, and fails with INVARIANT (fatal). */
   persist(effect: PersistEffect): Promise<void> | null {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     if (this.#closed) return Promise.reject(new BalsaError('STOPPED', 'the log is closed'))
@@ -143,7 +145,7 @@ export class Wal {
     return installSnapshot === null && compactBelow === null && this.#writer.collect(hardState, entries)
   }
 
-  /** Writes what was collected; what comes meanwhile waits in the queue, as behind any group. */
+  /** Writes the collected effect. Effects that arrive meanwhile are queued. */
   #writeAlone(): Promise<void> | null {
     const synced = this.#writer.flush()
     if (synced === null) {
@@ -169,7 +171,7 @@ export class Wal {
   }
 
   async #run(): Promise<void> {
-    // One turn of the promise queue: effects of callers that were woken together leave together.
+    // Wait one microtask, so that callers that were resumed together share a batch.
     await Promise.resolve()
     try {
       while (this.#queue.length > 0) await this.#commitGroup()
@@ -198,12 +200,12 @@ export class Wal {
     for (const { resolve } of group) resolve()
   }
 
-  /** The first `length` of the queue are durable. */
+  /** Called when the first `length` queued effects are durable. */
   #groupEnded(length: number): void {
-    // Before the group leaves the queue: if the mark cannot be written, those who wait must hear of it.
+    // Write the marker while the group is still queued, so that a failure rejects its callers.
     if (this.#queue.length === length) this.#writer.mark()
     this.#queue.splice(0, length)
-    // Consensus has the newest entries itself, and asks for those that it has not any more.
+    // The core has its own cache, so keep only unwritten entries here.
     this.#state.evict(0, this.#firstUnwritten())
   }
 
@@ -247,7 +249,7 @@ export class Wal {
   /** Waits for everything accepted and closes the files. */
   async close(): Promise<void> {
     this.#closed = true
-    // Whoever began it hears of its failure.
+    // The caller of `persist` handles a failure.
     while (this.#running !== null) await this.#running.catch(() => undefined)
     await this.#writer.close()
   }

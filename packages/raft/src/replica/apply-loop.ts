@@ -9,22 +9,22 @@ import type { ConsensusCore } from './consensus-core.js'
 import type { ProposalTable } from './proposals.js'
 
 export interface ApplyLimits {
-  /** Entries in one call of `apply`. */
+  /** The most entries in one call of `apply`. */
   readonly maxApplyEntries: number
-  /** Payload bytes in one call of `apply`; a larger single command comes alone. */
+  /** The most payload bytes in one call of `apply`. A larger command is applied alone. */
   readonly maxApplyBytes: number
-  /** After so many ms in one call of `apply` its `isTimeUp` says true. Infinity: never. */
+  /** The time slice of one call of `apply`, after which its `isTimeUp` returns true. Infinity: no limit. */
   readonly maxApplyMs: number
 }
 
-/** A place in the log. */
+/** The index, term and cluster time of an entry. */
 export interface Place {
   readonly index: LogIndex
   readonly term: Term
   readonly timeMs: number
 }
 
-/** Exactly where the state machine stands: what a snapshot of it must say about itself. */
+/** The last applied entry, which a snapshot taken now would record. */
 export interface Cut extends Place {
   /** The entry before that one, when it is known. */
   readonly before: Place | null
@@ -33,16 +33,16 @@ export interface Cut extends Place {
 export const START: Place = { index: ZERO_INDEX, term: ZERO_TERM, timeMs: 0 }
 
 export interface ApplyHooks {
-  /** One more batch is in the state machine, which is at rest now. */
+  /** A batch has been applied, and the state machine is idle. */
   applied(index: LogIndex, bytes: number): void
   restored(meta: SnapshotMeta): void
-  /** The node must stop. */
+  /** A fatal error: the replica must stop. */
   failed(error: unknown): void
   /** Work that a clean stop has to wait for. */
   track(work: Promise<unknown>): void
 }
 
-/** Per entry, beside its payload, when the growth of the log is estimated. */
+/** Added to each payload to estimate the growth of the log. */
 const ENTRY_OVERHEAD_BYTES = 32
 
 const NO_ENTRIES: readonly Entry[] = []
@@ -60,9 +60,9 @@ interface PendingRestore {
 }
 
 /**
- * The one ordered stream into the state machine: committed entries and snapshots, each exactly once per start, in
- * bounded batches. Nothing else ever calls `apply` or `restore`. While a batch is under way the loop is busy; all other moments are
- * cuts, at which a snapshot may be taken and reads may run. A slow state machine slows the loop and nothing else: entries wait in the log.
+ * Delivers committed entries and snapshots to the state machine: in order, in bounded batches, and once per start. Nothing else calls
+ * `apply` or `restore`. Snapshots and reads run only between batches. A slow state machine delays only this loop, while entries wait in the
+ * log.
  */
 export class ApplyLoop<Result> {
   readonly #core: ConsensusCore
@@ -77,24 +77,24 @@ export class ApplyLoop<Result> {
   #place: Place
   /** The entry before it. */
   #before: Place | null = null
-  /** Applied when this life began: consensus may not know yet that so much is committed. */
+  /** The applied index at start. The core's commit index may still be lower. */
   readonly #startIndex: LogIndex
   #commitIndex: LogIndex
   #restore: PendingRestore | null = null
-  /** The state machine is at work, or about to be: no cut. */
+  /** The state machine is applying or restoring, so no snapshot or read may start. */
   #atWork = false
-  /** Another step is on its way (a batch, a disk read, the next turn). */
+  /** The loop is waiting for a batch, a disk read or the next event-loop iteration. */
   #busy = false
   #waitsForDisk = false
   #restoring = false
   #stopped = false
-  /** Commands were left out, as a witness does. */
+  /** This member has skipped commands as a witness. */
   #skipped = false
   #atCut: ((cut: Cut) => void)[] = []
-  /** What the state machine has left of the last batch. Kept so that entries from the disk are not read again for each of them. */
+  /** The unapplied remainder of the last batch, kept to avoid reading it from disk again. */
   #rest: readonly Entry[] = NO_ENTRIES
   #timeUpAtMs = 0
-  /** The state machine was told so during this batch: only then may it leave commands. */
+  /** `isTimeUp` has returned true during this batch. Only then may the state machine return early. */
   #wasTimeUp = false
 
   constructor(options: {
@@ -106,7 +106,7 @@ export class ApplyLoop<Result> {
     readonly forwarded?: ForwardedCommands<Result>
     readonly limits: ApplyLimits
     readonly hooks: ApplyHooks
-    /** Where the state machine begins: all of it up to there is in it. */
+    /** The last entry that the state machine has already applied. */
     readonly start: Place
   }) {
     this.#core = options.core
@@ -131,7 +131,7 @@ export class ApplyLoop<Result> {
     return !this.#restoring
   }
 
-  /** True when the state machine is at rest and holds exactly everything up to `appliedIndex`. */
+  /** True when the state machine is idle and reflects exactly the entries up to `appliedIndex`. */
   get atRest(): boolean {
     return !this.#atWork
   }
@@ -154,7 +154,7 @@ export class ApplyLoop<Result> {
     if (meta.index > this.#commitIndex) this.#commitIndex = meta.index
   }
 
-  /** Runs `callback` synchronously at the next moment between two batches; now, when that is the case. Never while a restore waits. */
+  /** Runs `callback` synchronously between two batches, at once if possible. A pending restore goes first. */
   whenAtRest(callback: (cut: Cut) => void): void {
     if (this.#atWork || this.#restore !== null) this.#atCut.push(callback)
     else callback(this.#cut)
@@ -174,12 +174,12 @@ export class ApplyLoop<Result> {
     return this.#commitIndex - this.#place.index
   }
 
-  /** `pump` would begin something. */
+  /** Whether `pump` would start a batch or a restore. */
   get hasWork(): boolean {
     return !this.#busy && !this.#stopped && (this.#restore !== null || this.#place.index < this.#commitIndex)
   }
 
-  /** Goes on if there is anything to do and nothing is under way. Applies at most one batch before it returns. */
+  /** Starts the next batch or restore, unless one is running. Applies at most one batch before it returns. */
   pump(): void {
     if (!this.hasWork) return
     if (this.#restore !== null) this.#beginRestore(this.#restore)
@@ -191,7 +191,7 @@ export class ApplyLoop<Result> {
     if (ready !== null) {
       this.#busy = true
       this.#waitsForDisk = true
-      // Nobody who closes waits for this: when the log has failed, what makes the state durable may never come.
+      // `close` must not wait for this: after a log failure, the state may never become durable.
       void this.#goOnWith(ready, () => {
         this.#waitsForDisk = false
         this.#busy = false
@@ -205,7 +205,7 @@ export class ApplyLoop<Result> {
     const rest = this.#rest
     this.#rest = NO_ENTRIES
     if (entries !== null) this.#apply(entries)
-    // A snapshot may have come in between.
+    // A snapshot may have been restored since the last batch.
     else if (rest[0]?.index === from) this.#apply(rest)
     else this.#readBatch(from, to)
   }
@@ -265,7 +265,7 @@ export class ApplyLoop<Result> {
     this.#applied(entries.slice(0, done), results)
   }
 
-  /** What a witness leaves out is missing for ever, also when the change that made it one is undone. */
+  /** Commands skipped as a witness stay missing, even if the configuration that made this member a witness is rolled back. */
   #requireAll(entries: readonly Entry[]): void {
     const gone = entries.find((entry) => entry.type === EntryType.stripped)
     if (!this.#skipped && gone === undefined) return
@@ -283,7 +283,7 @@ export class ApplyLoop<Result> {
       invariant(entry.index === index, 'entries are applied in order, without a gap', { index: entry.index, expected: index })
       if (entry.type === EntryType.command) {
         requireSessionSupport(this.#machine, entry.payload)
-        // The leader has the object that was proposed, the others what they have read: no machine may be able to tell.
+        // The leader has the caller's object, perhaps a Buffer. Every member's state machine must see the same type.
         commands.push({ index: entry.index, term: entry.term, timeMs: entry.timeMs, command: plainBytes(entry.payload) })
       }
     }
@@ -314,20 +314,20 @@ export class ApplyLoop<Result> {
     this.#endOfWork(() => this.#hooks.applied(last.index, bytes))
   }
 
-  /** Tells those who wait for these entries. Most members have nobody who waits. */
+  /** Resolves the proposals that wait for these entries, if there are any. */
   #settle(entries: readonly Entry[], results: readonly Result[]): void {
     const forwarded = this.#forwarded?.pending === 0 ? undefined : this.#forwarded
     if (!this.#proposals.hasAccepted && forwarded === undefined) return
     let position = 0
     for (const entry of entries) {
-      // Nobody waits for an entry that is no command, but one may stand where somebody's command was to stand.
+      // An entry without a command has no result, but may have replaced a proposal at its index.
       const result = entry.type === EntryType.command ? results[position++] : undefined
       this.#proposals.settle(entry.index, entry.term, result as Result)
       forwarded?.applied(entry, result as Result)
     }
   }
 
-  /** The state machine is at rest again. The next batch begins in another turn, so that the event loop lives. */
+  /** Ends a batch or restore. The next batch starts in a later iteration, so that timers and I/O can run. */
   #endOfWork(report: () => void): void {
     this.#atWork = false
     if (this.#stopped) return
@@ -353,7 +353,7 @@ export class ApplyLoop<Result> {
   #beginRestore(pending: PendingRestore): void {
     this.#busy = true
     this.#await(pending.installed, () => {
-      // An even newer one may have come meanwhile: that one replaces this.
+      // A later snapshot has superseded this one.
       if (this.#restore !== pending) {
         this.#busy = false
         this.pump()
@@ -378,12 +378,12 @@ export class ApplyLoop<Result> {
     this.#endOfWork(() => this.#hooks.restored(meta))
   }
 
-  /** Work of this node, which does not close before its end. */
+  /** Like `#continueWith`, but `close` waits for the work. */
   #await<T>(work: Promise<T>, next: (value: T) => void): void {
     this.#hooks.track(this.#goOnWith(work, next))
   }
 
-  /** Goes on with what the promise gives, unless the node stopped meanwhile. */
+  /** Calls `next` with the result, unless the replica has stopped meanwhile. */
   #goOnWith<T>(work: Promise<T>, next: (value: T) => void): Promise<void> {
     return work.then(
       (value) => {
@@ -395,7 +395,7 @@ export class ApplyLoop<Result> {
     )
   }
 
-  /** What runs outside of a turn reports its failures itself. */
+  /** Reports errors of code that runs outside the driver's loop. */
   #guard(step: () => void): void {
     try {
       step()
@@ -415,7 +415,7 @@ function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
   return typeof (value as { readonly then?: unknown } | null | undefined)?.then === 'function'
 }
 
-/** What the state machine threw, as the fatal error that it is. It may say better than anybody else what is wrong with its disk. */
+/** Wraps an error of the state machine as fatal. Disk errors keep their own, more precise code. */
 export function machineFailure(step: 'apply' | 'restore' | 'snapshot', error: unknown): BalsaError {
   if (error instanceof BalsaError && DISK_CODES.has(error.code)) return error
   const text = messageOf(error)
@@ -453,10 +453,10 @@ export async function restoreMachine(
   try {
     await machine.restore(checked())
   } catch (error) {
-    // What the storage found out says more than how the machine reacted to it.
+    // A storage error is the root cause, so prefer it to the state machine's.
     throw broken instanceof BalsaError ? broken : machineFailure('restore', error)
   }
-  // A machine that swallowed the error of its input holds half a state.
+  // A state machine that swallowed the stream's error has an incomplete state.
   if (broken !== null) throw broken instanceof BalsaError ? broken : machineFailure('restore', broken)
   if (meta !== null) await machine.durable?.flush(meta.index)
 }

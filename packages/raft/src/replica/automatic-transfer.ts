@@ -11,15 +11,13 @@ export interface AutomaticTransferParts {
   readonly clock: Clock
   readonly events: EventHub
   readonly transfers: TransferTable
-  /** Hands the transfer to the core. */
+  /** Passes the transfer to the core. */
   readonly request: (ref: number, target: MemberId) => void
 }
 
-/**
- * Joins what is measured of the own disk and event loop (slowness.ts) with the core: tells it, and hands leadership over when that helps.
- */
+/** Reports this member's health (slowness.ts) to the core, and transfers leadership from a slow leader to a healthy follower. */
 export class AutomaticTransfer {
-  /** Why this member should not lead, however quick it is; null: nothing is known against it. */
+  /** Why this member should not lead regardless of its speed, or null. */
   unfit: string | null = null
   readonly #parts: AutomaticTransferParts
   readonly #meter: SlownessMeter
@@ -31,7 +29,7 @@ export class AutomaticTransfer {
     this.#decider = new TransferDecider(policy)
   }
 
-  /** A write to the log is handed to storage. Writes end in the order in which they began. */
+  /** Called when a log write starts. Writes complete in order. */
   writeBegan(nowMs: number): void {
     this.#meter.writeBegan(nowMs)
   }
@@ -44,7 +42,7 @@ export class AutomaticTransfer {
     this.#meter.timerFired(latenessMs)
   }
 
-  /** Once per turn of the replica. */
+  /** Called after each iteration of the driver. */
   turned(nowMs: number): void {
     const { core } = this.#parts
     if (!this.#meter.advance(nowMs)) return

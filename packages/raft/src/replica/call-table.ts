@@ -21,14 +21,14 @@ class PendingCall<Value> implements Cancellable {
   }
 }
 
-/** Who waits for the core to finish something that takes several rounds of messages. Known to the core by numbers. */
+/** Pending calls whose outcome takes an exchange of messages, by reference number. */
 export class CallTable<Value> {
   readonly #guards: CallGuards
   readonly #mayStill: string
   readonly #pending = new NumberMap<PendingCall<Value>>()
   #nextRef = 1
 
-  /** `mayStill`: what may happen though nobody waits for it any more, for the text of OUTCOME_UNKNOWN. */
+  /** `mayStill` describes what may happen after the caller gives up, for the message of OUTCOME_UNKNOWN. */
   constructor(guards: CallGuards, mayStill: string) {
     this.#guards = guards
     this.#mayStill = mayStill
@@ -38,7 +38,7 @@ export class CallTable<Value> {
     return this.#pending.size
   }
 
-  /** `begin` hands the call to the core under the number that it is given. */
+  /** `begin` starts the call with its reference number. */
   add(options: CallOptions, begin: (ref: number) => void): Promise<Value> {
     const refusal = this.#guards.refusal(options)
     if (refusal !== null) return Promise.reject(refusal)

@@ -4,12 +4,12 @@ import { type OptionKinds, optionsRefusal } from '../given-options.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { ReadOptions } from './read-options.js'
 
-/** How long a caller is willing to wait. Whichever comes first ends the call; without any of them it waits until the node stops. */
+/** Limits on how long a call waits. The first to trigger ends it. Without any, it waits for its result or until the replica stops. */
 export interface CallOptions {
   readonly signal?: AbortSignalLike
-  /** Most ms that the call may take. Default: no limit. */
+  /** The timeout in ms. Default: none. */
   readonly timeoutMs?: number
-  /** A moment on the scale of the replica's `Clock.now()`, for services that answer several calls within one time. */
+  /** A deadline on the replica's `Clock.now()`, for several calls that share one time limit. */
   readonly untilMs?: number
 }
 
@@ -29,18 +29,18 @@ const OPTIONS: OptionKinds<ReadOptions & ProposeOptions> = {
 
 export type CancelReason = 'ABORTED' | 'DEADLINE'
 
-/** A call whose answer is not known yet. */
+/** A pending call. */
 export interface Cancellable {
-  /** The caller no longer waits. What that means for the outcome is for the call to know. */
+  /** Called when the caller stops waiting. The call decides whether its outcome is a refusal or unknown. */
   cancel(reason: CancelReason, cause: unknown): void
 }
 
-/** Watches over one call until it is released. */
+/** Enforces one call's deadline and signal until it is released. */
 export interface Guard {
   release(): void
 }
 
-/** Deadlines are rounded up to this, so that thousands of calls with nearly the same deadline are looked at together. */
+/** Deadlines are rounded up to a multiple of this, so that many calls share a bucket. */
 const GRANULARITY_MS = 8
 
 /** Ends calls whose signal was aborted or whose deadline passed. A call without either costs nothing here. */
@@ -48,10 +48,7 @@ export class CallGuards {
   readonly #clock: Clock
   /** By deadline. */
   readonly #buckets = new Map<number, Bucket>()
-  /**
-   * One for all, and left alone when calls end: hardly a deadline ever passes, and a timer for each call costs more than one that fires for
-   * nobody.
-   */
+  /** One timer for all calls, not cancelled when they end. Deadlines rarely expire, and a spurious wake-up is cheaper than many timers. */
   #timer: Timer | null = null
   #timerAtMs = Infinity
 
@@ -59,18 +56,18 @@ export class CallGuards {
     this.#clock = clock
   }
 
-  /** Why a call must not even begin, or null. */
+  /** Why the call must be refused before it starts, or null. */
   refusal(options: CallOptions): BalsaError | null {
     const unknown = optionsRefusal('options of a replica', options, OPTIONS)
     if (unknown !== null) return unknown
     if (options.signal?.aborted === true) return cancelled('ABORTED', options.signal.reason)
     const untilMs = this.#untilMs(options)
-    // It would never come, and nor would those of all other calls, which are looked for among it.
+    // NaN would never expire, and would break the minimum that sets the timer for all other calls.
     if (Number.isNaN(untilMs)) return new BalsaError('INVALID', 'timeoutMs and untilMs must be numbers, not NaN')
     return untilMs !== Infinity && untilMs <= this.#clock.now() ? cancelled('DEADLINE', undefined) : null
   }
 
-  /** Null when there is nothing to watch. */
+  /** Null if the call has neither a deadline nor a signal. */
   guard(call: Cancellable, options: CallOptions): Guard | null {
     const untilMs = this.#untilMs(options)
     if (options.signal === undefined && untilMs === Infinity) return null
@@ -111,11 +108,11 @@ export class CallGuards {
     const due = [...this.#buckets].filter(([bucketMs]) => bucketMs <= atMs)
     for (const [bucketMs] of due) this.#buckets.delete(bucketMs)
     if (this.#buckets.size > 0) this.#arm(Math.min(...this.#buckets.keys()))
-    // What one of them causes may release others.
+    // Cancelling one call may release others.
     for (const [, bucket] of due) for (const guard of bucket.all()) if (guard.bucket !== null) guard.fire('DEADLINE', undefined)
   }
 
-  /** Ends no call: whoever made them has ended them. */
+  /** Cancels the timer. The tables that own the calls reject them. */
   stop(): void {
     this.#timer?.cancel()
     this.#timer = null
@@ -130,7 +127,7 @@ export class CallGuards {
   }
 }
 
-/** Guards of nearly the same deadline, each of which knows its neighbours: a set would give every one of them a hash. */
+/** Guards with the same rounded deadline. A linked list avoids the hashing that a Set would need. */
 class Bucket {
   #first: CallGuard | null = null
   #size = 0
@@ -158,7 +155,7 @@ class Bucket {
     this.#size -= 1
   }
 
-  /** In the order in which they came. */
+  /** In insertion order. */
   all(): CallGuard[] {
     const guards: CallGuard[] = []
     for (let guard = this.#first; guard !== null; guard = guard.next) guards.push(guard)
@@ -198,13 +195,13 @@ class CallGuard implements Guard {
 }
 
 /**
- * Whoever writes JavaScript hears of other things only here: on their way to disk and peers they would silently become other bytes. Also
- * true for those of another realm, as tests have them.
+ * Whether the value is a Uint8Array, even from another realm such as a test sandbox. Any other value that a JavaScript caller passes would
+ * be silently converted to the wrong bytes.
  */
 export const isBytes = (value: unknown): value is Uint8Array =>
   (value as { readonly [Symbol.toStringTag]?: unknown } | null | undefined)?.[Symbol.toStringTag] === 'Uint8Array'
 
-/** The caller gave up before anything could happen. */
+/** The error for a call that was cancelled before it had any effect. */
 export function cancelled(reason: CancelReason, cause: unknown): BalsaError {
   const details = cause === undefined ? {} : { cause }
   return reason === 'ABORTED'
@@ -212,7 +209,7 @@ export function cancelled(reason: CancelReason, cause: unknown): BalsaError {
     : new BalsaError('DEADLINE', 'the deadline passed and the call had no effect', details)
 }
 
-/** The caller gave up when the command was already on its way. */
+/** The error for a command that was cancelled after it was proposed. */
 export function cancelledUnknown(reason: CancelReason, cause: unknown): BalsaError {
   const why = reason === 'ABORTED' ? 'the caller aborted' : 'the deadline passed'
   return new BalsaError('OUTCOME_UNKNOWN', `${why} while the command was being replicated: it may still be applied`, {

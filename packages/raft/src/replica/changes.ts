@@ -9,14 +9,14 @@ import { type DescribeMember, refusalError } from './proposals.js'
 
 /** A committed change of membership. */
 export interface MembershipChanged {
-  /** Where the resulting configuration stands in the log. */
+  /** The log index of the resulting configuration. */
   readonly index: LogIndex
   readonly configuration: Configuration
 }
 
 const MAY_STILL = 'the change may still be made'
 
-/** What to do about a refusal, where that is not plain from its text. */
+/** Hints for refusals whose message does not say what to do. */
 const HINTS: { readonly [Code in ErrorCode]?: string } = {
   UNAVAILABLE: 'Wait a moment, then try again.',
   MEMBERSHIP_PENDING: 'Wait for the pending change, then check the configuration before retrying.',
@@ -45,7 +45,7 @@ function isChange(change: MembershipChange | undefined): boolean {
   }
 }
 
-/** Null for what the core can look at. Whatever throws inside of the core stops the member, so a caller's slip must not get there. */
+/** Validates a caller's changes, because an exception inside the core would stop the member. Null if they are well formed. */
 export function malformedChanges(changes: readonly MembershipChange[]): BalsaError | null {
   if (Array.isArray(changes) && [...changes].every(isChange)) return null
   return new BalsaError('INVALID', 'changeMembership expects an array of membership changes', {
@@ -53,7 +53,7 @@ export function malformedChanges(changes: readonly MembershipChange[]): BalsaErr
   })
 }
 
-/** Who waits for a change of membership to be committed. */
+/** Membership changes whose callers wait for the commit. */
 export class ChangeTable {
   readonly #calls: CallTable<MembershipChanged>
 
@@ -61,7 +61,7 @@ export class ChangeTable {
     this.#calls = new CallTable(guards, MAY_STILL)
   }
 
-  /** `begin` hands the change to the core under the number that it is given. */
+  /** `begin` passes the change to the core with its reference number. */
   add(options: CallOptions, begin: (ref: number) => void): Promise<MembershipChanged> {
     return this.#calls.add(options, begin)
   }
@@ -73,7 +73,7 @@ export class ChangeTable {
     }
   }
 
-  /** The node stops. The core may have begun it, and others may finish it. */
+  /** Called when the replica stops. The outcome is unknown, because another leader may complete the change. */
   stop(cause?: unknown): void {
     const details = cause === undefined ? {} : { cause }
     this.#calls.failAll(new BalsaError('OUTCOME_UNKNOWN', `this replica stopped: ${MAY_STILL}`, details))

@@ -4,7 +4,7 @@ import type { CoreOptions } from '../core/options.js'
 import type { PeerRole } from '../core/progress.js'
 import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 
-/** How far the leader has brought one peer. */
+/** The leader's view of one peer. */
 export interface PeerProgress {
   readonly id: MemberId
   readonly role: PeerRole
@@ -12,13 +12,13 @@ export interface PeerProgress {
   readonly matchIndex: LogIndex
   readonly nextIndex: LogIndex
   readonly lastContactMs: number
-  /** What it said last of its own disk and event loop. */
+  /** The peer's latest report on its disk and event loop. */
   readonly health: Health
-  /** For a learner that joins: rounds of catching up that it has ended (thesis, section 4.2.1); null for everybody else. */
+  /** The catch-up rounds that a joining learner has completed (thesis, section 4.2.1). Null for other peers. */
   readonly rounds: number | null
 }
 
-/** What the driver needs of consensus: the surface of `RaftCore`. Tests drive the replica with a scripted one. */
+/** The part of `RaftCore` that the driver uses. Tests substitute a scripted core. */
 export interface ConsensusCore {
   step(input: Input, nowMs: number): void
   takeEffects(): Effects
@@ -32,19 +32,17 @@ export interface ConsensusCore {
   readonly firstIndex: LogIndex
   readonly snapshotMeta: SnapshotMeta | null
   readonly configuration: Configuration
-  /** Does this member hold the log without its commands? Then there is nothing to apply and nothing to query. */
+  /** Whether this member stores the log without commands. A witness applies nothing and serves no reads. */
   readonly isWitness: boolean
-  /** The configuration in force right after the entry at `index`. */
+  /** The active configuration just after the entry at `index`. */
   configurationAt(index: LogIndex): Configuration
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | null
   peers(): readonly PeerProgress[]
-  /** What was measured of the own disk and event loop, for the leader. */
+  /** Sets the health of this member's disk and event loop, which the core reports to the leader. */
   reportHealth(health: Health): void
   /** Whether this member's disk has stopped responding. */
   reportStall?(isStalled: boolean): void
-  /**
-   * The latest moment of which it is known that a state with everything up to `applied` holds all that was committed then; or -Infinity.
-   */
+  /** The latest time at which a state applied up to `applied` is known to have held every committed entry, or -Infinity. */
   freshAsOfMs(applied: LogIndex, nowMs: number): number
 }
 

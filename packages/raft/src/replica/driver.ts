@@ -31,16 +31,16 @@ import { StateSharing } from './state-sharing.js'
 import { TransferTable } from './transfers.js'
 import { Vigil } from './vigil.js'
 
-/** Rounds of one turn; what is still to do then waits for the next one, so that the event loop lives. */
+/** The most step-and-dispatch passes in one event-loop iteration. Further work waits for the next, so that timers and I/O can run. */
 const MAX_ROUNDS = 16
 
-/** Applied in the turn in which they were committed, whatever else happens there. */
+/** A backlog of at most this many entries is applied in the iteration that commits it. */
 const FEW_ENTRIES = 16
 
-/** A round for reads needs no disk, so it is worth a shorter wait than one for commands. */
+/** Divides the group commit delay for reads, whose rounds are cheaper because they need no fsync. */
 const READ_SHARE = 3
 
-/** From the last turn in which a lone read waited, in ms: its answer comes in that time, and mostly the next read of the same caller. */
+/** How long to poll while a single read waits. That covers its response, and usually the caller's next read. */
 const AWAKE_MS = 0.3
 
 interface DriverPorts<Result> {
@@ -49,14 +49,14 @@ interface DriverPorts<Result> {
   readonly storage: Storage
   readonly transport: Transport
   readonly machine: StateMachine<Result>
-  /** Where the state machine stands. */
+  /** The last entry that the state machine has already applied. */
   readonly start: Place
 }
 
 /**
- * Joins the pure core with the world. One loop: everything that arrived is stepped, then the effects are taken once and carried out.
- * So commands that arrive together are written, sent and applied together, by load and without a timer (group commit). Every `await` of the
- * replica is out here at the edge; what it brings comes back to the core as an input, and the core's state is read anew.
+ * Connects the core to storage, transport, clock and state machine. Each iteration steps all pending inputs, then takes the effects once
+ * and executes them. Commands that arrive together are therefore written, sent and applied together (group commit). All asynchronous work
+ * happens here, and its results return to the core as inputs.
  */
 export class Driver<Result> {
   readonly core: ConsensusCore
@@ -83,7 +83,7 @@ export class Driver<Result> {
   readonly #source: StateSource
   readonly #receiver: SnapshotReceiver
   readonly #automatic: AutomaticTransfer | null
-  /** Called after every turn: for conditions that somebody waits for. */
+  /** Called after each iteration, to check the conditions that callers wait for. */
   readonly watchers = new Set<() => void>()
 
   readonly #gather: Gather
@@ -93,9 +93,9 @@ export class Driver<Result> {
   /** Transfers of leadership and changes of membership. */
   #requests: Input[] = []
   #scheduled = false
-  /** What comes now is seen before the turn ends. */
+  /** An iteration is running and will step any new input. */
   #stepping = false
-  /** Entries wait for the state machine until what others wait for has left. */
+  /** Applying was postponed, so that messages and log writes go first. */
   #mustApply = false
   #running = true
   #timer: Timer | null = null
@@ -106,11 +106,11 @@ export class Driver<Result> {
   readonly #options: ResolvedReplicaOptions
   /** The last term in which this process led. */
   #ledTerm: Term | null = null
-  /** Until then the leader knows that somebody watches here. */
+  /** Until this time, the leader sends entries without delay for the watches on this member. */
   #hasteUntilMs = -Infinity
   /** The transport still knows members that an uncommitted change leaves out. */
   #changeUndecided = false
-  /** Work under way that a clean stop waits for. */
+  /** The number of tracked operations, which a clean stop waits for. */
   #underWay = 0
   #waitingForIdle: (() => void)[] = []
   readonly #onFailure: (error: BalsaError) => void
@@ -187,7 +187,7 @@ export class Driver<Result> {
     return this.#running
   }
 
-  /** Peers may be heard from here on. */
+  /** Starts the transport, and with it the delivery of peers' messages. */
   async start(): Promise<void> {
     this.#tellPeers()
     await this.#transport.start({
@@ -205,19 +205,19 @@ export class Driver<Result> {
 
   input(input: Input): void {
     if (!this.#running) return
-    // Most turns begin with one input: an array that is made with it is a tenth of one that grows by `push`.
+    // Most iterations have one input, and an array literal allocates a tenth of what the first `push` does.
     if (this.#inbox.length === 0) this.#inbox = [input]
     else this.#inbox.push(input)
     this.schedule()
   }
 
-  /** Asks the core to hand over leadership or to change the membership; not before the commands that arrived earlier in the same turn. */
+  /** Queues a leadership transfer or membership change. The core sees it after this iteration's proposals. */
   request(request: Extract<Input, { type: 'transfer' | 'change' }>): void {
     this.#requests.push(request)
     this.schedule()
   }
 
-  /** Makes sure that a turn comes soon: after all input that has already arrived was delivered. */
+  /** Schedules an iteration, to run after the I/O that has already arrived is delivered. */
   schedule(): void {
     if (this.#scheduled || this.#stepping || !this.#running) return
     this.#scheduled = true
@@ -225,7 +225,7 @@ export class Driver<Result> {
   }
 
   track(work: Promise<unknown>): void {
-    // Whoever began the work deals with its failure; here only its end counts.
+    // The owner of the work handles its errors.
     this.#underWay++
     work.then(this.#workEnded, this.#workEnded)
   }
@@ -242,7 +242,7 @@ export class Driver<Result> {
     return member === undefined ? {} : { name: member.name, address: this.#options.addressOf(member) }
   }
 
-  /** Something that cannot be survived: stops at once, so that nothing is sent or answered on a broken base. */
+  /** Stops at once after a fatal error, so that no message or result comes from a broken state. */
   fail(error: unknown): void {
     if (!this.#running) return
     const fatal = error instanceof BalsaError ? error : new BalsaError('INVARIANT', `unexpected error: ${String(error)}`, { cause: error })
@@ -251,7 +251,7 @@ export class Driver<Result> {
     this.#onFailure(fatal)
   }
 
-  /** No more turns; everybody who waits is told. */
+  /** Stops the loop and rejects all pending calls. */
   stop(cause?: BalsaError): void {
     if (!this.#running) return
     this.#running = false
@@ -278,7 +278,7 @@ export class Driver<Result> {
     this.watchers.clear()
   }
 
-  /** Resolves when nothing that was begun is under way any more. */
+  /** Resolves when all tracked work has ended. */
   async idle(): Promise<void> {
     while (this.#underWay > 0) await new Promise<void>((resolve) => this.#waitingForIdle.push(resolve))
   }
@@ -292,7 +292,7 @@ export class Driver<Result> {
       if (message.from === from && message.to === this.core.id) this.input({ type: 'message', message })
       else this.droppedMessages++
     } catch (error) {
-      // A peer's broken bytes are the peer's trouble: they are counted, and the protocol repeats what matters.
+      // A malformed message is counted and dropped. Raft tolerates message loss.
       if (error instanceof BalsaError && error.family === 'refused') this.droppedMessages++
       else this.fail(error)
     }
@@ -319,7 +319,7 @@ export class Driver<Result> {
       this.forwardReceiver.flush()
       this.#automatic?.turned(nowMs)
       this.stalls.update()
-      // Not beside commands: the threads that write them need the processors.
+      // Never poll while commands are pending: the fsync threads need the CPU.
       const mayPoll = this.#options.busyPolling && this.#vigil.isKept(this.reads.pending, nowMs)
       if (mayPoll && this.proposals.pending === 0) this.#clock.stayAwake?.(AWAKE_MS)
       if (rounds === MAX_ROUNDS || this.#mustApply) this.schedule()
@@ -331,10 +331,7 @@ export class Driver<Result> {
     }
   }
 
-  /**
-   * Gives the core everything that has arrived; the clock comes last, so that after a pause a waiting message is heard before a timer
-   * fires.
-   */
+  /** Steps all pending inputs. The tick comes last, so that after a pause the queued messages are handled before a timeout fires. */
   #step(nowMs: number): boolean {
     const { core } = this
     const inbox = this.#inbox
@@ -385,7 +382,7 @@ export class Driver<Result> {
     for (const event of effects.events) this.#coreEvent(event)
     if (effects.proposals.length > 0) this.proposals.outcomes(effects.proposals, this.core.term, this.describe)
     this.forwardReceiver.flush()
-    // Messages that may leave at once leave before the disk is asked: the leader replicates while its own disk works.
+    // Send before persisting, so that the leader replicates in parallel with its own write (thesis, section 10.2.1).
     for (const message of effects.messages) {
       this.#transport.send(message.to, laneOf(message), encodeMessage(forPeer(message, this.#transport, this.#options.versions.max)))
       if (message.type === 'installSnapshot') this.#sender.sent(message)
@@ -406,7 +403,7 @@ export class Driver<Result> {
       if (this.events.wants('commit')) this.events.emit({ type: 'commit', index: effects.commitIndex })
     }
     if (effects.reads.length > 0) this.#readsReady()
-    // Others wait for what was sent and for what goes to the disk: it leaves first, because applying takes long.
+    // Applying can be slow, so let messages and log writes leave first.
     if (effects.messages.length === 0 && effects.persist === null) this.applyLoop.pump()
     else this.#mustApply ||= this.applyLoop.hasWork
   }
@@ -416,7 +413,7 @@ export class Driver<Result> {
     this.applyLoop.pump()
   }
 
-  /** Answers whether it did. Where there is little to apply, a turn of the event loop for it alone would cost as much. */
+  /** Applies a short backlog now, which is cheaper than another iteration. Returns whether it did. */
   #applyFew(): boolean {
     if (!this.#mustApply || this.applyLoop.backlog > FEW_ENTRIES) return false
     this.#transport.flush?.()
@@ -425,8 +422,8 @@ export class Driver<Result> {
   }
 
   /**
-   * Everybody in the configuration in force, and in the committed one as long as they differ: a change that may never be decided must not
-   * keep this member from answering a leader that the change leaves out.
+   * Gives the transport the members of both the active and the committed configuration. A change that may never commit must not disconnect
+   * this member from a leader that the change removes.
    */
   #tellPeers(): void {
     const { core } = this
@@ -434,7 +431,7 @@ export class Driver<Result> {
     const committed = core.configurationAt(core.commitIndex)
     const leaving = committed.members.filter(({ id }) => members.every((member) => member.id !== id))
     this.#changeUndecided = leaving.length > 0 || committed.removed.length !== core.configuration.removed.length
-    // Only a committed removal is told to the removed: it ends them for good.
+    // A member stops for good when it learns of its removal, so report only committed removals.
     this.#transport.setPeers([...members, ...leaving], committed.removed)
   }
 
@@ -450,7 +447,7 @@ export class Driver<Result> {
     this.#lastTerm = core.term
   }
 
-  /** Null when the effect is durable already: the core hears of it in this turn. */
+  /** Null if the write completed synchronously. The core then learns of it in this iteration. */
   #persist(effect: PersistEffect): Promise<void> | null {
     this.#transport.flush?.()
     this.#automatic?.writeBegan(this.#clock.now())
@@ -461,14 +458,14 @@ export class Driver<Result> {
       this.#persisted(effect.sequence)
       return null
     }
-    // One reaction for everything that follows, as this is once for each write: that is why it does not go through `track`.
+    // This runs for every write, so it does the work of `track` inline and saves a promise.
     this.#underWay++
     durable.then(
       () => {
         try {
           this.#persisted(effect.sequence)
         } catch (error) {
-          // The state, which is told, may have found out that its disk has failed.
+          // Notifying a durable state machine can surface an error of its disk.
           this.fail(error)
         }
         this.#workEnded()
@@ -511,7 +508,7 @@ export class Driver<Result> {
         this.events.emit(event)
         return
       case 'peerState':
-        // Shown by `status()`; it changes too often to be told.
+        // Too frequent for an event. `status()` shows it.
         if (event.state !== 'snapshot') this.#sender.release(event.peer)
         return
     }
@@ -525,13 +522,13 @@ export class Driver<Result> {
     this.#askForHaste()
   }
 
-  /** A leader sends entries at once to members that read. Somebody who watches here waits for them like a reader, but asks for nothing. */
+  /** The leader does not delay entries for a follower that serves reads. Watches need the same, so they trigger a dummy read. */
   #askForHaste(): void {
     if (this.core.role !== 'follower' || this.#machine.isWatched?.() !== true) return
     const nowMs = this.#clock.now()
     if (nowMs < this.#hasteUntilMs) return
     this.#hasteUntilMs = nowMs + this.#options.core.heartbeatIntervalMs / 2
-    // Whether it is answered does not matter.
+    // Only the request matters, not its result.
     this.reads.add({}, () => null).catch(() => undefined)
     this.schedule()
   }
@@ -545,20 +542,20 @@ export class Driver<Result> {
     this.#readsReady()
   }
 
-  /** Reads that had to wait for time. A turn tells those who wait for their end. */
+  /** Resumes reads whose time slice had run out. The iteration then wakes a `close` that waits for them. */
   #readOn(): void {
     this.#readsReady()
     this.schedule()
   }
 
-  /** Reads run only while the state machine is at rest: between two batches, never in the middle of one. */
+  /** Reads run only between two batches. */
   #readsReady(): void {
     if (this.applyLoop.atRest) this.reads.applied(this.applyLoop.appliedIndex)
   }
 
   #armTimer(): void {
     const deadlineMs = this.core.deadlineMs()
-    // A timer that fires too early costs one empty turn; setting it anew for every message costs more.
+    // A timer that fires early is cheaper than resetting it for every message.
     if (this.#timerAtMs <= deadlineMs) return
     this.#timer?.cancel()
     this.#timerAtMs = deadlineMs
@@ -566,8 +563,8 @@ export class Driver<Result> {
   }
 
   /**
-   * A round that is held back sets out although nothing else happens. When it leaves earlier the timer stays: an empty turn costs less than
-   * to set one for each round.
+   * Ensures that a delayed batch is proposed even if no further input arrives. The timer is not cancelled when the batch leaves earlier,
+   * because an empty iteration is cheaper than one timer per batch.
    */
   #armGatherTimer(): void {
     const untilMs = Math.min(this.#gather.untilMs, this.#readGather.untilMs)
@@ -582,9 +579,9 @@ export class Driver<Result> {
     this.#automatic?.timerFired(this.#clock.now() - this.#timerAtMs)
     this.#timer = null
     this.#timerAtMs = Infinity
-    // Most messages move the deadline: then there is nothing to do yet.
+    // Usually a message has postponed the deadline since the timer was set.
     if (this.#clock.now() < this.core.deadlineMs()) this.#armTimer()
-    // Not here and now: messages that arrived during a pause of the process come first.
+    // Deferred, so that messages that arrived during a process pause are stepped before the tick.
     else this.schedule()
   }
 }

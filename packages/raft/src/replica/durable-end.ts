@@ -3,13 +3,13 @@ import type { LogIndex } from '../types.js'
 import { asIndex } from '../types.js'
 
 /**
- * Up to where the log on this disk holds what the log in memory holds. Writes become durable in their order; one that replaces entries
- * takes back what was said of them from the moment when it is begun.
+ * Tracks the last index up to which the log on disk matches the log in memory. Writes complete in order. A write that replaces entries
+ * lowers the index as soon as it starts.
  */
 export class DurableEnd {
   #index: number
   readonly #report: (index: LogIndex) => void
-  /** First and last index of the writes under way. */
+  /** The first and last index of each write in flight. */
   readonly #pending: { readonly first: number; readonly last: number }[] = []
 
   constructor(index: LogIndex, report: (index: LogIndex) => void) {
@@ -26,7 +26,7 @@ export class DurableEnd {
     if (first !== null) this.#move(Math.min(this.#index, Math.max(0, first - 1)))
   }
 
-  /** The oldest write under way is durable. */
+  /** Called when the oldest write in flight is durable. */
   ended(): void {
     const done = this.#pending.shift()
     if (done === undefined || done.last === 0) return

@@ -7,7 +7,7 @@ import { type AbortSignalLike, offAbort, onAbort } from '../abort-listeners.js'
 /** An event for logs and metrics. Correctness must not depend on receiving it. */
 export type ReplicaEvent =
   | { readonly type: 'role'; readonly role: Role; readonly term: Term; readonly leaderId: MemberId | null; readonly reason: string }
-  /** At most one per turn, with the newest commit index. */
+  /** The latest commit index. Commits that happen together share one event. */
   | { readonly type: 'commit'; readonly index: LogIndex }
   /** A local snapshot is durable. */
   | { readonly type: 'snapshot'; readonly meta: SnapshotMeta }
@@ -15,17 +15,17 @@ export type ReplicaEvent =
   | { readonly type: 'restored'; readonly meta: SnapshotMeta }
   /** Active from now on, committed or not. */
   | { readonly type: 'membership'; readonly index: LogIndex; readonly configuration: Configuration }
-  /** Entries that were never committed were cut off. */
+  /** Uncommitted entries were truncated. */
   | { readonly type: 'truncated'; readonly fromIndex: LogIndex; readonly lastIndex: LogIndex }
   | { readonly type: 'peer'; readonly id: MemberId; readonly up: boolean }
-  /** This leader is slow for a while already, or was reported unfit, and `target` is not: it hands its leadership over. */
+  /** This leader is persistently slow or was reported unfit, and transfers leadership to the healthy `target`. */
   | {
       readonly type: 'automaticTransfer'
       readonly target: MemberId
       readonly reason: string
       readonly outcome: 'begun' | 'done' | 'failed'
     }
-  /** The node has stopped for good. */
+  /** The replica has stopped after a fatal error. */
   | { readonly type: 'fatal'; readonly error: BalsaError }
   /** The reader of `events()` was too slow: this many events were left out here. */
   | { readonly type: 'overflow'; readonly lost: number }
@@ -35,13 +35,13 @@ export type EventOf<T extends ReplicaEventType> = Extract<ReplicaEvent, { type: 
 
 export interface EventStreamOptions {
   readonly signal?: AbortSignalLike
-  /** Events that wait for the reader before an `overflow` takes their place. Default 1024. */
+  /** How many events are buffered before an `overflow` replaces further ones. Default 1024. */
   readonly capacity?: number
 }
 
 type Listener = (event: ReplicaEvent) => void
 
-/** Listeners and bounded streams of events. Never holds up the node. */
+/** Delivers events to listeners and bounded streams. A slow reader never blocks the replica. */
 export class EventHub {
   readonly #clock: Clock
   readonly #listeners = new Map<ReplicaEventType, Set<Listener>>()
@@ -71,7 +71,7 @@ export class EventHub {
     return { [Symbol.asyncIterator]: open }
   }
 
-  /** Is it worth while to make an event of this type? */
+  /** Whether events of this type have any subscriber. */
   wants(type: ReplicaEventType): boolean {
     return this.#streams.size > 0 || (this.#listeners.get(type)?.size ?? 0) > 0
   }
@@ -84,7 +84,7 @@ export class EventHub {
       try {
         listener(event)
       } catch (error) {
-        // A listener's mistake must not break consensus, nor vanish: it surfaces as an uncaught error of the host.
+        // A listener's error must neither stop the replica nor be lost, so rethrow it as an uncaught exception.
         this.#clock.defer(() => {
           throw error
         })
@@ -92,7 +92,7 @@ export class EventHub {
     }
   }
 
-  /** Ends all streams after what they hold. */
+  /** Ends each stream after its buffered events. */
   close(): void {
     this.#closed = true
     for (const stream of [...this.#streams]) stream.end()

@@ -69,7 +69,7 @@ export class ForwardSender<Result> {
     })
   }
 
-  /** Sends what is due. The driver calls it once a turn, so commands that arrive together share a message. */
+  /** Sends what is due. The driver calls it once per iteration, so commands that arrive together share a message. */
   flush(nowMs: number): void {
     const { core } = this.#parts
     while (this.#outboxes.length > 1 && this.#outboxes[0]?.pending === 0) this.#outboxes.shift()
@@ -135,7 +135,7 @@ export class ForwardSender<Result> {
     return outbox
   }
 
-  /** A timer that fires too early costs one empty turn, which is cheaper than a timer for each command. */
+  /** A timer that fires too early costs one empty iteration, which is cheaper than a timer for each command. */
   #wakeAt(atMs: number, nowMs: number): void {
     if (atMs >= this.#timerAtMs) return
     this.#timer?.cancel()

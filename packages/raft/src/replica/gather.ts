@@ -1,27 +1,23 @@
-/** After so many times in vain in a row nothing is tried for as many rounds as it may come to. */
+/** Caps the backoff: the number of batches sent without delay after delays proved useless. */
 const MOST_SKIPPED = 32
 
-/**
- * A timer that is set for a moment can fire a last digit before it, and one for what is left then would never end: it adds nothing to the
- * time.
- */
+/** A timer can fire a rounding error early. Waiting for the remainder would spin, because it is too small to advance the clock. */
 const ROUNDING_MS = 1e-3
 
 /**
- * Group commit: whether the commands that have arrived wait a moment for others before they set out together. A round costs two peers and
- * three disks the same for one command as for a hundred. Clients that were answered together come again together, but not at the same
- * instant; and those of two rounds that are under way at the same time stay two rounds for ever, unless one of them waits for the other.
+ * The group commit delay. A batch costs the same messages and fsyncs for one command as for a hundred. Clients that get their results
+ * together send their next commands at nearly the same time, and two overlapping batches never merge unless one waits for the other.
  *
- * So a round sets out as soon as as many callers wait as were without an answer when the last one did, and in any case after `maxMs`. A
- * lone caller never waits; when patience does not bring anybody several times, it is not tried for a while.
+ * So a batch is delayed until it has as many callers as were pending when the previous batch left, but at most for `maxMs`. A single client
+ * is never delayed. If delays repeatedly gain few callers, they are suspended with exponential backoff.
  */
 export class Gather {
   readonly #maxMs: number
-  /** Callers without an answer when the last round set out. */
+  /** The callers that were pending when the previous batch left. */
   #wanted = 1
-  /** When this wait began; Infinity: nobody waits. */
+  /** When the current delay started, or Infinity. */
   #sinceMs = Infinity
-  /** Callers then. */
+  /** The callers that were waiting at that time. */
   #first = 0
   #inVain = 0
   #skip = 0
@@ -30,15 +26,12 @@ export class Gather {
     this.#maxMs = maxMs
   }
 
-  /** When the round that is held back sets out at the latest; Infinity: none is. */
+  /** The deadline of the delayed batch, or Infinity. */
   get untilMs(): number {
     return this.#sinceMs + this.#maxMs
   }
 
-  /**
-   * `waiting`: callers whose commands would set out now. `underWay`: those of earlier rounds that have no answer yet. False: now it sets
-   * out.
-   */
+  /** Whether to delay the batch further. `waiting` counts its callers, and `inFlight` those of earlier batches without a result. */
   holds(waiting: number, underWay: number, nowMs: number): boolean {
     if (waiting < this.#wanted && this.#skip === 0 && this.#maxMs > 0) {
       if (this.#sinceMs === Infinity) {
@@ -54,7 +47,7 @@ export class Gather {
     return false
   }
 
-  /** Worth while when half as many again have come. */
+  /** A delay was useful if the batch grew by half. */
   #ended(waiting: number): void {
     if (waiting * 2 >= this.#first * 3) {
       this.#inVain = 0

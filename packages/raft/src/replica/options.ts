@@ -19,7 +19,7 @@ import type { SnapshotPolicy } from './snapshot-taking.js'
 export interface ReplicaLimits extends ProposalLimits, ApplyLimits {
   /** Reads that wait for confirmation, for the state machine, or for other reads. */
   readonly maxPendingReads: number
-  /** To all peers together. Infinity: no limit. */
+  /** The total rate of snapshot transfers to all peers. Infinity: no limit. */
   readonly snapshotBytesPerSecond: number
 }
 
@@ -31,24 +31,24 @@ export interface ReplicaOptions<Result, Query, Answer> {
   readonly identity?: Identity
   readonly clock: Clock
   readonly random: Random
-  /** Owned by the replica from here on: it is started and closed by it. */
+  /** The replica takes ownership: it starts and closes the transport. */
   readonly transport: Transport
-  /** Open and recovered. Owned by the replica from here on, also when `open` fails. */
+  /** Open and recovered. The replica takes ownership, even if `open` fails. */
   readonly storage: Storage
   /** Its state is replaced at the start: by the newest snapshot, or by the empty state. */
   readonly stateMachine: StateMachine<Result, Query, Answer>
-  /** Settings of consensus: time-outs, pre-vote, sizes. */
+  /** Raft settings: timeouts, pre-vote and sizes. */
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
   readonly snapshots?: Partial<SnapshotPolicy>
   readonly limits?: Partial<ReplicaLimits>
   /**
-   * A leader whose own disk or event loop is slow for a while hands its leadership to a voter that is not. On by default, with thresholds
-   * far from what healthy machines show; null: never.
+   * A leader whose disk or event loop stays slow transfers leadership to a healthy voter. Enabled by default, with thresholds far above a
+   * healthy machine's delays. Null disables it.
    */
   readonly slowness?: Partial<SlownessPolicy> | null
   /**
-   * How long commands may wait for those of the other callers that were answered together, or are about to be, in ms: fewer, larger rounds
-   * under load. Reads wait a third of it, as their rounds need no disk. A lone caller never waits. Default 0: not at all.
+   * The longest group commit delay in ms: under load, commands wait for those of concurrent callers and form larger batches. Reads wait a
+   * third of it, because they need no fsync. A single client is never delayed. Default 0.
    */
   readonly gatherMs?: number
   /** Poll instead of sleeping for up to 0.3 ms while a single read waits on a fast network: lower latency for more CPU. Default true. */
@@ -71,7 +71,7 @@ export interface ReplicaOptions<Result, Query, Answer> {
   readonly maxClusterVersion?: number
   /** Members that announce less are refused; see `setMinClusterVersion`. Default 1. */
   readonly minClusterVersion?: number
-  /** Another consensus in place of `RaftCore`: for tests of the replica, and for planted bugs. */
+  /** Replaces `RaftCore`, for tests of the replica and for injected bugs. */
   readonly createCore?: CoreFactory
 }
 

@@ -8,14 +8,14 @@ import { EntryType, formatId, ZERO_INDEX, ZERO_TERM } from '../types.js'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from './calls.js'
 import { cancelled, cancelledUnknown, isBytes, stopped } from './calls.js'
 
-/** Where a command ended up and what the state machine answered. */
+/** The position of an applied command in the log, and the state machine's result. */
 export interface Proposed<Result> {
   readonly index: LogIndex
   readonly term: Term
   readonly result: Result
 }
 
-/** Answer of `start`: where the command will stand if it is committed. */
+/** The result of `start`: the position that the command will have if it is committed. */
 export interface Started {
   /** 0 when this member is not the leader. */
   readonly index: LogIndex
@@ -39,7 +39,7 @@ interface Forwarded {
   readonly decided: (outcome: LogIndex | BalsaError) => void
 }
 
-/** queued -> handed (to the core) -> accepted (has an index) -> done. */
+/** queued -> submitted (to the core) -> accepted (has an index) -> done. */
 type Stage = 'queued' | 'handed' | 'accepted' | 'done'
 
 class PendingProposal<Result> implements Proposal, Cancellable {
@@ -55,7 +55,7 @@ class PendingProposal<Result> implements Proposal, Cancellable {
   readonly #table: ProposalTable<Result>
   readonly resolve: (proposed: Proposed<Result>) => void
   readonly reject: (error: unknown) => void
-  /** Wants to hear of its index as soon as it has one, and nothing later. */
+  /** Set by `start`, whose caller waits only for the index. */
   readonly started: ((started: Started) => void) | null
 
   constructor(
@@ -80,8 +80,8 @@ class PendingProposal<Result> implements Proposal, Cancellable {
 const ignore = (): void => undefined
 
 /**
- * Commands that wait for their result, each with a promise of its own. An accepted one is known by index and term together:
- * another term at its index means that it lost its place for ever.
+ * Commands that wait for their result. Index and term together identify an accepted command: if an entry of another term is applied at its
+ * index, the command will never be applied.
  */
 export class ProposalTable<Result> {
   readonly #limits: ProposalLimits
@@ -90,7 +90,7 @@ export class ProposalTable<Result> {
   readonly #outbound: () => number
   #queue: PendingProposal<Result>[] = []
   #queued = 0
-  /** Handed to the core and not yet answered; refs are consecutive from `#handedBase`. */
+  /** Submitted to the core, which has not accepted or refused them yet. Their refs are consecutive from `#submittedBase`. */
   #handed: PendingProposal<Result>[] = []
   #handedBase = 0
   #unanswered = 0
@@ -103,7 +103,7 @@ export class ProposalTable<Result> {
     this.#guards = guards
   }
 
-  /** Commands whose outcome somebody waits for. */
+  /** Commands that wait for their outcome. */
   get pending(): number {
     return this.#queued + this.#unanswered + this.#accepted.size
   }
@@ -117,7 +117,7 @@ export class ProposalTable<Result> {
     return this.#queue.length > 0
   }
 
-  /** True when a waiter could stand at some index: the apply loop need not look otherwise. */
+  /** Whether any pending command has an index. If not, the apply loop skips the lookups. */
   get hasAccepted(): boolean {
     return this.#accepted.size > 0
   }
@@ -130,7 +130,7 @@ export class ProposalTable<Result> {
     })
   }
 
-  /** Resolves when the core has taken the command or refused it for want of leadership; promises nothing. */
+  /** Resolves when the core has appended the command, or has refused it because this member is not the leader. */
   addStart(payload: Uint8Array): Promise<Started> {
     const refusal = this.refusal(payload, null)
     if (refusal !== null) return Promise.reject(refusal)
@@ -203,7 +203,7 @@ export class ProposalTable<Result> {
     return batch
   }
 
-  /** The core has taken or refused these. `describe` is asked only for a refusal. */
+  /** Handles the core's decisions. `describe` is called only for refusals. */
   outcomes(outcomes: readonly ProposalOutcome[], term: Term, describe: DescribeMember): void {
     for (const outcome of outcomes) {
       const proposal = this.#handed[outcome.ref - this.#handedBase]
@@ -224,7 +224,7 @@ export class ProposalTable<Result> {
       return
     }
     const before = this.#accepted.get(index)
-    // The earlier leadership's entry at this index is gone, or this one could not stand there.
+    // The index is being reused, so the entry that this member appended there in an earlier term was truncated.
     if (before !== undefined) this.#reject(before, superseded(index))
     proposal.stage = 'accepted'
     proposal.index = index
@@ -256,8 +256,8 @@ export class ProposalTable<Result> {
   }
 
   /**
-   * Ends every waiter whose leadership is over (`leaderTerm` is the term in which this member leads now, or null). Those at or below the
-   * commit index are decided: the apply loop reaches them, and says exactly what happened.
+   * Rejects the uncommitted proposals of past terms. `leaderTerm` is the term that this member leads now, or null. Proposals at or below
+   * the commit index stay, because the apply loop will give them a definite outcome.
    */
   leadershipEnded(leaderTerm: Term | null, commitIndex: LogIndex): void {
     let error: BalsaError | null = null
@@ -274,7 +274,7 @@ export class ProposalTable<Result> {
     }
   }
 
-  /** A snapshot took the place of the log up to `index`: nobody can tell any more which commands are in it. */
+  /** Called when a snapshot replaces the log up to `index`. It does not show which commands it includes. */
   replacedBySnapshot(index: LogIndex): void {
     for (const proposal of this.#accepted.values()) {
       if (proposal.index > index) continue
@@ -287,7 +287,7 @@ export class ProposalTable<Result> {
     this.#reject(proposal, proposal.stage === 'queued' ? cancelled(reason, cause) : cancelledUnknown(reason, cause))
   }
 
-  /** The node stops. What the core never saw is refused; the rest may still be applied by others. */
+  /** Called when the replica stops. Queued commands are refused. Submitted ones may still be committed by other members. */
   stop(cause?: unknown): void {
     const refused = stopped(cause)
     const unknown = new BalsaError(
@@ -329,7 +329,7 @@ export const overloaded = (why: string): BalsaError =>
 /** What NOT_LEADER says about the leader. */
 export type DescribeMember = (id: MemberId) => { readonly name?: string; readonly address?: string }
 
-/** What the core refused, as an error for the caller, with the leader to ask instead. */
+/** Turns a refusal of the core into an error that names the leader, if one is known. */
 export function refusalError(code: ErrorCode, leaderId: MemberId | null, describe: DescribeMember): BalsaError {
   switch (code) {
     case 'NOT_LEADER':

@@ -1,20 +1,18 @@
 import type { Clock } from '../ports/clock.js'
 
-/** Of queries before others have a turn, in ms. */
+/** How long queries may run before they yield to the event loop, in ms. */
 export const QUERY_SLICE_MS = 4
 
 /**
- * The time that queries take. Thousands of reads may become ready at the same moment, and nobody knows before what one costs: answered in
- * one turn of the event loop they would hold up heart-beats for longer than followers wait.
- *
- * It is counted across turns, so that nothing has to be done for a turn with a few reads.
+ * The time budget for queries. Thousands of reads of unknown cost may become ready at once, and running them all could delay heartbeats
+ * beyond the election timeout. The budget carries over between iterations, so a few reads need no extra work.
  */
 export class QueryTime {
   readonly #clock: Pick<Clock, 'now' | 'defer'>
   readonly #onMore: () => void
   #spentMs = 0
 
-  /** `onMore` is called in the turn after the one in which it was up. */
+  /** `onMore` is called in the iteration after the budget runs out. */
   constructor(clock: Pick<Clock, 'now' | 'defer'>, onMore: () => void) {
     this.#clock = clock
     this.#onMore = onMore
@@ -24,7 +22,7 @@ export class QueryTime {
     return this.#spentMs >= QUERY_SLICE_MS
   }
 
-  /** Not when it is up. */
+  /** Must not be called while `isUp`. */
   spend<Argument, Answer>(query: (argument: Argument) => Answer, argument: Argument): Answer {
     const startMs = this.#clock.now()
     try {

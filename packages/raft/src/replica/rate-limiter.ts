@@ -5,13 +5,10 @@ interface Waiter {
   readonly resolve: () => void
 }
 
-/**
- * A turn that comes late, or is long, costs nothing of the rate: what could have passed meanwhile passes then. Whoever was away for longer
- * begins anew.
- */
+/** Unused allowance carries over for up to this long, so that late timers do not lower the rate. A longer pause resets it. */
 const CATCH_UP_MS = 1000
 
-/** Lets bytes pass at a steady rate, in the order in which they were announced. */
+/** Limits bytes per second, first in, first out. */
 export class RateLimiter {
   readonly #clock: Clock
   readonly #bytesPerSecond: number
@@ -24,7 +21,7 @@ export class RateLimiter {
     this.#bytesPerSecond = bytesPerSecond
   }
 
-  /** Resolves when `bytes` may pass. The first ones of an idle time pass at once; those after them pay for them. */
+  /** Resolves when `bytes` may be sent. After an idle period the first call resolves at once, and delays the next. */
   take(bytes: number): Promise<void> {
     if (this.#bytesPerSecond === Infinity) return Promise.resolve()
     return new Promise((resolve) => {
@@ -33,7 +30,7 @@ export class RateLimiter {
     })
   }
 
-  /** Lets everybody go: who waited must look whether the node still runs. */
+  /** Releases all waiters, which must then check whether the replica has stopped. */
   stop(): void {
     this.#timer?.cancel()
     this.#timer = null

@@ -4,21 +4,21 @@ import type { CallOptions } from './calls.js'
 export interface ReadOptions extends CallOptions {
   /**
    * - `linearizable` (default): sees everything that was committed before the read began.
-   * - `lease`: the same, and refused where lease reads are off: for callers that count on their price.
+   * - `lease`: the same, and refused where lease reads are off: for callers that rely on their low latency.
    * - `stale`: what this member has applied.
    */
   readonly consistency?: 'linearizable' | 'lease' | 'stale'
-  /** For `stale`: greatest age of the answer in ms. Default: any age. */
+  /** For `stale`: the maximum age of the result in ms. Default: no limit. */
   readonly maxStaleMs?: number
 }
 
 export interface AgedAnswer<Answer> {
   readonly answer: Answer
-  /** The answer shows everything that was committed so many ms before it was made; 0 for a linearizable one, Infinity when not known. */
+  /** The result reflects every write committed more than this long ago. 0 for a linearizable read, Infinity if unknown. */
   readonly ageMs: number
 }
 
-/** Why a read must not even begin, or null. */
+/** Why these options must be refused, or null. */
 export function requireReadOptions({ consistency = 'linearizable', maxStaleMs }: ReadOptions, leaseReads: boolean): BalsaError | null {
   if (maxStaleMs !== undefined && (consistency !== 'stale' || !(maxStaleMs >= 0))) {
     return new BalsaError('INVALID', `maxStaleMs must be at least 0 and requires a stale read; got ${maxStaleMs}, ${consistency}`)

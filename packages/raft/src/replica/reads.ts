@@ -9,7 +9,7 @@ import { cancelled, stopped } from './calls.js'
 import { type DescribeMember, refusalError } from './proposals.js'
 import { QueryTime } from './query-time.js'
 
-/** Thousands of them may wait at the same time, so it has no more closures than its caller has made. */
+/** Thousands may be pending, so this class allocates no closures. */
 class PendingRead implements Cancellable {
   guard: Guard | null = null
   done = false
@@ -29,7 +29,7 @@ class PendingRead implements Cancellable {
     try {
       this.#resolve(time.spend(this.#ready, index))
     } catch (error) {
-      // A query that throws is the caller's affair, not the node's.
+      // A failed query rejects its read and does not stop the replica.
       this.reject(error instanceof Error ? error : new BalsaError('INVALID', `the query failed: ${String(error)}`))
     }
   }
@@ -42,7 +42,7 @@ class PendingRead implements Cancellable {
 interface Confirmed {
   readonly index: LogIndex
   readonly reads: readonly PendingRead[]
-  /** So many of them have had their turn. */
+  /** How many of them have been served. */
   passed: number
 }
 
@@ -50,14 +50,13 @@ export interface ReadTableOptions {
   readonly maxPending: number
   readonly guards: CallGuards
   readonly clock: Pick<Clock, 'now' | 'defer'>
-  /** Reads had to wait for another turn, which has come: `applied` is to be called again. */
+  /** Called when reads have a new time slice. The driver must call `applied` again. */
   readonly onTurn: () => void
 }
 
 /**
- * Reads on their way to linearizability: first the core confirms an index, then the state machine must have applied it. All
- * reads of one turn share one question to the core: each of them began before it was asked, so its answer covers all. Stale reads
- * are here only while they wait for time.
+ * Pending reads. A linearizable read waits for the core to confirm a read index, then for the state machine to apply it. All reads of one
+ * iteration share a request to the core, which is safe because each started before it. A stale read waits here only for a time slice.
  */
 export class ReadTable {
   readonly #guards: CallGuards
@@ -69,7 +68,7 @@ export class ReadTable {
   #pending = 0
   readonly #stale = new Fifo<PendingRead>()
   readonly #time: QueryTime
-  /** Their own: a flood of one kind does not starve the other. */
+  /** A separate budget, so that neither kind of read starves the other. */
   readonly #staleTime: QueryTime
 
   constructor({ maxPending, guards, clock, onTurn }: ReadTableOptions) {
@@ -100,7 +99,7 @@ export class ReadTable {
     return this.#admit(options, ready, this.#queue)
   }
 
-  /** `query` runs at once, unless others have used up the time of this turn. It waits for nothing else. */
+  /** Runs `query` at once, or in the next time slice if this one is used up. */
   async addStale<T>(options: CallOptions, query: () => T): Promise<T> {
     return this.#staleTime.isUp ? this.#admit(options, query, this.#stale) : this.#staleTime.spend(query, undefined)
   }
@@ -129,7 +128,7 @@ export class ReadTable {
     })
   }
 
-  /** The question for the core, on behalf of everything that arrived since the last call. */
+  /** Batches all queued reads, and returns the reference for their request to the core. */
   take(): number | null {
     const waiting = this.#queue.filter((read) => !read.done)
     this.#queue = []
@@ -160,7 +159,7 @@ export class ReadTable {
     this.#confirmed = this.#confirmed.filter(({ reads, passed }) => passed < reads.length)
   }
 
-  /** Those that are left for a later turn may see a later state: each is answered between its begin and its end all the same. */
+  /** A read that waits for the next time slice may see a later state. It still runs within its call, so it stays linearizable. */
   #answer(confirmed: Confirmed): void {
     while (!this.#time.isUp) {
       const read = confirmed.reads[confirmed.passed]

@@ -145,7 +145,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       await replica.#driver.start()
       return replica
     } catch (error) {
-      // The reason for the failure matters; closing is only tidying up after it.
+      // Report the original error, not one from the cleanup.
       await Promise.allSettled([transport.close(), storage.close()])
       throw error
     }
@@ -212,7 +212,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * Resolves when this member has applied everything that was committed anywhere before the call; a `query` in the same turn is then
+   * Resolves when this member has applied everything that was committed anywhere before the call; an immediate `query` is then
    * linearizable (thesis, section 6.4). Works on every member; costs no log write.
    * Refused: NO_LEADER, NOT_LEADER (leadership changed), OVERLOADED, UNAVAILABLE (see {@link stall}), STOPPED, ABORTED, DEADLINE.
    */
@@ -244,7 +244,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     })
   }
 
-  /** Nothing is waited for, no disk and no other member. */
+  /** Waits for neither the disk nor another member. */
   #readStale(query: Query, maxStaleMs: number): AgedAnswer<Answer> {
     const { ageMs } = this
     if (maxStaleMs < Infinity && !(ageMs <= maxStaleMs)) throw tooStale(ageMs, maxStaleMs)
@@ -437,9 +437,9 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * - `leader-known`: this member knows who leads its term.
+   * - `leader-known`: this member knows the leader of its term.
    * - `is-leader`: it leads.
-   * - `caught-up`: it has applied everything that was committed when it asked a leader that a majority confirmed: it is ready to serve.
+   * - `caught-up`: it has applied a read index from the leader, and is ready to serve.
    * Refused: INVALID (no such condition), STOPPED, ABORTED, DEADLINE.
    */
   async waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<void> {
@@ -468,24 +468,24 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
         const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED', 'UNAVAILABLE'].includes(error.code)
         if (!temporary) throw error
         if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {
-          // The refused read itself causes a turn, so waiting for the next one would spin.
+          // The refused read itself causes an iteration, so waiting for the next one would spin.
           await new Promise<void>((resolve) => void this.#ports.clock.setTimer(this.#electionTimeoutMs / 10, resolve))
           continue
         }
       }
-      // Something must have happened before it is worth another try.
+      // Retry after the driver's next iteration.
       let turns = 0
       await this.#until(() => turns++ > 0, options)
     }
   }
 
-  /** A time-out that spans several steps counts from the first. */
+  /** Converts a timeout to a deadline that several steps can share. */
   #absolute({ timeoutMs, ...options }: CallOptions): CallOptions {
     if (timeoutMs === undefined) return options
     return { ...options, untilMs: Math.min(options.untilMs ?? Infinity, this.#ports.clock.now() + timeoutMs) }
   }
 
-  /** Asks `condition` now and after every turn. */
+  /** Checks `condition` now and after each iteration of the driver. */
   #until(condition: () => boolean, options: CallOptions): Promise<void> {
     const { guards, watchers } = this.#driver
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
@@ -529,7 +529,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * time, and more than once.
    */
   close(options: CloseOptions = {}): Promise<void> {
-    // As a callback it is given null, and must not remember a TypeError for ever.
+    // Used as a callback, `close` may get null. A TypeError would be cached for all later calls.
     this.#closing ??= this.#close(options ?? {})
     return this.#closing
   }
@@ -543,17 +543,17 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     const idle = timeoutMs <= 0 || isIdle() ? null : this.#until(isIdle, { timeoutMs })
     this.#state = 'closing'
     this.#driver.forwardReceiver.close()
-    // When its time is over, the others are told below.
+    // After a timeout, `stop` below rejects the remaining calls.
     if (idle !== null) await idle.catch(() => undefined)
     if (transferLeadership && this.#driver.core.role === 'leader') {
-      // A courtesy to the cluster: when nobody takes over in time, an election will find a leader.
+      // Best effort: if the transfer fails, the other members hold an election.
       await this.#transfer(null, { timeoutMs: this.#electionTimeoutMs }).catch(() => undefined)
     }
     this.#driver.stop()
     await this.#release()
   }
 
-  /** For calls that come too late: after a fatal error with that as the cause. */
+  /** The error for calls after the stop. Its cause is the fatal error, if there was one. */
   #stopped(): BalsaError {
     return stopped(this.#failure ?? undefined)
   }

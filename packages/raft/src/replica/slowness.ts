@@ -1,24 +1,24 @@
 import type { Health } from '../core/messages.js'
 import type { LogIndex, MemberId } from '../types.js'
 
-/** When a member counts as slow, and when a leader that is slow hands its leadership over. Times in ms. */
+/** When a member counts as slow, and when a slow leader transfers leadership. Times in ms. */
 export interface SlownessPolicy {
   /** Measurements are judged in windows of this length. */
   readonly windowMs: number
-  /** So many slow windows in a row make a member slow, so many good ones make it healthy again. */
+  /** This many consecutive slow windows make a member slow, and as many good ones make it healthy. */
   readonly windows: number
   /** A window in which writes to the log took this long on average is slow. A write that has not ended counts with its age. */
   readonly slowDiskMs: number
   /** A window in which timers fired this much too late on average is slow. */
   readonly slowTimerMs: number
-  /** After an election, and after a transfer that was tried, leadership stays where it is for so long. */
+  /** No automatic transfer starts within this time of an election or of the previous attempt. */
   readonly coolDownMs: number
 }
 
-/** Far from what healthy machines show, and slower to act than any election: a transfer is for what lasts. */
+/** The thresholds are far above a healthy machine's delays, and react more slowly than an election: only lasting slowness counts. */
 export const DEFAULT_SLOWNESS: SlownessPolicy = { windowMs: 1000, windows: 5, slowDiskMs: 100, slowTimerMs: 50, coolDownMs: 30_000 }
 
-/** Measures the own disk and event loop. */
+/** Measures this member's disk and event loop. */
 export class SlownessMeter {
   readonly #policy: SlownessPolicy
   #windowBeganMs: number
@@ -26,7 +26,7 @@ export class SlownessMeter {
   #writesMs = 0
   #timers = 0
   #latenessMs = 0
-  /** When each write that is under way began; they end in order. */
+  /** The start times of the writes in flight, which complete in order. */
   readonly #underWay: number[] = []
   #slowWindows = 0
   #goodWindows = 0
@@ -63,7 +63,7 @@ export class SlownessMeter {
     this.#latenessMs += Math.max(0, latenessMs)
   }
 
-  /** Judges the window if it is over; true when it was. However long a pause was, it is one window: nothing was measured in it. */
+  /** Evaluates the window if it has ended, and returns whether it has. A pause of any length counts as one window. */
   advance(nowMs: number): boolean {
     if (nowMs - this.#windowBeganMs < this.#policy.windowMs) return false
     const slow = this.#judge(nowMs)
@@ -100,22 +100,22 @@ export class SlownessMeter {
     if (slow !== false) this.#reason = slow
     if (this.#slowWindows >= windows) this.#health = 'slow'
     else if (this.#goodWindows >= windows) this.#health = 'healthy'
-    // A single bad window is enough to be nobody's refuge.
+    // One slow window already disqualifies this member as the target of a transfer.
     else if (this.#slowWindows > 0 && this.#health === 'healthy') this.#health = 'unknown'
   }
 }
 
-/** What the leader knows of a peer when it looks for somebody better. */
+/** A possible target of a leadership transfer. */
 export interface Candidate {
   readonly id: MemberId
   readonly health: Health
   readonly matchIndex: LogIndex
   readonly lastContactMs: number
-  /** May it lead at all: a voter with data, that is fed from the log? */
+  /** Whether it is a voter with data in the `replicate` state. */
   readonly eligible: boolean
 }
 
-/** Decides when a leader hands its leadership over by itself. */
+/** Decides when a slow leader transfers leadership. */
 export class TransferDecider {
   readonly #policy: SlownessPolicy
   #term = -1
@@ -125,10 +125,7 @@ export class TransferDecider {
     this.#policy = policy
   }
 
-  /**
-   * Whom a slow leader should hand over to now, or null. The healthiest is not sought: any that is measurably healthy will do, the one
-   * whose log is furthest. When everybody is slow, nothing would be won.
-   */
+  /** The target to transfer to now: the healthy follower with the highest match index. Null if no transfer is due or none is healthy. */
   decide(own: Health, term: number, candidates: readonly Candidate[], nowMs: number): MemberId | null {
     const { windowMs, coolDownMs } = this.#policy
     if (term !== this.#term) {

@@ -30,7 +30,7 @@ export interface TakingHooks {
 /** While a peer is being sent a snapshot, the log may grow to this multiple of its limit before the next one is taken. */
 const TRANSFER_PATIENCE = 3
 
-/** So many of the entries below a snapshot are kept however large they are. */
+/** At least this many entries are kept below a snapshot, whatever their size. */
 const LEAST_TRAILING_ENTRIES = 16
 
 interface Waiter {
@@ -40,19 +40,19 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-/** Nothing but the word that the state is where it was; or the state itself. */
+/** A snapshot either refers to the durable state machine's own files, or contains the whole state. */
 type Kind = 'reference' | 'whole'
 
-/** A member goes through its log so many times slower than it is sent as much of a state. */
+/** Replaying the log is about this many times slower than receiving the same amount of state. */
 const LOG_COST = 4
 
 /**
- * Takes local snapshots, one at a time. The cut is made synchronously between two batches, at exactly the applied index; the
- * bytes are streamed to storage while newer commands are applied. The log is compacted only when the file is durable.
+ * Takes local snapshots, one at a time. The state is captured synchronously between two batches, then streamed to storage while later
+ * commands are applied. The log is compacted only when the file is durable.
  *
- * With a durable state, compaction copies nothing: the state is flushed, and the snapshot refers to it. The state itself goes into a file
- * only for somebody else: a peer that needs a snapshot, or the service. A reference lies one entry below what is applied, so that there is
- * always room for a whole one above it. While the state `needsWholeSnapshots`, every snapshot is whole.
+ * A durable state machine is flushed instead of copied, and the snapshot is a reference to it. A whole snapshot is written only when a peer
+ * or the service needs one, or while the state `needsWholeSnapshots`. A reference is placed one entry below the applied index, so that a
+ * whole snapshot can always follow it.
  */
 export class SnapshotTaker<Result> {
   readonly #core: ConsensusCore
@@ -67,7 +67,7 @@ export class SnapshotTaker<Result> {
   #stopped = false
   /** Index of the newest snapshot, taken or installed. */
   #snapshotIndex: LogIndex
-  /** Estimate of what was applied since then: without progress no new snapshot, however long the tail behind it is. */
+  /** The estimated bytes applied since then. A long log causes no new snapshot unless enough of it has been applied. */
   #bytesSince = 0
   /** The checksums, by index, of the snapshots that are known to hold the state. */
   readonly #whole = new Map<LogIndex, number>()
@@ -92,7 +92,7 @@ export class SnapshotTaker<Result> {
     this.#bytesSince = this.#bytesOfEarlierLives()
   }
 
-  /** A batch was applied: is it time? */
+  /** Called after each batch. Starts a snapshot if one is due. */
   applied(bytes: number): void {
     this.#bytesSince += bytes
     if (this.#writing || this.#cutRequested !== null || this.#applyLoop.appliedIndex <= this.#snapshotIndex) return
@@ -103,8 +103,8 @@ export class SnapshotTaker<Result> {
   }
 
   /**
-   * A durable state begins with what earlier lives have applied, and does not go through it again. Without it a member that is often
-   * restarted would never have made enough progress. Its share of the log, by the number of entries.
+   * Estimates the log bytes that a durable state machine applied before this start, in proportion to the entries. Without them, a member
+   * that restarts often would never take a snapshot.
    */
   #bytesOfEarlierLives(): number {
     const { firstIndex, lastIndex } = this.#storage.recovered
@@ -138,20 +138,20 @@ export class SnapshotTaker<Result> {
   /** The leader's snapshot replaced the state. */
   restored(meta: SnapshotMeta): void {
     this.#covered(meta, meta.form === 'state' ? 'reference' : 'whole')
-    // Also when it refers to a state that came as it was: until something else is applied there is none to take in its place.
+    // Even a reference resolves the waiters: no other snapshot can be taken until another entry is applied.
     this.#serve(meta)
     this.#bytesSince = 0
   }
 
   /**
-   * The service's own decision. Resolves to a durable snapshot of everything that is applied now (or more); the one that exists when
-   * nothing was applied since. INVALID (refused) when nothing was ever applied.
+   * Takes a snapshot on request. Resolves to a durable snapshot at or above the applied index, which may be the existing one. Rejects with
+   * INVALID (refused) if nothing was ever applied.
    */
   take(): Promise<SnapshotMeta> {
     const index = this.#applyLoop.appliedIndex
     const latest = this.#storage.snapshots.latest
     if (latest !== null && latest.index >= index) {
-      // References lie below what is applied, unless the state was received as it is.
+      // A snapshot at the applied index is whole, unless it refers to a state that a transfer delivered.
       if (this.#durable?.transfer === undefined) this.#whole.set(latest.index, latest.checksum)
       return Promise.resolve(latest)
     }
@@ -178,10 +178,7 @@ export class SnapshotTaker<Result> {
     this.#waiters = []
   }
 
-  /**
-   * A member that joins starts without a configuration, and below the first one in the log there is none: a snapshot from there would make
-   * a cluster without members.
-   */
+  /** A joining member has no configuration below the first one in its log. A snapshot there would describe a cluster without members. */
   #describable(index: LogIndex): boolean {
     return this.#core.configurationAt(index).voters.length > 0
   }
@@ -190,8 +187,7 @@ export class SnapshotTaker<Result> {
     const { maxLogBytes } = this.#policy
     if (maxLogBytes < 0) return false
     const { logBytes } = this.#storage
-    // What is kept for slow followers, or not committed yet, stays whatever is done: only half a limit of progress makes a new one worth
-    // it.
+    // A snapshot frees neither uncommitted entries nor those kept for followers, so also require half the limit in newly applied bytes.
     if (logBytes <= maxLogBytes || this.#bytesSince < maxLogBytes / 2) return false
     // A durable state can be far larger than the limit. Copying it at fixed intervals would make the total I/O quadratic.
     if (this.#durable?.needsWholeSnapshots === true && this.#bytesSince < (this.#storage.snapshots.latest?.sizeBytes ?? 0)) return false
@@ -202,7 +198,7 @@ export class SnapshotTaker<Result> {
   #request(kind: Kind): void {
     if (this.#stopped) return
     if (this.#cutRequested !== null) {
-      // The one that is on its way may as well hold the state.
+      // Upgrade the pending request.
       if (kind === 'whole') this.#cutRequested = kind
       return
     }
@@ -220,7 +216,7 @@ export class SnapshotTaker<Result> {
     this.#writing = true
     this.#bytesSince = 0
     const description = { ...before, configuration: this.#core.configurationAt(before.index) }
-    // Nobody who closes waits for the flush: when the log has failed, what makes the state durable may never come.
+    // `close` must not wait for the flush: after a log failure, the state may never become durable.
     durable.flush(index).then(
       () => {
         if (!this.#stopped)
@@ -261,15 +257,12 @@ export class SnapshotTaker<Result> {
     if (!this.#stopped) this.#hooks.failed(error)
   }
 
-  /**
-   * The first chunk is asked for here and now: the body of a generator function runs only then, and its cut would otherwise be made
-   * after the next batch.
-   */
+  /** Requests the first chunk synchronously. A generator's body runs only then, and would otherwise capture a later state. */
   #chunksOfNow(): AsyncIterable<Uint8Array> {
     const isStopped = (): boolean => this.#stopped
     const iterator = this.#machine.snapshot()[Symbol.asyncIterator]()
     const first = iterator.next()
-    // Whoever reads the chunks hears of a failure; until then it must not count as unhandled.
+    // The consumer handles a failure later. Avoid an unhandled rejection until then.
     first.catch(() => undefined)
     async function* chunks(): AsyncGenerator<Uint8Array> {
       let exhausted = false
@@ -302,7 +295,7 @@ export class SnapshotTaker<Result> {
     if (this.#waiters.length > 0) this.#request('whole')
   }
 
-  /** By what an entry of the log takes on average. */
+  /** Estimated from the average entry size. */
   get #trailingEntries(): number {
     const { maxLogBytes, trailingEntries } = this.#policy
     if (maxLogBytes < 0) return trailingEntries

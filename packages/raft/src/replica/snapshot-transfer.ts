@@ -25,10 +25,10 @@ export interface SendingHooks extends TransferHooks {
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null
 }
 
-/** To one peer in one turn: a millisecond or two for encoding, checksum and socket. */
+/** The most bytes sent to one peer per event-loop iteration: a millisecond or two of encoding, checksums and socket writes. */
 const MOST_BYTES_IN_A_TURN = 1024 * 1024
 
-/** A piece on its way: read at once, sent when its turn comes. */
+/** A chunk that is read at once and waits to be sent. */
 interface Piece {
   readonly request: SnapshotRead
   /** Null when it cannot be read any more. */
@@ -36,8 +36,8 @@ interface Piece {
 }
 
 /**
- * Reads pieces of the newest snapshot, or of the durable state that it refers to, for peers that need them: several at a time for each
- * peer, in order, and no faster than the limit allows.
+ * Reads chunks of the latest snapshot, or of the durable state that it refers to, and passes them to the core in order and within the rate
+ * limit. Several reads per peer may be in flight.
  */
 export class SnapshotSender {
   readonly #storage: Storage
@@ -50,7 +50,7 @@ export class SnapshotSender {
   readonly #pieces = new Map<MemberId, Piece[]>()
   #stopped = false
 
-  /** `sharing`: peers get the durable state as it is, not a file that it would have to be written into first. */
+  /** With `sharing`, peers get the durable state directly, without an intermediate snapshot file. */
   constructor(storage: Storage, clock: Clock, bytesPerSecond: number, hooks: SendingHooks, sharing: StateSharing | null = null) {
     this.#storage = storage
     this.#clock = clock
@@ -67,16 +67,16 @@ export class SnapshotSender {
     if (prepared !== null) {
       this.#preparing.add(peer)
       const done = prepared.finally(() => this.#preparing.delete(peer)).catch((error: unknown) => this.#hooks.failed(error))
-      // Nobody who closes waits for a share: it begins when the state is durable, which may never come when the log has failed.
+      // `close` must not wait for a share: it needs a durable state, which may never come after a log failure.
       if (this.#sharing?.isEnabled() !== true) this.#hooks.track(done)
       return
     }
     const waiting = this.#waitingFor(request)
     if (waiting.some((piece) => piece.request.offset === request.offset)) return
     const length = Math.min(request.maxBytes, request.meta.sizeBytes - request.offset)
-    // Read first, then wait: storage keeps a file that is being read, and would replace one that is only going to be.
+    // Start the read before the rate limit delays it: storage keeps an old snapshot only once it is being read.
     const data = shared === null ? this.#readFile(request, length) : shared.read(request.offset, length)
-    // Whoever sends it hears of a failure; until then it must not count as unhandled.
+    // `#send` handles a failure later. Avoid an unhandled rejection until then.
     data.catch(() => undefined)
     waiting.push({ request, data })
     waiting.sort((a, b) => a.request.offset - b.request.offset)
@@ -86,24 +86,24 @@ export class SnapshotSender {
     this.#hooks.track(sent.catch((error: unknown) => this.#hooks.failed(error)))
   }
 
-  /** What waits for the peer, without pieces of another snapshot. */
+  /** The peer's queue, after dropping the chunks of any other snapshot. */
   #waitingFor({ peer, meta }: SnapshotRead): Piece[] {
     const waiting = this.#pieces.get(peer) ?? []
     waiting.splice(0, waiting.length, ...waiting.filter(({ request }) => isSameSnapshot(request.meta, meta)))
     return waiting
   }
 
-  /** Nobody reads the bytes of this message any more. */
+  /** Called when the message has been encoded, so that its buffer can be reused. */
   sent({ to, data }: InstallSnapshot): void {
     this.#sharing?.sent(to, data)
   }
 
-  /** The peer needs no snapshot (any more), or gets one from somebody else. */
+  /** Called when this member no longer sends the peer a snapshot. */
   release(peer: MemberId): void {
     this.#sharing?.close(peer)
   }
 
-  /** This member leads no more. */
+  /** Called when the leader steps down. */
   releaseAll(): void {
     this.#sharing?.closeAll()
   }
@@ -114,12 +114,12 @@ export class SnapshotSender {
     this.#sharing?.stop()
   }
 
-  /** Null when there is nothing to prepare. Otherwise the core is told what comes of it. */
+  /** Prepares a state that can be sent, and reports it to the core. Null if the snapshot file can be sent as it is. */
   #prepare({ peer, meta }: SnapshotRead): Promise<void> | null {
     const tell = (input: Input): void => {
       if (!this.#stopped) this.#hooks.input(input)
     }
-    // The core begins anew, with the newest snapshot.
+    // The core restarts the transfer with the latest snapshot.
     const again = (): void => tell({ type: 'snapshotReadFailed', peer })
     if (this.#sharing?.isEnabled() === true) {
       return this.#sharing
@@ -140,7 +140,7 @@ export class SnapshotSender {
       const data = await piece.data
       if (data !== null && !paid) await this.#limiter.take(data.length)
       if (this.#stopped) return
-      // What took its place has no other wait before it, or questions that are asked again would keep it for ever.
+      // If a retransmission has become the head of the queue, it inherits the allowance. Otherwise retries could starve the transfer.
       paid = piece !== waiting[0]
       if (paid) continue
       waiting.shift()
@@ -172,10 +172,10 @@ export class SnapshotSender {
   }
 }
 
-/** More chunks than this waiting for the disk are dropped: the sender repeats what it has no answer to. */
+/** Chunks beyond this many waiting for the disk are dropped. The leader retransmits them. */
 const MAX_WAITING_CHUNKS = 16
 
-/** Stores received pieces strictly one at a time and in order. */
+/** Stores received chunks one at a time, in order. */
 export class SnapshotReceiver {
   readonly #storage: Storage
   readonly #hooks: TransferHooks
@@ -199,13 +199,13 @@ export class SnapshotReceiver {
     this.#hooks.track(this.#drain().catch((error: unknown) => this.#hooks.failed(error)))
   }
 
-  /** Perhaps another leader had the log that the one before had not: half a state would lie on the disk as long as this member runs. */
+  /** Discards a partial state once a new leader has supplied the entries instead. It would otherwise occupy the disk until a restart. */
   applied(index: LogIndex): void {
     this.#states.applied(index)
     if (this.#states.isOvertaken(index)) this.restored()
   }
 
-  /** A snapshot has come to the state machine: what else is half here is not wanted any more. */
+  /** Called when a snapshot has been restored. Discards any other partial transfer. */
   restored(): void {
     this.#waiting = []
     if (this.#busy) this.#givesUp = true

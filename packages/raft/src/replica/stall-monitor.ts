@@ -102,7 +102,7 @@ export class StallMonitor {
     this.#writesEnded++
   }
 
-  /** Called after each turn of the driver. */
+  /** Called after each iteration of the driver. */
   update(): void {
     if (this.#current !== null && this.#reason() === null) this.#change(null)
     if (this.#timer !== null || this.#stopped || (this.#logPosition ?? this.#applyPosition) === null) return

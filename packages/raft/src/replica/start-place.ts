@@ -6,12 +6,11 @@ import { asIndex } from '../types.js'
 import { type Place, restoreMachine, START } from './apply-loop.js'
 
 /**
- * Brings the state machine to where the log can go on: one that begins empty by the newest snapshot, one with a durable state by nothing at
- * all unless a snapshot was installed that it has not taken over yet. Errors (fatal): STATE_MACHINE_FAILED, CORRUPT.
+ * Prepares the state machine at start, and returns its last applied entry. An in-memory state is restored from the latest snapshot. A
+ * durable state is restored only if an installed snapshot is ahead of it. Errors (fatal): STATE_MACHINE_FAILED, CORRUPT.
  *
- * A durable state never runs ahead of its own log (DurableState.logDurable), and the log is compacted only below what is durable in the
- * state. So a state that is ahead, or a log that has gone on without it, means that one of the two was exchanged: nothing that either of
- * them says can be trusted then.
+ * A durable state is never ahead of its log (DurableState.logDurable), and the log is compacted only up to what is durable in the state. If
+ * either rule is broken, one of the two was replaced by another copy, and neither can be trusted.
  */
 export async function startMachine(machine: StateMachine, storage: Storage): Promise<Place> {
   const { snapshot, lastIndex } = storage.recovered

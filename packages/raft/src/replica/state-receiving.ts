@@ -12,9 +12,9 @@ interface Receiving {
 }
 
 /**
- * Takes a leader's durable state as it is, straight to where it will live. When it is whole there, a snapshot that refers to it is made
- * ready for the log: only together they count, and consensus decides whether they shall. The counterpart of `SnapshotStore.receive`, with
- * the same answers. One call at a time.
+ * Receives a leader's durable state directly into the state machine's storage. When it is complete, a snapshot that refers to it is
+ * prepared. Both take effect only if the core then installs that snapshot. The results are those of `SnapshotStore.receive`. Calls must not
+ * overlap.
  */
 export class StateReceiving {
   readonly #durable: DurableState | null
@@ -27,11 +27,10 @@ export class StateReceiving {
     this.#snapshots = snapshots
   }
 
-  /** Null: not now. */
+  /** Returns null if the chunk cannot be taken yet. */
   async receive(meta: SnapshotMeta, offset: number, data: Uint8Array): Promise<number | 'complete' | null> {
     if (this.#complete !== null && isSameSnapshot(this.#complete, meta)) return 'complete'
-    // The log may refer to what has come before, and it is taken over only then: no other one takes its place until the state has come so
-    // far.
+    // The log may already refer to the previous complete state, so keep that until the state machine has reached its index.
     if (this.#complete !== null && this.#complete.index > (this.#durable?.appliedIndex ?? 0)) return null
     const receiving = await this.#begin(meta, offset)
     if (receiving === null) return 0
@@ -42,24 +41,24 @@ export class StateReceiving {
     return receiving.size < meta.sizeBytes ? receiving.size : this.#finish(receiving)
   }
 
-  /** A whole one that was never installed is in nobody's way once the log has come so far: the state takes note of commands alone. */
+  /** Forgets a complete but uninstalled state once the log has passed it. The state machine's own index counts only commands. */
   applied(index: LogIndex): void {
     if (this.#complete !== null && this.#complete.index <= index) this.#complete = null
   }
 
-  /** The log has brought what the state under way would bring. */
+  /** Whether applying the log has made the transfer in progress unnecessary. */
   isOvertaken(applied: LogIndex): boolean {
     return this.#receiving !== null && this.#receiving.meta.index <= applied
   }
 
-  /** What is not whole is given up. */
+  /** Discards the partial state. */
   async abort(): Promise<void> {
     const receiving = this.#receiving
     this.#receiving = null
     await receiving?.state.abort()
   }
 
-  /** Null unless it is the one under way, or the first piece of another one: late pieces of an old one must not end it. */
+  /** Continues the current transfer, or starts another at offset 0. Null otherwise, so that a delayed chunk cannot abort a transfer. */
   async #begin(meta: SnapshotMeta, offset: number): Promise<Receiving | null> {
     if (this.#receiving !== null && isSameSnapshot(this.#receiving.meta, meta)) return this.#receiving
     if (offset !== 0) return null

@@ -6,19 +6,19 @@ import type { SharedState, StateTransfer } from '../ports/shared-state.js'
 import type { MemberId, SnapshotMeta } from '../types.js'
 import { asIndex } from '../types.js'
 
-/** The peer has come no further for so long: it is gone or stuck, or another member leads. What it would go on with is begun anew then. */
+/** A transfer without progress for this long is closed. If the peer returns, the transfer restarts. */
 const STALLED_MS = 30_000
 const LARGEST_NUMBER = 2 ** 32
 
 interface Shared {
   readonly meta: SnapshotMeta
   readonly state: SharedState
-  /** How far it has come; less again after its restart. */
+  /** The offset that the peer has acknowledged. It can decrease when the peer restarts. */
   stored: number
   movedMs: number
 }
 
-/** The own durable state, held open for the peers that are being sent it: one moment of it for each. */
+/** Holds a point-in-time view of this member's durable state open for each peer that is receiving it. */
 export class StateSharing {
   /** False while peers must get a snapshot instead. */
   readonly isEnabled: () => boolean
@@ -38,7 +38,7 @@ export class StateSharing {
     readonly storage: Storage
     readonly clock: Clock
     readonly random: Random
-    /** The state takes note of everything that is applied, also of entries that are no commands. */
+    /** Flushes the state at the applied index, which includes entries without commands. */
     readonly catchUp: () => Promise<unknown>
     readonly isEnabled?: () => boolean
   }) {
@@ -51,7 +51,7 @@ export class StateSharing {
     this.#catchUp = parts.catchUp
   }
 
-  /** What this peer is being sent, when that is what `meta` announces; it has everything below `stored`. */
+  /** The peer's open state, if it matches `meta`. Records that the peer has acknowledged the bytes below `stored`. */
   find(peer: MemberId, meta: SnapshotMeta, stored: number): SharedState | null {
     const shared = this.#shared.get(peer)
     if (shared === undefined || !isSameSnapshot(shared.meta, meta)) return null
@@ -62,7 +62,7 @@ export class StateSharing {
     return shared.state
   }
 
-  /** Holds the present state open for this peer, in place of what it was sent before. Null when that cannot be just now. */
+  /** Opens the current state for this peer and closes its previous one. Null if the caller must retry. */
   async open(peer: MemberId): Promise<SnapshotMeta | null> {
     this.close(peer)
     const state = await this.#transfer.share()
@@ -74,7 +74,7 @@ export class StateSharing {
     }
     if (this.#stopped) return null
     if (meta === null) {
-      // The log begins behind its last command, and perhaps no other one can be committed without this peer.
+      // The log is compacted past the state's last command, and committing another may need this peer. So advance the state's index.
       if (state.index < this.#core.firstIndex) await this.#catchUp()
       return null
     }
@@ -103,7 +103,7 @@ export class StateSharing {
     this.closeAll()
   }
 
-  /** Null when the log has gone on meanwhile, and no longer says what belongs to that index. */
+  /** Null if the entry at the state's index has been compacted, so that its term is unknown. */
   async #describe({ index: held, sizeBytes }: SharedState): Promise<SnapshotMeta | null> {
     const index = asIndex(held)
     const { latest } = this.#storage.snapshots
@@ -116,10 +116,7 @@ export class StateSharing {
     return { index, term: entry.term, timeMs: entry.timeMs, configuration, sizeBytes, checksum, form: 'state' }
   }
 
-  /**
-   * A state that is held open keeps its space: not for somebody who does not come back. (A shared state is closed at most twice as long
-   * after its last move.)
-   */
+  /** An open state pins disk space, so a stalled transfer is closed after one to two times STALLED_MS. */
   #watch(): void {
     this.#timer ??= this.#clock.setTimer(STALLED_MS, () => {
       this.#timer = null

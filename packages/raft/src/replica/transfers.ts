@@ -6,13 +6,13 @@ import type { CallGuards, CallOptions } from './calls.js'
 import { stopped } from './calls.js'
 import { type DescribeMember, refusalError } from './proposals.js'
 
-/** The one that was named may not lead, or none was and there is no other. */
+/** The given target cannot lead, or no target was given and no follower qualifies. */
 const nobody = (): BalsaError =>
   new BalsaError('INVALID', 'cannot transfer leadership: the target must be a reachable voter that is not a witness', {
     hint: 'balsactl member list, or `status().configuration`, shows who votes.',
   })
 
-/** Who waits for a transfer of leadership to end. */
+/** Leadership transfers whose callers wait for the outcome. */
 export class TransferTable {
   readonly #calls: CallTable<MemberId>
 
@@ -20,7 +20,7 @@ export class TransferTable {
     this.#calls = new CallTable(guards, 'leadership may still be transferred')
   }
 
-  /** `begin` hands the transfer to the core under the number that it is given. */
+  /** `begin` passes the transfer to the core with its reference number. */
   add(options: CallOptions, begin: (ref: number) => void): Promise<MemberId> {
     return this.#calls.add(options, begin)
   }

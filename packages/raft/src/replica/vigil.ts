@@ -1,16 +1,15 @@
-/** A round that takes no longer is worth staying awake for, in ms. */
+/** Polling pays off only for ReadIndex rounds faster than this, in ms. */
 const QUICK_MS = 0.5
 
 /**
- * Whether the process had better stay awake while a lone read waits for the answers of peers. To be put to sleep by the system and woken
- * again takes a good part of the time that such a round takes on a quick network. Only after a round that was quick: where peers are far
- * away, to wait awake would be nothing but a busy processor. Where several callers wait, the event loop has something to do anyway.
+ * Decides whether to poll instead of sleeping while a single read waits for its round. On a fast network, waking the process takes much of
+ * the round-trip time. After a slow round polling would only waste CPU, and with several reads the event loop is busy anyway.
  */
 export class Vigil {
   #sinceMs = Infinity
   #wasQuick = false
 
-  /** Asked after each turn, with the reads that wait now. */
+  /** Called after each iteration of the driver, with the number of pending reads. */
   isKept(waiting: number, nowMs: number): boolean {
     if (waiting === 1) {
       if (this.#sinceMs === Infinity) this.#sinceMs = nowMs
