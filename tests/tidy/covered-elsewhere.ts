@@ -55,7 +55,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/raft/src/core/transfer.ts', 'a room of the core: paper-elections.test.ts beside it, through RaftCore'],
   ['packages/sim/src/test-cluster/shared-time.ts', 'test-cluster.test.ts beside it, through concurrent calls'],
   ['packages/raft/src/replica/call-table.ts', 'changes.test.ts and transfers.test.ts beside it'],
-  ['packages/raft/src/replica/start-place.ts', 'durable.test.ts beside it, through whole replicas'],
+  ['packages/raft/src/replica/start-machine.ts', 'durable.test.ts beside it, through whole replicas'],
   ['packages/raft/src/core/witness.ts', 'a room of the core: paper-witness.test.ts beside it, through RaftCore'],
   ['packages/balsa/src/cli/commands/dev.ts', 'processes: tests/release/install.test.mjs'],
   ['packages/balsa/src/cli/dev-command.ts', 'processes: tests/release/install.test.mjs'],

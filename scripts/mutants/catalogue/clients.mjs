@@ -146,8 +146,8 @@ export const clients = [
     patches: [
       [
         'raft/core/leader',
-        'if (state.nowMs >= progress.retryAtMs)',
-        'if (progress.inflightCount > 0) {\n        progress.nextHeartbeatMs = Math.max(progress.nextHeartbeatMs, state.nowMs + state.options.heartbeatIntervalMs);\n        progress.notifyAtMs = Infinity;\n    }\n    if (state.nowMs >= progress.retryAtMs)',
+        'if (state.nowMs >= progress.retry.atMs)',
+        'if (progress.inflight.count > 0) {\n        progress.pacing.nextHeartbeatMs = Math.max(progress.pacing.nextHeartbeatMs, state.nowMs + state.options.heartbeatIntervalMs);\n        progress.pacing.notifyAtMs = Infinity;\n    }\n    if (state.nowMs >= progress.retry.atMs)',
       ],
     ],
     swarm: ['network', 'default', 'snapshots'],

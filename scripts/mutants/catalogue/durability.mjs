@@ -159,8 +159,8 @@ export const durability = [
     patches: [
       [
         'raft/replica/apply-loop',
-        'return { ...this.#place, before: this.#before };',
-        'return { ...this.#place, index: this.#commitIndex, before: this.#before };',
+        'return { ...this.#position, before: this.#before };',
+        'return { ...this.#position, index: this.#commitIndex, before: this.#before };',
       ],
     ],
     swarm: ['snapshots', 'default'],

@@ -101,7 +101,7 @@ export const elections = [
         'if (!mayVote || promised || !upToDate) {',
         'if (!mayVote || promised || (!upToDate && (message.preVote || state.votedFor !== message.from))) {\n        if (mayVote && !promised && !message.preVote)\n            state.setTerm(state.term, message.from);',
       ],
-      ['raft/core/election', 'if (state.options.preVote)\n        preCampaign', 'if (false)\n        preCampaign'],
+      ['raft/core/election', 'if (state.options.preVote)\n        becomePreCandidate', 'if (false)\n        becomePreCandidate'],
       ['raft/core/election', 'if (!state.votes.has(message.from))\n        state', 'state'],
       ['raft/core/election', 'state.votes.has(to) ||', 'state.votes.get(to) === true ||'],
     ],

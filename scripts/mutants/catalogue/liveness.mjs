@@ -48,7 +48,7 @@ export const liveness = [
     key: 'L7',
     title: 'a leadership transfer is never abandoned',
     patches: [
-      ['raft/core/transfer', 'const deadlineMs = state.nowMs + leadership.patience.ms(state.nowMs);', 'const deadlineMs = Infinity;'],
+      ['raft/core/transfer', 'const deadlineMs = state.nowMs + leadership.timeout.ms(state.nowMs);', 'const deadlineMs = Infinity;'],
     ],
     swarm: ['drills'],
   },

@@ -80,7 +80,7 @@ export const membership = [
     key: 'D8',
     title: 'neither pre-vote nor stickiness: a removed member disturbs',
     patches: [
-      ['raft/core/election', 'if (state.options.preVote)\n        preCampaign', 'if (false)\n        preCampaign'],
+      ['raft/core/election', 'if (state.options.preVote)\n        becomePreCandidate', 'if (false)\n        becomePreCandidate'],
       ['raft/core/election', 'export function isSticky(state, message) {', 'export function isSticky(state, message) {\n    return false;'],
     ],
     swarm: ['churn', 'deposed', 'membership', 'network'],
@@ -208,7 +208,7 @@ export const membership = [
     patches: [
       [
         'raft/core/leader',
-        'if (targets.has(id))\n            continue;\n        progress.hasLeft = true;\n        leadership.progress.delete(id);',
+        'if (targets.has(id))\n            continue;\n        progress.isRemoved = true;\n        leadership.progress.delete(id);',
         'void id;',
       ],
       [

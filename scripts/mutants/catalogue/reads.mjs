@@ -163,7 +163,7 @@ export const reads = [
         '    compactLog(state);\n    let isDue',
         '    compactLog(state);\n    leadership.leased = leaseHolds(state, leadership, state.nowMs);\n    let isDue',
       ],
-      ['raft/core/leader', "import { beat } from './lease.js';", "import { beat, leaseHolds } from './lease.js';"],
+      ['raft/core/leader', "import { startRoundIfDue } from './lease.js';", "import { startRoundIfDue, leaseHolds } from './lease.js';"],
     ],
     swarm: ['leases'],
   },

@@ -64,7 +64,7 @@ export const snapshots = [
     title: 'the state machine starts empty though there is a snapshot',
     patches: [
       [
-        'raft/replica/start-place',
+        'raft/replica/start-machine',
         'await restoreMachine(machine, storage, snapshot, () => false);',
         'await restoreMachine(machine, storage, null, () => false);',
       ],
@@ -207,7 +207,7 @@ export const snapshots = [
   {
     key: 'C15b',
     title: 'the log is compacted as soon as a transfer has ended, although the peer still needs what was written meanwhile',
-    patches: [['raft/core/snapshot-receiving', 'if (nowMs < progress.catchesUpUntilMs)', 'if (false)']],
+    patches: [['raft/core/snapshot-receiving', 'if (nowMs < progress.catchUp.keepLogUntilMs)', 'if (false)']],
     swarm: ['snapshots', 'load'],
     budget: 10,
     tests: ['packages/raft/src/core/paper-snapshots.test.ts'],
@@ -234,8 +234,8 @@ export const snapshots = [
     patches: [
       [
         'raft/replica/apply-loop',
-        'this.#before = null;\n        this.#place = { index: meta.index,',
-        'this.#before = null;\n        this.#place = { index: asIndex(meta.index - 1),',
+        'this.#before = null;\n        this.#position = { index: meta.index,',
+        'this.#before = null;\n        this.#position = { index: asIndex(meta.index - 1),',
       ],
     ],
     swarm: ['snapshots', 'default'],

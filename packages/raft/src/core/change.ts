@@ -6,14 +6,15 @@ import { isJoint } from './membership.js'
 import { type ChangeRefusal, type NextConfiguration, nextConfiguration } from './membership-change.js'
 import { isVoter } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
-import { bestSuccessor, handOver } from './transfer.js'
+import { bestSuccessor, sendTimeoutNow } from './transfer.js'
 
 /** The leader's side of membership changes: thesis, chapter 4. */
 
 /** Starts a change. The caller gets its outcome when the final, non-joint configuration is committed. */
 export function change(state: CoreState, leadership: Leadership, input: Extract<Input, { type: 'change' }>): void {
   const { ref, changes, force } = input
-  const next = notNow(state, leadership) ?? permitted(state, leadership, nextConfiguration(state.configuration, changes), force)
+  const next =
+    busyRefusal(state, leadership) ?? checkAvailability(state, leadership, nextConfiguration(state.configuration, changes), force)
   if ('refused' in next) {
     state.changeOutcome({ ref, ...next, leaderId: state.id })
     return
@@ -23,7 +24,7 @@ export function change(state: CoreState, leadership: Leadership, input: Extract<
 }
 
 /** Why the leader cannot start any change now, or null. */
-function notNow(state: CoreState, leadership: Leadership): ChangeRefusal | null {
+function busyRefusal(state: CoreState, leadership: Leadership): ChangeRefusal | null {
   if (leadership.transfer !== null || leadership.retiresAtMs !== null) {
     return { refused: 'TRANSFER_IN_PROGRESS', reason: 'leadership is being transferred' }
   }
@@ -38,7 +39,7 @@ function notNow(state: CoreState, leadership: Leadership): ChangeRefusal | null 
 }
 
 /** Checks availability: each new voter must be caught up, and so must a majority of the new configuration. */
-function permitted(state: CoreState, leadership: Leadership, next: NextConfiguration, force: boolean): NextConfiguration {
+function checkAvailability(state: CoreState, leadership: Leadership, next: NextConfiguration, force: boolean): NextConfiguration {
   if ('refused' in next || !isJoint(next.configuration)) return next
   const { voters } = next.configuration
   for (const id of voters.filter((one) => !isVoter(state.configuration, one))) {
@@ -77,12 +78,12 @@ function keepsUp(state: CoreState, leadership: Leadership, id: MemberId): boolea
  */
 export function promoteJoining(state: CoreState, leadership: Leadership): void {
   const { joining } = state.configuration
-  if (joining.length === 0 || notNow(state, leadership) !== null) return
+  if (joining.length === 0 || busyRefusal(state, leadership) !== null) return
   const ready = joining.filter(({ id }) => keepsUp(state, leadership, id))
   // Try all of them together, then each alone.
   for (const group of [ready, ...ready.map((one) => [one])]) {
     const changes = group.map(({ id }) => ({ type: 'promote' as const, id }))
-    const next = permitted(state, leadership, nextConfiguration(state.configuration, changes), false)
+    const next = checkAvailability(state, leadership, nextConfiguration(state.configuration, changes), false)
     if ('refused' in next) continue
     appendConfiguration(state, leadership, next.configuration)
     return
@@ -98,7 +99,7 @@ export function changeCommitted(state: CoreState, leadership: Leadership): void 
 }
 
 /** Called when the leader steps down. The outcome is unknown: the next leader may complete the change or overwrite it. */
-export function leaveWithChange(state: CoreState, leadership: Leadership): void {
+export function abandonChange(state: CoreState, leadership: Leadership): void {
   if (leadership.change === null) return
   const reason = 'this member lost its leadership before the change was committed: it may still be made'
   state.changeOutcome({ ref: leadership.change.ref, refused: 'LEADERSHIP_LOST', reason, leaderId: state.leaderId })
@@ -119,6 +120,6 @@ export function retire(state: CoreState, leadership: Leadership): void {
   const complete = successor !== null && leadership.progress.get(successor)?.matchIndex === state.log.lastIndex
   const ready = complete && state.commitIndex === state.log.lastIndex
   if (!ready && state.nowMs < leadership.retiresAtMs) return
-  if (successor !== null && complete) handOver(state, successor)
+  if (successor !== null && complete) sendTimeoutNow(state, successor)
   becomeFollower(state, state.term, null, 'it is no longer a voter')
 }

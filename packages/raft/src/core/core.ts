@@ -83,8 +83,8 @@ export class RaftCore {
     const state = this.#state
     if (state.leadership !== null) return leaderDeadlineMs(state, state.leadership)
     const election = state.promotable || state.leaderId !== null ? state.electionDeadlineMs : Infinity
-    const handover = state.handedOver?.deadlineMs ?? Infinity
-    return Math.min(election, handover, state.voteRetryAtMs, state.reads.retryAtMs(state.options.electionTimeoutMs))
+    const transfer = state.pendingTransfer?.deadlineMs ?? Infinity
+    return Math.min(election, transfer, state.voteRetryAtMs, state.reads.retryAtMs(state.options.electionTimeoutMs))
   }
 
   /** Starts an election as if the election timeout had elapsed. For tests and tools. */
@@ -193,7 +193,7 @@ export class RaftCore {
   peers(): readonly PeerStatus[] {
     const { configuration, leadership } = this.#state
     const joining = new Set(configuration.joining.map(({ id }) => id))
-    return [...(leadership?.progress.values() ?? [])].map(({ id, state, matchIndex, nextIndex, lastContactMs, health, rounds }) => ({
+    return [...(leadership?.progress.values() ?? [])].map(({ id, state, matchIndex, nextIndex, lastContactMs, health, catchUp }) => ({
       id,
       role: peerRole(configuration, id),
       state,
@@ -201,7 +201,7 @@ export class RaftCore {
       nextIndex,
       lastContactMs,
       health,
-      rounds: joining.has(id) ? rounds : null,
+      rounds: joining.has(id) ? catchUp.rounds : null,
     }))
   }
 }
@@ -222,7 +222,7 @@ function receive(state: CoreState, message: Message): void {
     return
   }
   if (term < state.term) {
-    answerOldTerm(state, message)
+    rejectOldTerm(state, message)
     return
   }
   if (term > state.term && state.role === 'leader' && isResetRequest(message)) {
@@ -251,7 +251,7 @@ function isPreVoteTraffic(message: Message): boolean {
  * Responds to a request from an older term with the current term, so that a deposed leader steps down and a candidate catches up. Responses
  * from older terms are dropped.
  */
-function answerOldTerm(state: CoreState, message: Message): void {
+function rejectOldTerm(state: CoreState, message: Message): void {
   switch (message.type) {
     case 'requestVote':
       refuseVote(state, message)

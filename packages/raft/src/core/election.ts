@@ -2,13 +2,13 @@ import { invariant } from '../errors.js'
 import type { MemberId, Term } from '../types.js'
 import { asTerm } from '../types.js'
 import type { Role } from './effects.js'
-import { lead, stopLeading } from './leader.js'
+import { becomeLeader, stopLeading } from './leader.js'
 import type { RequestVote, RequestVoteResponse } from './messages.js'
 import { replicationTargets } from './membership.js'
 import { nextRetryMs } from './retry.js'
 import { isVoter, voteResult } from './quorum.js'
 import type { CoreState } from './state.js'
-import { settleHandover } from './transfer.js'
+import { resolveTransfer } from './transfer.js'
 
 /** Roles, terms and votes: paper, section 5.2 and 5.4.1; pre-vote and stickiness: thesis, sections 9.6 and 4.2.3. */
 
@@ -17,19 +17,19 @@ import { settleHandover } from './transfer.js'
  * would let a candidate that cannot win suppress those that can.
  */
 export function resetElectionTimer(state: CoreState): void {
-  const timeoutMs = state.leaderId === null ? openElectionMs(state) : state.patience.ms(state.nowMs)
+  const timeoutMs = state.leaderId === null ? leaderlessTimeoutMs(state) : state.timeout.ms(state.nowMs)
   state.electionDeadlineMs = state.nowMs + timeoutMs + state.random.next() * timeoutMs
 }
 
 /** Caps the timeout below. A slower write suggests a suspended machine, or a disk too slow for any election. */
-const MOST_TIMEOUTS = 10
+const MAX_TIMEOUTS = 10
 
 /**
  * The election timeout while there is no leader. A vote takes two fsyncs, the candidate's and the voter's. If they outlasted the timeout,
  * candidates would keep preempting each other. This member's last fsync of its term is the estimate for both.
  */
-function openElectionMs({ options: { electionTimeoutMs }, termTookMs }: CoreState): number {
-  return Math.max(electionTimeoutMs, Math.min(2 * termTookMs, MOST_TIMEOUTS * electionTimeoutMs))
+function leaderlessTimeoutMs({ options: { electionTimeoutMs }, hardStateWriteMs }: CoreState): number {
+  return Math.max(electionTimeoutMs, Math.min(2 * hardStateWriteMs, MAX_TIMEOUTS * electionTimeoutMs))
 }
 
 /** Called for each message from the current leader. */
@@ -48,7 +48,7 @@ export function followLeader(state: CoreState, leaderId: MemberId): void {
  * heartbeat intervals to reconnect, then starts a pre-vote, and grants others' pre-votes from now on. That cannot depose a live leader
  * unless a majority has lost it too. With lease reads, the follower must still wait until its promise to the leader expires.
  */
-export function leaderMayBeGone(state: CoreState, peer: MemberId): void {
+export function handleLeaderDisconnect(state: CoreState, peer: MemberId): void {
   const { preVote, checkQuorum, leaseReads, heartbeatIntervalMs } = state.options
   if (state.leaderId !== peer || !preVote || !checkQuorum) return
   if (leaseReads === null) state.promisedUntilMs = -Infinity
@@ -74,7 +74,7 @@ function changeRole(state: CoreState, role: Role, leaderId: MemberId | null, rea
     stopLeading(state)
     resetElectionTimer(state)
   }
-  settleHandover(state)
+  resolveTransfer(state)
   state.event({ type: 'role', role, term: state.term, leaderId, reason })
 }
 
@@ -86,15 +86,15 @@ function refuseForwardedReads(state: CoreState): void {
 export function campaign(state: CoreState, reason: string): void {
   if (!state.promotable) return
   resetElectionTimer(state)
-  if (state.options.preVote) preCampaign(state, reason)
-  else campaignForReal(state, null, reason)
+  if (state.options.preVote) becomePreCandidate(state, reason)
+  else becomeCandidate(state, null, reason)
 }
 
 /**
  * Called when a candidate's election times out. If no voter has refused, the silent ones may just have slow disks, so the candidate asks
  * again in the same term. A new term would need new fsyncs, which would again be too late.
  */
-export function electionTookLong(state: CoreState): void {
+export function handleCandidateTimeout(state: CoreState): void {
   const isOpen = state.role === 'candidate' && state.options.preVote && [...state.votes.values()].every((granted) => granted)
   if (!isOpen) {
     campaign(state, 'the election did not end in time')
@@ -102,11 +102,11 @@ export function electionTookLong(state: CoreState): void {
   }
   resetElectionTimer(state)
   // The first requests are still held back until the candidate's own vote is durable.
-  if (state.votes.has(state.id)) askVotersAgain(state)
+  if (state.votes.has(state.id)) resendVoteRequests(state)
   else state.voteRetryAtMs = Infinity
 }
 
-function preCampaign(state: CoreState, reason: string): void {
+function becomePreCandidate(state: CoreState, reason: string): void {
   changeRole(state, 'preCandidate', null, reason)
   // A pre-vote promises nothing, so it needs no fsync.
   state.votes.set(state.id, true)
@@ -115,7 +115,7 @@ function preCampaign(state: CoreState, reason: string): void {
 }
 
 /** Increments the term and requests votes. `transfer` is the `untilRound` of the leader's TimeoutNow, or null. */
-export function campaignForReal(state: CoreState, transfer: number | null, reason: string): void {
+export function becomeCandidate(state: CoreState, transfer: number | null, reason: string): void {
   state.setTerm(asTerm(state.term + 1), state.id)
   changeRole(state, 'candidate', null, reason)
   resetElectionTimer(state)
@@ -127,17 +127,17 @@ export function campaignForReal(state: CoreState, transfer: number | null, reaso
 function requestVotes(state: CoreState, preVote: boolean, transfer: number | null): void {
   state.voteRetries = 0
   state.voteRetryAtMs = ++state.unansweredCampaigns > 1 ? Infinity : nextRetryMs(state.options.retryMs, 0, state.nowMs)
-  askVoters(state, preVote, transfer)
+  sendVoteRequests(state, preVote, transfer)
 }
 
 /** Repeats the vote request, in the same term, to the voters that have not responded. */
-export function askVotersAgain(state: CoreState): void {
+export function resendVoteRequests(state: CoreState): void {
   state.voteRetryAtMs = nextRetryMs(state.options.retryMs, ++state.voteRetries, state.nowMs)
   // Only the first request of a leadership transfer may bypass leader stickiness.
-  askVoters(state, state.role === 'preCandidate', null)
+  sendVoteRequests(state, state.role === 'preCandidate', null)
 }
 
-function askVoters(state: CoreState, preVote: boolean, transfer: number | null): void {
+function sendVoteRequests(state: CoreState, preVote: boolean, transfer: number | null): void {
   for (const to of replicationTargets(state.configuration)) {
     if (to === state.id || state.votes.has(to) || !isVoter(state.configuration, to)) continue
     state.send({
@@ -187,7 +187,7 @@ function isUpToDate(state: CoreState, message: RequestVote): boolean {
  * Called after refusing a pre-vote for an outdated log. If this follower has lost the leader too, it is the better candidate and campaigns
  * early. The delay is random because other followers may do the same.
  */
-function stepInFor(state: CoreState): void {
+function campaignEarly(state: CoreState): void {
   const { heartbeatIntervalMs } = state.options
   if (state.role !== 'follower' || state.nowMs < state.promisedUntilMs) return
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, state.nowMs + state.random.next() * heartbeatIntervalMs)
@@ -203,7 +203,7 @@ export function handleRequestVote(state: CoreState, message: RequestVote): void 
   const upToDate = isUpToDate(state, message)
   if (!mayVote || promised || !upToDate) {
     refuseVote(state, message)
-    if (message.preVote && mayVote && !upToDate) stepInFor(state)
+    if (message.preVote && mayVote && !upToDate) campaignEarly(state)
     return
   }
   if (message.preVote) {
@@ -242,9 +242,9 @@ function countVotes(state: CoreState): void {
   if (result === 'lost') {
     becomeFollower(state, state.term, null, 'a majority refused')
   } else if (state.role === 'preCandidate') {
-    campaignForReal(state, null, 'a majority would vote for it')
+    becomeCandidate(state, null, 'a majority would vote for it')
   } else {
     changeRole(state, 'leader', state.id, 'won the election')
-    lead(state)
+    becomeLeader(state)
   }
 }

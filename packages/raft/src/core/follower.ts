@@ -12,9 +12,9 @@ import { requireData } from './witness.js'
 
 /** The receiver's side of AppendEntries: paper, figure 2. */
 
-function hear(state: CoreState, { from, term, round, fresh, keepFrom }: AppendEntries | Heartbeat): void {
+function recordLeaderContact(state: CoreState, { from, term, round, fresh, keepFrom }: AppendEntries | Heartbeat): void {
   // A term has one leader, which cannot restart within it, so this gap measures the delay of a live leader.
-  if (state.heardTerm === term) state.patience.outlived(state.nowMs - state.heardAtMs, state.nowMs)
+  if (state.heardTerm === term) state.timeout.recordGap(state.nowMs - state.heardAtMs, state.nowMs)
   state.heardAtMs = state.nowMs
   followLeader(state, from)
   state.keepFrom = keepFrom
@@ -29,7 +29,7 @@ function hear(state: CoreState, { from, term, round, fresh, keepFrom }: AppendEn
 const stampOf = (state: CoreState): number => state.freshness.stamp(state.nowMs, state.options.heartbeatIntervalMs / 4)
 
 export function handleAppend(state: CoreState, message: AppendEntries): void {
-  hear(state, message)
+  recordLeaderContact(state, message)
   const { prevLogIndex, entries } = message
   const term = state.log.termAt(prevLogIndex)
   if (prevLogIndex > state.commitIndex && term !== message.prevLogTerm) {
@@ -123,7 +123,7 @@ export function handleCommitHint(state: CoreState, { index, term, senderTerm }: 
 }
 
 export function handleHeartbeat(state: CoreState, message: Heartbeat): void {
-  hear(state, message)
+  recordLeaderContact(state, message)
   if (message.commit > state.log.lastIndex) {
     throw new LostLogError(
       `the leader knows that this member acknowledged entry ${message.commit}, but its log ends at ${state.log.lastIndex}: a part was lost, or this is an older copy`,

@@ -27,7 +27,7 @@ export function fullDiskRefusal(state: CoreState, leadership: Leadership): 'NO_S
 }
 
 /** Called when `peer` has just reported its health. */
-export function handOverIfFull(state: CoreState, leadership: Leadership, peer: Progress): void {
+export function transferIfFull(state: CoreState, leadership: Leadership, peer: Progress): void {
   if (!state.isDiskFull || leadership.transfer !== null || peer.matchIndex < state.commitIndex || !canTakeOver(state, peer)) return
   startTransfer(state, leadership, { type: 'transfer', ref: NO_CALLER, target: peer.id })
 }

@@ -4,26 +4,26 @@ import { configurationAt } from '../log/record.js'
 import type { Configuration, Entry, LogIndex, MemberId } from '../types.js'
 import { asIndex, EntryType, ZERO_INDEX } from '../types.js'
 import type { Proposal } from './effects.js'
-import { changeCommitted, leaveWithChange, promoteJoining, retire } from './change.js'
+import { changeCommitted, abandonChange, promoteJoining, retire } from './change.js'
 import { becomeFollower } from './election.js'
 import { fullDiskRefusal } from './full-disk.js'
-import { beat } from './lease.js'
+import { startRoundIfDue } from './lease.js'
 import { isJoint, leaveJoint, mayFollow, replicationTargets } from './membership.js'
-import { Patience } from './patience.js'
+import { AdaptiveTimeout } from './adaptive-timeout.js'
 import { Progress } from './progress.js'
 import { isVoter, quorumValue } from './quorum.js'
 import { confirmReads, refuseAllReads, startRound } from './read-index.js'
-import { feedLate, newsDelayMs, replicate } from './replication.js'
-import { awaitAnswer, retry } from './retry.js'
+import { sendDelayed, commitDelayMs, replicate } from './replication.js'
+import { startRetryTimer, retransmit } from './retry.js'
 import { compactLog } from './snapshot-receiving.js'
 import type { CoreState, Leadership } from './state.js'
-import { leaveWithTransfer } from './transfer.js'
+import { keepTransferPending } from './transfer.js'
 
 const EMPTY = new Uint8Array(0)
 
 /** Initializes a newly elected leader: paper, sections 5.3 and 8. */
-export function lead(state: CoreState): void {
-  const patience = new Patience(state.options.electionTimeoutMs)
+export function becomeLeader(state: CoreState): void {
+  const timeout = new AdaptiveTimeout(state.options.electionTimeoutMs)
   const leadership: Leadership = {
     progress: new Map(),
     peers: [],
@@ -31,16 +31,16 @@ export function lead(state: CoreState): void {
     electedAtMs: state.nowMs,
     uncommitted: [],
     uncommittedBytes: 0,
-    outrun: null,
+    unsyncedCommit: null,
     transfer: null,
     // The round-trip times are unknown until the first responses, so start with the longest timeout.
-    quorumUntilMs: state.nowMs + patience.mostMs,
+    quorumUntilMs: state.nowMs + timeout.maxMs,
     change: null,
     retiresAtMs: null,
     rounds: [],
     provenRound: null,
     leaseAboveRound: -1,
-    patience,
+    timeout,
   }
   state.leadership = leadership
   state.electionDeadlineMs = Infinity
@@ -54,8 +54,8 @@ export function stopLeading(state: CoreState): void {
   invariant(leadership !== null, 'a leader has a leadership')
   state.leadership = null
   refuseAllReads(state)
-  leaveWithTransfer(state, leadership)
-  leaveWithChange(state, leadership)
+  keepTransferPending(state, leadership)
+  abandonChange(state, leadership)
 }
 
 /** Keeps one Progress for each peer in the active configuration. A removed peer no longer counts in any quorum. */
@@ -63,7 +63,7 @@ function syncProgress(state: CoreState, leadership: Leadership): void {
   const targets = new Set(replicationTargets(state.configuration))
   for (const [id, progress] of leadership.progress) {
     if (targets.has(id)) continue
-    progress.hasLeft = true
+    progress.isRemoved = true
     leadership.progress.delete(id)
   }
   for (const id of targets) {
@@ -116,7 +116,7 @@ export function configurationChanged(state: CoreState): void {
   leadership.quorumUntilMs = -Infinity
   syncProgress(state, leadership)
   // The fastest quorum of the new configuration is not known yet.
-  for (const progress of leadership.peers) progress.isAwaited = true
+  for (const progress of leadership.peers) progress.pacing.isAwaited = true
   // The responses so far may already be a quorum of the new configuration, and no peer confirms a round twice.
   confirmReads(state, leadership)
 }
@@ -151,7 +151,7 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   let index: number = append(state, leadership, accepted)
   for (const { ref, origin = null } of accepted) {
     const forwarder = origin === null ? undefined : leadership.progress.get(origin)
-    if (forwarder !== undefined) forwarder.neededIndex = index
+    if (forwarder !== undefined) forwarder.pacing.neededIndex = index
     state.proposalOutcome({ ref, index: asIndex(index++), term: state.term })
   }
   broadcast(state, leadership, false)
@@ -187,7 +187,7 @@ export function advanceCommit(state: CoreState, leadership: Leadership): void {
   if (index <= state.commitIndex || index > state.log.lastIndex || state.log.termAt(index) !== state.term) return
   state.commitTo(index)
   chooseAwaited(state, leadership, index)
-  if (state.log.stableIndex < index) leadership.outrun ??= { index, sinceMs: leadership.uncommitted[0]?.atMs ?? -Infinity }
+  if (state.log.stableIndex < index) leadership.unsyncedCommit ??= { index, sinceMs: leadership.uncommitted[0]?.atMs ?? -Infinity }
   let done = 0
   for (const batch of leadership.uncommitted) {
     if (batch.lastIndex > index) break
@@ -207,18 +207,18 @@ export function advanceCommit(state: CoreState, leadership: Leadership): void {
  */
 function chooseAwaited(state: CoreState, leadership: Leadership, index: LogIndex): void {
   const waitedMs = state.nowMs - (leadership.uncommitted[0]?.atMs ?? -Infinity)
-  const stoodIn = leadership.peers.some(({ isAwaited, matchIndex }) => !isAwaited && matchIndex >= index)
-  if (stoodIn && waitedMs < state.options.commitNotifyMs) return
-  for (const progress of leadership.peers) progress.isAwaited = progress.matchIndex >= index || (stoodIn && progress.isAwaited)
+  const usedSpare = leadership.peers.some(({ pacing, matchIndex }) => !pacing.isAwaited && matchIndex >= index)
+  if (usedSpare && waitedMs < state.options.commitNotifyMs) return
+  for (const { pacing, matchIndex } of leadership.peers) pacing.isAwaited = matchIndex >= index || (usedSpare && pacing.isAwaited)
 }
 
 /** Called when the leader's own log write is durable. */
-export function ownLogGrew(state: CoreState, leadership: Leadership): void {
+export function handleLeaderPersisted(state: CoreState, leadership: Leadership): void {
   advanceCommit(state, leadership)
-  const { outrun } = leadership
-  if (outrun === null || state.log.stableIndex < outrun.index) return
-  leadership.outrun = null
-  if (state.nowMs - outrun.sinceMs < state.options.commitNotifyMs) awaitOneLess(state, leadership)
+  const { unsyncedCommit } = leadership
+  if (unsyncedCommit === null || state.log.stableIndex < unsyncedCommit.index) return
+  leadership.unsyncedCommit = null
+  if (state.nowMs - unsyncedCommit.sinceMs < state.options.commitNotifyMs) awaitOneLess(state, leadership)
 }
 
 /**
@@ -227,9 +227,9 @@ export function ownLogGrew(state: CoreState, leadership: Leadership): void {
  */
 function awaitOneLess(state: CoreState, leadership: Leadership): void {
   const { configuration, id } = state
-  const decideAlone = quorumValue(configuration, (voter) => (leadership.progress.get(voter)?.isAwaited === true ? 1 : 0)) === 1
-  const last = leadership.peers.findLast(({ isAwaited }) => isAwaited)
-  if (decideAlone && last !== undefined && isVoter(configuration, id)) last.isAwaited = false
+  const areQuorum = quorumValue(configuration, (voter) => (leadership.progress.get(voter)?.pacing.isAwaited === true ? 1 : 0)) === 1
+  const last = leadership.peers.findLast(({ pacing }) => pacing.isAwaited)
+  if (areQuorum && last !== undefined && isVoter(configuration, id)) last.pacing.isAwaited = false
 }
 
 /** Acts on a committed configuration: leaves joint consensus, or steps down if the leader was removed (thesis, sections 4.2.2 and 4.3). */
@@ -247,26 +247,26 @@ function settleConfiguration(state: CoreState, leadership: Leadership): void {
 export function notifyCommit(state: CoreState, leadership: Leadership): void {
   for (const progress of leadership.peers) {
     if (!lacksCommit(state, progress)) continue
-    progress.notifyAtMs = Math.min(progress.notifyAtMs, state.nowMs + newsDelayMs(state, progress))
-    if (state.options.commitNotifyMs === 0 || progress.toldCommit < progress.neededIndex) sendHeartbeat(state, progress)
+    progress.pacing.notifyAtMs = Math.min(progress.pacing.notifyAtMs, state.nowMs + commitDelayMs(state, progress))
+    if (state.options.commitNotifyMs === 0 || progress.pacing.sentCommit < progress.pacing.neededIndex) sendHeartbeat(state, progress)
   }
 }
 
 export const lacksCommit = (state: CoreState, progress: Progress): boolean =>
-  progress.toldCommit < Math.min(progress.matchIndex, state.commitIndex)
+  progress.pacing.sentCommit < Math.min(progress.matchIndex, state.commitIndex)
 
 export function sendHeartbeats(state: CoreState, leadership: Leadership): void {
   for (const progress of leadership.peers) sendHeartbeat(state, progress)
 }
 
 export function sendHeartbeat(state: CoreState, progress: Progress): void {
-  beat(state)
+  startRoundIfDue(state)
   // A heartbeat has no consistency check, so it may commit only entries that are known to match.
   const commit = asIndex(Math.min(progress.matchIndex, state.commitIndex))
-  progress.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
-  progress.notifyAtMs = Infinity
-  awaitAnswer(state, progress)
-  progress.toldCommit = asIndex(Math.max(progress.toldCommit, commit))
+  progress.pacing.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
+  progress.pacing.notifyAtMs = Infinity
+  startRetryTimer(state, progress)
+  progress.pacing.sentCommit = asIndex(Math.max(progress.pacing.sentCommit, commit))
   const { currentRound: round } = state.reads
   state.send({
     type: 'heartbeat',
@@ -275,7 +275,7 @@ export function sendHeartbeat(state: CoreState, progress: Progress): void {
     term: state.term,
     commit,
     round,
-    fresh: progress.fresh,
+    fresh: progress.reads.fresh,
     keepFrom: state.keepFrom,
   })
 }
@@ -292,48 +292,48 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
   }
   compactLog(state)
   let isDue = false
-  for (const progress of leadership.peers) if (tickPeer(state, leadership, progress) || isBeatDue(progress, state.nowMs)) isDue = true
-  if (isDue) beatTogether(state, leadership)
+  for (const progress of leadership.peers) if (tickPeer(state, leadership, progress) || isHeartbeatDue(progress, state.nowMs)) isDue = true
+  if (isDue) sendDueHeartbeats(state, leadership)
   promoteJoining(state, leadership)
 }
 
 /** Runs one peer's timers. Returns whether delayed entries were sent. */
 function tickPeer(state: CoreState, leadership: Leadership, progress: Progress): boolean {
-  const hasFed = state.nowMs >= progress.pacedUntilMs && feedLate(state, leadership, progress)
-  if (state.nowMs >= progress.retryAtMs) retry(state, progress)
-  return hasFed
+  const hasSent = state.nowMs >= progress.pacing.appendAtMs && sendDelayed(state, leadership, progress)
+  if (state.nowMs >= progress.retry.atMs) retransmit(state, progress)
+  return hasSent
 }
 
-const isBeatDue = ({ nextHeartbeatMs, notifyAtMs }: Progress, nowMs: number): boolean => nextHeartbeatMs <= nowMs || notifyAtMs <= nowMs
+const isHeartbeatDue = ({ pacing }: Progress, nowMs: number): boolean => pacing.nextHeartbeatMs <= nowMs || pacing.notifyAtMs <= nowMs
 
 /**
  * Sends the heartbeats that are due, and those that are almost due. Otherwise the peers' timers drift apart, and the leader wakes up for
  * each separately. A peer that lacks entries gets no early heartbeat, because an append will follow soon.
  */
-function beatTogether(state: CoreState, leadership: Leadership): void {
+function sendDueHeartbeats(state: CoreState, leadership: Leadership): void {
   const { nowMs, log, options } = state
   const soonMs = nowMs + options.commitNotifyMs / 2
   for (const progress of leadership.peers) {
-    if (isBeatDue(progress, progress.matchIndex === log.lastIndex ? soonMs : nowMs)) sendHeartbeat(state, progress)
+    if (isHeartbeatDue(progress, progress.matchIndex === log.lastIndex ? soonMs : nowMs)) sendHeartbeat(state, progress)
   }
   // Extend the check-quorum deadline now, to save a separate wake-up.
   if (leadership.quorumUntilMs <= nowMs + options.heartbeatIntervalMs)
-    leadership.quorumUntilMs = Math.max(leadership.quorumUntilMs, patientUntilMs(state, leadership))
+    leadership.quorumUntilMs = Math.max(leadership.quorumUntilMs, quorumExpiryMs(state, leadership))
 }
 
 /** Check-quorum (thesis, section 6.2): the earliest time at which the leader may have to step down for lack of responses. */
 export function checkQuorumDeadlineMs(state: CoreState, leadership: Leadership): number {
   if (!state.options.checkQuorum) return Infinity
   // Contact times only increase, so the cached deadline is valid until it passes or the configuration changes.
-  if (leadership.quorumUntilMs <= state.nowMs) leadership.quorumUntilMs = patientUntilMs(state, leadership)
+  if (leadership.quorumUntilMs <= state.nowMs) leadership.quorumUntilMs = quorumExpiryMs(state, leadership)
   return leadership.quorumUntilMs
 }
 
-function patientUntilMs(state: CoreState, leadership: Leadership): number {
+function quorumExpiryMs(state: CoreState, leadership: Leadership): number {
   const contact = quorumValue(state.configuration, (id) =>
     id === state.id ? state.nowMs : (leadership.progress.get(id)?.lastContactMs ?? -Infinity),
   )
-  return contact + leadership.patience.ms(state.nowMs)
+  return contact + leadership.timeout.ms(state.nowMs)
 }
 
 export function leaderDeadlineMs(state: CoreState, leadership: Leadership): number {
@@ -342,11 +342,8 @@ export function leaderDeadlineMs(state: CoreState, leadership: Leadership): numb
     leadership.transfer?.deadlineMs ?? Infinity,
     leadership.retiresAtMs ?? Infinity,
   )
-  for (const { nextHeartbeatMs, notifyAtMs, pacedUntilMs, retryAtMs } of leadership.peers) {
-    if (nextHeartbeatMs < deadline) deadline = nextHeartbeatMs
-    if (notifyAtMs < deadline) deadline = notifyAtMs
-    if (pacedUntilMs < deadline) deadline = pacedUntilMs
-    if (retryAtMs < deadline) deadline = retryAtMs
+  for (const { pacing, retry } of leadership.peers) {
+    deadline = Math.min(deadline, pacing.nextHeartbeatMs, pacing.notifyAtMs, pacing.appendAtMs, retry.atMs)
   }
   return deadline
 }

@@ -35,19 +35,19 @@ export interface RoundRecord {
 const MAX_ROUNDS = 64
 
 /** Called before sending to a peer. Starts a round if the last one is half a heartbeat interval old. Causes no extra message. */
-export function beat(state: CoreState): void {
+export function startRoundIfDue(state: CoreState): void {
   const { leadership } = state
   if (leadership === null) return
   const lastMs = leadership.rounds[leadership.rounds.length - 1]?.startedMs ?? leadership.electedAtMs
   if (leadership.rounds.length >= MAX_ROUNDS || state.nowMs - lastMs < state.options.heartbeatIntervalMs / 2) return
-  state.reads.beat()
-  noteRound(state, leadership)
+  state.reads.nextRound()
+  recordRound(state, leadership)
 }
 
 /** Records the round that has just started. */
-export function noteRound(state: CoreState, leadership: Leadership): void {
+export function recordRound(state: CoreState, leadership: Leadership): void {
   const stamps: { readonly id: MemberId; readonly stamp: number }[] = []
-  for (const { id, stamp } of leadership.peers) if (stamp !== 0) stamps.push({ id, stamp })
+  for (const { id, reads } of leadership.peers) if (reads.stamp !== 0) stamps.push({ id, stamp: reads.stamp })
   const index = state.log.termAt(state.commitIndex) === state.term ? state.commitIndex : null
   leadership.rounds.push({ number: state.reads.currentRound, startedMs: state.nowMs, index, stamps })
 }
@@ -55,11 +55,11 @@ export function noteRound(state: CoreState, leadership: Leadership): void {
 /** The latest round that a quorum of the active configuration has confirmed. */
 export function confirmedRound(state: CoreState, leadership: Leadership): number {
   const own = state.reads.currentRound
-  return quorumValue(state.configuration, (id) => (id === state.id ? own : (leadership.progress.get(id)?.confirmedRound ?? -1)))
+  return quorumValue(state.configuration, (id) => (id === state.id ? own : (leadership.progress.get(id)?.reads.confirmedRound ?? -1)))
 }
 
 /** Records what a newly confirmed round proves about staleness. Each peer gets its proof with the next message. */
-export function learnFromRounds(state: CoreState, leadership: Leadership, round: number): void {
+export function recordConfirmedRound(state: CoreState, leadership: Leadership, round: number): void {
   const { rounds } = leadership
   let at = rounds.length - 1
   while (at >= 0 && (rounds[at]?.number ?? 0) > round) at--
@@ -71,7 +71,7 @@ export function learnFromRounds(state: CoreState, leadership: Leadership, round:
   state.freshness.prove(record.startedMs, record.index, state.appliedIndex)
   for (const { id, stamp } of record.stamps) {
     const progress = leadership.progress.get(id)
-    if (progress !== undefined) progress.fresh = { stamp, index: record.index }
+    if (progress !== undefined) progress.reads.fresh = { stamp, index: record.index }
   }
 }
 

@@ -104,8 +104,8 @@ export function replicationTargets(configuration: Configuration): readonly Membe
  */
 export function mayFollow(active: Configuration, next: Configuration): boolean {
   const isWitness = new Set(next.witnesses)
-  const turns = next.members.some(({ id }) => isMember(active, id) && isWitness.has(id) !== active.witnesses.includes(id))
-  if (turns || next.voters.length === 0) return false
+  const changesWitness = next.members.some(({ id }) => isMember(active, id) && isWitness.has(id) !== active.witnesses.includes(id))
+  if (changesWitness || next.voters.length === 0) return false
   if (isJoint(active)) return !isJoint(next) && difference(active.voters, next.voters) === 0
   if (isJoint(next)) return difference(active.voters, next.votersOutgoing) === 0
   return difference(active.voters, next.voters) <= 1

@@ -1,118 +1,114 @@
 import { invariant } from '../errors.js'
 import type { LogIndex, MemberId, SnapshotMeta } from '../types.js'
 import { asIndex, ZERO_INDEX } from '../types.js'
+import { AppendWindow } from './append-window.js'
+import { CatchUp } from './catch-up.js'
 import type { Freshness, Health } from './messages.js'
+import { Pacing } from './pacing.js'
 
 export type PeerState = 'probe' | 'replicate' | 'snapshot'
-/** What a peer is to the cluster. A witness is one whether it votes already or not. */
+/** A peer's place in the configuration. A witness is reported as such even before it votes. */
 export type PeerRole = 'voter' | 'learner' | 'witness'
 
-/** The snapshot that a peer is being sent. What lies between `stored` and `offset` is under way. */
+/** A snapshot transfer to one follower. The bytes from `stored` to `offset` are in flight. */
 export interface SnapshotSending {
   readonly meta: SnapshotMeta
-  /** Next byte to ask storage for. */
+  /** The next offset to read from storage. */
   offset: number
-  /** The peer has everything below. */
+  /** The follower has acknowledged all bytes below this offset. */
   stored: number
-  /** It said lately that it wants to go on further back than it should have to; null when it did not. */
+  /** An earlier offset that the follower has requested, or null. */
   wanted: number | null
-  /** When something last left for it. */
+  /** When the last chunk was requested from storage or sent. */
   sentMs: number
-  /** When the peer last said that it has more. */
-  movedMs: number
-  /** When it last answered a chunk, whatever it said. */
-  answeredMs: number
-  /** Chunks below it may be under way twice. */
+  /** When `stored` last advanced. */
+  advancedMs: number
+  /** When the follower last responded to a chunk. */
+  respondedMs: number
+  /** Chunks below this offset may be in flight twice. */
   repeatedBelow: number
-  /** So long a silence means no loss yet, where that is longer than usual: the link is slow. */
-  patienceMs: number
-  /** Everything was sent again after a silence, and nothing has been answered since. */
+  /** The retransmission timeout, adapted to the link. */
+  timeoutMs: number
+  /** The timeout has expired, and no response has arrived since. */
   hasTimedOut: boolean
-  /** When it was last gone back. */
+  /** When the transfer was last rewound. */
   rewoundMs: number
-  /** Later when the peer was away meanwhile. */
+  /** When the transfer started, moved forward by the follower's downtime. */
   beganMs: number
 }
 
-/** One of two that are equally quick comes first so often in a row every some ten seconds; one that is quicker does within a moment. */
-const AHEAD_TO_BE_AWAITED = 8
+/** A follower's part in heartbeat rounds: see lease.ts and freshness.ts. */
+interface ReadState {
+  /** The highest round that the follower has confirmed. */
+  confirmedRound: number
+  /** The latest timestamp that the follower sent, for bounded stale reads. 0 if there is none. */
+  stamp: number
+  /** The latest proof for one of its timestamps. */
+  fresh: Freshness | null
+}
+
+/** See retry.ts. */
+interface RetryState {
+  /** When to resend unacknowledged requests, or Infinity. */
+  atMs: number
+  /** The retries since the follower's last response. */
+  count: number
+}
 
 /**
- * What the leader knows about one peer, and how it feeds it.
- * - probe: the point where the logs agree is unknown; one append at a time.
- * - replicate: the logs agree up to nextIndex - 1 as far as is known; appends are pipelined inside a window.
- * - snapshot: the peer needs entries that are compacted; chunks of the snapshot are pipelined inside a window of their own.
- * Invariants: matchIndex < nextIndex; matchIndex never decreases within one leadership.
+ * The leader's view of one follower: the paper's nextIndex and matchIndex, and a replication state.
+ *
+ *  - probe: the leader does not know where the logs match, and sends one append at a time.
+ *  - replicate: the leader assumes that the logs match up to nextIndex - 1, and pipelines appends within a window.
+ *  - snapshot: the follower needs compacted entries, so the leader sends it a snapshot.
+ *
+ * Invariants: matchIndex < nextIndex, and matchIndex never decreases within a term.
  */
 export class Progress {
   readonly id: MemberId
   state: PeerState = 'probe'
-  /**
-   * It has left the configuration and gets nothing more, whoever still has it at hand. A witness least of all: with an entry that no member
-   * with data holds yet it could vote for nobody any more, and until that entry is committed its vote may still be needed.
-   */
-  hasLeft = false
+  /** The highest index known to be durable on the follower and to match the leader's log. */
   matchIndex: LogIndex = ZERO_INDEX
+  /** The next entry to send. */
   nextIndex: LogIndex
-  /** Commits wait for its answers; entries for others may leave a little later. */
-  isAwaited = true
-  /** How many answers in a row brought entries that were not committed yet: whoever is awaited is slower, then. */
-  #ahead = 0
-  /** It has asked for a read index lately, and is taken to go on with it until then. */
-  readsUntilMs = -Infinity
-  /** A client of this peer waits for this entry: a forwarded write or a read index. Entries and commits up to it are never delayed. */
-  neededIndex = 0
-  /** A probe is under way: nothing more until it, or a heart-beat, is answered. */
+  /**
+   * The follower has left the configuration, and gets no more entries from a handler that still holds this object. A removed witness
+   * could otherwise get the only copy of an entry, and refuse every candidate while its vote is still needed.
+   */
+  isRemoved = false
+
+  /** In the probe state: an append is in flight. The next waits for a response to it or to a heartbeat. */
   probeSent = false
-  /** Storage is reading entries from here for this peer. */
+  /** In the replicate state: the appends in flight. */
+  readonly inflight: AppendWindow = new AppendWindow()
+  /** In the snapshot state: the transfer. */
+  sending: SnapshotSending | null = null
+  /** The first of the entries that storage is reading for this follower. */
   loadingFrom: LogIndex | null = null
-  /** Last time this peer was heard in this term. */
+
+  /** When the follower last responded in this term. */
   lastContactMs: number
-  lastAppendMs = -Infinity
-  /** When entries that wait for the append interval may leave; Infinity when none do. */
-  pacedUntilMs = Infinity
-  /** When it is told of a commit index that no append has brought it; Infinity when it knows. */
-  notifyAtMs = Infinity
-  /** When what it has not answered is sent again; Infinity when nothing is. */
-  retryAtMs = Infinity
-  retries = 0
-  nextHeartbeatMs: number
-  /** Highest round that it has confirmed. */
-  confirmedRound = 0
-  /** What it said last of its own disk and event loop. */
+  /** The follower's latest report on its disk and event loop. */
   health: Health = 'unknown'
   isDiskFull = false
-  /** Its newest mark of time; 0 when it has sent none. */
-  stamp = 0
-  /** What is proved about one of its marks. */
-  fresh: Freshness | null = null
-  /** Highest commit index that it was told. */
-  toldCommit: LogIndex = ZERO_INDEX
-  sending: SnapshotSending | null = null
-  /** Until then the log is kept from what it holds on: it was sent a snapshot, and the log has grown meanwhile. */
-  catchesUpUntilMs = -Infinity
-  /** Rounds of catching up (thesis, section 4.2.1): each ends when the peer holds what the log held at its beginning. */
-  rounds = 0
-  /** How long the last one took. */
-  #lastRoundMs = Infinity
-  /** The end of the one under way; 0 when there is none. */
-  #roundTarget = 0
-  #roundBeganMs = 0
-  #inflight: { readonly lastIndex: number; readonly bytes: number }[] = []
-  #inflightBytes = 0
+
+  readonly pacing: Pacing
+  readonly retry: RetryState = { atMs: Infinity, count: 0 }
+  readonly catchUp: CatchUp = new CatchUp()
+  readonly reads: ReadState = { confirmedRound: 0, stamp: 0, fresh: null }
 
   constructor(id: MemberId, nextIndex: LogIndex, nowMs: number) {
     this.id = id
     this.nextIndex = nextIndex
     this.lastContactMs = nowMs
-    this.nextHeartbeatMs = nowMs
+    this.pacing = new Pacing(nowMs)
   }
 
   becomeProbe(nextIndex: LogIndex): void {
     this.state = 'probe'
     this.nextIndex = asIndex(Math.max(nextIndex, this.matchIndex + 1))
-    // It was away, and others stood in for it: perhaps it is the quickest again.
-    this.isAwaited = true
+    // Other followers replaced it while it was unreachable, but it may be the fastest again.
+    this.pacing.isAwaited = true
     this.#reset()
   }
 
@@ -125,71 +121,40 @@ export class Progress {
   becomeSnapshot(meta: SnapshotMeta, nowMs: number): void {
     this.state = 'snapshot'
     this.#reset()
-    const times = { sentMs: nowMs, movedMs: nowMs, answeredMs: nowMs, rewoundMs: -Infinity, beganMs: nowMs }
-    this.sending = { meta, offset: 0, stored: 0, wanted: null, repeatedBelow: -1, patienceMs: 0, hasTimedOut: false, ...times }
+    const times = { sentMs: nowMs, advancedMs: nowMs, respondedMs: nowMs, rewoundMs: -Infinity, beganMs: nowMs }
+    this.sending = { meta, offset: 0, stored: 0, wanted: null, repeatedBelow: -1, timeoutMs: 0, hasTimedOut: false, ...times }
   }
 
   #reset(): void {
     this.probeSent = false
     this.loadingFrom = null
     this.sending = null
-    this.#inflight = []
-    this.#inflightBytes = 0
+    this.inflight.clear()
   }
 
-  get inflightCount(): number {
-    return this.#inflight.length
-  }
-
-  windowFull(maxMessages: number, maxBytes: number): boolean {
-    return this.#inflight.length >= maxMessages || this.#inflightBytes >= maxBytes
-  }
-
-  /** An append with entries up to `lastIndex` left in replicate state. */
+  /** Records a pipelined append with entries up to `lastIndex`. */
   sent(lastIndex: LogIndex, bytes: number): void {
     invariant(this.state === 'replicate' && lastIndex >= this.nextIndex, 'pipelined appends go forward', {
       lastIndex,
       next: this.nextIndex,
     })
     this.nextIndex = asIndex(lastIndex + 1)
-    this.#inflight.push({ lastIndex, bytes })
-    this.#inflightBytes += bytes
+    this.inflight.add(lastIndex, bytes)
   }
 
-  /** The peer holds everything up to `index` durably, and the leader has committed what it has. Returns whether that is news. */
+  /** Records that the follower's log is durable up to `index`. Returns whether matchIndex advanced. */
   acknowledged(index: LogIndex, commitIndex: LogIndex): boolean {
-    let freed = 0
-    for (const message of this.#inflight) {
-      if (message.lastIndex > index) break
-      this.#inflightBytes -= message.bytes
-      freed++
-    }
-    if (freed > 0) this.#inflight.splice(0, freed)
+    this.inflight.acknowledged(index)
     if (index <= this.matchIndex) return false
     this.matchIndex = index
-    this.#ahead = index > commitIndex ? this.#ahead + 1 : 0
-    if (this.#ahead >= AHEAD_TO_BE_AWAITED) this.isAwaited = true
-    if (this.#roundTarget > 0 && index >= this.#roundTarget) this.#endRound()
+    this.pacing.acknowledged(index > commitIndex)
+    this.catchUp.acknowledged(index, this.lastContactMs)
     this.nextIndex = asIndex(Math.max(this.nextIndex, index + 1))
     return true
   }
 
-  /** Something leaves for the peer: a round begins, unless one is under way. */
-  beginRound(lastIndex: LogIndex, nowMs: number): void {
-    if (this.#roundTarget > 0) return
-    this.#roundTarget = lastIndex
-    this.#roundBeganMs = nowMs
-  }
-
-  #endRound(): void {
-    this.rounds++
-    this.#roundTarget = 0
-    this.#lastRoundMs = this.lastContactMs - this.#roundBeganMs
-  }
-
-  /** Does it take less than `limitMs` to bring it up to date? */
+  /** Whether the follower can catch up with `lastIndex` within `limitMs`. */
   keepsUp(lastIndex: LogIndex, nowMs: number, limitMs: number): boolean {
-    if (this.matchIndex === lastIndex) return true
-    return this.#lastRoundMs <= limitMs && (this.#roundTarget === 0 || nowMs - this.#roundBeganMs <= limitMs)
+    return this.matchIndex === lastIndex || this.catchUp.isWithin(limitMs, nowMs)
   }
 }

@@ -1,19 +1,19 @@
 import type { LogIndex } from '../types.js'
 import type { CoreState, Leadership } from './state.js'
 import { lacksCommit, sendHeartbeat, sendHeartbeats } from './leader.js'
-import { confirmedRound, learnFromRounds, leaseHolds, noteRound } from './lease.js'
+import { confirmedRound, recordConfirmedRound, leaseHolds, recordRound } from './lease.js'
 import { FIRST_UNCOUNTED_REQUEST, type ReadIndexRequest, type ReadIndexResponse } from './messages.js'
 import type { Progress } from './progress.js'
 import { quorumValue } from './quorum.js'
 import type { ReadOrigin } from './reads.js'
-import { feed } from './replication.js'
+import { sendEntries } from './replication.js'
 
 /** Linearizable reads without a log write: thesis, section 6.4. Never waits for a disk. */
 
 /** A read on the leader, its own or a follower's. */
 export function readOnLeader(state: CoreState, leadership: Leadership, origin: ReadOrigin): void {
   if (leaseHolds(state, leadership, state.nowMs)) {
-    give(state, origin, state.commitIndex)
+    releaseRead(state, origin, state.commitIndex)
     return
   }
   if (state.reads.pending >= state.options.maxPendingReads) {
@@ -32,13 +32,13 @@ export function readOnFollower(state: CoreState, ref: number): void {
     state.readOutcome({ ref, refused: 'OVERLOADED', leaderId: state.leaderId })
   } else {
     state.reads.addForwarded(ref)
-    askLeader(state)
+    requestReadIndex(state)
   }
 }
 
-export function askLeader(state: CoreState): void {
+export function requestReadIndex(state: CoreState): void {
   if (state.leaderId === null) return
-  const request = state.reads.nextQuestion(state.nowMs, state.options.electionTimeoutMs)
+  const request = state.reads.nextRequest(state.nowMs, state.options.electionTimeoutMs)
   if (request === null) return
   state.send({ type: 'readIndexRequest', from: state.id, to: state.leaderId, term: state.term, request })
 }
@@ -51,7 +51,7 @@ export function startRound(state: CoreState, leadership: Leadership): void {
   if (!state.reads.hasWaiting || state.reads.hasActiveRound) return
   if (state.log.termAt(state.commitIndex) !== state.term) return
   state.reads.startRound(state.commitIndex)
-  noteRound(state, leadership)
+  recordRound(state, leadership)
   sendHeartbeats(state, leadership)
   confirmReads(state, leadership)
 }
@@ -63,9 +63,9 @@ export function confirmRound(
   progress: Progress,
   { round, stamp }: { readonly round: number; readonly stamp: number },
 ): void {
-  if (stamp !== 0) progress.stamp = stamp
-  if (round <= progress.confirmedRound || round > state.reads.currentRound) return
-  progress.confirmedRound = round
+  if (stamp !== 0) progress.reads.stamp = stamp
+  if (round <= progress.reads.confirmedRound || round > state.reads.currentRound) return
+  progress.reads.confirmedRound = round
   // A quorum has already confirmed this round. That is true for about half of all responses.
   if (leadership.provenRound !== null && round <= leadership.provenRound.number) return
   confirmReads(state, leadership)
@@ -74,30 +74,30 @@ export function confirmRound(
 /** Releases the reads of the round in flight if a quorum has confirmed it. */
 export function confirmReads(state: CoreState, leadership: Leadership): void {
   const round = confirmedRound(state, leadership)
-  learnFromRounds(state, leadership, round)
+  recordConfirmedRound(state, leadership, round)
   const confirmed = state.reads.confirm(round)
   if (confirmed === null) return
-  for (const origin of confirmed.origins) give(state, origin, confirmed.index)
+  for (const origin of confirmed.origins) releaseRead(state, origin, confirmed.index)
   startRound(state, leadership)
 }
 
-function give(state: CoreState, origin: ReadOrigin, index: LogIndex): void {
+function releaseRead(state: CoreState, origin: ReadOrigin, index: LogIndex): void {
   if (origin.kind === 'local') state.readOutcome({ ref: origin.ref, index })
-  else answer(state, origin, index)
+  else sendReadIndex(state, origin, index)
 }
 
-function answer(state: CoreState, origin: Extract<ReadOrigin, { kind: 'remote' }>, index: ReadIndexResponse['index']): void {
+function sendReadIndex(state: CoreState, origin: Extract<ReadOrigin, { kind: 'remote' }>, index: ReadIndexResponse['index']): void {
   state.send({ type: 'readIndexResponse', from: state.id, to: origin.from, term: state.term, request: origin.request, index })
 }
 
 function refuseRead(state: CoreState, origin: ReadOrigin, code: 'OVERLOADED' | 'NOT_LEADER'): void {
   if (origin.kind === 'local') state.readOutcome({ ref: origin.ref, refused: code, leaderId: state.leaderId })
-  else answer(state, origin, code)
+  else sendReadIndex(state, origin, code)
 }
 
 /** Used by a member that is not the leader of the request's term. */
 export function refuseReadRequest(state: CoreState, { from, request }: ReadIndexRequest): void {
-  answer(state, { kind: 'remote', from, request }, 'NOT_LEADER')
+  sendReadIndex(state, { kind: 'remote', from, request }, 'NOT_LEADER')
 }
 
 /** Called when the leader steps down and can no longer confirm its pending reads. */
@@ -109,12 +109,12 @@ export function handleReadIndexRequest(state: CoreState, leadership: Leadership,
   const progress = leadership.progress.get(message.from)
   if (progress !== undefined) {
     // The follower's clients now wait for its log, and more reads are likely, so stop delaying its entries.
-    progress.readsUntilMs = state.nowMs + state.options.heartbeatIntervalMs
-    progress.neededIndex = Math.max(progress.neededIndex, state.commitIndex)
-    feed(state, progress, false)
+    progress.pacing.readsUntilMs = state.nowMs + state.options.heartbeatIntervalMs
+    progress.pacing.neededIndex = Math.max(progress.pacing.neededIndex, state.commitIndex)
+    sendEntries(state, progress, false)
   }
   const origin = { kind: 'remote', from: message.from, request: message.request } as const
-  if (confirmsLeadership(state, message)) answer(state, origin, state.commitIndex)
+  if (confirmsLeadership(state, message)) sendReadIndex(state, origin, state.commitIndex)
   else readOnLeader(state, leadership, origin)
   if (progress !== undefined && lacksCommit(state, progress)) sendHeartbeat(state, progress)
 }
@@ -135,10 +135,10 @@ export function handleReadIndexResponse(state: CoreState, message: ReadIndexResp
   const asked = state.reads.answered(message.request)
   if (asked === null) return
   const { index } = message
-  if (typeof index === 'number') state.freshness.prove(asked.askedMs, index, state.appliedIndex)
+  if (typeof index === 'number') state.freshness.prove(asked.sentMs, index, state.appliedIndex)
   for (const ref of asked.refs) {
     if (typeof index === 'number') state.readOutcome({ ref, index })
     else state.readOutcome({ ref, refused: index, leaderId: state.leaderId })
   }
-  askLeader(state)
+  requestReadIndex(state)
 }

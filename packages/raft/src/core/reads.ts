@@ -6,10 +6,10 @@ export type ReadOrigin =
   | { readonly kind: 'remote'; readonly from: MemberId; readonly request: number }
 
 /** A follower's ReadIndex request, with the reads that arrived since its previous one. */
-interface Question {
+interface PendingRequest {
   readonly request: number
   readonly refs: readonly number[]
-  readonly askedMs: number
+  readonly sentMs: number
 }
 
 interface Round {
@@ -29,8 +29,8 @@ export class Reads {
   #waiting: ReadOrigin[] = []
   /** A follower's state: its request counter, its pending requests in order, and the reads that wait for the next request. */
   #requestNumber: number
-  #asked: Question[] = []
-  #toAsk: number[] = []
+  #requests: PendingRequest[] = []
+  #unsent: number[] = []
 
   /** `firstRequest` must differ at each start, so that a delayed response from before a restart cannot match a new request. */
   constructor(firstRequest: number) {
@@ -38,7 +38,7 @@ export class Reads {
   }
 
   /** Starts a round without reads. Its confirmation extends the lease and the staleness bounds. */
-  beat(): void {
+  nextRound(): void {
     this.#round++
   }
 
@@ -57,8 +57,8 @@ export class Reads {
   }
 
   get pending(): number {
-    const asked = this.#asked.reduce((sum, { refs }) => sum + refs.length, 0)
-    return this.#waiting.length + (this.#active?.origins.length ?? 0) + this.#toAsk.length + asked
+    const asked = this.#requests.reduce((sum, { refs }) => sum + refs.length, 0)
+    return this.#waiting.length + (this.#active?.origins.length ?? 0) + this.#unsent.length + asked
   }
 
   get hasWaiting(): boolean {
@@ -95,42 +95,42 @@ export class Reads {
   // ---- the follower's side ----
 
   addForwarded(ref: number): void {
-    this.#toAsk.push(ref)
+    this.#unsent.push(ref)
   }
 
   /** The number of a new request to the leader. Null if no read waits, or if a pending request is younger than `retryAfterMs`. */
-  nextQuestion(nowMs: number, retryAfterMs: number): number | null {
+  nextRequest(nowMs: number, retryAfterMs: number): number | null {
     // Use `retryAtMs` itself: with different rounding, its deadline could fire repeatedly without causing a retry.
-    if (this.#asked.length > 0 ? nowMs < this.retryAtMs(retryAfterMs) : this.#toAsk.length === 0) return null
-    this.#asked.push({ request: ++this.#requestNumber, refs: this.#toAsk, askedMs: nowMs })
-    this.#toAsk = []
+    if (this.#requests.length > 0 ? nowMs < this.retryAtMs(retryAfterMs) : this.#unsent.length === 0) return null
+    this.#requests.push({ request: ++this.#requestNumber, refs: this.#unsent, sentMs: nowMs })
+    this.#unsent = []
     return this.#requestNumber
   }
 
   /** When to repeat a pending request. Infinity if there is none. */
   retryAtMs(retryAfterMs: number): number {
-    const newest = this.#asked[this.#asked.length - 1]
-    return newest === undefined ? Infinity : newest.askedMs + retryAfterMs
+    const newest = this.#requests[this.#requests.length - 1]
+    return newest === undefined ? Infinity : newest.sentMs + retryAfterMs
   }
 
   /**
    * Returns all reads that arrived before this request was sent. A response to a request that was already repeated counts too. Otherwise no
    * read would complete while the round-trip time exceeds the retry interval.
    */
-  answered(request: number): { readonly refs: readonly number[]; readonly askedMs: number } | null {
-    const at = this.#asked.findIndex((question) => question.request === request)
-    const question = this.#asked[at]
-    if (question === undefined) return null
-    const refs = this.#asked.splice(0, at + 1).flatMap((answered) => answered.refs)
+  answered(request: number): { readonly refs: readonly number[]; readonly sentMs: number } | null {
+    const at = this.#requests.findIndex((pending) => pending.request === request)
+    const pending = this.#requests[at]
+    if (pending === undefined) return null
+    const refs = this.#requests.splice(0, at + 1).flatMap((answered) => answered.refs)
     // Drop the later requests if they were only retries.
-    if (this.#asked.every((later) => later.refs.length === 0)) this.#asked = []
-    return { refs, askedMs: question.askedMs }
+    if (this.#requests.every((later) => later.refs.length === 0)) this.#requests = []
+    return { refs, sentMs: pending.sentMs }
   }
 
   clearForwarded(): readonly number[] {
-    const refs = [...this.#asked.flatMap((question) => question.refs), ...this.#toAsk]
-    this.#asked = []
-    this.#toAsk = []
+    const refs = [...this.#requests.flatMap((pending) => pending.refs), ...this.#unsent]
+    this.#requests = []
+    this.#unsent = []
     return refs
   }
 }

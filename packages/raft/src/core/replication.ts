@@ -1,12 +1,12 @@
 import type { Entry, LogIndex, Term } from '../types.js'
 import { asIndex } from '../types.js'
 import type { AppendEntriesResponse, AppendRejection, HeartbeatResponse } from './messages.js'
-import { handOverIfFull } from './full-disk.js'
-import { beat } from './lease.js'
+import { transferIfFull } from './full-disk.js'
+import { startRoundIfDue } from './lease.js'
 import type { Progress } from './progress.js'
 import { confirmRound } from './read-index.js'
 import { advanceCommit, notifyCommit } from './leader.js'
-import { answerCame, awaitAnswer } from './retry.js'
+import { recordResponse, startRetryTimer } from './retry.js'
 import { beginSnapshot, continueSnapshot } from './snapshot-sending.js'
 import { transferIfStalled } from './stalled-disk.js'
 import type { CoreState, Leadership } from './state.js'
@@ -22,7 +22,7 @@ const SETTLED_CACHE_BYTES = 256 * 1024
  * Evicts applied entries from the cache; storage still has them. Entries that all live followers have are evicted early, before the garbage
  * collector promotes them to the old generation.
  */
-export function forgetApplied(state: CoreState): void {
+export function evictApplied(state: CoreState): void {
   const { log, appliedIndex, leadership } = state
   const { logCacheBytes, electionTimeoutMs } = state.options
   let settled: number = appliedIndex
@@ -36,54 +36,54 @@ export function forgetApplied(state: CoreState): void {
 
 /** Sends or schedules the entries that the follower lacks. `evenEmpty` sends an append now even without entries, to detect a loss. */
 export function replicate(state: CoreState, progress: Progress, evenEmpty: boolean): void {
-  if (evenEmpty || !mayGoLater(state, progress)) feed(state, progress, evenEmpty)
+  if (evenEmpty || !delayIfSpare(state, progress)) sendEntries(state, progress, evenEmpty)
 }
 
 /**
  * Delays the entries for a spare follower, and returns whether it did. They are then sent in one batch with the next commit index, which
  * leaves disk and CPU time to the followers that commits and reads wait for.
  */
-function mayGoLater(state: CoreState, progress: Progress): boolean {
+function delayIfSpare(state: CoreState, progress: Progress): boolean {
   const { nowMs, options } = state
   if (!isSpare(state, progress) || options.commitNotifyMs === 0 || progress.state !== 'replicate') return false
   if (progress.nextIndex > lastIndexFor(state, progress)) return false
-  progress.pacedUntilMs = Math.min(progress.pacedUntilMs, progress.notifyAtMs, nowMs + options.commitNotifyMs)
+  progress.pacing.appendAtMs = Math.min(progress.pacing.appendAtMs, progress.pacing.notifyAtMs, nowMs + options.commitNotifyMs)
   return true
 }
 
 /** A follower is spare if it is outside the commit quorum and no client waits for it to apply entries. */
-const isSpare = ({ nowMs }: CoreState, { isAwaited, readsUntilMs, toldCommit, neededIndex }: Progress): boolean =>
-  !isAwaited && nowMs >= readsUntilMs && toldCommit >= neededIndex
+const isSpare = ({ nowMs }: CoreState, { pacing }: Progress): boolean =>
+  !pacing.isAwaited && nowMs >= pacing.readsUntilMs && pacing.sentCommit >= pacing.neededIndex
 
 /** How long the leader may delay sending a new commit index to this follower. */
-export const newsDelayMs = (state: CoreState, progress: Progress): number =>
+export const commitDelayMs = (state: CoreState, progress: Progress): number =>
   isSpare(state, progress) ? Math.max(state.options.spareDelayMs, state.options.commitNotifyMs) : state.options.commitNotifyMs
 
 /**
  * Called when a follower's delay ends. While commits are timely without that follower, the delay is extended, up to `spareDelayMs` after
  * its last append. Otherwise its entries are sent. Returns whether they were.
  */
-export function feedLate(state: CoreState, leadership: Leadership, progress: Progress): boolean {
+export function sendDelayed(state: CoreState, leadership: Leadership, progress: Progress): boolean {
   const { nowMs, options } = state
-  const untilMs = progress.lastAppendMs + options.spareDelayMs
+  const untilMs = progress.pacing.lastAppendMs + options.spareDelayMs
   const isCommitLate = nowMs - (leadership.uncommitted[0]?.atMs ?? Infinity) >= options.commitNotifyMs
   if (nowMs < untilMs && !isCommitLate && isSpare(state, progress)) {
-    progress.pacedUntilMs = Math.min(untilMs, nowMs + options.commitNotifyMs)
+    progress.pacing.appendAtMs = Math.min(untilMs, nowMs + options.commitNotifyMs)
     return false
   }
-  progress.pacedUntilMs = Infinity
-  feed(state, progress, false)
+  progress.pacing.appendAtMs = Infinity
+  sendEntries(state, progress, false)
   return true
 }
 
 /** Sends as many entries as the follower's window allows, even if it is spare. */
-export function feed(state: CoreState, progress: Progress, evenEmpty: boolean): void {
-  if (progress.hasLeft) return
+export function sendEntries(state: CoreState, progress: Progress, evenEmpty: boolean): void {
+  if (progress.isRemoved) return
   const { maxInflightMessages, maxInflightBytes } = state.options
   let empty = evenEmpty
   while (progress.state !== 'snapshot' && progress.loadingFrom === null) {
     if (progress.state === 'probe' && progress.probeSent) return
-    if (progress.state === 'replicate' && progress.windowFull(maxInflightMessages, maxInflightBytes)) return
+    if (progress.state === 'replicate' && progress.inflight.isFull(maxInflightMessages, maxInflightBytes)) return
     if (progress.nextIndex > lastIndexFor(state, progress) && !empty) return
     if (!empty && mustWait(state, progress)) return
     empty = false
@@ -102,9 +102,9 @@ export function feed(state: CoreState, progress: Progress, evenEmpty: boolean): 
 
 /** Enforces `appendIntervalMs` for a follower that is caught up. The first append after a pause is not delayed. */
 function mustWait(state: CoreState, progress: Progress): boolean {
-  const readyAtMs = progress.lastAppendMs + state.options.appendIntervalMs
+  const readyAtMs = progress.pacing.lastAppendMs + state.options.appendIntervalMs
   if (progress.state !== 'replicate' || state.options.appendIntervalMs === 0 || state.nowMs >= readyAtMs) return false
-  progress.pacedUntilMs = readyAtMs
+  progress.pacing.appendAtMs = readyAtMs
   return true
 }
 
@@ -123,7 +123,7 @@ function entriesFor(state: CoreState, progress: Progress): readonly Entry[] | nu
 function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex, prevLogTerm: Term, wanted: readonly Entry[]): void {
   const entries = entriesTo(state, progress, wanted)
   const lastSent = asIndex(prevLogIndex + entries.length)
-  beat(state)
+  startRoundIfDue(state)
   state.send({
     type: 'appendEntries',
     from: state.id,
@@ -133,20 +133,20 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
     prevLogTerm,
     leaderCommit: state.commitIndex,
     round: state.reads.currentRound,
-    fresh: progress.fresh,
+    fresh: progress.reads.fresh,
     keepFrom: state.keepFrom,
     entries,
   })
   // An append replaces a heartbeat only if no earlier one is in flight: it might queue behind those on a slow link.
-  if (progress.inflightCount === 0) progress.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
-  progress.lastAppendMs = state.nowMs
-  progress.beginRound(state.log.lastIndex, state.nowMs)
-  progress.pacedUntilMs = Infinity
-  progress.notifyAtMs = Infinity
-  progress.toldCommit = asIndex(Math.max(progress.toldCommit, Math.min(state.commitIndex, lastSent)))
+  if (progress.inflight.count === 0) progress.pacing.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
+  progress.pacing.lastAppendMs = state.nowMs
+  progress.catchUp.startRound(state.log.lastIndex, state.nowMs)
+  progress.pacing.appendAtMs = Infinity
+  progress.pacing.notifyAtMs = Infinity
+  progress.pacing.sentCommit = asIndex(Math.max(progress.pacing.sentCommit, Math.min(state.commitIndex, lastSent)))
   if (progress.state === 'probe') progress.probeSent = true
   else if (entries.length > 0) progress.sent(lastSent, payloadBytes(entries))
-  awaitAnswer(state, progress)
+  startRetryTimer(state, progress)
 }
 
 function payloadBytes(entries: readonly Entry[]): number {
@@ -156,7 +156,7 @@ function payloadBytes(entries: readonly Entry[]): number {
 }
 
 /** Called when a voter with data has synced more entries, which witnesses may now receive. */
-export function feedWitnesses(state: CoreState, leadership: Leadership): void {
+export function replicateToWitnesses(state: CoreState, leadership: Leadership): void {
   for (const id of state.configuration.witnesses) {
     const progress = leadership.progress.get(id)
     if (progress !== undefined) replicate(state, progress, false)
@@ -174,7 +174,7 @@ export function handleLoaded(state: CoreState, progress: Progress, from: LogInde
   const prevLogTerm = state.log.termAt(prevLogIndex)
   const usable = progress.nextIndex === from && prevLogTerm !== null && entries.length > 0 && stillInLog(state, entries)
   if (usable && progress.state !== 'snapshot') sendAppend(state, progress, prevLogIndex, prevLogTerm, entries)
-  feed(state, progress, false)
+  sendEntries(state, progress, false)
 }
 
 function stillInLog(state: CoreState, entries: readonly Entry[]): boolean {
@@ -186,27 +186,27 @@ function stillInLog(state: CoreState, entries: readonly Entry[]): boolean {
 }
 
 export function handleAppendResponse(state: CoreState, leadership: Leadership, progress: Progress, message: AppendEntriesResponse): void {
-  answerCame(state, progress)
+  recordResponse(state, progress)
   confirmRound(state, leadership, progress, message)
   if (message.rejected !== null) {
-    if (goBack(state, progress, message.rejected)) replicate(state, progress, true)
+    if (backUpNextIndex(state, progress, message.rejected)) replicate(state, progress, true)
     return
   }
   // A follower cannot match beyond the leader's log. Ignore such a faulty response.
   if (message.matchIndex > state.log.lastIndex) return
-  const news = progress.acknowledged(message.matchIndex, state.commitIndex)
+  const hasAdvanced = progress.acknowledged(message.matchIndex, state.commitIndex)
   // A delayed acknowledgement must not end a probe: each one would make the leader send its whole window again.
   const endsProbe = progress.state === 'probe' && message.matchIndex >= progress.matchIndex
   if (endsProbe || (progress.state === 'snapshot' && progress.matchIndex >= (progress.sending?.meta.index ?? Infinity))) {
     startReplicating(state, progress)
   }
-  if (news) advanceCommit(state, leadership)
+  if (hasAdvanced) advanceCommit(state, leadership)
   // Committing its own removal makes a leader step down.
   if (state.leadership !== leadership) return
-  if (news) feedWitnesses(state, leadership)
+  if (hasAdvanced) replicateToWitnesses(state, leadership)
   replicate(state, progress, false)
-  if (!news) return
-  if (progress.toldCommit < Math.min(progress.matchIndex, state.commitIndex)) notifyCommit(state, leadership)
+  if (!hasAdvanced) return
+  if (progress.pacing.sentCommit < Math.min(progress.matchIndex, state.commitIndex)) notifyCommit(state, leadership)
   transferIfStalled(state, leadership, progress)
   advanceTransfer(state, leadership)
 }
@@ -221,7 +221,7 @@ export function startReplicating(state: CoreState, progress: Progress): void {
   const { sending } = progress
   if (sending !== null) {
     const tookMs = state.nowMs - sending.beganMs
-    progress.catchesUpUntilMs = state.nowMs + Math.max(CATCHING_UP_PER_TRANSFER * tookMs, 10 * state.options.electionTimeoutMs)
+    progress.catchUp.keepLogUntilMs = state.nowMs + Math.max(CATCHING_UP_PER_TRANSFER * tookMs, 10 * state.options.electionTimeoutMs)
   }
   progress.becomeReplicate()
   state.event({ type: 'peerState', peer: progress.id, state: 'replicate' })
@@ -231,7 +231,7 @@ export function startReplicating(state: CoreState, progress: Progress): void {
  * Fast log backup by whole terms (paper, end of section 5.3). Returns false for an outdated rejection, which would repeat a probe or move
  * nextIndex below matchIndex.
  */
-function goBack(state: CoreState, progress: Progress, rejection: AppendRejection): boolean {
+function backUpNextIndex(state: CoreState, progress: Progress, rejection: AppendRejection): boolean {
   const { prevLogIndex, conflictTerm, conflictIndex } = rejection
   if (progress.state === 'snapshot' || prevLogIndex <= progress.matchIndex) return false
   if (progress.state === 'probe' && prevLogIndex !== progress.nextIndex - 1) return false
@@ -245,11 +245,11 @@ function goBack(state: CoreState, progress: Progress, rejection: AppendRejection
 }
 
 export function handleHeartbeatResponse(state: CoreState, leadership: Leadership, progress: Progress, message: HeartbeatResponse): void {
-  answerCame(state, progress)
+  recordResponse(state, progress)
   confirmRound(state, leadership, progress, message)
   progress.health = message.health
   progress.isDiskFull = message.diskFull === true
-  handOverIfFull(state, leadership, progress)
+  transferIfFull(state, leadership, progress)
   transferIfStalled(state, leadership, progress)
   if (progress.state === 'snapshot') {
     continueSnapshot(state, progress)
@@ -260,8 +260,8 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
   } else if (progress.matchIndex < lastIndexFor(state, progress)) {
     // Heartbeats arrive, but entries are unacknowledged. If an append was lost, the follower rejects a later empty one, and the rejection
     // tells the leader where to resume.
-    const stalled = state.nowMs - progress.lastAppendMs >= state.options.heartbeatIntervalMs
-    const isFull = progress.windowFull(state.options.maxInflightMessages, state.options.maxInflightBytes)
+    const stalled = state.nowMs - progress.pacing.lastAppendMs >= state.options.heartbeatIntervalMs
+    const isFull = progress.inflight.isFull(state.options.maxInflightMessages, state.options.maxInflightBytes)
     if (stalled && isFull) sendEmptyAppend(state, progress)
     else replicate(state, progress, stalled)
   }

@@ -2,7 +2,7 @@ import { asIndex } from '../types.js'
 import { sendHeartbeat } from './leader.js'
 import type { Progress } from './progress.js'
 import { replicate } from './replication.js'
-import { sendSnapshotAgain } from './snapshot-sending.js'
+import { resendSnapshot } from './snapshot-sending.js'
 import type { CoreState } from './state.js'
 
 /** Retransmission (paper, section 5.1), for networks that drop single messages. Disabled unless `retryMs` is set. */
@@ -19,28 +19,29 @@ export const isLongGone = ({ nowMs, options }: CoreState, { lastContactMs }: Pro
   nowMs - lastContactMs >= 10 * options.electionTimeoutMs
 
 /** Called after sending a request to this peer. */
-export function awaitAnswer(state: CoreState, progress: Progress): void {
-  if (progress.retryAtMs === Infinity && progress.retries === 0) progress.retryAtMs = nextRetryMs(state.options.retryMs, 0, state.nowMs)
+export function startRetryTimer(state: CoreState, progress: Progress): void {
+  if (progress.retry.atMs === Infinity && progress.retry.count === 0)
+    progress.retry.atMs = nextRetryMs(state.options.retryMs, 0, state.nowMs)
 }
 
 /** Called for each response. Records the contact, and restarts the retry timer if other requests are still in flight. */
-export function answerCame(state: CoreState, progress: Progress): void {
+export function recordResponse(state: CoreState, progress: Progress): void {
   const { sending, lastContactMs } = progress
   // The transfer's duration decides how long the log is kept afterwards, so exclude the peer's downtime.
   if (sending !== null && isLongGone(state, progress)) sending.beganMs += state.nowMs - Math.max(lastContactMs, sending.beganMs)
-  state.leadership?.patience.outlived(state.nowMs - lastContactMs, state.nowMs)
+  state.leadership?.timeout.recordGap(state.nowMs - lastContactMs, state.nowMs)
   progress.lastContactMs = state.nowMs
-  progress.retries = 0
-  const open = progress.inflightCount > 0 || progress.probeSent || progress.sending !== null
-  progress.retryAtMs = open ? nextRetryMs(state.options.retryMs, 0, state.nowMs) : Infinity
+  progress.retry.count = 0
+  const open = progress.inflight.count > 0 || progress.probeSent || progress.sending !== null
+  progress.retry.atMs = open ? nextRetryMs(state.options.retryMs, 0, state.nowMs) : Infinity
 }
 
 /** Called when the peer's retry timer expires. */
-export function retry(state: CoreState, progress: Progress): void {
-  progress.retryAtMs = nextRetryMs(state.options.retryMs, ++progress.retries, state.nowMs)
+export function retransmit(state: CoreState, progress: Progress): void {
+  progress.retry.atMs = nextRetryMs(state.options.retryMs, ++progress.retry.count, state.nowMs)
   if (progress.state === 'snapshot') {
-    sendSnapshotAgain(state, progress)
-  } else if (progress.inflightCount > 0 || progress.probeSent) {
+    resendSnapshot(state, progress)
+  } else if (progress.inflight.count > 0 || progress.probeSent) {
     // Resend from the first unacknowledged entry, one append at a time until the peer responds.
     progress.becomeProbe(progress.state === 'replicate' ? asIndex(progress.matchIndex + 1) : progress.nextIndex)
     replicate(state, progress, true)

@@ -115,8 +115,8 @@ function needsLog(state: CoreState, progress: Progress): boolean {
   const { nowMs, options } = state
   // A live follower needs the entries after its snapshot until it has caught up. Otherwise it would need one snapshot after another.
   if (!isLongGone(state, progress)) {
-    if (progress.sending !== null) return nowMs - progress.sending.movedMs < STUCK_TIMEOUTS * options.electionTimeoutMs
-    if (nowMs < progress.catchesUpUntilMs) return true
+    if (progress.sending !== null) return nowMs - progress.sending.advancedMs < STUCK_TIMEOUTS * options.electionTimeoutMs
+    if (nowMs < progress.catchUp.keepLogUntilMs) return true
   }
   // A new leader counts every peer as just seen, because one of them may be the former leader, restarting.
   return progress.sending === null && !state.isLogCostly && nowMs - progress.lastContactMs < options.absenceMs

@@ -4,8 +4,8 @@ import type { Effects, Input } from './effects.js'
 import { advanceCommit } from './leader.js'
 import type { InstallSnapshotResponse } from './messages.js'
 import type { Progress, SnapshotSending } from './progress.js'
-import { feedWitnesses, replicate, startReplicating } from './replication.js'
-import { answerCame, awaitAnswer } from './retry.js'
+import { replicateToWitnesses, replicate, startReplicating } from './replication.js'
+import { recordResponse, startRetryTimer } from './retry.js'
 import { compactLog } from './snapshot-receiving.js'
 import type { CoreState, Leadership } from './state.js'
 import { isStateless, snapshotTo } from './witness.js'
@@ -22,8 +22,8 @@ const NOTHING = new Uint8Array(0)
  */
 
 /** The bounds of the retransmission timeout, in election timeouts. */
-const LEAST_SILENCE = 4
-const MOST_SILENCE = 64
+const MIN_RESEND_TIMEOUTS = 4
+const MAX_RESEND_TIMEOUTS = 64
 
 /** The peer needs entries that are compacted away. */
 export function beginSnapshot(state: CoreState, progress: Progress): void {
@@ -35,7 +35,7 @@ export function beginSnapshot(state: CoreState, progress: Progress): void {
 }
 
 /** Resends from the offset that the follower requested, or else from the last one that it acknowledged. */
-export function sendSnapshotAgain(state: CoreState, progress: Progress): void {
+export function resendSnapshot(state: CoreState, progress: Progress): void {
   const { sending } = progress
   if (sending === null) return
   const offset = sending.wanted ?? sending.stored
@@ -59,8 +59,8 @@ function requestChunks(state: CoreState, progress: Progress): void {
   const { snapshotChunkBytes, snapshotWindowBytes } = state.options
   // A follower that has all bytes but has not reported the installation gets an empty final chunk.
   while (sending.offset < meta.sizeBytes || sending.stored >= meta.sizeBytes) {
-    const underWay = sending.offset - sending.stored
-    if (underWay > 0 && underWay + snapshotChunkBytes > snapshotWindowBytes) return
+    const inFlight = sending.offset - sending.stored
+    if (inFlight > 0 && inFlight + snapshotChunkBytes > snapshotWindowBytes) return
     const maxBytes = Math.min(snapshotChunkBytes, meta.sizeBytes - sending.offset)
     state.readSnapshot({ peer: progress.id, meta, offset: sending.offset, maxBytes, stored: sending.stored })
     sending.sentMs = state.nowMs
@@ -83,7 +83,7 @@ export function handleSnapshotRead(state: CoreState, progress: Progress, input: 
 function sendChunk(state: CoreState, progress: Progress, sending: SnapshotSending, chunk: Effects['snapshotChunks'][number]): void {
   const { meta: snapshot, offset, data, done } = chunk
   sending.sentMs = state.nowMs
-  awaitAnswer(state, progress)
+  startRetryTimer(state, progress)
   state.send({ type: 'installSnapshot', from: state.id, to: progress.id, term: state.term, snapshot, offset, data, done })
 }
 
@@ -117,14 +117,14 @@ export function continueSnapshot(state: CoreState, progress: Progress): void {
   if (sending === null) return
   const { heartbeatIntervalMs, electionTimeoutMs } = state.options
   if (sending.wanted !== null) {
-    if (state.nowMs - sending.sentMs >= heartbeatIntervalMs) sendSnapshotAgain(state, progress)
+    if (state.nowMs - sending.sentMs >= heartbeatIntervalMs) resendSnapshot(state, progress)
     return
   }
-  const patienceMs = Math.min(MOST_SILENCE * electionTimeoutMs, Math.max(LEAST_SILENCE * electionTimeoutMs, sending.patienceMs))
-  if (state.nowMs - Math.max(sending.sentMs, sending.answeredMs) < patienceMs) return
-  sending.patienceMs = 2 * patienceMs
+  const timeoutMs = Math.min(MAX_RESEND_TIMEOUTS * electionTimeoutMs, Math.max(MIN_RESEND_TIMEOUTS * electionTimeoutMs, sending.timeoutMs))
+  if (state.nowMs - Math.max(sending.sentMs, sending.respondedMs) < timeoutMs) return
+  sending.timeoutMs = 2 * timeoutMs
   sending.hasTimedOut = true
-  sendSnapshotAgain(state, progress)
+  resendSnapshot(state, progress)
 }
 
 export function handleInstallResponse(
@@ -133,17 +133,17 @@ export function handleInstallResponse(
   progress: Progress,
   message: InstallSnapshotResponse,
 ): void {
-  answerCame(state, progress)
+  recordResponse(state, progress)
   if (message.installed) {
     if (message.snapshotIndex > state.log.lastIndex) return
-    const news = progress.acknowledged(message.snapshotIndex, state.commitIndex)
+    const hasAdvanced = progress.acknowledged(message.snapshotIndex, state.commitIndex)
     if (progress.state === 'snapshot' && message.snapshotIndex >= (progress.sending?.meta.index ?? Infinity)) {
       startReplicating(state, progress)
       compactLog(state)
     }
-    if (news) advanceCommit(state, leadership)
+    if (hasAdvanced) advanceCommit(state, leadership)
     if (state.leadership !== leadership) return
-    feedWitnesses(state, leadership)
+    replicateToWitnesses(state, leadership)
     replicate(state, progress, true)
     return
   }
@@ -155,13 +155,13 @@ function storedUpTo(state: CoreState, progress: Progress, sending: SnapshotSendi
   // An offset past the end belongs to a different file.
   if (nextOffset > sending.meta.sizeBytes) return
   // Karn's rule: after a timeout, the response may belong to either attempt, so it gives no round-trip time.
-  if (!sending.hasTimedOut) sending.patienceMs = 4 * (state.nowMs - sending.answeredMs)
+  if (!sending.hasTimedOut) sending.timeoutMs = 4 * (state.nowMs - sending.respondedMs)
   sending.hasTimedOut = false
-  sending.answeredMs = state.nowMs
+  sending.respondedMs = state.nowMs
   if (nextOffset === sending.stored && nextOffset <= sending.repeatedBelow) return
   if (nextOffset > sending.stored) {
     sending.stored = nextOffset
-    sending.movedMs = state.nowMs
+    sending.advancedMs = state.nowMs
     sending.offset = Math.max(sending.offset, nextOffset)
     sending.wanted = null
     requestChunks(state, progress)
@@ -172,5 +172,5 @@ function storedUpTo(state: CoreState, progress: Progress, sending: SnapshotSendi
   const { heartbeatIntervalMs } = state.options
   const sinceMs = nextOffset === sending.stored ? sending.sentMs : sending.rewoundMs
   sending.wanted = nextOffset
-  if (state.nowMs - sinceMs >= heartbeatIntervalMs) sendSnapshotAgain(state, progress)
+  if (state.nowMs - sinceMs >= heartbeatIntervalMs) resendSnapshot(state, progress)
 }

@@ -17,7 +17,7 @@ import { LogView } from './log-view.js'
 import { Membership } from './membership.js'
 import type { Health, Message } from './messages.js'
 import type { ResolvedCoreOptions } from './options.js'
-import { Patience } from './patience.js'
+import { AdaptiveTimeout } from './adaptive-timeout.js'
 import type { Progress } from './progress.js'
 import { isVoter } from './quorum.js'
 import { FreshnessLog } from './freshness.js'
@@ -37,7 +37,7 @@ export interface Leadership {
   uncommitted: { readonly lastIndex: LogIndex; readonly bytes: number; readonly atMs: number }[]
   uncommittedBytes: number
   /** An index that the followers committed before the leader had synced it, and when that write started. */
-  outrun: { readonly index: LogIndex; readonly sinceMs: number } | null
+  unsyncedCommit: { readonly index: LogIndex; readonly sinceMs: number } | null
   /** A change of membership that a caller waits for. */
   change: { readonly ref: number } | null
   /** When a leader that is no longer a voter must step down. Null while it is a voter. */
@@ -53,7 +53,7 @@ export interface Leadership {
   /** The cached check-quorum deadline. */
   quorumUntilMs: number
   /** The timeout for check-quorum. It starts afresh in each term, because a paused leader measures its own pause, not the network. */
-  readonly patience: Patience
+  readonly timeout: AdaptiveTimeout
 }
 
 /** A message that must not be sent until the write with this sequence number is durable. */
@@ -123,14 +123,14 @@ export class CoreState {
   heardRound = 0
   heardAtMs = -Infinity
   /** A follower's election timeout while it has a leader. */
-  readonly patience: Patience
+  readonly timeout: AdaptiveTimeout
   readonly startedMs: number
   votes = new Map<MemberId, boolean>()
   leadership: Leadership | null = null
   readonly reads: Reads
   readonly freshness: FreshnessLog
   /** The transfer for which this member stepped down, kept until it learns who the new leader is. */
-  handedOver: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number } | null = null
+  pendingTransfer: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number } | null = null
 
   #restoredTerm: Term | null
   #hardStateDirty = false
@@ -141,7 +141,7 @@ export class CoreState {
   /** Writes of the term and vote that are in flight. */
   readonly #hardStates: { readonly sequence: number; readonly term: Term; readonly sinceMs: number }[] = []
   /** How long the last of them took. */
-  termTookMs = 0
+  hardStateWriteMs = 0
   #installing: SnapshotMeta | null = null
   #compactBelow: LogIndex | null = null
   #announcedCommit: LogIndex
@@ -167,7 +167,7 @@ export class CoreState {
     this.freshness = new FreshnessLog(Math.floor(start * 2 ** 30))
     this.nowMs = nowMs
     this.startedMs = nowMs
-    this.patience = new Patience(options.electionTimeoutMs)
+    this.timeout = new AdaptiveTimeout(options.electionTimeoutMs)
     // Leases rely on promises that a restart loses, so grant no vote until any such promise has expired.
     if (options.leaseReads !== null) this.promisedUntilMs = nowMs + options.electionTimeoutMs
     const { hardState, snapshot } = recovered
@@ -304,7 +304,7 @@ export class CoreState {
       const written = this.#hardStates.shift()
       if (written === undefined) break
       this.#durableTerm = written.term
-      this.termTookMs = this.nowMs - written.sinceMs
+      this.hardStateWriteMs = this.nowMs - written.sinceMs
     }
     let released = 0
     for (const { sequence: needed, message } of this.#held) {

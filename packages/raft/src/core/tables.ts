@@ -2,27 +2,27 @@ import type { Input, InputType, Role } from './effects.js'
 import { change } from './change.js'
 import { handleTimeoutNow, startTransfer } from './transfer.js'
 import {
-  askVotersAgain,
+  resendVoteRequests,
   becomeFollower,
   campaign,
-  electionTookLong,
+  handleCandidateTimeout,
   handleRequestVote,
   handleVoteResponse,
-  leaderMayBeGone,
+  handleLeaderDisconnect,
 } from './election.js'
 import { handleAppend, handleCommitHint, handleHeartbeat } from './follower.js'
-import { ownLogGrew, propose, tickLeader } from './leader.js'
+import { handleLeaderPersisted, propose, tickLeader } from './leader.js'
 import type { Message, MessageType } from './messages.js'
 import type { Progress } from './progress.js'
 import {
-  askLeader,
+  requestReadIndex,
   handleReadIndexRequest,
   handleReadIndexResponse,
   readOnFollower,
   readOnLeader,
   refuseReadRequest,
 } from './read-index.js'
-import { feedWitnesses, forgetApplied, handleAppendResponse, handleHeartbeatResponse, handleLoaded } from './replication.js'
+import { replicateToWitnesses, evictApplied, handleAppendResponse, handleHeartbeatResponse, handleLoaded } from './replication.js'
 import { handleChunkStored, handleInstallSnapshot, handleSnapshotReceived, handleSnapshotTaken } from './snapshot-receiving.js'
 import { handleInstallResponse, handleSnapshotOffered, handleSnapshotRead, handleSnapshotReadFailed } from './snapshot-sending.js'
 import type { CoreState, Leadership } from './state.js'
@@ -86,12 +86,12 @@ const tickFollower: InputHandler<'tick'> = (state) => {
   if (isLeaderless && state.promotable) campaign(state, SILENCE)
   // Learners and witnesses never campaign, but must still tell clients that there is no leader.
   else if (isLeaderless && state.leaderId !== null) becomeFollower(state, state.term, null, SILENCE)
-  else askLeader(state)
+  else requestReadIndex(state)
 }
 
 const tickCandidate: InputHandler<'tick'> = (state) => {
-  if (state.nowMs >= state.electionDeadlineMs) electionTookLong(state)
-  else if (state.nowMs >= state.voteRetryAtMs) askVotersAgain(state)
+  if (state.nowMs >= state.electionDeadlineMs) handleCandidateTimeout(state)
+  else if (state.nowMs >= state.voteRetryAtMs) resendVoteRequests(state)
 }
 
 /** Inputs that do not depend on the role. */
@@ -99,7 +99,7 @@ const everyRole = {
   persisted: (state, { sequence }) => state.persisted(sequence),
   applied: (state, { index }) => {
     state.appliedIndex = index
-    forgetApplied(state)
+    evictApplied(state)
   },
   commitHint: handleCommitHint,
   snapshotTaken: handleSnapshotTaken,
@@ -122,7 +122,7 @@ export const inputTable: InputTable = {
   follower: {
     ...notLeader,
     tick: tickFollower,
-    peerLost: (state, { peer }) => leaderMayBeGone(state, peer),
+    peerLost: (state, { peer }) => handleLeaderDisconnect(state, peer),
     read: (state, { ref }) => readOnFollower(state, ref),
     chunkStored: handleChunkStored,
   },
@@ -132,8 +132,8 @@ export const inputTable: InputTable = {
     ...everyRole,
     persisted: (state, { sequence }) => {
       state.persisted(sequence)
-      if (state.leadership !== null) ownLogGrew(state, state.leadership)
-      if (state.leadership !== null) feedWitnesses(state, state.leadership)
+      if (state.leadership !== null) handleLeaderPersisted(state, state.leadership)
+      if (state.leadership !== null) replicateToWitnesses(state, state.leadership)
     },
     // By leader completeness, a leader already has everything in a snapshot that it received before its election.
     snapshotReceived: ignore,
@@ -152,10 +152,10 @@ export const inputTable: InputTable = {
 }
 
 /** Messages of the leader of the current term make a candidate of that term a follower (paper, section 5.2). */
-const ofTheLeader = { appendEntries: handleAppend, heartbeat: handleHeartbeat, installSnapshot: handleInstallSnapshot } as const
+const leaderMessages = { appendEntries: handleAppend, heartbeat: handleHeartbeat, installSnapshot: handleInstallSnapshot } as const
 
 const notLeaderMessages = {
-  ...ofTheLeader,
+  ...leaderMessages,
   requestVote: handleRequestVote,
   appendEntriesResponse: ignore,
   heartbeatResponse: ignore,
@@ -169,7 +169,7 @@ export const messageTable: MessageTable = {
   candidate: { ...notLeaderMessages, requestVoteResponse: handleVoteResponse, timeoutNow: ignore, readIndexResponse: ignore },
   leader: {
     // Another leader of the same term breaks election safety: followLeader stops the node.
-    ...ofTheLeader,
+    ...leaderMessages,
     requestVote: handleRequestVote,
     requestVoteResponse: ignore,
     appendEntriesResponse: fromPeer(handleAppendResponse),

@@ -1,9 +1,9 @@
 import { invariant } from '../errors.js'
 import type { MemberId } from '../types.js'
 import { retire } from './change.js'
-import { campaignForReal, permitsTransfer } from './election.js'
+import { becomeCandidate, permitsTransfer } from './election.js'
 import type { Input } from './effects.js'
-import { feed } from './replication.js'
+import { sendEntries } from './replication.js'
 import type { TimeoutNow } from './messages.js'
 import type { Progress } from './progress.js'
 import type { CoreState, Leadership } from './state.js'
@@ -28,9 +28,9 @@ export function startTransfer(state: CoreState, leadership: Leadership, input: E
     state.transferOutcome({ ref: input.ref, refused: 'INVALID' })
     return
   }
-  const deadlineMs = state.nowMs + leadership.patience.ms(state.nowMs)
+  const deadlineMs = state.nowMs + leadership.timeout.ms(state.nowMs)
   leadership.transfer = { ref: input.ref, target, deadlineMs, untilRound: state.reads.currentRound + ROUNDS_OF_TRANSFER }
-  feed(state, progress, false)
+  sendEntries(state, progress, false)
   advanceTransfer(state, leadership)
 }
 
@@ -52,7 +52,7 @@ export const mayLead = ({ configuration }: CoreState, id: MemberId): boolean =>
   configuration.voters.includes(id) && !isWitness(configuration, id)
 
 /** Tells an up-to-date follower to campaign. Only for a leader that is stepping down and starts no more rounds. */
-export function handOver(state: CoreState, target: MemberId): void {
+export function sendTimeoutNow(state: CoreState, target: MemberId): void {
   state.send({ type: 'timeoutNow', from: state.id, to: target, term: state.term, untilRound: state.reads.currentRound })
 }
 
@@ -76,30 +76,30 @@ export function expireTransfer(state: CoreState): void {
     state.leadership.leaseAboveRound = transfer.untilRound
     state.transferOutcome({ ref: transfer.ref, refused: 'TRANSFER_FAILED' })
   }
-  if (state.handedOver !== null && state.nowMs >= state.handedOver.deadlineMs) {
-    state.transferOutcome({ ref: state.handedOver.ref, refused: 'TRANSFER_FAILED' })
-    state.handedOver = null
+  if (state.pendingTransfer !== null && state.nowMs >= state.pendingTransfer.deadlineMs) {
+    state.transferOutcome({ ref: state.pendingTransfer.ref, refused: 'TRANSFER_FAILED' })
+    state.pendingTransfer = null
   }
 }
 
 /** Called when the leader steps down. A pending transfer gets its outcome when the new leader is known. */
-export function leaveWithTransfer(state: CoreState, leadership: Leadership): void {
+export function keepTransferPending(state: CoreState, leadership: Leadership): void {
   if (leadership.transfer === null) return
-  invariant(state.handedOver === null, 'one transfer at a time')
-  state.handedOver = { ...leadership.transfer, deadlineMs: state.nowMs + 2 * leadership.patience.ms(state.nowMs) }
+  invariant(state.pendingTransfer === null, 'one transfer at a time')
+  state.pendingTransfer = { ...leadership.transfer, deadlineMs: state.nowMs + 2 * leadership.timeout.ms(state.nowMs) }
 }
 
-export function settleHandover(state: CoreState): void {
-  const handedOver = state.handedOver
-  if (handedOver === null || state.leaderId === null) return
-  state.handedOver = null
-  if (state.leaderId === handedOver.target) state.transferOutcome({ ref: handedOver.ref, target: handedOver.target })
-  else state.transferOutcome({ ref: handedOver.ref, refused: 'TRANSFER_FAILED' })
+export function resolveTransfer(state: CoreState): void {
+  const pendingTransfer = state.pendingTransfer
+  if (pendingTransfer === null || state.leaderId === null) return
+  state.pendingTransfer = null
+  if (state.leaderId === pendingTransfer.target) state.transferOutcome({ ref: pendingTransfer.ref, target: pendingTransfer.target })
+  else state.transferOutcome({ ref: pendingTransfer.ref, refused: 'TRANSFER_FAILED' })
 }
 
 /** Accepts TimeoutNow only from the current leader, because an outdated one would start a needless election. */
 export function handleTimeoutNow(state: CoreState, message: TimeoutNow): void {
   if (!state.promotable || state.leaderId !== message.from) return
   if (!permitsTransfer(state, message.term, message.untilRound)) return
-  campaignForReal(state, message.untilRound, `${message.from} transfers its leadership`)
+  becomeCandidate(state, message.untilRound, `${message.from} transfers its leadership`)
 }

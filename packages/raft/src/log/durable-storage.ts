@@ -108,7 +108,7 @@ export class DurableStorage implements Storage {
     const log = await recoverLog({ ...files, cacheBytes, snapshot: snapshots.latest }, logNames)
     await spares.removeLeftovers(logNames)
     if (log !== null) base = log.headConfiguration
-    const opened = log === null ? await foundLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest)
+    const opened = log === null ? await createLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest)
     // Safe only now that the current store has been verified.
     if (!isNew) await clearOtherHomes(fileSystem, given.directory, home)
     if (isNew) await writeIdentity(fileSystem, directory, { ...identity, incarnation, home: 0 }, crc32)
@@ -243,7 +243,7 @@ function headAt(meta: SnapshotMeta, hardState: LogHead['hardState']): LogHead {
 }
 
 /** Creates an empty log. */
-export async function foundLog(
+export async function createLog(
   options: WriterOptions,
   hardState: LogHead['hardState'] = { term: ZERO_TERM, votedFor: null },
 ): Promise<{ readonly writer: SegmentWriter; readonly state: LogState }> {

@@ -1,5 +1,5 @@
 /**
- * The file `identity`: the member that owns this directory. 40 bytes: u32 crc over bytes 4..39 | u32 magic "BALI" | u32 version (2) | u32 home |
+ * The file `identity`: the owner of the directory. 40 bytes: u32 crc over bytes 4..39 | u32 magic "BALI" | u32 version (2) | u32 home |
  * u64 clusterId | u64 memberId | u64 incarnation.
  *
  * The incarnation is drawn at random when the directory is made, so that peers notice a replaced directory (0: none was

@@ -23,7 +23,7 @@ const ROW_BYTES = 16
 /** Far above the size of any real table. A larger file is corrupt. */
 const MAX_ROWS = 65_536
 /** The most peers outside the configuration that are remembered. Without authentication, a client can connect with any number of ids. */
-const MAX_STRANGERS = 1024
+const MAX_NON_MEMBERS = 1024
 
 export interface IncarnationTableOptions {
   readonly fileSystem: FileSystem
@@ -74,7 +74,7 @@ export class IncarnationTable {
     const known = this.#known.get(id)
     if (known !== undefined) return known
     this.#known.set(id, incarnation)
-    this.#dropStrangers()
+    this.#evictNonMembers()
     const saved = this.#save().then(
       () => incarnation,
       (error: unknown) => {
@@ -95,8 +95,8 @@ export class IncarnationTable {
     if (found.length > 0) await this.#save()
   }
 
-  #dropStrangers(): void {
-    let tooMany = this.#known.size - this.#members.size - MAX_STRANGERS
+  #evictNonMembers(): void {
+    let tooMany = this.#known.size - this.#members.size - MAX_NON_MEMBERS
     for (const id of this.#known.keys()) {
       if (tooMany <= 0) return
       if (this.#members.has(id)) continue

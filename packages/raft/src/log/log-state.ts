@@ -91,7 +91,7 @@ export class LogState {
       this.#previousTerm = null
     }
     while ((this.#runs.at(-1)?.firstIndex ?? 0) >= index) this.#runs.pop()
-    this.#cutDiskBytes(this.#firstIndex, index)
+    this.#trimDiskBytes(this.#firstIndex, index)
     this.cache.truncateFrom(index)
     this.#lastIndex = index - 1
   }
@@ -101,7 +101,7 @@ export class LogState {
     if (firstIndex <= this.#firstIndex) return
     invariant(firstIndex <= this.#lastIndex + 1, 'the log is compacted inside its bounds', { firstIndex, lastIndex: this.#lastIndex })
     this.#previousTerm = this.termAt(firstIndex - 1)
-    this.#cutDiskBytes(firstIndex, this.#lastIndex + 1)
+    this.#trimDiskBytes(firstIndex, this.#lastIndex + 1)
     const kept = this.#runs.filter((_run, position) => (this.#runs[position + 1]?.firstIndex ?? this.#lastIndex + 1) > firstIndex)
     this.#runs = kept.map((run) => (run.firstIndex < firstIndex ? { term: run.term, firstIndex } : run))
     this.#firstIndex = firstIndex
@@ -109,7 +109,7 @@ export class LogState {
   }
 
   /** Keeps the share of the bytes on disk that belongs to entries from..to (exclusive). */
-  #cutDiskBytes(from: number, to: number): void {
+  #trimDiskBytes(from: number, to: number): void {
     const onDiskEnd = this.cache.length === 0 ? this.#lastIndex + 1 : this.cache.firstIndex
     const count = onDiskEnd - this.#firstIndex
     const keep = Math.max(0, Math.min(to, onDiskEnd) - Math.max(from, this.#firstIndex))

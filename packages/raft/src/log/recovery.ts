@@ -236,8 +236,8 @@ class Recovery {
     const info = this.#segments.at(-1)
     if (info?.number === segment) throw new BalsaError('CORRUPT', `a second head in batch ${batch} in ${where}`)
     const before = this.#state
-    const goesOn = before !== null && head.origin === HeadOrigin.continued
-    if (goesOn) {
+    const isContinued = before !== null && head.origin === HeadOrigin.continued
+    if (isContinued) {
       const agrees =
         head.lastIndex === before.lastIndex &&
         (before.lastTerm === null || head.lastTerm === before.lastTerm) &&
@@ -251,7 +251,7 @@ class Recovery {
       }
     }
     const isCovered = this.#options.startsAnywhere === true || head.lastIndex <= (this.#options.snapshot?.index ?? 0)
-    if (!goesOn || (this.#missing !== null && isCovered)) {
+    if (!isContinued || (this.#missing !== null && isCovered)) {
       if (before !== null) this.#applyHardState(head.hardState, where)
       this.#missing = isCovered ? null : this.#missingBefore(segment, head, where)
       this.#state = new LogState(head)

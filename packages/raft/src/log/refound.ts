@@ -94,7 +94,7 @@ async function copyLog(options: RefoundOptions, old: ReadStore, home: string): P
     head,
   )
   try {
-    for await (const entry of withCommands(entriesBehind(options, old, head.lastIndex), head, options.commands ?? [])) {
+    for await (const entry of withCommands(entriesAfter(options, old, head.lastIndex), head, options.commands ?? [])) {
       const room = writer.addEntry(entry.type === EntryType.configuration ? { ...entry, type: EntryType.noop, payload: NOTHING } : entry)
       if (room !== null) await room
     }
@@ -117,7 +117,7 @@ async function* withCommands(entries: AsyncIterable<Entry>, head: LogHead, comma
 
 const lastIndexOf = ({ log, snapshot }: ReadStore): LogIndex => (log.discard ? (snapshot?.meta.index ?? ZERO_INDEX) : log.state.lastIndex)
 
-async function* entriesBehind({ fileSystem, crc32 }: RefoundOptions, old: ReadStore, index: LogIndex): AsyncGenerator<Entry> {
+async function* entriesAfter({ fileSystem, crc32 }: RefoundOptions, old: ReadStore, index: LogIndex): AsyncGenerator<Entry> {
   const { segments, positions } = old.log.place
   const source = { fileSystem, directory: old.logDirectory, crc32, segments, positions }
   const last = lastIndexOf(old)

@@ -294,7 +294,7 @@ export class SegmentWriter {
     const batch = encoder.finish({ segment, salt, number: firstBatch, offset: FIRST_BATCH_OFFSET })
     const end = FIRST_BATCH_OFFSET + batch.length
     const second = { segment, salt, number: firstBatch + 1, offset: end, firstSequence: encoder.nextSequence }
-    const again = redo === null ? null : encodeAgain(crc32, redo, second)
+    const again = redo === null ? null : encodeRedo(crc32, redo, second)
     const needed = end + (again?.bytes.length ?? alignToSector(bytes)) + SECTOR_BYTES
     invariant(needed <= MAX_SEGMENT_BYTES, 'a record fits into a segment', { bytes })
     const { handle, path, capacity } = await spares.take(Math.max(segmentBytes, needed))
@@ -365,14 +365,14 @@ export class SegmentWriter {
   }
 }
 
-interface EncodedAgain {
+interface EncodedRedo {
   readonly bytes: Uint8Array
   readonly nextSequence: number
   /** The file offset of each record. */
   readonly places: readonly { readonly record: LogRecord; readonly offset: number }[]
 }
 
-function encodeAgain(crc32: Crc32, redo: Redo, place: BatchPlace & { readonly firstSequence: number }): EncodedAgain {
+function encodeRedo(crc32: Crc32, redo: Redo, place: BatchPlace & { readonly firstSequence: number }): EncodedRedo {
   const encoder = new BatchEncoder(crc32, SECTOR_BYTES)
   encoder.begin(place.firstSequence)
   const places = redo.records.map((record) => {

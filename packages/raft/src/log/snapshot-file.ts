@@ -222,17 +222,17 @@ export async function* readSnapshotState(handle: FileHandle, crc32: Crc32): Asyn
 /** CRC-32 of the first `length` bytes of a file. */
 export async function fileChecksum(handle: FileHandle, length: number, crc32: Crc32): Promise<number> {
   let crc = 0
-  for await (const piece of piecesOf(handle, length)) crc = crc32(piece, crc)
+  for await (const chunk of chunksOf(handle, length)) crc = crc32(chunk, crc)
   return crc
 }
 
 /** The first `length` bytes of a file, in chunks. Throws CORRUPT (fatal) if it is shorter. */
-export async function* piecesOf(handle: FileHandle, length: number): AsyncGenerator<Uint8Array, void, undefined> {
+export async function* chunksOf(handle: FileHandle, length: number): AsyncGenerator<Uint8Array, void, undefined> {
   for (let position = 0; position < length; ) {
-    const piece = await handle.read(position, Math.min(READ_BYTES, length - position))
-    if (piece.length === 0) return corrupt(handle.path, position, 'the file is shorter than it was')
-    yield piece
-    position += piece.length
+    const chunk = await handle.read(position, Math.min(READ_BYTES, length - position))
+    if (chunk.length === 0) return corrupt(handle.path, position, 'the file is shorter than it was')
+    yield chunk
+    position += chunk.length
   }
 }
 

@@ -13,7 +13,7 @@ import { isStateless } from '../core/witness.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import type { Identity, SnapshotMeta } from '../types.js'
-import { fileChecksum, piecesOf, readSnapshotMeta, readSnapshotState, SnapshotFileWriter, SYNC_EVERY_BYTES } from './snapshot-file.js'
+import { fileChecksum, chunksOf, readSnapshotMeta, readSnapshotState, SnapshotFileWriter, SYNC_EVERY_BYTES } from './snapshot-file.js'
 import { syncOrFail } from './spare-pool.js'
 import type { SnapshotDescription, SnapshotStore } from './storage.js'
 
@@ -93,7 +93,7 @@ export class FileSnapshotStore implements SnapshotStore {
   /** For each directly transferred state, by file name: the metadata of the file that refers to it. */
   readonly #adopted = new Map<string, SnapshotMeta>()
   /** Serializes all changes to the files. */
-  #turn: Promise<unknown> = Promise.resolve()
+  #lastOperation: Promise<unknown> = Promise.resolve()
 
   private constructor(options: SnapshotStoreOptions) {
     this.#options = options
@@ -125,9 +125,9 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   #exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#turn.then(work, work)
+    const result = this.#lastOperation.then(work, work)
     // The caller handles a failure. It must not block the next operation.
-    this.#turn = result.catch(() => undefined)
+    this.#lastOperation = result.catch(() => undefined)
     return result
   }
 
@@ -170,7 +170,7 @@ export class FileSnapshotStore implements SnapshotStore {
       else await fileSystem.remove(snapshot.path)
       snapshot.inTransfer = false
     }
-    await this.#removeOvertaken(meta.index)
+    await this.#removeSuperseded(meta.index)
     return meta
   }
 
@@ -278,7 +278,7 @@ export class FileSnapshotStore implements SnapshotStore {
     // Rewrite the bytes that an earlier process received. If its fsync failed, the kernel treats them as clean, and the next fsync would
     // not write them.
     const receiving: Receiving = { meta, name, handle, size: 0, synced: 0, crc: 0 }
-    for await (const piece of piecesOf(handle, kept)) await this.#append(receiving, piece)
+    for await (const chunk of chunksOf(handle, kept)) await this.#append(receiving, chunk)
     this.#receiving = receiving
     return receiving
   }
@@ -294,7 +294,7 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   /** Deletes received files that the installed snapshot supersedes. Each may be as large as the state. */
-  async #removeOvertaken(installed: number): Promise<void> {
+  async #removeSuperseded(installed: number): Promise<void> {
     const { fileSystem, directory } = this.#options
     if (this.#receiving !== null && this.#receiving.meta.index <= installed) await this.#closeReceiving()
     for (const name of await fileSystem.list(directory)) {
@@ -321,7 +321,7 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   async #complete(receiving: Receiving): Promise<number | 'complete'> {
-    if (receiving.crc !== receiving.meta.checksum || !(await this.#saysTheSame(receiving))) return this.#restart(receiving)
+    if (receiving.crc !== receiving.meta.checksum || !(await this.#matchesMeta(receiving))) return this.#restart(receiving)
     await syncOrFail(receiving.handle)
     this.#received.set(receiving.name, receiving.meta)
     await this.#closeReceiving()
@@ -329,7 +329,7 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   /** Whether the file's own header and footer agree with what the sender announced. */
-  async #saysTheSame({ handle, meta }: Receiving): Promise<boolean> {
+  async #matchesMeta({ handle, meta }: Receiving): Promise<boolean> {
     try {
       const found = await readSnapshotMeta(handle, this.#options.crc32, this.#options.identity.clusterId)
       return found.index === meta.index && found.term === meta.term && found.timeMs === meta.timeMs && found.checksum === meta.checksum

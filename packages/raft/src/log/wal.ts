@@ -94,7 +94,7 @@ export class Wal {
     if (this.#closed) return Promise.reject(new BalsaError('STOPPED', 'the log is closed'))
     try {
       this.#accept(effect)
-      if (this.#running === null && this.#collects(effect)) return this.#writeAlone()
+      if (this.#running === null && this.#collects(effect)) return this.#writeSingle()
     } catch (error) {
       return Promise.reject(this.#fail(error))
     }
@@ -146,13 +146,13 @@ export class Wal {
   }
 
   /** Writes the collected effect. Effects that arrive meanwhile are queued. */
-  #writeAlone(): Promise<void> | null {
+  #writeSingle(): Promise<void> | null {
     const synced = this.#writer.flush()
     if (synced === null) {
       this.#groupEnded(0)
       return null
     }
-    const durable = synced.then(this.#aloneEnded, (error: unknown) => {
+    const durable = synced.then(this.#singleEnded, (error: unknown) => {
       this.#running = null
       throw this.#fail(error)
     })
@@ -160,7 +160,7 @@ export class Wal {
     return durable
   }
 
-  readonly #aloneEnded = (): void => {
+  readonly #singleEnded = (): void => {
     this.#running = null
     try {
       this.#groupEnded(0)

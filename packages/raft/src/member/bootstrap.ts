@@ -4,7 +4,7 @@
  */
 import { BalsaError } from '../errors.js'
 import { dumpLog } from '../log/dump-log.js'
-import { DEFAULT_SEGMENT_BYTES, foundLog } from '../log/durable-storage.js'
+import { DEFAULT_SEGMENT_BYTES, createLog } from '../log/durable-storage.js'
 import { findIdentity, homeOf, makeHome, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
 import { SparePool } from '../log/spare-pool.js'
 import { type StoreOptions, surveyStore } from '../log/survey.js'
@@ -148,7 +148,7 @@ async function replaceLog(store: StoreOptions, stored: StoredIdentity, { members
   const segmentBytes = DEFAULT_SEGMENT_BYTES
   const spares = new SparePool(fileSystem, directory, segmentBytes)
   const baseConfiguration = (): Configuration => foundingConfiguration(members)
-  const { writer } = await foundLog({ fileSystem, directory, crc32, identity, incarnation, segmentBytes, spares, baseConfiguration })
+  const { writer } = await createLog({ fileSystem, directory, crc32, identity, incarnation, segmentBytes, spares, baseConfiguration })
   await writer.close()
   await writeIdentity(fileSystem, store.directory, { ...identity, incarnation, home }, crc32)
 }

@@ -1,5 +1,5 @@
 /** The two repairs that discard files: rebuilding the state from the local log, and starting over with an empty log. */
-import { DEFAULT_SEGMENT_BYTES, foundLog } from '../log/durable-storage.js'
+import { DEFAULT_SEGMENT_BYTES, createLog } from '../log/durable-storage.js'
 import { type ResetPoint, writeIdentity } from '../log/identity-file.js'
 import { recoverLog } from '../log/recovery.js'
 import { isSegmentName } from '../log/segment.js'
@@ -75,7 +75,7 @@ export async function resetLog(files: MemberFiles, point: ResetPoint, options: R
   await quarantine(fileSystem, logDirectory, isSegmentName)
   const spares = new SparePool(fileSystem, logDirectory, segmentBytes)
   await spares.removeLeftovers(await fileSystem.list(logDirectory))
-  const { writer } = await foundLog(
+  const { writer } = await createLog(
     {
       ...files,
       directory: logDirectory,

@@ -26,7 +26,7 @@ interface SourceParts {
 
 interface SourceDriver {
   readonly calls: PeerCalls
-  readonly applyLoop: Pick<ApplyLoop<unknown>, 'appliedIndex' | 'whenAtRest'>
+  readonly applyLoop: Pick<ApplyLoop<unknown>, 'appliedIndex' | 'whenIdle'>
   input(input: Input): void
   fail(error: unknown): void
 }
@@ -89,7 +89,7 @@ export class StateSource {
     const transfer: Transfer = { attempt, chunks: null, number, response: null, expiry: null }
     this.#keep(peer, transfer)
     return new Promise((resolve) =>
-      applyLoop.whenAtRest((place) => {
+      applyLoop.whenIdle((place) => {
         if (this.#transfers.get(peer) === transfer)
           transfer.chunks = this.#chunks({ ...place, configuration: core.configurationAt(place.index) })
         // The first read captures the state synchronously.

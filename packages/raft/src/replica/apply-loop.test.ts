@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import { ManualClock } from '../memory/manual-clock.js'
 import type { LogIndex } from '../types.js'
 import { asIndex, asTerm, EntryType } from '../types.js'
-import type { ApplyHooks, Cut } from './apply-loop.js'
+import type { ApplyHooks, SnapshotPoint } from './apply-loop.js'
 import { ApplyLoop, START } from './apply-loop.js'
 import { CallGuards } from './calls.js'
 import { ProposalTable } from './proposals.js'
@@ -90,7 +90,7 @@ describe('apply loop', () => {
     it('gives it the rest in later turns, and is at rest in between', async () => {
       inMemory(...words)
       commit(7)
-      expect([loop.appliedIndex, loop.atRest]).toEqual([3, true])
+      expect([loop.appliedIndex, loop.isIdle]).toEqual([3, true])
       await settle()
       expect(applied).toEqual([3, 4, 5, 7])
       expect(machine.words).toEqual(words)
@@ -164,7 +164,7 @@ describe('apply loop', () => {
     })
     inMemory('a', 'b', 'c')
     commit(1)
-    expect(loop.atRest).toBe(false)
+    expect(loop.isIdle).toBe(false)
     commit(2)
     commit(3)
     await settle()
@@ -174,7 +174,7 @@ describe('apply loop', () => {
     open()
     await settle()
     expect(machine.words).toEqual(['a', 'b', 'c'])
-    expect(loop.atRest).toBe(true)
+    expect(loop.isIdle).toBe(true)
   })
 
   it('gives each waiter the result of its own command', async () => {
@@ -328,14 +328,14 @@ describe('apply loop', () => {
 
   it('offers cuts between batches only', async () => {
     let open = (): void => undefined
-    const cuts: (Cut & { readonly words: number })[] = []
-    const cut = (at: Cut): void => void cuts.push({ ...at, words: machine.words.length })
+    const cuts: (SnapshotPoint & { readonly words: number })[] = []
+    const cut = (at: SnapshotPoint): void => void cuts.push({ ...at, words: machine.words.length })
     inMemory('a', 'b', 'c', 'd', 'e')
     commit(1)
-    loop.whenAtRest(cut)
+    loop.whenIdle(cut)
     machine.gate = new Promise((resolve) => (open = resolve))
     commit(5)
-    loop.whenAtRest(cut)
+    loop.whenIdle(cut)
     expect(cuts).toHaveLength(1)
     open()
     await settle()

@@ -18,19 +18,19 @@ export interface ApplyLimits {
 }
 
 /** The index, term and cluster time of an entry. */
-export interface Place {
+export interface LogPosition {
   readonly index: LogIndex
   readonly term: Term
   readonly timeMs: number
 }
 
 /** The last applied entry, which a snapshot taken now would record. */
-export interface Cut extends Place {
+export interface SnapshotPoint extends LogPosition {
   /** The entry before that one, when it is known. */
-  readonly before: Place | null
+  readonly before: LogPosition | null
 }
 
-export const START: Place = { index: ZERO_INDEX, term: ZERO_TERM, timeMs: 0 }
+export const START: LogPosition = { index: ZERO_INDEX, term: ZERO_TERM, timeMs: 0 }
 
 export interface ApplyHooks {
   /** A batch has been applied, and the state machine is idle. */
@@ -74,15 +74,15 @@ export class ApplyLoop<Result> {
   readonly #limits: ApplyLimits
   readonly #hooks: ApplyHooks
 
-  #place: Place
+  #position: LogPosition
   /** The entry before it. */
-  #before: Place | null = null
+  #before: LogPosition | null = null
   /** The applied index at start. The core's commit index may still be lower. */
   readonly #startIndex: LogIndex
   #commitIndex: LogIndex
   #restore: PendingRestore | null = null
   /** The state machine is applying or restoring, so no snapshot or read may start. */
-  #atWork = false
+  #applying = false
   /** The loop is waiting for a batch, a disk read or the next event-loop iteration. */
   #busy = false
   #waitsForDisk = false
@@ -90,7 +90,7 @@ export class ApplyLoop<Result> {
   #stopped = false
   /** This member has skipped commands as a witness. */
   #skipped = false
-  #atCut: ((cut: Cut) => void)[] = []
+  #idleCallbacks: ((point: SnapshotPoint) => void)[] = []
   /** The unapplied remainder of the last batch, kept to avoid reading it from disk again. */
   #rest: readonly Entry[] = NO_ENTRIES
   #timeUpAtMs = 0
@@ -107,7 +107,7 @@ export class ApplyLoop<Result> {
     readonly limits: ApplyLimits
     readonly hooks: ApplyHooks
     /** The last entry that the state machine has already applied. */
-    readonly start: Place
+    readonly start: LogPosition
   }) {
     this.#core = options.core
     this.#storage = options.storage
@@ -117,13 +117,13 @@ export class ApplyLoop<Result> {
     this.#forwarded = options.forwarded
     this.#limits = options.limits
     this.#hooks = options.hooks
-    this.#place = options.start
+    this.#position = options.start
     this.#startIndex = options.start.index
     this.#commitIndex = options.start.index
   }
 
   get appliedIndex(): LogIndex {
-    return this.#place.index
+    return this.#position.index
   }
 
   /** False while the state is replaced by a snapshot: there is nothing to read then. */
@@ -132,8 +132,8 @@ export class ApplyLoop<Result> {
   }
 
   /** True when the state machine is idle and reflects exactly the entries up to `appliedIndex`. */
-  get atRest(): boolean {
-    return !this.#atWork
+  get isIdle(): boolean {
+    return !this.#applying
   }
 
   /** The next batch waits for the state's disk, or for entries from the log. Time inside the state machine does not count. */
@@ -155,28 +155,28 @@ export class ApplyLoop<Result> {
   }
 
   /** Runs `callback` synchronously between two batches, at once if possible. A pending restore goes first. */
-  whenAtRest(callback: (cut: Cut) => void): void {
-    if (this.#atWork || this.#restore !== null) this.#atCut.push(callback)
-    else callback(this.#cut)
+  whenIdle(callback: (point: SnapshotPoint) => void): void {
+    if (this.#applying || this.#restore !== null) this.#idleCallbacks.push(callback)
+    else callback(this.#snapshotPoint)
   }
 
-  get #cut(): Cut {
-    return { ...this.#place, before: this.#before }
+  get #snapshotPoint(): SnapshotPoint {
+    return { ...this.#position, before: this.#before }
   }
 
   stop(): void {
     this.#stopped = true
-    this.#atCut = []
+    this.#idleCallbacks = []
   }
 
   /** Committed entries that are not applied yet. */
   get backlog(): number {
-    return this.#commitIndex - this.#place.index
+    return this.#commitIndex - this.#position.index
   }
 
   /** Whether `pump` would start a batch or a restore. */
   get hasWork(): boolean {
-    return !this.#busy && !this.#stopped && (this.#restore !== null || this.#place.index < this.#commitIndex)
+    return !this.#busy && !this.#stopped && (this.#restore !== null || this.#position.index < this.#commitIndex)
   }
 
   /** Starts the next batch or restore, unless one is running. Applies at most one batch before it returns. */
@@ -192,15 +192,15 @@ export class ApplyLoop<Result> {
       this.#busy = true
       this.#waitsForDisk = true
       // `close` must not wait for this: after a log failure, the state may never become durable.
-      void this.#goOnWith(ready, () => {
+      void this.#continueWith(ready, () => {
         this.#waitsForDisk = false
         this.#busy = false
         this.pump()
       })
       return
     }
-    const from = asIndex(this.#place.index + 1)
-    const to = asIndex(Math.min(this.#commitIndex, this.#place.index + this.#limits.maxApplyEntries))
+    const from = asIndex(this.#position.index + 1)
+    const to = asIndex(Math.min(this.#commitIndex, this.#position.index + this.#limits.maxApplyEntries))
     const entries = this.#core.entries(from, to, this.#limits.maxApplyBytes)
     const rest = this.#rest
     this.#rest = NO_ENTRIES
@@ -230,7 +230,7 @@ export class ApplyLoop<Result> {
   #apply(entries: readonly Entry[]): void {
     const commands = this.#commandsOf(entries)
     this.#busy = true
-    this.#atWork = true
+    this.#applying = true
     const { isWitness } = this.#core
     if (isWitness) this.#skipped ||= commands.length > 0
     else this.#requireAll(entries)
@@ -243,13 +243,13 @@ export class ApplyLoop<Result> {
       const guarded = results.catch((error: unknown) => {
         throw machineFailure('apply', error)
       })
-      this.#await(guarded, (answers) => this.#answered(entries, commands, answers))
+      this.#await(guarded, (answers) => this.#handleResults(entries, commands, answers))
     } else {
-      this.#answered(entries, commands, results)
+      this.#handleResults(entries, commands, results)
     }
   }
 
-  #answered(entries: readonly Entry[], commands: readonly AppliedCommand[], results: readonly Result[]): void {
+  #handleResults(entries: readonly Entry[], commands: readonly AppliedCommand[], results: readonly Result[]): void {
     const { length } = commands
     const given: unknown = results
     if (!Array.isArray(given) || given.length > length || given.length < (this.#wasTimeUp ? 1 : length)) {
@@ -260,7 +260,7 @@ export class ApplyLoop<Result> {
     }
     const firstLeft = commands[results.length]
     if (firstLeft === undefined) return this.#applied(entries, results)
-    const done = firstLeft.index - this.#place.index - 1
+    const done = firstLeft.index - this.#position.index - 1
     this.#rest = entries.slice(done)
     this.#applied(entries.slice(0, done), results)
   }
@@ -277,7 +277,7 @@ export class ApplyLoop<Result> {
   /** Checks that the batch continues exactly where the last one ended: never twice, never with a gap. */
   #commandsOf(entries: readonly Entry[]): AppliedCommand[] {
     const commands: AppliedCommand[] = []
-    let index: number = this.#place.index
+    let index: number = this.#position.index
     for (const entry of entries) {
       index++
       invariant(entry.index === index, 'entries are applied in order, without a gap', { index: entry.index, expected: index })
@@ -309,9 +309,9 @@ export class ApplyLoop<Result> {
     this.#settle(entries, results)
     const last = entries[entries.length - 1]
     invariant(last !== undefined, 'a batch is never empty')
-    this.#before = placeOf(entries[entries.length - 2]) ?? this.#place
-    this.#place = { index: last.index, term: last.term, timeMs: last.timeMs }
-    this.#endOfWork(() => this.#hooks.applied(last.index, bytes))
+    this.#before = positionOf(entries[entries.length - 2]) ?? this.#position
+    this.#position = { index: last.index, term: last.term, timeMs: last.timeMs }
+    this.#finishBatch(() => this.#hooks.applied(last.index, bytes))
   }
 
   /** Resolves the proposals that wait for these entries, if there are any. */
@@ -328,12 +328,12 @@ export class ApplyLoop<Result> {
   }
 
   /** Ends a batch or restore. The next batch starts in a later iteration, so that timers and I/O can run. */
-  #endOfWork(report: () => void): void {
-    this.#atWork = false
+  #finishBatch(report: () => void): void {
+    this.#applying = false
     if (this.#stopped) return
     report()
-    this.#runAtCut()
-    if (this.#restore === null && this.#place.index >= this.#commitIndex) {
+    this.#runIdleCallbacks()
+    if (this.#restore === null && this.#position.index >= this.#commitIndex) {
       this.#busy = false
       return
     }
@@ -343,11 +343,11 @@ export class ApplyLoop<Result> {
     })
   }
 
-  #runAtCut(): void {
-    if (this.#atCut.length === 0 || this.#restore !== null) return
-    const callbacks = this.#atCut
-    this.#atCut = []
-    for (const callback of callbacks) callback(this.#cut)
+  #runIdleCallbacks(): void {
+    if (this.#idleCallbacks.length === 0 || this.#restore !== null) return
+    const callbacks = this.#idleCallbacks
+    this.#idleCallbacks = []
+    for (const callback of callbacks) callback(this.#snapshotPoint)
   }
 
   #beginRestore(pending: PendingRestore): void {
@@ -360,13 +360,13 @@ export class ApplyLoop<Result> {
         return
       }
       this.#restore = null
-      if (pending.meta.index <= this.#place.index) this.#endOfWork(() => undefined)
+      if (pending.meta.index <= this.#position.index) this.#finishBatch(() => undefined)
       else this.#await(this.#replaceState(pending.meta), () => this.#restored(pending.meta))
     })
   }
 
   async #replaceState(meta: SnapshotMeta): Promise<void> {
-    this.#atWork = true
+    this.#applying = true
     this.#restoring = true
     await restoreMachine(this.#machine, this.#storage, meta, () => this.#stopped)
   }
@@ -374,17 +374,17 @@ export class ApplyLoop<Result> {
   #restored(meta: SnapshotMeta): void {
     this.#restoring = false
     this.#before = null
-    this.#place = { index: meta.index, term: meta.term, timeMs: meta.timeMs }
-    this.#endOfWork(() => this.#hooks.restored(meta))
+    this.#position = { index: meta.index, term: meta.term, timeMs: meta.timeMs }
+    this.#finishBatch(() => this.#hooks.restored(meta))
   }
 
   /** Like `#continueWith`, but `close` waits for the work. */
   #await<T>(work: Promise<T>, next: (value: T) => void): void {
-    this.#hooks.track(this.#goOnWith(work, next))
+    this.#hooks.track(this.#continueWith(work, next))
   }
 
   /** Calls `next` with the result, unless the replica has stopped meanwhile. */
-  #goOnWith<T>(work: Promise<T>, next: (value: T) => void): Promise<void> {
+  #continueWith<T>(work: Promise<T>, next: (value: T) => void): Promise<void> {
     return work.then(
       (value) => {
         if (!this.#stopped) this.#guard(() => next(value))
@@ -407,7 +407,7 @@ export class ApplyLoop<Result> {
 
 const DISK_CODES: ReadonlySet<string> = new Set(['CORRUPT', 'DISK_FULL', 'IO_ERROR', 'NEWER_VERSION'])
 
-function placeOf(entry: Entry | undefined): Place | null {
+function positionOf(entry: Entry | undefined): LogPosition | null {
   return entry === undefined ? null : { index: entry.index, term: entry.term, timeMs: entry.timeMs }
 }
 

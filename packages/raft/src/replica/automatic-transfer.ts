@@ -43,7 +43,7 @@ export class AutomaticTransfer {
   }
 
   /** Called after each iteration of the driver. */
-  turned(nowMs: number): void {
+  update(nowMs: number): void {
     const { core } = this.#parts
     if (!this.#meter.advance(nowMs)) return
     const health = this.unfit === null ? this.#meter.health : 'slow'
@@ -57,10 +57,10 @@ export class AutomaticTransfer {
       eligible: role === 'voter' && state === 'replicate',
     }))
     const target = this.#decider.decide(health, core.term, candidates, nowMs)
-    if (target !== null) this.#handOver(target)
+    if (target !== null) this.#transferTo(target)
   }
 
-  #handOver(target: MemberId): void {
+  #transferTo(target: MemberId): void {
     const { events, transfers, request } = this.#parts
     const reason = this.unfit ?? this.#meter.reason
     events.emit({ type: 'automaticTransfer', target, reason, outcome: 'begun' })

@@ -8,7 +8,7 @@ import { StateSource } from '../repair/state-source.js'
 import type { LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { decodeMessage, encodeMessage, laneOf } from '../wire/message-codec.js'
 import { decodeReplicaMessage, isReplicaMessage, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
-import { ApplyLoop, type Place } from './apply-loop.js'
+import { ApplyLoop, type LogPosition } from './apply-loop.js'
 import { AutomaticTransfer } from './automatic-transfer.js'
 import { CallGuards } from './calls.js'
 import { ChangeTable } from './changes.js'
@@ -17,7 +17,7 @@ import { DurableEnd } from './durable-end.js'
 import { EventHub } from './events.js'
 import { ForwardReceiver } from './forward-receiver.js'
 import { ForwardSender } from './forward-sender.js'
-import { Gather } from './gather.js'
+import { GroupCommit } from './group-commit.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
 import { forPeer } from './peer-versions.js'
@@ -29,10 +29,10 @@ import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.js'
 import { StallMonitor } from './stall-monitor.js'
 import { StateSharing } from './state-sharing.js'
 import { TransferTable } from './transfers.js'
-import { Vigil } from './vigil.js'
+import { BusyPolling } from './busy-polling.js'
 
 /** The most step-and-dispatch passes in one event-loop iteration. Further work waits for the next, so that timers and I/O can run. */
-const MAX_ROUNDS = 16
+const MAX_PASSES = 16
 
 /** A backlog of at most this many entries is applied in the iteration that commits it. */
 const FEW_ENTRIES = 16
@@ -50,7 +50,7 @@ interface DriverPorts<Result> {
   readonly transport: Transport
   readonly machine: StateMachine<Result>
   /** The last entry that the state machine has already applied. */
-  readonly start: Place
+  readonly start: LogPosition
 }
 
 /**
@@ -86,9 +86,9 @@ export class Driver<Result> {
   /** Called after each iteration, to check the conditions that callers wait for. */
   readonly watchers = new Set<() => void>()
 
-  readonly #gather: Gather
-  readonly #readGather: Gather
-  readonly #vigil = new Vigil()
+  readonly #writeBatching: GroupCommit
+  readonly #readBatching: GroupCommit
+  readonly #polling = new BusyPolling()
   #inbox: Input[] = []
   /** Transfers of leadership and changes of membership. */
   #requests: Input[] = []
@@ -100,18 +100,18 @@ export class Driver<Result> {
   #running = true
   #timer: Timer | null = null
   #timerAtMs = Infinity
-  #gatherTimer: Timer | null = null
+  #batchTimer: Timer | null = null
   #lastTerm: Term
   readonly #machine: StateMachine<Result>
   readonly #options: ResolvedReplicaOptions
   /** The last term in which this process led. */
   #ledTerm: Term | null = null
   /** Until this time, the leader sends entries without delay for the watches on this member. */
-  #hasteUntilMs = -Infinity
+  #noDelayUntilMs = -Infinity
   /** The transport still knows members that an uncommitted change leaves out. */
-  #changeUndecided = false
+  #hasUncommittedChange = false
   /** The number of tracked operations, which a clean stop waits for. */
-  #underWay = 0
+  #inFlight = 0
   #waitingForIdle: (() => void)[] = []
   readonly #onFailure: (error: BalsaError) => void
 
@@ -135,9 +135,9 @@ export class Driver<Result> {
     this.forwardSender = new ForwardSender(shared)
     this.forwardReceiver = new ForwardReceiver(shared)
     this.calls = new PeerCalls({ ...shared, id: core.id, maxVersion: options.versions.max })
-    this.#gather = new Gather(gatherMs)
-    this.#readGather = new Gather(gatherMs / READ_SHARE)
-    this.reads = new ReadTable({ maxPending: limits.maxPendingReads, guards: this.guards, clock, onTurn: () => this.#readOn() })
+    this.#writeBatching = new GroupCommit(gatherMs)
+    this.#readBatching = new GroupCommit(gatherMs / READ_SHARE)
+    this.reads = new ReadTable({ maxPending: limits.maxPendingReads, guards: this.guards, clock, onResume: () => this.#resumeReads() })
     this.transfers = new TransferTable(this.guards)
     this.changes = new ChangeTable(this.guards)
     const hooks = {
@@ -163,7 +163,7 @@ export class Driver<Result> {
     const taken = (meta: SnapshotMeta): void => this.events.emit({ type: 'snapshot', meta })
     this.taker = new SnapshotTaker({ core, storage, machine, policy, applyLoop: this.applyLoop, hooks: { ...hooks, taken } })
     const catchUp = (): Promise<unknown> =>
-      new Promise((resolve, reject) => this.applyLoop.whenAtRest(({ index }) => void state?.flush(index).then(resolve, reject)))
+      new Promise((resolve, reject) => this.applyLoop.whenIdle(({ index }) => void state?.flush(index).then(resolve, reject)))
     const isEnabled = (): boolean => state?.needsWholeSnapshots !== true
     const sharing =
       state?.transfer === undefined
@@ -189,7 +189,7 @@ export class Driver<Result> {
 
   /** Starts the transport, and with it the delivery of peers' messages. */
   async start(): Promise<void> {
-    this.#tellPeers()
+    this.#updatePeers()
     await this.#transport.start({
       onMessage: (from, message) => this.#receive(from, message),
       onPeerState: (id, up) => {
@@ -221,17 +221,17 @@ export class Driver<Result> {
   schedule(): void {
     if (this.#scheduled || this.#stepping || !this.#running) return
     this.#scheduled = true
-    this.#clock.defer(this.#turn)
+    this.#clock.defer(this.#iterate)
   }
 
   track(work: Promise<unknown>): void {
     // The owner of the work handles its errors.
-    this.#underWay++
+    this.#inFlight++
     work.then(this.#workEnded, this.#workEnded)
   }
 
   readonly #workEnded = (): void => {
-    if (--this.#underWay > 0) return
+    if (--this.#inFlight > 0) return
     const waiting = this.#waitingForIdle
     this.#waitingForIdle = []
     for (const resolve of waiting) resolve()
@@ -257,7 +257,7 @@ export class Driver<Result> {
     this.#running = false
     this.#timer?.cancel()
     this.#timer = null
-    this.#gatherTimer?.cancel()
+    this.#batchTimer?.cancel()
     this.#inbox = []
     this.#requests = []
     this.applyLoop.stop()
@@ -280,7 +280,7 @@ export class Driver<Result> {
 
   /** Resolves when all tracked work has ended. */
   async idle(): Promise<void> {
-    while (this.#underWay > 0) await new Promise<void>((resolve) => this.#waitingForIdle.push(resolve))
+    while (this.#inFlight > 0) await new Promise<void>((resolve) => this.#waitingForIdle.push(resolve))
   }
 
   #receive(from: MemberId, bytes: Uint8Array): void {
@@ -298,16 +298,16 @@ export class Driver<Result> {
     }
   }
 
-  readonly #turn = (): void => {
+  readonly #iterate = (): void => {
     this.#scheduled = false
     if (!this.#running) return
     try {
-      let rounds = 0
+      let passes = 0
       let nowMs = this.#clock.now()
       this.#stepping = true
       if (this.#mustApply) this.#apply()
-      while (this.#running && rounds < MAX_ROUNDS && (this.#step(nowMs) || this.#applyFew())) {
-        rounds++
+      while (this.#running && passes < MAX_PASSES && (this.#step(nowMs) || this.#applyFew())) {
+        passes++
         const effects = this.core.takeEffects()
         if (effects === NO_EFFECTS) this.applyLoop.pump()
         else this.#dispatch(effects)
@@ -317,14 +317,14 @@ export class Driver<Result> {
       if (!this.#running) return
       this.forwardSender.flush(nowMs)
       this.forwardReceiver.flush()
-      this.#automatic?.turned(nowMs)
+      this.#automatic?.update(nowMs)
       this.stalls.update()
       // Never poll while commands are pending: the fsync threads need the CPU.
-      const mayPoll = this.#options.busyPolling && this.#vigil.isKept(this.reads.pending, nowMs)
+      const mayPoll = this.#options.busyPolling && this.#polling.shouldPoll(this.reads.pending, nowMs)
       if (mayPoll && this.proposals.pending === 0) this.#clock.stayAwake?.(AWAKE_MS)
-      if (rounds === MAX_ROUNDS || this.#mustApply) this.schedule()
+      if (passes === MAX_PASSES || this.#mustApply) this.schedule()
       this.#armTimer()
-      this.#armGatherTimer()
+      this.#armBatchTimer()
       if (this.watchers.size > 0) for (const watcher of [...this.watchers]) watcher()
     } catch (error) {
       this.fail(error)
@@ -341,7 +341,7 @@ export class Driver<Result> {
       for (const input of inbox) core.step(input, nowMs)
     }
     if (core.role === 'leader' && core.term !== this.#ledTerm) this.#beginLeading()
-    if (this.proposals.hasQueued && !this.#holds(this.#gather, this.proposals, nowMs)) {
+    if (this.proposals.hasQueued && !this.#shouldDelay(this.#writeBatching, this.proposals, nowMs)) {
       this.proposals.refuseOtherTerms(core.term)
       const proposals = this.proposals.take()
       if (proposals.length > 0) {
@@ -349,7 +349,7 @@ export class Driver<Result> {
         stepped = true
       }
     }
-    if (this.reads.hasQueued && !this.#holds(this.#readGather, this.reads, nowMs)) {
+    if (this.reads.hasQueued && !this.#shouldDelay(this.#readBatching, this.reads, nowMs)) {
       const ref = this.reads.take()
       if (ref !== null) {
         core.step({ type: 'read', ref }, nowMs)
@@ -374,8 +374,8 @@ export class Driver<Result> {
     if (command !== null) this.proposals.addFirst(command)
   }
 
-  #holds(gather: Gather, { queued, pending }: { readonly queued: number; readonly pending: number }, nowMs: number): boolean {
-    return gather.holds(queued, pending - queued, nowMs)
+  #shouldDelay(batching: GroupCommit, { queued, pending }: { readonly queued: number; readonly pending: number }, nowMs: number): boolean {
+    return batching.shouldDelay(queued, pending - queued, nowMs)
   }
 
   #dispatch(effects: Effects): void {
@@ -388,7 +388,7 @@ export class Driver<Result> {
       if (message.type === 'installSnapshot') this.#sender.sent(message)
     }
     const persisted = effects.persist === null ? null : this.#persist(effects.persist)
-    this.#answerCallers(effects)
+    this.#resolveCalls(effects)
     if (effects.restore !== null) {
       invariant(persisted !== null, 'a snapshot is installed by a persist effect that takes its time')
       this.proposals.replacedBySnapshot(effects.restore.index)
@@ -399,7 +399,7 @@ export class Driver<Result> {
     for (const chunk of effects.snapshotChunks) this.#receiver.store(chunk)
     if (effects.commitIndex !== null) {
       this.applyLoop.commit(effects.commitIndex)
-      if (this.#changeUndecided) this.#tellPeers()
+      if (this.#hasUncommittedChange) this.#updatePeers()
       if (this.events.wants('commit')) this.events.emit({ type: 'commit', index: effects.commitIndex })
     }
     if (effects.reads.length > 0) this.#readsReady()
@@ -425,17 +425,17 @@ export class Driver<Result> {
    * Gives the transport the members of both the active and the committed configuration. A change that may never commit must not disconnect
    * this member from a leader that the change removes.
    */
-  #tellPeers(): void {
+  #updatePeers(): void {
     const { core } = this
     const { members } = core.configuration
     const committed = core.configurationAt(core.commitIndex)
     const leaving = committed.members.filter(({ id }) => members.every((member) => member.id !== id))
-    this.#changeUndecided = leaving.length > 0 || committed.removed.length !== core.configuration.removed.length
+    this.#hasUncommittedChange = leaving.length > 0 || committed.removed.length !== core.configuration.removed.length
     // A member stops for good when it learns of its removal, so report only committed removals.
     this.#transport.setPeers([...members, ...leaving], committed.removed)
   }
 
-  #answerCallers(effects: Effects): void {
+  #resolveCalls(effects: Effects): void {
     const { core, proposals } = this
     if (effects.transfers.length > 0) this.transfers.outcomes(effects.transfers, core.leaderId, this.describe)
     if (effects.changes.length > 0) this.changes.outcomes(effects.changes, this.describe)
@@ -459,7 +459,7 @@ export class Driver<Result> {
       return null
     }
     // This runs for every write, so it does the work of `track` inline and saves a promise.
-    this.#underWay++
+    this.#inFlight++
     durable.then(
       () => {
         try {
@@ -497,7 +497,7 @@ export class Driver<Result> {
   #coreEvent(event: CoreEvent): void {
     switch (event.type) {
       case 'configuration':
-        this.#tellPeers()
+        this.#updatePeers()
         this.events.emit({ type: 'membership', index: event.index, configuration: event.configuration })
         return
       case 'role':
@@ -519,15 +519,15 @@ export class Driver<Result> {
     this.#readsReady()
     this.taker.applied(bytes)
     this.#receiver.applied(index)
-    this.#askForHaste()
+    this.#requestNoDelay()
   }
 
   /** The leader does not delay entries for a follower that serves reads. Watches need the same, so they trigger a dummy read. */
-  #askForHaste(): void {
+  #requestNoDelay(): void {
     if (this.core.role !== 'follower' || this.#machine.isWatched?.() !== true) return
     const nowMs = this.#clock.now()
-    if (nowMs < this.#hasteUntilMs) return
-    this.#hasteUntilMs = nowMs + this.#options.core.heartbeatIntervalMs / 2
+    if (nowMs < this.#noDelayUntilMs) return
+    this.#noDelayUntilMs = nowMs + this.#options.core.heartbeatIntervalMs / 2
     // Only the request matters, not its result.
     this.reads.add({}, () => null).catch(() => undefined)
     this.schedule()
@@ -543,14 +543,14 @@ export class Driver<Result> {
   }
 
   /** Resumes reads whose time slice had run out. The iteration then wakes a `close` that waits for them. */
-  #readOn(): void {
+  #resumeReads(): void {
     this.#readsReady()
     this.schedule()
   }
 
   /** Reads run only between two batches. */
   #readsReady(): void {
-    if (this.applyLoop.atRest) this.reads.applied(this.applyLoop.appliedIndex)
+    if (this.applyLoop.isIdle) this.reads.applied(this.applyLoop.appliedIndex)
   }
 
   #armTimer(): void {
@@ -566,11 +566,11 @@ export class Driver<Result> {
    * Ensures that a delayed batch is proposed even if no further input arrives. The timer is not cancelled when the batch leaves earlier,
    * because an empty iteration is cheaper than one timer per batch.
    */
-  #armGatherTimer(): void {
-    const untilMs = Math.min(this.#gather.untilMs, this.#readGather.untilMs)
-    if (this.#gatherTimer !== null || untilMs === Infinity) return
-    this.#gatherTimer = this.#clock.setTimer(Math.max(0, untilMs - this.#clock.now()), () => {
-      this.#gatherTimer = null
+  #armBatchTimer(): void {
+    const untilMs = Math.min(this.#writeBatching.untilMs, this.#readBatching.untilMs)
+    if (this.#batchTimer !== null || untilMs === Infinity) return
+    this.#batchTimer = this.#clock.setTimer(Math.max(0, untilMs - this.#clock.now()), () => {
+      this.#batchTimer = null
       this.schedule()
     })
   }

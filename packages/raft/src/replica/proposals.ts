@@ -40,7 +40,7 @@ interface Forwarded {
 }
 
 /** queued -> submitted (to the core) -> accepted (has an index) -> done. */
-type Stage = 'queued' | 'handed' | 'accepted' | 'done'
+type Stage = 'queued' | 'submitted' | 'accepted' | 'done'
 
 class PendingProposal<Result> implements Proposal, Cancellable {
   ref = 0
@@ -91,8 +91,8 @@ export class ProposalTable<Result> {
   #queue: PendingProposal<Result>[] = []
   #queued = 0
   /** Submitted to the core, which has not accepted or refused them yet. Their refs are consecutive from `#submittedBase`. */
-  #handed: PendingProposal<Result>[] = []
-  #handedBase = 0
+  #submitted: PendingProposal<Result>[] = []
+  #submittedBase = 0
   #unanswered = 0
   #nextRef = 1
   readonly #accepted = new NumberMap<PendingProposal<Result>>()
@@ -190,14 +190,14 @@ export class ProposalTable<Result> {
     this.#queue = []
     this.#queued = 0
     if (this.#unanswered === 0) {
-      this.#handed = batch
-      this.#handedBase = this.#nextRef
+      this.#submitted = batch
+      this.#submittedBase = this.#nextRef
     } else {
-      for (const proposal of batch) this.#handed.push(proposal)
+      for (const proposal of batch) this.#submitted.push(proposal)
     }
     for (const proposal of batch) {
       proposal.ref = this.#nextRef++
-      proposal.stage = 'handed'
+      proposal.stage = 'submitted'
     }
     this.#unanswered += batch.length
     return batch
@@ -206,15 +206,15 @@ export class ProposalTable<Result> {
   /** Handles the core's decisions. `describe` is called only for refusals. */
   outcomes(outcomes: readonly ProposalOutcome[], term: Term, describe: DescribeMember): void {
     for (const outcome of outcomes) {
-      const proposal = this.#handed[outcome.ref - this.#handedBase]
+      const proposal = this.#submitted[outcome.ref - this.#submittedBase]
       invariant(proposal !== undefined, 'the core answers proposals that it was given', { ref: outcome.ref })
       this.#unanswered--
       if (proposal.stage === 'done') continue
-      invariant(proposal.stage === 'handed', 'a proposal is answered once', { ref: outcome.ref, stage: proposal.stage })
+      invariant(proposal.stage === 'submitted', 'a proposal is answered once', { ref: outcome.ref, stage: proposal.stage })
       if ('refused' in outcome) this.#refuse(proposal, outcome.refused, outcome.leaderId, term, describe)
       else this.#accept(proposal, outcome.index, outcome.term)
     }
-    if (this.#unanswered === 0) this.#handed = []
+    if (this.#unanswered === 0) this.#submitted = []
   }
 
   #accept(proposal: PendingProposal<Result>, index: LogIndex, term: Term): void {
@@ -298,10 +298,10 @@ export class ProposalTable<Result> {
       },
     )
     for (const proposal of this.#queue) if (proposal.stage === 'queued') this.#reject(proposal, refused)
-    for (const proposal of this.#handed) if (proposal.stage === 'handed') this.#reject(proposal, unknown)
+    for (const proposal of this.#submitted) if (proposal.stage === 'submitted') this.#reject(proposal, unknown)
     for (const proposal of this.#accepted.values()) this.#reject(proposal, unknown)
     this.#queue = []
-    this.#handed = []
+    this.#submitted = []
     this.#unanswered = 0
   }
 

@@ -17,7 +17,7 @@ describe('read table', () => {
 
   beforeEach(() => {
     clock = new ManualClock()
-    reads = new ReadTable({ maxPending: 2, guards: new CallGuards(clock), clock, onTurn: () => undefined })
+    reads = new ReadTable({ maxPending: 2, guards: new CallGuards(clock), clock, onResume: () => undefined })
   })
 
   const add = (options = {}) => reads.add(options, (index) => index)

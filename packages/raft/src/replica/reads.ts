@@ -51,7 +51,7 @@ export interface ReadTableOptions {
   readonly guards: CallGuards
   readonly clock: Pick<Clock, 'now' | 'defer'>
   /** Called when reads have a new time slice. The driver must call `applied` again. */
-  readonly onTurn: () => void
+  readonly onResume: () => void
 }
 
 /**
@@ -71,13 +71,13 @@ export class ReadTable {
   /** A separate budget, so that neither kind of read starves the other. */
   readonly #staleTime: QueryTime
 
-  constructor({ maxPending, guards, clock, onTurn }: ReadTableOptions) {
+  constructor({ maxPending, guards, clock, onResume }: ReadTableOptions) {
     this.#maxPending = maxPending
     this.#guards = guards
-    this.#time = new QueryTime(clock, onTurn)
+    this.#time = new QueryTime(clock, onResume)
     this.#staleTime = new QueryTime(clock, () => {
       this.#answerStale()
-      onTurn()
+      onResume()
     })
   }
 

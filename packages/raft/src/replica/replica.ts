@@ -11,7 +11,7 @@ import { SessionMachine } from '../sessions/session-machine.js'
 import type { SessionOutcome } from '../sessions/session-table.js'
 import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { ZERO_INDEX } from '../types.js'
-import type { Place } from './apply-loop.js'
+import type { LogPosition } from './apply-loop.js'
 import type { CallOptions, CancelReason, ProposeOptions } from './calls.js'
 import { isBytes, stopped } from './calls.js'
 import { malformedChanges, type MembershipChanged } from './changes.js'
@@ -26,7 +26,7 @@ import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
 import { SessionProposer } from './session-proposer.js'
 import type { Stall } from './stall-monitor.js'
-import { startMachine } from './start-place.js'
+import { startMachine } from './start-machine.js'
 import { type AgedAnswer, type ReadOptions, requireReadOptions, tooStale } from './read-options.js'
 
 export interface PeerReplication extends PeerProgress {
@@ -111,7 +111,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   #failure: BalsaError | null = null
   #resolveClosed: (error: BalsaError | null) => void = () => undefined
 
-  private constructor(ports: Ports<Query, Answer>, start: Place, core: ConsensusCore, options: ResolvedReplicaOptions) {
+  private constructor(ports: Ports<Query, Answer>, start: LogPosition, core: ConsensusCore, options: ResolvedReplicaOptions) {
     this.#ports = ports
     this.#electionTimeoutMs = options.core.electionTimeoutMs
     this.#leaseReads = options.core.leaseReads !== null
@@ -474,8 +474,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
         }
       }
       // Retry after the driver's next iteration.
-      let turns = 0
-      await this.#until(() => turns++ > 0, options)
+      let iterations = 0
+      await this.#until(() => iterations++ > 0, options)
     }
   }
 
@@ -504,7 +504,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       }
       const guard = guards.guard(
         {
-          cancel: (reason, cause) => end(() => reject(this.#waitedInVain(reason, cause))),
+          cancel: (reason, cause) => end(() => reject(this.#waitError(reason, cause))),
         },
         options,
       )
@@ -512,7 +512,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     })
   }
 
-  #waitedInVain(reason: CancelReason, cause: unknown): BalsaError {
+  #waitError(reason: CancelReason, cause: unknown): BalsaError {
     const { leaderId, configuration } = this.#driver.core
     const why = reason === 'ABORTED' ? 'the caller aborted' : 'the time limit passed'
     const voters = configuration.members

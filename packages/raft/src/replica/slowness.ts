@@ -27,7 +27,7 @@ export class SlownessMeter {
   #timers = 0
   #latenessMs = 0
   /** The start times of the writes in flight, which complete in order. */
-  readonly #underWay: number[] = []
+  readonly #inFlight: number[] = []
   #slowWindows = 0
   #goodWindows = 0
   #health: Health = 'unknown'
@@ -48,11 +48,11 @@ export class SlownessMeter {
   }
 
   writeBegan(nowMs: number): void {
-    this.#underWay.push(nowMs)
+    this.#inFlight.push(nowMs)
   }
 
   writeEnded(nowMs: number): void {
-    const beganMs = this.#underWay.shift()
+    const beganMs = this.#inFlight.shift()
     if (beganMs === undefined) return
     this.#writes++
     this.#writesMs += nowMs - beganMs
@@ -81,7 +81,7 @@ export class SlownessMeter {
     const { slowDiskMs, slowTimerMs } = this.#policy
     let writes = this.#writes
     let writesMs = this.#writesMs
-    const oldest = this.#underWay[0]
+    const oldest = this.#inFlight[0]
     if (oldest !== undefined && nowMs - oldest >= slowDiskMs) {
       writes++
       writesMs += nowMs - oldest

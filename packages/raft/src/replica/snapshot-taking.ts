@@ -4,7 +4,7 @@ import type { Storage } from '../log/storage.js'
 import type { DurableState, StateMachine } from '../ports/state-machine.js'
 import type { LogIndex, SnapshotMeta } from '../types.js'
 import { asIndex, ZERO_INDEX } from '../types.js'
-import type { ApplyLoop, Cut } from './apply-loop.js'
+import type { ApplyLoop, SnapshotPoint } from './apply-loop.js'
 import { machineFailure } from './apply-loop.js'
 import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
@@ -28,10 +28,10 @@ export interface TakingHooks {
 }
 
 /** While a peer is being sent a snapshot, the log may grow to this multiple of its limit before the next one is taken. */
-const TRANSFER_PATIENCE = 3
+const TRANSFER_LOG_FACTOR = 3
 
 /** At least this many entries are kept below a snapshot, whatever their size. */
-const LEAST_TRAILING_ENTRIES = 16
+const MIN_TRAILING_ENTRIES = 16
 
 interface Waiter {
   /** The snapshot must cover at least this. */
@@ -62,7 +62,7 @@ export class SnapshotTaker<Result> {
   readonly #policy: SnapshotPolicy
   readonly #hooks: TakingHooks
   #waiters: Waiter[] = []
-  #cutRequested: Kind | null = null
+  #requested: Kind | null = null
   #writing = false
   #stopped = false
   /** Index of the newest snapshot, taken or installed. */
@@ -89,14 +89,14 @@ export class SnapshotTaker<Result> {
     this.#policy = options.policy
     this.#hooks = options.hooks
     this.#snapshotIndex = options.storage.snapshots.latest?.index ?? ZERO_INDEX
-    this.#bytesSince = this.#bytesOfEarlierLives()
+    this.#bytesSince = this.#bytesAppliedBeforeStart()
   }
 
   /** Called after each batch. Starts a snapshot if one is due. */
   applied(bytes: number): void {
     this.#bytesSince += bytes
-    if (this.#writing || this.#cutRequested !== null || this.#applyLoop.appliedIndex <= this.#snapshotIndex) return
-    if (!this.#describable(this.#applyLoop.appliedIndex)) return
+    if (this.#writing || this.#requested !== null || this.#applyLoop.appliedIndex <= this.#snapshotIndex) return
+    if (!this.#hasConfigurationAt(this.#applyLoop.appliedIndex)) return
     if (this.#logTooLong() || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
       this.#request(this.#refers ? 'reference' : 'whole')
     }
@@ -106,7 +106,7 @@ export class SnapshotTaker<Result> {
    * Estimates the log bytes that a durable state machine applied before this start, in proportion to the entries. Without them, a member
    * that restarts often would never take a snapshot.
    */
-  #bytesOfEarlierLives(): number {
+  #bytesAppliedBeforeStart(): number {
     const { firstIndex, lastIndex } = this.#storage.recovered
     const entries = this.#applyLoop.appliedIndex - Math.max(firstIndex - 1, this.#snapshotIndex)
     return entries <= 0 ? 0 : (this.#storage.logBytes * entries) / (lastIndex + 1 - firstIndex)
@@ -156,7 +156,7 @@ export class SnapshotTaker<Result> {
       return Promise.resolve(latest)
     }
     if (index === ZERO_INDEX) return Promise.reject(new BalsaError('INVALID', 'nothing is applied yet: there is nothing to snapshot'))
-    if (!this.#describable(index)) {
+    if (!this.#hasConfigurationAt(index)) {
       return Promise.reject(
         new BalsaError('UNAVAILABLE', 'cannot take a snapshot: this member has not applied a cluster configuration yet'),
       )
@@ -179,7 +179,7 @@ export class SnapshotTaker<Result> {
   }
 
   /** A joining member has no configuration below the first one in its log. A snapshot there would describe a cluster without members. */
-  #describable(index: LogIndex): boolean {
+  #hasConfigurationAt(index: LogIndex): boolean {
     return this.#core.configurationAt(index).voters.length > 0
   }
 
@@ -192,27 +192,27 @@ export class SnapshotTaker<Result> {
     // A durable state can be far larger than the limit. Copying it at fixed intervals would make the total I/O quadratic.
     if (this.#durable?.needsWholeSnapshots === true && this.#bytesSince < (this.#storage.snapshots.latest?.sizeBytes ?? 0)) return false
     const sending = this.#core.peers().some((peer) => peer.state === 'snapshot')
-    return !sending || logBytes > TRANSFER_PATIENCE * maxLogBytes
+    return !sending || logBytes > TRANSFER_LOG_FACTOR * maxLogBytes
   }
 
   #request(kind: Kind): void {
     if (this.#stopped) return
-    if (this.#cutRequested !== null) {
+    if (this.#requested !== null) {
       // Upgrade the pending request.
-      if (kind === 'whole') this.#cutRequested = kind
+      if (kind === 'whole') this.#requested = kind
       return
     }
-    this.#cutRequested = kind
-    this.#applyLoop.whenAtRest((cut) => {
-      const requested = this.#cutRequested
-      this.#cutRequested = null
-      if (requested === 'reference' && this.#durable !== null) this.#refer(cut, this.#durable)
-      else this.#write(cut)
+    this.#requested = kind
+    this.#applyLoop.whenIdle((point) => {
+      const requested = this.#requested
+      this.#requested = null
+      if (requested === 'reference' && this.#durable !== null) this.#refer(point, this.#durable)
+      else this.#write(point)
     })
   }
 
-  #refer({ index, before }: Cut, durable: DurableState): void {
-    if (this.#stopped || before === null || before.index <= this.#snapshotIndex || !this.#describable(before.index)) return
+  #refer({ index, before }: SnapshotPoint, durable: DurableState): void {
+    if (this.#stopped || before === null || before.index <= this.#snapshotIndex || !this.#hasConfigurationAt(before.index)) return
     this.#writing = true
     this.#bytesSince = 0
     const description = { ...before, configuration: this.#core.configurationAt(before.index) }
@@ -226,7 +226,7 @@ export class SnapshotTaker<Result> {
     )
   }
 
-  #write({ index, term, timeMs }: Cut): void {
+  #write({ index, term, timeMs }: SnapshotPoint): void {
     const replace = this.#mayReplace && index === this.#snapshotIndex
     this.#mayReplace = false
     if (this.#stopped || (index <= this.#snapshotIndex && !replace)) return
@@ -235,7 +235,7 @@ export class SnapshotTaker<Result> {
     const configuration = this.#core.configurationAt(index)
     let chunks: AsyncIterable<Uint8Array> | null
     try {
-      chunks = this.#core.isWitness ? null : this.#chunksOfNow()
+      chunks = this.#core.isWitness ? null : this.#captureChunks()
     } catch (error) {
       this.#hooks.failed(machineFailure('snapshot', error))
       return
@@ -258,7 +258,7 @@ export class SnapshotTaker<Result> {
   }
 
   /** Requests the first chunk synchronously. A generator's body runs only then, and would otherwise capture a later state. */
-  #chunksOfNow(): AsyncIterable<Uint8Array> {
+  #captureChunks(): AsyncIterable<Uint8Array> {
     const isStopped = (): boolean => this.#stopped
     const iterator = this.#machine.snapshot()[Symbol.asyncIterator]()
     const first = iterator.next()
@@ -300,7 +300,7 @@ export class SnapshotTaker<Result> {
     const { maxLogBytes, trailingEntries } = this.#policy
     if (maxLogBytes < 0) return trailingEntries
     const entryBytes = this.#storage.logBytes / Math.max(1, this.#core.lastIndex + 1 - this.#core.firstIndex)
-    return Math.min(trailingEntries, Math.max(LEAST_TRAILING_ENTRIES, Math.floor(maxLogBytes / 2 / Math.max(1, entryBytes))))
+    return Math.min(trailingEntries, Math.max(MIN_TRAILING_ENTRIES, Math.floor(maxLogBytes / 2 / Math.max(1, entryBytes))))
   }
 
   #covered(meta: SnapshotMeta, kind: Kind): void {

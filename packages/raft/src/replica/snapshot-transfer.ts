@@ -26,10 +26,10 @@ export interface SendingHooks extends TransferHooks {
 }
 
 /** The most bytes sent to one peer per event-loop iteration: a millisecond or two of encoding, checksums and socket writes. */
-const MOST_BYTES_IN_A_TURN = 1024 * 1024
+const MAX_BYTES_PER_ITERATION = 1024 * 1024
 
 /** A chunk that is read at once and waits to be sent. */
-interface Piece {
+interface QueuedChunk {
   readonly request: SnapshotRead
   /** Null when it cannot be read any more. */
   readonly data: Promise<Uint8Array | null>
@@ -47,7 +47,7 @@ export class SnapshotSender {
   readonly #sharing: StateSharing | null
   /** Peers for which the state is being written into a file, or held open. */
   readonly #preparing = new Set<MemberId>()
-  readonly #pieces = new Map<MemberId, Piece[]>()
+  readonly #queues = new Map<MemberId, QueuedChunk[]>()
   #stopped = false
 
   /** With `sharing`, peers get the durable state directly, without an intermediate snapshot file. */
@@ -72,7 +72,7 @@ export class SnapshotSender {
       return
     }
     const waiting = this.#waitingFor(request)
-    if (waiting.some((piece) => piece.request.offset === request.offset)) return
+    if (waiting.some((chunk) => chunk.request.offset === request.offset)) return
     const length = Math.min(request.maxBytes, request.meta.sizeBytes - request.offset)
     // Start the read before the rate limit delays it: storage keeps an old snapshot only once it is being read.
     const data = shared === null ? this.#readFile(request, length) : shared.read(request.offset, length)
@@ -80,15 +80,15 @@ export class SnapshotSender {
     data.catch(() => undefined)
     waiting.push({ request, data })
     waiting.sort((a, b) => a.request.offset - b.request.offset)
-    if (this.#pieces.has(peer)) return
-    this.#pieces.set(peer, waiting)
-    const sent = this.#send(peer, waiting).finally(() => this.#pieces.delete(peer))
+    if (this.#queues.has(peer)) return
+    this.#queues.set(peer, waiting)
+    const sent = this.#send(peer, waiting).finally(() => this.#queues.delete(peer))
     this.#hooks.track(sent.catch((error: unknown) => this.#hooks.failed(error)))
   }
 
   /** The peer's queue, after dropping the chunks of any other snapshot. */
-  #waitingFor({ peer, meta }: SnapshotRead): Piece[] {
-    const waiting = this.#pieces.get(peer) ?? []
+  #waitingFor({ peer, meta }: SnapshotRead): QueuedChunk[] {
+    const waiting = this.#queues.get(peer) ?? []
     waiting.splice(0, waiting.length, ...waiting.filter(({ request }) => isSameSnapshot(request.meta, meta)))
     return waiting
   }
@@ -133,26 +133,26 @@ export class SnapshotSender {
     return whole === null ? null : whole.then(offer, again)
   }
 
-  async #send(peer: MemberId, waiting: Piece[]): Promise<void> {
+  async #send(peer: MemberId, waiting: QueuedChunk[]): Promise<void> {
     let paid = false
-    let turnBytes = 0
-    for (let piece = waiting[0]; piece !== undefined; piece = waiting[0]) {
-      const data = await piece.data
+    let sentBytes = 0
+    for (let chunk = waiting[0]; chunk !== undefined; chunk = waiting[0]) {
+      const data = await chunk.data
       if (data !== null && !paid) await this.#limiter.take(data.length)
       if (this.#stopped) return
       // If a retransmission has become the head of the queue, it inherits the allowance. Otherwise retries could starve the transfer.
-      paid = piece !== waiting[0]
+      paid = chunk !== waiting[0]
       if (paid) continue
       waiting.shift()
-      const { meta, offset } = piece.request
+      const { meta, offset } = chunk.request
       if (data === null) {
         waiting.splice(0)
         this.#hooks.input({ type: 'snapshotReadFailed', peer })
       } else {
         this.#hooks.input({ type: 'snapshotRead', peer, meta, offset, data, done: offset + data.length >= meta.sizeBytes })
-        turnBytes += data.length
-        if (turnBytes >= MOST_BYTES_IN_A_TURN) {
-          turnBytes = 0
+        sentBytes += data.length
+        if (sentBytes >= MAX_BYTES_PER_ITERATION) {
+          sentBytes = 0
           await new Promise<void>((resolve) => this.#clock.defer(resolve))
         }
       }
@@ -182,7 +182,7 @@ export class SnapshotReceiver {
   readonly #states: StateReceiving
   #waiting: SnapshotChunk[] = []
   #busy = false
-  #givesUp = false
+  #abortPending = false
   #stopped = false
 
   constructor(storage: Storage, hooks: TransferHooks, durable: DurableState | null = null) {
@@ -208,18 +208,18 @@ export class SnapshotReceiver {
   /** Called when a snapshot has been restored. Discards any other partial transfer. */
   restored(): void {
     this.#waiting = []
-    if (this.#busy) this.#givesUp = true
-    else this.#giveUp()
+    if (this.#busy) this.#abortPending = true
+    else this.#abort()
   }
 
   stop(): void {
     this.#stopped = true
     this.#waiting = []
-    if (!this.#busy) this.#giveUp()
+    if (!this.#busy) this.#abort()
   }
 
-  #giveUp(): void {
-    this.#givesUp = false
+  #abort(): void {
+    this.#abortPending = false
     this.#hooks.track(this.#states.abort().catch(() => undefined))
   }
 
@@ -228,11 +228,11 @@ export class SnapshotReceiver {
       const { meta, offset, data, done } = chunk
       const isState = meta.form === 'state'
       const stored = await (isState ? this.#states.receive(meta, offset, data) : this.#storage.snapshots.receive(meta, offset, data, done))
-      if (this.#stopped) return this.#giveUp()
+      if (this.#stopped) return this.#abort()
       if (stored === 'complete') this.#hooks.input({ type: 'snapshotReceived', meta })
       else if (stored !== null) this.#hooks.input({ type: 'chunkStored', meta, nextOffset: stored })
     }
     this.#busy = false
-    if (this.#givesUp) this.#giveUp()
+    if (this.#abortPending) this.#abort()
   }
 }

@@ -161,9 +161,9 @@ export class StallMonitor {
   }
 
   #change(stall: Stall | null): void {
-    const isNews = (stall === null) !== (this.#current === null)
+    const hasChanged = (stall === null) !== (this.#current === null)
     this.#current = stall
-    if (!isNews) return
+    if (!hasChanged) return
     this.#member.core.reportStall?.(stall !== null)
     // Deferred, so that a listener that throws cannot stop the replica.
     for (const listener of this.#listeners) this.#clock.defer(() => listener(stall))

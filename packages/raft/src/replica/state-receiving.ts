@@ -35,7 +35,7 @@ export class StateReceiving {
     const receiving = await this.#begin(meta, offset)
     if (receiving === null) return 0
     if (offset !== receiving.size) return receiving.size
-    if (offset + data.length > meta.sizeBytes) return this.#anew()
+    if (offset + data.length > meta.sizeBytes) return this.#restart()
     if (data.length > 0) await receiving.state.write(data)
     receiving.size += data.length
     return receiving.size < meta.sizeBytes ? receiving.size : this.#finish(receiving)
@@ -77,14 +77,14 @@ export class StateReceiving {
     return this.#receiving
   }
 
-  async #anew(): Promise<number> {
+  async #restart(): Promise<number> {
     await this.abort()
     return 0
   }
 
   async #finish({ meta, state }: Receiving): Promise<number | 'complete'> {
     const durable = this.#durable
-    if (durable === null || !(await state.finish())) return this.#anew()
+    if (durable === null || !(await state.finish())) return this.#restart()
     await this.#snapshots.adopt(meta, durable.reference(meta.index))
     this.#receiving = null
     this.#complete = meta

@@ -15,7 +15,7 @@ interface Shared {
   readonly state: SharedState
   /** The offset that the peer has acknowledged. It can decrease when the peer restarts. */
   stored: number
-  movedMs: number
+  advancedMs: number
 }
 
 /** Holds a point-in-time view of this member's durable state open for each peer that is receiving it. */
@@ -57,7 +57,7 @@ export class StateSharing {
     if (shared === undefined || !isSameSnapshot(shared.meta, meta)) return null
     if (stored !== shared.stored) {
       shared.stored = stored
-      shared.movedMs = this.#clock.now()
+      shared.advancedMs = this.#clock.now()
     }
     return shared.state
   }
@@ -78,7 +78,7 @@ export class StateSharing {
       if (state.index < this.#core.firstIndex) await this.#catchUp()
       return null
     }
-    this.#shared.set(peer, { meta, state, stored: 0, movedMs: this.#clock.now() })
+    this.#shared.set(peer, { meta, state, stored: 0, advancedMs: this.#clock.now() })
     this.#watch()
     return meta
   }
@@ -121,7 +121,7 @@ export class StateSharing {
     this.#timer ??= this.#clock.setTimer(STALLED_MS, () => {
       this.#timer = null
       const nowMs = this.#clock.now()
-      for (const [peer, { movedMs }] of this.#shared) if (nowMs - movedMs >= STALLED_MS) this.close(peer)
+      for (const [peer, { advancedMs }] of this.#shared) if (nowMs - advancedMs >= STALLED_MS) this.close(peer)
       if (this.#shared.size > 0) this.#watch()
     })
   }

@@ -7,7 +7,7 @@ import { stopped } from './calls.js'
 import { type DescribeMember, refusalError } from './proposals.js'
 
 /** The given target cannot lead, or no target was given and no follower qualifies. */
-const nobody = (): BalsaError =>
+const invalidTarget = (): BalsaError =>
   new BalsaError('INVALID', 'cannot transfer leadership: the target must be a reachable voter that is not a witness', {
     hint: 'balsactl member list, or `status().configuration`, shows who votes.',
   })
@@ -28,7 +28,7 @@ export class TransferTable {
   outcomes(outcomes: readonly TransferOutcome[], leaderId: MemberId | null, describe: DescribeMember): void {
     for (const outcome of outcomes) {
       if ('refused' in outcome)
-        this.#calls.fail(outcome.ref, outcome.refused === 'INVALID' ? nobody() : refusalError(outcome.refused, leaderId, describe))
+        this.#calls.fail(outcome.ref, outcome.refused === 'INVALID' ? invalidTarget() : refusalError(outcome.refused, leaderId, describe))
       else this.#calls.resolve(outcome.ref, outcome.target)
     }
   }

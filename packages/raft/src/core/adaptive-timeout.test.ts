@@ -1,38 +1,38 @@
 import { describe, expect, it } from 'vitest'
 import { asMemberId } from '../types.js'
 import { ackFrom, appendFrom, heartbeatAnswer, heartbeatFrom, LoneCore, voteRequest } from './lone-core.test-support.js'
-import { Patience } from './patience.js'
+import { AdaptiveTimeout } from './adaptive-timeout.js'
 
 const TIMEOUT_MS = 250
 
-describe('patience', () => {
+describe('timeout', () => {
   it('is twice the longest silence of the last minute, and an election time-out at least', () => {
-    const patience = new Patience(TIMEOUT_MS)
-    patience.outlived(TIMEOUT_MS / 2, 0)
-    expect(patience.ms(0)).toBe(TIMEOUT_MS)
-    patience.outlived(300, 1000)
-    patience.outlived(200, 2000)
-    expect(patience.ms(2000)).toBe(600)
-    patience.outlived(900, 3000)
-    expect(patience.ms(3000)).toBe(4 * TIMEOUT_MS)
-    expect([patience.ms(62_999), patience.ms(63_000)]).toEqual([4 * TIMEOUT_MS, TIMEOUT_MS])
-    patience.outlived(200, 63_000)
-    expect(patience.ms(63_000)).toBe(400)
+    const timeout = new AdaptiveTimeout(TIMEOUT_MS)
+    timeout.recordGap(TIMEOUT_MS / 2, 0)
+    expect(timeout.ms(0)).toBe(TIMEOUT_MS)
+    timeout.recordGap(300, 1000)
+    timeout.recordGap(200, 2000)
+    expect(timeout.ms(2000)).toBe(600)
+    timeout.recordGap(900, 3000)
+    expect(timeout.ms(3000)).toBe(4 * TIMEOUT_MS)
+    expect([timeout.ms(62_999), timeout.ms(63_000)]).toEqual([4 * TIMEOUT_MS, TIMEOUT_MS])
+    timeout.recordGap(200, 63_000)
+    expect(timeout.ms(63_000)).toBe(400)
   })
 
   it('learns nothing from who was away', () => {
-    const patience = new Patience(TIMEOUT_MS)
-    patience.outlived(4 * TIMEOUT_MS + 1, 0)
-    patience.outlived(Infinity, 0)
-    expect(patience.ms(0)).toBe(TIMEOUT_MS)
+    const timeout = new AdaptiveTimeout(TIMEOUT_MS)
+    timeout.recordGap(4 * TIMEOUT_MS + 1, 0)
+    timeout.recordGap(Infinity, 0)
+    expect(timeout.ms(0)).toBe(TIMEOUT_MS)
   })
 })
 
 describe('where the others are further away than an election time-out', () => {
   it('a leader stays until the first answers come, and when they fail to come for a while later on', () => {
     const lone = new LoneCore().lead()
-    const answeredMs = 600
-    for (let ms = 0; ms < answeredMs; ms += 50) lone.tick(50)
+    const respondedMs = 600
+    for (let ms = 0; ms < respondedMs; ms += 50) lone.tick(50)
     expect(lone.core.role).toBe('leader')
     for (const id of [2, 3]) lone.receive(heartbeatAnswer(id, 1))
     for (let ms = 0; ms < 950; ms += 50) lone.tick(50)
@@ -66,7 +66,7 @@ describe('where packets get lost', () => {
     return lone
   }
 
-  it('a follower that has outlived a silence does not campaign at the next one', () => {
+  it('a follower that has recordGap a silence does not campaign at the next one', () => {
     const lone = follower()
     lone.tick(899)
     expect(lone.core.role).toBe('follower')

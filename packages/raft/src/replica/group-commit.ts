@@ -1,5 +1,5 @@
 /** Caps the backoff: the number of batches sent without delay after delays proved useless. */
-const MOST_SKIPPED = 32
+const MAX_SKIPPED = 32
 
 /** A timer can fire a rounding error early. Waiting for the remainder would spin, because it is too small to advance the clock. */
 const ROUNDING_MS = 1e-3
@@ -11,7 +11,7 @@ const ROUNDING_MS = 1e-3
  * So a batch is delayed until it has as many callers as were pending when the previous batch left, but at most for `maxMs`. A single client
  * is never delayed. If delays repeatedly gain few callers, they are suspended with exponential backoff.
  */
-export class Gather {
+export class GroupCommit {
   readonly #maxMs: number
   /** The callers that were pending when the previous batch left. */
   #wanted = 1
@@ -19,7 +19,7 @@ export class Gather {
   #sinceMs = Infinity
   /** The callers that were waiting at that time. */
   #first = 0
-  #inVain = 0
+  #backoff = 0
   #skip = 0
 
   constructor(maxMs: number) {
@@ -32,7 +32,7 @@ export class Gather {
   }
 
   /** Whether to delay the batch further. `waiting` counts its callers, and `inFlight` those of earlier batches without a result. */
-  holds(waiting: number, underWay: number, nowMs: number): boolean {
+  shouldDelay(waiting: number, inFlight: number, nowMs: number): boolean {
     if (waiting < this.#wanted && this.#skip === 0 && this.#maxMs > 0) {
       if (this.#sinceMs === Infinity) {
         this.#sinceMs = nowMs
@@ -43,17 +43,17 @@ export class Gather {
     if (this.#sinceMs !== Infinity) this.#ended(waiting)
     else if (this.#skip > 0) this.#skip -= 1
     this.#sinceMs = Infinity
-    this.#wanted = waiting + underWay
+    this.#wanted = waiting + inFlight
     return false
   }
 
   /** A delay was useful if the batch grew by half. */
   #ended(waiting: number): void {
     if (waiting * 2 >= this.#first * 3) {
-      this.#inVain = 0
+      this.#backoff = 0
       return
     }
-    this.#inVain = Math.min(MOST_SKIPPED, this.#inVain * 2 + 1)
-    this.#skip = this.#inVain - 1
+    this.#backoff = Math.min(MAX_SKIPPED, this.#backoff * 2 + 1)
+    this.#skip = this.#backoff - 1
   }
 }

@@ -3,7 +3,7 @@ import { type BalsaError, invariant } from '../errors.js'
 import type { Storage } from '../log/storage.js'
 import type { StateMachine } from '../ports/state-machine.js'
 import { asIndex } from '../types.js'
-import { type Place, restoreMachine, START } from './apply-loop.js'
+import { type LogPosition, restoreMachine, START } from './apply-loop.js'
 
 /**
  * Prepares the state machine at start, and returns its last applied entry. An in-memory state is restored from the latest snapshot. A
@@ -12,7 +12,7 @@ import { type Place, restoreMachine, START } from './apply-loop.js'
  * A durable state is never ahead of its log (DurableState.logDurable), and the log is compacted only up to what is durable in the state. If
  * either rule is broken, one of the two was replaced by another copy, and neither can be trusted.
  */
-export async function startMachine(machine: StateMachine, storage: Storage): Promise<Place> {
+export async function startMachine(machine: StateMachine, storage: Storage): Promise<LogPosition> {
   const { snapshot, lastIndex } = storage.recovered
   const held = machine.durable?.appliedIndex ?? 0
   const below = snapshot ?? START

@@ -1,42 +1,42 @@
 import { describe, expect, it } from 'vitest'
 import { TestReplicas } from './replicas.test-support.js'
-import { Vigil } from './vigil.js'
+import { BusyPolling } from './busy-polling.js'
 
 /** One read from its question to its answer: whether the process stayed awake for it. */
-function read(vigil: Vigil, fromMs: number, tookMs: number): boolean {
-  const isKept = vigil.isKept(1, fromMs)
-  vigil.isKept(0, fromMs + tookMs)
-  return isKept
+function read(polling: BusyPolling, fromMs: number, tookMs: number): boolean {
+  const shouldPoll = polling.shouldPoll(1, fromMs)
+  polling.shouldPoll(0, fromMs + tookMs)
+  return shouldPoll
 }
 
-describe('Vigil', () => {
+describe('BusyPolling', () => {
   it('is kept for a lone read after one that was quick', () => {
-    const vigil = new Vigil()
-    expect(read(vigil, 0, 0.2)).toBe(false)
-    expect(read(vigil, 1, 0.2)).toBe(true)
-    expect(read(vigil, 2, 0.2)).toBe(true)
+    const polling = new BusyPolling()
+    expect(read(polling, 0, 0.2)).toBe(false)
+    expect(read(polling, 1, 0.2)).toBe(true)
+    expect(read(polling, 2, 0.2)).toBe(true)
   })
 
   it('is not kept where peers take long to answer', () => {
-    const vigil = new Vigil()
-    read(vigil, 0, 0.2)
-    expect(read(vigil, 1, 2)).toBe(true)
-    expect(read(vigil, 4, 2)).toBe(false)
-    expect(read(vigil, 7, 2)).toBe(false)
+    const polling = new BusyPolling()
+    read(polling, 0, 0.2)
+    expect(read(polling, 1, 2)).toBe(true)
+    expect(read(polling, 4, 2)).toBe(false)
+    expect(read(polling, 7, 2)).toBe(false)
   })
 
   it('ends when the answer does not come soon', () => {
-    const vigil = new Vigil()
-    read(vigil, 0, 0.2)
-    expect(vigil.isKept(1, 1)).toBe(true)
-    expect(vigil.isKept(1, 1.4)).toBe(true)
-    expect(vigil.isKept(1, 1.6)).toBe(false)
+    const polling = new BusyPolling()
+    read(polling, 0, 0.2)
+    expect(polling.shouldPoll(1, 1)).toBe(true)
+    expect(polling.shouldPoll(1, 1.4)).toBe(true)
+    expect(polling.shouldPoll(1, 1.6)).toBe(false)
   })
 
   it('is not kept for several', () => {
-    const vigil = new Vigil()
-    read(vigil, 0, 0.2)
-    expect(vigil.isKept(2, 1)).toBe(false)
+    const polling = new BusyPolling()
+    read(polling, 0, 0.2)
+    expect(polling.shouldPoll(2, 1)).toBe(false)
   })
 })
 

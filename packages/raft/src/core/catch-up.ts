@@ -1,0 +1,32 @@
+import type { LogIndex } from '../types.js'
+
+/** A follower's catch-up rounds (thesis, section 4.2.1). A round ends when the follower has every entry that existed at its start. */
+export class CatchUp {
+  /** The number of completed rounds. */
+  rounds = 0
+  /** After a snapshot transfer, compaction keeps the entries that the follower lacks until this time. */
+  keepLogUntilMs = -Infinity
+  #lastRoundMs = Infinity
+  /** The index that ends the current round, or 0 between rounds. */
+  #target = 0
+  #startMs = 0
+
+  /** Called for each append. Does nothing during a round. */
+  startRound(lastIndex: LogIndex, nowMs: number): void {
+    if (this.#target > 0) return
+    this.#target = lastIndex
+    this.#startMs = nowMs
+  }
+
+  acknowledged(index: LogIndex, nowMs: number): void {
+    if (this.#target === 0 || index < this.#target) return
+    this.rounds++
+    this.#target = 0
+    this.#lastRoundMs = nowMs - this.#startMs
+  }
+
+  /** Whether the last round, and the current one so far, took at most `limitMs`. */
+  isWithin(limitMs: number, nowMs: number): boolean {
+    return this.#lastRoundMs <= limitMs && (this.#target === 0 || nowMs - this.#startMs <= limitMs)
+  }
+}

@@ -1,0 +1,80 @@
+import { describe, expect, it } from 'vitest'
+import { GroupCommit } from './group-commit.js'
+
+describe('GroupCommit', () => {
+  it('lets a lone caller go at once, always', () => {
+    const batching = new GroupCommit(1)
+    for (let at = 0; at < 100; at++) {
+      expect(batching.shouldDelay(1, 0, at * 0.01)).toBe(false)
+      expect(batching.untilMs).toBe(Infinity)
+    }
+  })
+
+  it('waits until as many have come as set out last', () => {
+    const batching = new GroupCommit(1)
+    expect(batching.shouldDelay(3, 0, 0)).toBe(false)
+    expect([batching.shouldDelay(1, 0, 10), batching.shouldDelay(2, 0, 10.1), batching.untilMs]).toEqual([true, true, 11])
+    expect([batching.shouldDelay(3, 0, 10.2), batching.untilMs]).toEqual([false, Infinity])
+  })
+
+  it('makes one round of two that are under way in turns', () => {
+    const batching = new GroupCommit(1)
+    expect(batching.shouldDelay(5, 0, 0)).toBe(false)
+    // Others come while those are under way: patience for those who are not expected would be in vain.
+    expect(batching.shouldDelay(5, 5, 0.1)).toBe(false)
+    // The first five are back, the others not yet.
+    expect(batching.shouldDelay(5, 5, 0.5)).toBe(true)
+    expect(batching.shouldDelay(10, 0, 0.6)).toBe(false)
+  })
+
+  it('ends when its timer fires, whatever the last digits of the time are', () => {
+    for (let at = 0; at < 1000; at++) {
+      const [sinceMs, maxMs] = [at * 0.37, 0.1 + at * 0.0013]
+      const batching = new GroupCommit(maxMs)
+      batching.shouldDelay(2, 0, sinceMs)
+      expect(batching.shouldDelay(1, 0, sinceMs)).toBe(true)
+      const firesMs = sinceMs + (batching.untilMs - sinceMs)
+      expect(batching.shouldDelay(1, 0, firesMs - Number.EPSILON * firesMs)).toBe(false)
+    }
+  })
+
+  it('waits no longer than it may, and wants no more afterwards than have come', () => {
+    const batching = new GroupCommit(1)
+    batching.shouldDelay(4, 0, 0)
+    expect([batching.shouldDelay(2, 0, 10), batching.shouldDelay(3, 0, 10.9), batching.shouldDelay(3, 0, 11)]).toEqual([true, true, false])
+    expect(batching.shouldDelay(3, 0, 20)).toBe(false)
+  })
+
+  it('is not tried for a while, and longer and longer, when nobody comes; and again at once when somebody did', () => {
+    const batching = new GroupCommit(1)
+    let nowMs = 0
+    /** Two set out, then one comes and nobody else: whether it was made to wait. */
+    const wasHeld = (): boolean => {
+      nowMs += 10
+      batching.shouldDelay(2, 0, nowMs)
+      const held = batching.shouldDelay(1, 0, nowMs)
+      if (held) batching.shouldDelay(1, 0, nowMs + 5)
+      return held
+    }
+    const tries = Array.from({ length: 24 }, wasHeld)
+    const at = tries.flatMap((held, position) => (held ? [position] : []))
+    expect(at[0]).toBe(0)
+    const pauses = at.slice(1).map((position, each) => position - (at[each] ?? 0))
+    expect(pauses.length).toBeGreaterThan(2)
+    expect(pauses).toEqual([...pauses].sort((a, b) => a - b))
+    expect(pauses.at(-1)).toBeGreaterThan(2)
+    // Now they do come.
+    for (let each = 0; each < 40; each++) {
+      nowMs += 10
+      batching.shouldDelay(2, 0, nowMs)
+      if (batching.shouldDelay(1, 0, nowMs)) batching.shouldDelay(2, 0, nowMs + 0.5)
+    }
+    expect([wasHeld(), wasHeld()]).toEqual([true, true])
+  })
+
+  it('does nothing when it may not', () => {
+    const batching = new GroupCommit(0)
+    batching.shouldDelay(5, 0, 0)
+    expect(batching.shouldDelay(1, 0, 0)).toBe(false)
+  })
+})
