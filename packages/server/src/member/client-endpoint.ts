@@ -88,7 +88,7 @@ export class ClientEndpoint {
       admin: (request, call, principal) => this.#service.admin(request, call, principal),
       snapshot: () => this.#service.snapshot(),
       etcdSnapshot: this.#etcdSnapshot(),
-      heartbeatIntervalMs: options.heartbeatIntervalMs,
+      lateHeartbeats: this.#parts.lateHeartbeats,
       disk: machine.disk,
       divergence: () => this.#service.divergence,
       ready: () => this.#health.readiness().ready,

@@ -16,6 +16,7 @@ import {
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
+import { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
 import {
   advertisedClientAddress,
   advertisedPeerAddress,
@@ -58,6 +59,7 @@ export interface Parts extends MemberHost {
   readonly replica: KvReplica
   /** Undefined without a peer port. */
   readonly transport: TcpTransport | undefined
+  readonly lateHeartbeats: LateHeartbeats
   readonly hooks: ReplicaHooks
   readonly peersUp: ReadonlySet<MemberId>
 }
@@ -156,12 +158,24 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
   const tables = options.stateMachine === undefined ? { backend: await openMemberTables(host, context, metrics) } : undefined
   const machine = options.stateMachine ?? new KvStateMachine({ ...settings, ...tables })
   const hooks: ReplicaHooks = { service: null }
+  const lateHeartbeats = new LateHeartbeats(clock, options.heartbeatIntervalMs)
   const { replica, storage } = await context.startReplica(
     replicaOptions(options, { clock, machine, metrics, hooks }),
-    metersOf(metrics, clock),
+    metersOf(metrics, clock, lateHeartbeats),
   )
   const peersUp = watchReplica(replica, metrics, logger)
-  return { ...host, metrics, storage, machine, backend: tables?.backend, replica, transport: newest.transport, hooks, peersUp }
+  return {
+    ...host,
+    metrics,
+    storage,
+    machine,
+    backend: tables?.backend,
+    replica,
+    transport: newest.transport,
+    hooks,
+    peersUp,
+    lateHeartbeats,
+  }
 }
 
 function networkOf({ options, clock, random }: MemberHost, newest: Newest): MemberNetwork {

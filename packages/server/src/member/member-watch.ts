@@ -5,6 +5,7 @@ import type { Meters, StorageHealth } from '@balsa/raft/internal'
 import { formatId } from '../base/ids.js'
 import { errorFields, type Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
+import type { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
 import { MeteredFileSystem, MeteredTransport } from '../base/metrics/metered-ports.js'
 
 const TRANSFER_TEXTS = {
@@ -114,9 +115,9 @@ function logTransport(logger: Logger, event: Exclude<TransportEvent, { type: 'di
   }
 }
 
-export const metersOf = (metrics: MemberMetrics, clock: Clock): Meters => ({
+export const metersOf = (metrics: MemberMetrics, clock: Clock, lateHeartbeats?: LateHeartbeats): Meters => ({
   fileSystem: (inner) => new MeteredFileSystem(inner, clock, metrics),
-  transport: (inner) => new MeteredTransport(inner, metrics),
+  transport: (inner) => new MeteredTransport(inner, metrics, lateHeartbeats),
 })
 
 /** The counts outlive a set of metrics, so they are copied at each scrape. */

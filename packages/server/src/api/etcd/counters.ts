@@ -1,6 +1,6 @@
 /** Counters of etcd that have no counterpart among Balsa's own metrics. */
 import type { OperationOutcome } from '@balsa/kv'
-import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
 import { metricHeader } from '../../base/metrics/registry.js'
 
 /** After this time etcd repeats a ReadIndex request. */
@@ -12,8 +12,6 @@ export class EtcdCounters {
   readonly health = { success: 0, failures: 0 }
   #slowReads = 0
   #failedReads = 0
-  #lateHeartbeats = 0
-  #timer: Timer | undefined
 
   countTxn(responses: readonly OperationOutcome[]): void {
     this.operations.txn++
@@ -31,20 +29,7 @@ export class EtcdCounters {
     if (error instanceof BalsaError && NO_QUORUM.has(error.code)) this.#failedReads++
   }
 
-  /** Heartbeats never wait for the disk, so only a blocked event loop delays them. `followers` is 0 unless this member leads. */
-  watchHeartbeats(clock: Clock, intervalMs: number, followers: () => number): void {
-    const [startMs, waiting] = [clock.now(), followers()]
-    this.#timer = clock.setTimer(waiting === 0 ? 1000 : intervalMs, () => {
-      if (clock.now() - startMs > 2 * intervalMs) this.#lateHeartbeats += waiting
-      this.watchHeartbeats(clock, intervalMs, followers)
-    })
-  }
-
-  close(): void {
-    this.#timer?.cancel()
-  }
-
-  render(): string {
+  render(lateHeartbeats: number): string {
     const counter = (name: string, help: string, value: number): string => `${metricHeader(name, 'counter', help)}\n${name} ${value}\n`
     return [
       ...Object.entries(this.operations).map(([type, count]) =>
@@ -54,7 +39,7 @@ export class EtcdCounters {
       counter('etcd_server_health_failures', 'Requests for /health that failed.', this.health.failures),
       counter('etcd_server_slow_read_indexes_total', 'Linearizable reads that took more than 500 ms.', this.#slowReads),
       counter('etcd_server_read_indexes_failed_total', 'Linearizable reads that no quorum confirmed.', this.#failedReads),
-      counter('etcd_server_heartbeat_send_failures_total', 'Heartbeats that were more than one interval late.', this.#lateHeartbeats),
+      counter('etcd_server_heartbeat_send_failures_total', 'Heartbeats that were more than one interval late.', lateHeartbeats),
     ].join('')
   }
 }

@@ -26,8 +26,7 @@ export interface EtcdFrontOptions extends Omit<EtcdMemberOptions, 'principal' | 
   /** Of web pages that browsers may let in to the gateway; `*` = all. */
   readonly corsOrigins: readonly string[]
   readonly logger: Logger
-  /** Absent: late heartbeats are not counted. */
-  readonly heartbeatIntervalMs?: number
+  readonly lateHeartbeats?: { readonly count: number }
   /** False turns the JSON gateway off. */
   readonly gateway?: boolean | undefined
   readonly grpcLimits?: GrpcServerOptions['limits']
@@ -42,6 +41,7 @@ export class EtcdFront implements HttpFront {
   /** For this member itself, and what it says of itself. */
   readonly #member: EtcdMember
   readonly #gateway: Gateway
+  readonly #lateHeartbeats: EtcdFrontOptions['lateHeartbeats']
 
   constructor(options: EtcdFrontOptions) {
     const { logger } = options
@@ -54,8 +54,7 @@ export class EtcdFront implements HttpFront {
     this.#gateway = new Gateway(endpoints, options.clock, options.corsOrigins, undefined, undefined, options.requestLimits.maxRequestBytes)
     this.#servesGateway = options.gateway ?? true
     this.#health = new HealthChecks(this.#member, options.caughtUp ?? options.ready)
-    if (options.heartbeatIntervalMs !== undefined)
-      this.#member.counters.watchHeartbeats(options.clock, options.heartbeatIntervalMs, () => this.#followers())
+    this.#lateHeartbeats = options.lateHeartbeats
     const methods = grpcMethods(endpoints)
     this.grpcMetrics = new GrpcMetrics(methods)
     this.#grpc = createGrpcServer({
@@ -82,12 +81,7 @@ export class EtcdFront implements HttpFront {
   }
 
   get metricsText(): string {
-    return this.grpcMetrics.render() + this.#member.counters.render()
-  }
-
-  #followers(): number {
-    const { leaderId, memberId, members } = this.#member.store.status()
-    return leaderId === memberId ? members.length - 1 : 0
+    return this.grpcMetrics.render() + this.#member.counters.render(this.#lateHeartbeats?.count ?? 0)
   }
 
   #endpointsFor(principal: Principal, options: EtcdFrontOptions): readonly Endpoint[] {
@@ -112,7 +106,6 @@ export class EtcdFront implements HttpFront {
   }
 
   close(): Promise<void> {
-    this.#member.counters.close()
     return this.#grpc.close()
   }
 

@@ -13,6 +13,7 @@ import type {
   VersionRange,
 } from '@balsa/raft'
 import { replicaMessageType } from '@balsa/raft'
+import type { LateHeartbeats } from './late-heartbeats.js'
 import { type MemberMetrics, MESSAGE_TYPES, type MessageTypeName } from './member-metrics.js'
 
 export type PortMetrics = Pick<
@@ -35,8 +36,10 @@ const typeOf = (message: Uint8Array): MessageTypeName => MESSAGE_TYPES[message[0
 export class MeteredTransport implements Transport {
   readonly #inner: Transport
   readonly #metrics: PortMetrics
+  readonly #lateHeartbeats: LateHeartbeats | undefined
 
-  constructor(inner: Transport, metrics: PortMetrics) {
+  constructor(inner: Transport, metrics: PortMetrics, lateHeartbeats?: LateHeartbeats) {
+    this.#lateHeartbeats = lateHeartbeats
     this.#inner = inner
     this.#metrics = metrics
   }
@@ -72,6 +75,7 @@ export class MeteredTransport implements Transport {
     this.#metrics.messagesSent.increment(labels)
     this.#metrics.bytesSent.increment(labels, message.length)
     this.#metrics.peers.of(to).sentBytes += message.length
+    this.#lateHeartbeats?.sent(to, labels.type)
     this.#inner.send(to, lane, message, version)
   }
 
