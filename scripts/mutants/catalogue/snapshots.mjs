@@ -192,7 +192,7 @@ export const snapshots = [
     patches: [
       ['raft/log/snapshot-store', 'if (offset === receiving.size && data.length > 0)', 'if (data.length > 0)'],
       ['raft/log/snapshot-store', 'if (offset === receiving.size && overlong)', 'if (false && overlong)'],
-      ['raft/log/snapshot-store', 'if (receiving.crc !== receiving.meta.checksum || !(await this.#saysTheSame(receiving)))', 'if (false)'],
+      ['raft/log/snapshot-store', 'if (receiving.crc !== receiving.meta.checksum || !(await this.#matchesMeta(receiving)))', 'if (false)'],
     ],
     swarm: ['snapshots', 'network'],
   },
