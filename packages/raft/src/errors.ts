@@ -54,7 +54,7 @@ export const ERROR_FAMILIES = {
   TOO_MANY_OPERATIONS: 'refused',
   /** A put that keeps the current value or lease names a key that does not exist. */
   KEY_NOT_FOUND: 'refused',
-  /** The storage quota is exceeded. Reads and deletes still work; delete keys and compact to resume writes. */
+  /** The quota is exceeded (delete keys and compact), or a disk is full (free space: deletes fail too). Reads still work. */
   NO_SPACE: 'refused',
   /** The CORRUPT alarm is active. Writes are refused until an operator disarms it. */
   CORRUPT_ALARM: 'refused',
