@@ -14,7 +14,7 @@ import {
 } from '@balsa/raft'
 import type { Coverage } from '../world/coverage.js'
 import type { Admission, Refusal } from './admission.js'
-import type { EventOwner, Scheduler } from '../world/scheduler.js'
+import { cancel, type EventOwner, type Scheduler } from '../world/scheduler.js'
 
 /** What happens to messages between members; holds for messages that are sent from now on. */
 export interface NetworkConditions {
@@ -68,6 +68,8 @@ export interface Link {
   readonly to: number
   /** Why it is cut; open when empty. */
   readonly cuts: Set<string>
+  /** Added to the delay of every message. */
+  extraDelayMs: number
   /** Nothing arrives before this time; then everything does. */
   cloggedUntilMs: number
   /** Infinity: as fast as it likes. */
@@ -121,6 +123,8 @@ export class SimNetwork {
 
   /** Sees each message before any fault does. */
   onSend: ((from: number, to: number, message: Uint8Array) => void) | null = null
+  /** Sees each message that is now in flight. Calling `drop` before `arrivalMs` loses it. */
+  onTransit: ((link: Link, message: Uint8Array, arrivalMs: number, drop: () => void) => void) | null = null
 
   constructor(scheduler: Scheduler, random: SeededRandom, coverage: Coverage) {
     this.#scheduler = scheduler
@@ -133,7 +137,18 @@ export class SimNetwork {
     let link = this.#links.get(key)
     if (link === undefined) {
       const lastArrivalMs = new Float64Array(LANES.length)
-      link = { from, to, cuts: new Set(), cloggedUntilMs: 0, bytesPerSecond: Infinity, freeAtMs: 0, queued: 0, lost: 0, lastArrivalMs }
+      link = {
+        from,
+        to,
+        cuts: new Set(),
+        extraDelayMs: 0,
+        cloggedUntilMs: 0,
+        bytesPerSecond: Infinity,
+        freeAtMs: 0,
+        queued: 0,
+        lost: 0,
+        lastArrivalMs,
+      }
       this.#links.set(key, link)
     }
     return link
@@ -252,7 +267,7 @@ export class SimNetwork {
     const { delayMs, tailMs } = this.conditions
     const tail = tailMs === 0 ? 0 : -Math.log(1 - this.#random.next()) * tailMs
     const clogMs = Math.max(0, link.cloggedUntilMs - this.#scheduler.nowMs)
-    return delayMs + tail + clogMs
+    return delayMs + tail + clogMs + link.extraDelayMs
   }
 
   #filterOf(link: Link, message: Uint8Array): MessageFilter | null {
@@ -266,7 +281,8 @@ export class SimNetwork {
 
   #deliverAt(link: Link, message: Uint8Array, timeMs: number, incarnation: number): void {
     if (timeMs > this.latestArrivalMs) this.latestArrivalMs = timeMs
-    this.#scheduler.give(timeMs, null, this.#arrive, { link, message, incarnation })
+    const arrival = this.#scheduler.give(timeMs, null, this.#arrive, { link, message, incarnation })
+    this.onTransit?.(link, message, timeMs, cancel.bind(null, arrival))
   }
 
   /** Delivers the messages that waited for a handshake. `take` runs in the same event, so that no later message overtakes them. */

@@ -82,7 +82,7 @@ export class SimProcess {
     const { id, world, disk, repair, isJoiner, flags } = member
     const kind = world.options.durableState === true ? 'store' : (this.#life.service?.kind ?? 'replica')
     const log = (_fields: object, message: string): void => {
-      world.options.log?.(message)
+      world.options.log?.(message, id)
       for (const [start, what] of NOTES) if (message.startsWith(start)) this.#note(what)
     }
     const logger = { info: log, warn: log, error: log }

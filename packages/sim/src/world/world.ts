@@ -47,7 +47,7 @@ export interface WorldOptions {
   /** Share of a starting member's questions to its peers that get no response. Default 0.5. */
   readonly probeLoss?: number
   /** Receives the lifecycle's log messages. */
-  readonly log?: (message: string) => void
+  readonly log?: (message: string, member: number) => void
   readonly settle?: Settle
   /** More events than this at one instant of virtual time count as a busy loop. Default: no limit. */
   readonly maxInstantEvents?: number
@@ -220,11 +220,11 @@ export class World {
     scheduler.patience = USUAL_PATIENCE
   }
 
-  /** The process is gone, or the machine with it: nothing that it begins from here on has any effect. */
-  crash(member: SimMember, why: string): void {
+  /** Kills the process or cuts the machine's power, by default at random. Nothing that the process begins afterwards has any effect. */
+  crash(member: SimMember, why: string, how?: 'kill' | 'power'): void {
     const { life } = member
     if (life === null) return
-    const kill = member.diskHooks.random.bool(this.options.killShare)
+    const kill = how === undefined ? member.diskHooks.random.bool(this.options.killShare) : how === 'kill'
     this.#end(life)
     const touched = kill ? 0 : member.disk.crash(this.options.crashStyle, member.diskHooks.random)
     if (kill) member.disk.kill()

@@ -1,0 +1,11 @@
+/** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
+export { invariantsOf } from '../invariants/index.js'
+export { MESSAGE_TYPES } from '../network/sim-network.js'
+export { SimStreams } from '../network/sim-streams.js'
+export { exactSettle } from '../world/exact-settle.js'
+export { KvMembers } from '../world/kv-members.js'
+export { MemberClock } from '../world/member-clock.js'
+export type { Before, Observer } from '../world/observer.js'
+export type { Life, SimMember } from '../world/sim-member.js'
+export { Violation } from '../world/violation.js'
+export { memberOf, type Settle, World, type WorldOptions } from '../world/world.js'
