@@ -6,7 +6,7 @@ const bundled = Object.keys(JSON.parse(readFileSync(new URL('package.json', impo
 export default {
   ignoreExportsUsedInFile: true,
   ignoreDependencies: ['@biomejs/biome', '@bufbuild/buf', 'oxlint', 'oxlint-tsgolint', '@typescript/native'],
-  ignoreBinaries: ['openssl', 'cc', 'go', 'h2load', 'apt-get', 'etcd', 'chrt', 'taskset', 'chromium'],
+  ignoreBinaries: ['openssl', 'cc', 'go', 'h2load', 'apt-get', 'etcd', 'chrt', 'taskset', 'chromium', 'pngquant'],
   workspaces: {
     '.': {
       entry: [
@@ -19,7 +19,7 @@ export default {
         'tests/**/*.test.{ts,mjs}',
       ],
       project: ['scripts/**/*.{ts,mjs}', 'bench/**/*.{ts,mjs}', 'tests/**/*.{ts,mjs}'],
-      ignoreDependencies: [...bundled, 'fastify'],
+      ignoreDependencies: [...bundled, 'fastify', 'preact'],
     },
     'packages/balsa': {
       entry: ['src/index.ts', 'src/bin/*.ts', 'src/**/*.test.ts', 'src/keyv.ts', 'src/**/*.worker.ts'],
@@ -32,6 +32,7 @@ export default {
       ignoreDependencies: ['@node-rs/crc32'],
     },
     'packages/console': { entry: ['src/view/app.ts', 'src/**/*.test.ts'], project: ['src/**/*.ts'] },
+    'packages/playground': { entry: ['src/view/{main,worker}.ts', 'src/**/*.test.ts'], project: ['src/**/*.ts'] },
     'packages/*': { entry: ['src/index.ts', 'src/**/*.test.ts'], project: ['src/**/*.ts'] },
   },
   ignore: ['**/dist/**'],

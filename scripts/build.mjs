@@ -1,5 +1,5 @@
 // @ts-check
-/** `npm run build`: compiles every package into its `dist`, then bundles the `balsa` package. npm runs it before packing. */
+/** `npm run build`: compiles every package into its `dist`, then bundles `balsa` and the playground. npm runs it before packing. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,5 +14,7 @@ if (!existsSync(compiler)) {
 // Started through Node, because an install from git also builds on Windows, which cannot execute node_modules/.bin/tsc.
 const { bin } = JSON.parse(readFileSync(join(compiler, 'package.json'), 'utf8'))
 const { status } = spawnSync(process.execPath, [join(compiler, bin.tsc), '-b'], { cwd: root, stdio: 'inherit' })
-if (status === 0) await (await import('./bundle.mjs')).bundlePackage()
-else process.exitCode = status ?? 1
+if (status === 0) {
+  await (await import('./bundle.mjs')).bundlePackage()
+  await (await import('./playground/page.mjs')).writePage()
+} else process.exitCode = status ?? 1

@@ -13,6 +13,7 @@ const parts = {
     [process.execPath, 'scripts/build.mjs'],
     [tool('tsc'), '-p', 'tsconfig.check.json'],
     [tool('tsc'), '-p', 'packages/console'],
+    [tool('tsc'), '-p', 'packages/playground'],
   ],
   lint: [[tool('oxlint'), '--type-aware', '--deny-warnings', ...sources]],
   format: [[tool('biome'), 'format', '--reporter=summary', ...sources, ...configuration]],

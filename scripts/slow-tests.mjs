@@ -20,6 +20,7 @@ export const SLOW_TESTS = [
   'packages/kv/src/machine/large-values.test.ts',
   'packages/kv/src/machine/long-commands.test.ts',
   'packages/kv/src/mvcc/mvcc-store.test.ts',
+  'packages/playground/src/run/player.test.ts',
   'packages/raft/src/core/core-fuzz.test.ts',
   'packages/raft/src/log/crash.test.ts',
   'packages/raft/src/log/damage.test.ts',

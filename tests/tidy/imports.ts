@@ -16,6 +16,7 @@ export const FLOORS: ReadonlyMap<string, number> = new Map([
   ['server', 5],
   ['sim', 5],
   ['console', 6],
+  ['playground', 6],
   ['balsa', 7],
 ])
 

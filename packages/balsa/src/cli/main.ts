@@ -3,6 +3,7 @@ import { complete, COMPLETE_COMMAND, COMPLETION_SCRIPTS } from './completion.js'
 import { addCoordination } from './coordination-commands.js'
 import { addData } from './data-commands.js'
 import { addDev } from './dev-command.js'
+import { addPlayground } from './playground-command.js'
 import { EXIT, EXIT_MEANINGS, type Io } from './io.js'
 import { addMembers } from './member-commands.js'
 import { addUsers } from './user-commands.js'
@@ -99,6 +100,7 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
   addMigration(program, io, choose)
   addHistory(program, io, choose)
   addDev(program, io, choose)
+  addPlayground(program, io, choose)
   addCompletion(program, io, choose)
   program
     .command('version')
@@ -332,6 +334,7 @@ const namesBelow = (program: Command, args: readonly string[]): readonly string[
 /** Commands that ask nobody: their errors name no endpoints. */
 const OFFLINE: ReadonlySet<string> = new Set([
   'dev',
+  'playground',
   'recover',
   'salvage',
   'check-history',

@@ -1,0 +1,95 @@
+/**
+ * Five production members and two clients in the simulator's world, advanced one virtual millisecond at a time.
+ *
+ * All delays are constants. The simulator's random delays use `Math.log`, whose last bit differs between JavaScript engines.
+ */
+import type { RaftCore } from '@balsa/raft'
+import { KvMembers, type Settle, SimStreams, type WorldOptions } from '@balsa/sim/internal'
+import type { RunEvent } from '../protocol.js'
+import { CheckedWorld, CommittedLog } from './checker.js'
+import { Clients } from './clients.js'
+import { Narrator, type Say } from './narrator.js'
+import { Traffic } from './traffic.js'
+
+/** Followers get entries without a batching delay, and even a small snapshot takes several chunks. */
+const CORE = { commitNotifyMs: 0, snapshotChunkBytes: 128, snapshotWindowBytes: 128 }
+const WORLD = {
+  size: 5,
+  clusterId: 1,
+  snapshots: { trailingEntries: 0 },
+  limits: {},
+  storage: { segmentBytes: 64 * 1024 },
+  network: { delayMs: 12, tailMs: 0 },
+  disk: { syncMinMs: 6, syncTailMs: 0 },
+  crashStyle: { lost: 1, prefix: 0, subset: 0, torn: 0 },
+  killShare: 1,
+  probeLoss: 0,
+  maxInstantEvents: 100_000,
+  clock: () => ({ offsetMs: 0, rate: 1, turnMs: 0 }),
+} satisfies Partial<WorldOptions>
+
+export class Cluster {
+  readonly events: RunEvent[] = []
+  readonly say: Say = (level, text) => void this.events.push({ atMs: Math.ceil(this.world.nowMs), level, text })
+  readonly narrator: Narrator = new Narrator(this.say)
+  readonly committed: CommittedLog = new CommittedLog(this.narrator, (check, text) => this.world.report(check, text))
+  readonly world: CheckedWorld
+  readonly traffic: Traffic
+  readonly clients: Clients
+
+  constructor(seed: number, core: WorldOptions['core'], settle: Settle) {
+    const options: WorldOptions = {
+      ...WORLD,
+      seed,
+      settle,
+      core: { ...CORE, ...core },
+      service: (life) => members.serviceOf(life),
+      log: (message, id) => this.say('detail', `m${id} logs "${message}".`),
+      observers: [this.narrator, this.committed, { name: 'traffic', transmits: ({ id }, to, bytes) => this.traffic.sent(id, to, bytes) }],
+    }
+    const world = new CheckedWorld(options, this.say)
+    const streams = new SimStreams(world.scheduler, world.random.fork(), world.coverage)
+    streams.conditions = { ...streams.conditions, delayMs: 5, tailMs: 0 }
+    const members: KvMembers = new KvMembers({ streams, requestTimeoutMs: 5000 })
+    this.world = world
+    this.traffic = new Traffic(world, streams)
+    this.clients = new Clients(world, streams, this.say)
+    world.onLifeEnded = ({ id, repair }, error) => {
+      if (error !== null) this.say('major', `m${id} ${repair.isReopening ? 'begins a repair' : 'stops'}: ${error.message}.`)
+      else if (!repair.isReopening) this.say('major', `m${id} stops, because the others no longer accept it as a member.`)
+    }
+    for (const member of world.members) member.start()
+  }
+
+  /** Null unless the member has started. */
+  core(id: number): RaftCore | null {
+    const member = this.world.find(id)
+    return member?.running === true ? (member.life?.core?.inner ?? null) : null
+  }
+
+  get cores(): RaftCore[] {
+    return this.world.members.flatMap(({ id }) => this.core(id) ?? [])
+  }
+
+  /** The leader with the highest term. */
+  get leader(): RaftCore | null {
+    return this.cores.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0] ?? null
+  }
+
+  async tick(): Promise<void> {
+    const { scheduler } = this.world
+    const { executed } = scheduler
+    await this.world.run(scheduler.nowMs + 1)
+    if (scheduler.executed !== executed) await this.settle()
+  }
+
+  /** Lets every promise continue. One that was left over would continue during a pause, but later in a replay. */
+  async settle(): Promise<void> {
+    const { scheduler } = this.world
+    for (let executed = -1; executed !== scheduler.executed; ) {
+      executed = scheduler.executed
+      scheduler.unsettled = true
+      await this.world.run(scheduler.nowMs)
+    }
+  }
+}

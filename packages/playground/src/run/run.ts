@@ -1,0 +1,74 @@
+/** One execution of a link. It moves only forwards; to rewind, the player replays the link in a new Run. */
+import type { Settle } from '@balsa/sim/internal'
+import { type Action, LIMITS, Refusal, type TimedAction } from '../actions.js'
+import { SCENARIOS } from '../lessons/scenarios.js'
+import type { Link } from '../link.js'
+import { Cluster } from './cluster.js'
+import { Guide } from './guide.js'
+import { perform } from './perform.js'
+
+export class Run {
+  readonly cluster: Cluster
+  readonly guide: Guide
+  readonly #origin: Link
+  #actions: readonly TimedAction[]
+  #performed = 0
+
+  private constructor(link: Link, settle: Settle) {
+    const { core, stages } = SCENARIOS[link.scenario]
+    this.cluster = new Cluster(link.seed, core, settle)
+    this.guide = new Guide(stages, this.cluster)
+    this.#origin = link
+    this.#actions = link.actions
+  }
+
+  /** Runs the scenario's introduction, and on to the link's time. Throws a Refusal if one of its actions is not possible. */
+  static async open(link: Link, settle: Settle): Promise<Run> {
+    const run = new Run(link, settle)
+    await run.advance(LIMITS.runMs, () => run.guide.state !== 'running')
+    await run.advance(link.atMs)
+    return run
+  }
+
+  get nowMs(): number {
+    return this.cluster.world.nowMs
+  }
+
+  get link(): Link {
+    return { ...this.#origin, atMs: this.nowMs, actions: this.#actions, check: this.cluster.world.trace.hash }
+  }
+
+  async advance(toMs: number, shouldStop: () => boolean = () => false): Promise<void> {
+    while (this.nowMs < Math.min(toMs, LIMITS.runMs)) {
+      await this.cluster.tick()
+      await this.guide.advance()
+      await this.#performDue()
+      if (shouldStop()) return
+    }
+  }
+
+  /** Acting after a rewind discards the later actions. */
+  async act(action: Action): Promise<void> {
+    if (this.#performed >= LIMITS.actions) throw new Refusal(`A run has at most ${LIMITS.actions} actions. Rewind, or start again.`)
+    await perform(this.cluster, action)
+    this.guide.leave()
+    this.#actions = [...this.#actions.slice(0, this.#performed++), { atMs: this.nowMs, action }]
+  }
+
+  async #performDue(): Promise<void> {
+    for (
+      let next = this.#actions[this.#performed];
+      next !== undefined && next.atMs <= this.nowMs;
+      next = this.#actions[++this.#performed]
+    ) {
+      try {
+        await perform(this.cluster, next.action)
+      } catch (error) {
+        // The link was edited, or made by another version. Its remaining actions were meant for a different run.
+        this.#actions = this.#actions.slice(0, this.#performed)
+        throw error
+      }
+      this.guide.leave()
+    }
+  }
+}

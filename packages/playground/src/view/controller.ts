@@ -1,0 +1,151 @@
+/** The state of the page: the current frame, playback, the selection and the URL. */
+import { type Action, Refusal } from '../actions.js'
+import type { Reference } from '../lessons/script.js'
+import { formatLink, type Link, parseLink, startOf } from '../link.js'
+import type { Command, Frame, PageData, Request, Response } from '../protocol.js'
+import { WorkerClient } from './worker-client.js'
+
+/** How many times slower than real time. */
+export const SLOWDOWNS = [200, 100, 50, 25, 10, 4, 1] as const
+const FIRST_PAGE = startOf('split-vote')
+/** A hidden tab or a slow machine makes the cluster wait instead of jump. */
+const MAX_FRAME_MS = 100
+
+export interface Props {
+  readonly app: Controller
+  readonly frame: Frame
+}
+
+type Settings = Pick<Controller, 'slowdown' | 'withHeartbeats' | 'member' | 'message' | 'dialog' | 'problem'>
+
+export class Controller {
+  readonly data: PageData
+  frame: Frame | null = null
+  /** The time to draw. While playing or seeking it runs ahead of the frame. */
+  nowMs = 0
+  isPlaying = false
+  slowdown = 25
+  withHeartbeats = false
+  member = 1
+  message: number | null = null
+  dialog: Reference | 'help' | 'share' | 'patch' | null = null
+  problem: string | null = null
+  readonly #render: () => void
+  #worker: WorkerClient | null = null
+  #animation = 0
+
+  constructor(data: PageData, render: () => void) {
+    this.data = data
+    this.#render = render
+  }
+
+  get isBusy(): boolean {
+    return this.isPlaying || this.#worker?.isBusy === true
+  }
+
+  get url(): string {
+    return new URL(`#${formatLink(this.frame?.link ?? FIRST_PAGE)}`, location.href).href
+  }
+
+  set(settings: Partial<Settings>): void {
+    Object.assign(this, settings)
+    this.#render()
+  }
+
+  openLocation(): void {
+    try {
+      this.#open(location.hash === '' ? FIRST_PAGE : parseLink(location.hash.slice(1)), null)
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error
+      this.#refuseLink(error.message)
+    }
+  }
+
+  /** The browser's Back button returns to the current run. */
+  navigate(link: Link): void {
+    this.#saveLocation()
+    history.pushState(null, '', `#${formatLink(link)}`)
+    this.#open(link, null)
+  }
+
+  #refuseLink(reason: string | null): void {
+    this.#open(FIRST_PAGE, `This link cannot be opened. ${reason}`)
+  }
+
+  #open(link: Link, problem: string | null): void {
+    this.#worker?.close()
+    this.#worker = new WorkerClient(this.data, link.rule, (response, request) => this.#receive(response, request))
+    this.isPlaying = false
+    this.#send({ type: 'open', link })
+    this.set({ problem, message: null, dialog: null })
+  }
+
+  /** Pauses, then runs the command. */
+  command(command: Command): void {
+    this.isPlaying = false
+    if (command.type === 'seek') this.nowMs = command.toMs
+    this.#send(command)
+    this.set({ problem: null })
+  }
+
+  act(action: Action): void {
+    this.#send({ type: 'act', action })
+    this.set({ problem: null })
+  }
+
+  /** Pauses to show a message or a dialog. */
+  inspect(settings: Partial<Settings>): void {
+    this.set(settings)
+    this.command({ type: 'show' })
+  }
+
+  togglePlay(): void {
+    if (this.isPlaying) return this.command({ type: 'show' })
+    this.isPlaying = true
+    cancelAnimationFrame(this.#animation)
+    this.#animate(performance.now())
+    this.set({ problem: null, message: null })
+  }
+
+  #animate(previousMs: number): void {
+    this.#animation = requestAnimationFrame((realMs) => {
+      if (!this.isPlaying) return
+      const frameMs = this.frame?.link.atMs ?? 0
+      this.nowMs = Math.min(this.nowMs + Math.max(0, realMs - previousMs) / this.slowdown, frameMs + 1 + MAX_FRAME_MS / this.slowdown)
+      if (this.nowMs >= frameMs + 1 && this.#worker?.isBusy === false) this.#send({ type: 'play', toMs: Math.floor(this.nowMs) })
+      this.#render()
+      this.#animate(realMs)
+    })
+  }
+
+  #send(command: Command): void {
+    this.#worker?.send({ command, withHeartbeats: this.withHeartbeats })
+  }
+
+  #receive({ frame, problem }: Response, request?: Request): void {
+    const command = request?.command
+    if (frame === null && command?.type === 'open' && command.link !== FIRST_PAGE) return this.#refuseLink(problem)
+    const isPlayback = command?.type === 'play'
+    if (problem !== null || (isPlayback && frame !== null && this.#deservesPause(frame))) this.isPlaying = false
+    this.problem = problem ?? this.problem
+    this.frame = frame ?? this.frame
+    if (this.isPlaying && isPlayback) return
+    if (this.isPlaying || !this.isBusy) this.nowMs = this.frame?.link.atMs ?? 0
+    // A link that was refused stays in the address bar, where the user can correct it.
+    if (command?.type !== 'open') this.#saveLocation()
+    this.#render()
+  }
+
+  #deservesPause({ guide, findings }: Frame): boolean {
+    const hasJustFinished = guide.state === 'finished' && this.frame?.guide.state !== 'finished'
+    return guide.state === 'waiting' || hasJustFinished || findings.length !== this.frame?.findings.length
+  }
+
+  #saveLocation(): void {
+    try {
+      if (location.href !== this.url) history.replaceState(null, '', this.url)
+    } catch {
+      // Browsers limit the rate of history updates. The next pause saves the URL, and Share does not depend on it.
+    }
+  }
+}

@@ -1,0 +1,43 @@
+import { type Controller, SLOWDOWNS } from './controller.js'
+
+export const SHORTCUTS = [
+  ['Space or K', 'Play or pause'],
+  ['← →', 'Step back or forward'],
+  ['P, N', "Jump to the scenario's previous or next part"],
+  ['0', 'Rewind to the start'],
+  ['− +', 'Slower or faster'],
+  ['1 to 9', 'Select a member'],
+  ['C', 'Crash or restart the selected member'],
+  ['?', 'Show this help'],
+] as const
+
+const ACTIONS: Readonly<Record<string, (app: Controller) => void>> = {
+  ' ': (app) => app.togglePlay(),
+  k: (app) => app.togglePlay(),
+  arrowleft: (app) => app.command({ type: 'back' }),
+  arrowright: (app) => app.command({ type: 'step' }),
+  p: (app) => app.command({ type: 'previousStage' }),
+  n: (app) => app.command({ type: 'finishStage' }),
+  0: (app) => app.command({ type: 'seek', toMs: 0 }),
+  '-': (app) => app.set({ slowdown: SLOWDOWNS.findLast((each) => each > app.slowdown) ?? app.slowdown }),
+  '+': (app) => app.set({ slowdown: SLOWDOWNS.find((each) => each < app.slowdown) ?? app.slowdown }),
+  c: (app) => {
+    const isDown = app.frame?.members.find(({ id }) => id === app.member)?.state === 'down'
+    app.act({ type: isDown ? 'restart' : 'crash', member: app.member })
+  },
+  '?': (app) => app.inspect({ dialog: 'help' }),
+}
+
+export function handleKey(app: Controller, event: KeyboardEvent): void {
+  const { key, target } = event
+  if (event.ctrlKey || event.metaKey || event.altKey || app.dialog !== null || !(target instanceof Element)) return
+  // A focused control keeps the keys that operate it.
+  if (target.matches('input[type=text], select')) return
+  if (key === ' ' && target.matches('button, summary, [type=checkbox], [role=button]')) return
+  if (key.startsWith('Arrow') && target.matches('[type=range], .log-scroll:focus-visible')) return
+  if (app.frame?.members.some(({ id }) => `${id}` === key) === true) return app.set({ member: Number(key) })
+  const action = ACTIONS[key.toLowerCase()]
+  if (action === undefined) return
+  event.preventDefault()
+  if (!event.repeat || !app.isBusy) action(app)
+}

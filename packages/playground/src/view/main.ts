@@ -1,0 +1,16 @@
+/** The page's entry point. */
+import { h, render } from 'preact'
+import type { PageData } from '../protocol.js'
+import { Controller } from './controller.js'
+import { handleKey } from './keyboard.js'
+import { Page } from './page.js'
+
+const data = JSON.parse(document.querySelector('#data')?.textContent ?? '') as PageData
+const root = document.querySelector('#app') ?? document.body
+const app: Controller = new Controller(data, () => render(h(Page, { app }), root))
+
+addEventListener('hashchange', () => app.openLocation())
+addEventListener('keydown', (event) => handleKey(app, event))
+// The newest feature that the page uses. An older browser may also lack array methods, which would look like a bug in Raft.
+if (CSS.supports('color', 'light-dark(red, red)')) app.openLocation()
+else root.textContent = 'The playground needs a browser from mid-2024 or later.'

@@ -1,0 +1,23 @@
+// @ts-check
+/** Finds what a scenario links to. It relies on the formatter's indentation, because loading a parser would slow every build. */
+
+/**
+ * The first and last line, from 1, of a declaration or a test, with its comment.
+ * @param {import('../../packages/playground/src/lessons/script.js').Reference} reference @param {string} text
+ * @returns {[number, number]}
+ */
+export function rangeOf({ kind, file, name }, text) {
+  const lines = text.split('\n')
+  const opening = kind === 'test' ? /^\s*(it|describe)\b/ : new RegExp(`^(export (async )?(function|class) |  )${name}\\b.*[{(]$`)
+  const found = lines.flatMap((line, at) => (opening.test(line) && line.includes(name) ? [at] : []))
+  const [start] = found
+  if (start === undefined || found.length > 1)
+    throw new Error(
+      `playground: ${file} has "${name}" ${found.length} times, not once; update packages/playground/src/lessons/scenarios.ts`,
+    )
+  const closing = new RegExp(`^ {${lines[start]?.search(/\S/)}}\\}`)
+  const last = lines.findIndex((line, at) => at > start && closing.test(line))
+  let first = start
+  while (/^\s*\/?\*/.test(lines[first - 1] ?? '')) first--
+  return [first + 1, Math.max(start, last) + 1]
+}
