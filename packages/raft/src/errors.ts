@@ -1,3 +1,5 @@
+import { isErrorNamed } from './is-error.js'
+
 /**
  * Every error that leaves Balsa. Three families, so that a caller can decide without knowing the code:
  * - `refused`: definitely not applied; repeating it is safe.
@@ -192,10 +194,10 @@ export interface ErrorDetails {
  * }
  */
 export class BalsaError extends Error {
-  /** `balsa` bundles its own copy of this class. `instanceof` also holds for errors of an `@balsa/raft` that is installed beside it. */
+  /** `instanceof` also holds for the errors of another copy of Balsa, such as one in a second bundle. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     if (Function.prototype[Symbol.hasInstance].call(this, value)) return true
-    return this === BalsaError && value instanceof Error && value.name === 'BalsaError' && 'outcome' in value
+    return this === BalsaError && isErrorNamed(value, 'BalsaError', 'outcome')
   }
 
   readonly code: ErrorCode

@@ -1,5 +1,12 @@
+import { isErrorNamed } from '@balsa/raft/internal'
+
 /** Something that must never happen did. */
 export class Violation extends Error {
+  /** `instanceof` also holds for the errors of another copy of Balsa. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return Function.prototype[Symbol.hasInstance].call(this, value) || (this === Violation && isErrorNamed(value, 'Violation', 'invariant'))
+  }
+
   readonly invariant: string
 
   constructor(invariant: string, message: string) {
