@@ -27,8 +27,16 @@ const TLS_OPTIONS = {
   secureOptions: constants.SSL_OP_NO_TICKET,
 } as const
 
-/** Throws CONFIG (fatal) unless `secret` is a string or Uint8Array of at least 32 bytes. The error never contains the secret. */
+/**
+ * Throws CONFIG (fatal) unless `secret` is a string or Uint8Array of at least 32 bytes, and the runtime has TLS with pre-shared keys.
+ * The error never contains the secret.
+ */
 export function requireSecret(secret: string | Uint8Array): void {
+  const runtime = ['Bun', 'Deno'].find((name) => name.toLowerCase() in process.versions)
+  if (runtime !== undefined)
+    throw new BalsaError('CONFIG', `secret needs TLS with pre-shared keys, which ${runtime} does not support`, {
+      hint: 'Use certificates on every member instead: tls or tlsFiles (balsad: --peer-cert-file). Or run on Node.js.',
+    })
   const hint = 'Generate one with `openssl rand -hex 32`, and give every member the same secret.'
   if (typeof secret !== 'string' && !ArrayBuffer.isView(secret))
     throw new BalsaError('CONFIG', 'secret must be a string or a Uint8Array', { hint })
