@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32, formatAddress, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
-import { probePeer, sameAddress } from '@balsa/host/internal'
+import { probePeer, sameAddress, whenUnlocked } from '@balsa/host/internal'
 import { BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
 import { type BootstrapOptions, findStartingPoint, ownEntry, type PeerState, type StartingPoint } from '@balsa/raft/internal'
 import { formatId, type Logger, type ServerConfig } from '@balsa/server'
@@ -72,7 +72,12 @@ function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapO
     // As in etcd, the first member of a new cluster listens without waiting for the others.
     aloneAfterMs: joins ? Infinity : 0,
     probe: (address) => (join.length > 0 ? askClientPort(address, options) : askPeerPort(address, joins, options)),
-    lock: () => openDataDirectory(dataDir),
+    lock: () =>
+      whenUnlocked(
+        config,
+        (message) => logger.warn({}, message),
+        () => openDataDirectory(dataDir),
+      ),
     onWaiting: (reason) => {
       if (peers.length === 0)
         throw new BalsaError('CONFIG', `cannot join a cluster: ${dataDir} is empty, and no other member is named`, {

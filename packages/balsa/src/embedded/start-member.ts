@@ -1,5 +1,6 @@
 /** Starts the member of an embedded store, and waits until it can serve. */
 import { openDataDirectory, type TlsSource } from '@balsa/host'
+import { whenUnlocked } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { describePeer } from '@balsa/raft/internal'
 import { Member, type MemberOptions } from '@balsa/server'
@@ -14,7 +15,9 @@ type CommonOptions = Omit<MemberOptions, 'name' | 'clusterId' | 'memberId' | 'me
 const UNUSED = { host: '127.0.0.1', port: 0 }
 
 export const startMember = (settings: StoreSettings, context: OpenContext): Promise<Member> =>
-  withCredentials(settings, context, (cluster, client) => start({ ...settings, cluster }, client, context))
+  withCredentials(settings, context, (cluster, client) =>
+    whenUnlocked({ ...settings, ...context }, context.warn, () => start({ ...settings, cluster }, client, context)),
+  )
 
 async function start(settings: StoreSettings, source: TlsSource | undefined, context: OpenContext): Promise<Member> {
   const { logger, warn } = context

@@ -16,6 +16,8 @@ import { DEFAULT_OPEN_TIMEOUT_MS } from './opening.js'
 export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'>> {
   /** Created if it is missing. One process at a time can use it. */
   readonly dataDir: string
+  /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
+  readonly waitForDataDirMs?: number
   /**
    * Name -> `host:port` of each instance's peer port. Must be the same on all instances when the cluster first starts. Later it only
    * tells an instance where to find the others. Without `id` and `members` the store is a single node that opens no peer port.
@@ -56,6 +58,7 @@ const TUNING = ['maxLogBytes', 'maxTxnOperations', 'maxClusterVersion', 'insecur
 
 const OPTIONS: OptionKinds<OpenStoreOptions> = {
   dataDir: 'string',
+  waitForDataDirMs: 'number',
   ...CLUSTER_OPTIONS,
   join: 'boolean',
   signal: 'signal',
@@ -90,6 +93,7 @@ export interface StoreSettings {
     readonly tlsFiles: TlsPaths | undefined
   } | null
   readonly openTimeoutMs: number
+  readonly waitForDataDirMs: number | undefined
   readonly tuning: Pick<MemberOptions, (typeof TUNING)[number] | 'electionTimeoutMs' | 'heartbeatIntervalMs'>
 }
 
@@ -99,10 +103,7 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
   const { dataDir, logger, electionTimeoutMs, openTimeoutMs = DEFAULT_OPEN_TIMEOUT_MS } = options
   // An empty path would be the working directory.
   if (!dataDir) throw new BalsaError('DATA_DIRECTORY', 'openStore: dataDir is missing', { hint: "Set it, for example dataDir: './data'." })
-  for (const name of ['deadlineMs', 'openTimeoutMs', 'electionTimeoutMs', 'maxTxnOperations'] as const) {
-    const value = options[name] ?? 1
-    if (value <= 0) throw new BalsaError('INVALID', `openStore: ${name} must be greater than 0, not ${value}`)
-  }
+  requirePositiveLimits('openStore', options)
   requireLogger('openStore', logger, 'INVALID')
   const cluster = clusterOrSingle(options)
   return {
@@ -110,6 +111,7 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
     cluster: cluster === null ? null : { ...cluster, joins: cluster.joins || options.join === true },
     client: readClient(options),
     openTimeoutMs,
+    waitForDataDirMs: options.waitForDataDirMs,
     tuning: {
       ...(cluster === null ? SINGLE_NODE_TIMING : {}),
       ...(electionTimeoutMs === undefined
@@ -123,6 +125,13 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
 /** Null for a single node. */
 export const clusterOrSingle = (options: Pick<OpenStoreOptions, keyof ClusterOptions | 'join'>): Cluster | null =>
   CLUSTER_ONLY.some((name) => options[name] !== undefined) ? readClusterOptions(options) : null
+
+export function requirePositiveLimits(call: string, options: Partial<OpenStoreOptions>): void {
+  for (const name of ['deadlineMs', 'openTimeoutMs', 'electionTimeoutMs', 'maxTxnOperations'] as const) {
+    const value = options[name] ?? 1
+    if (value <= 0) throw new BalsaError('INVALID', `${call}: ${name} must be greater than 0, not ${value}`)
+  }
+}
 
 export function requireLogger(call: string, logger: Logger | undefined, code: 'INVALID' | 'CONFIG'): void {
   if (logger !== undefined && LOG_METHODS.some((method) => typeof logger[method] !== 'function'))

@@ -1,6 +1,6 @@
 /** Runs any state machine on the member lifecycle, with files and TCP. `Replica.open` and `replicate` load it on first use. */
 import { crc32, type DataDirectory, formatAddress, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
-import { nodePorts, viewJson } from '@balsa/host/internal'
+import { nodePorts, viewJson, whenUnlocked } from '@balsa/host/internal'
 import {
   BalsaError,
   type Configuration,
@@ -49,7 +49,7 @@ export async function openNodeMember<Result, Query, Answer>(options: NodeMemberO
   const { call, dataDir, logger } = options
   const warn = (text: string): void =>
     logger === undefined ? process.emitWarning(`${call}: ${dataDir}: ${text}`, 'BalsaWarning') : logger.warn({}, text)
-  const lock = await openDataDirectory(dataDir, { onWarning: warn })
+  const lock = await whenUnlocked(options, warn, () => openDataDirectory(dataDir, { onWarning: warn }))
   if (options.cluster !== null) await withFreePorts(lock, options.cluster.listen)
   try {
     const { member } = await withCredentials(options, { logger, warn }, async (cluster) =>

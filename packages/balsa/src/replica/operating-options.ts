@@ -11,6 +11,8 @@ type Tuning = ReplicaOptions<unknown, unknown, unknown>
 export interface OperatingOptions {
   /** Created when it is missing. Belongs to one process at a time. */
   readonly dataDir: string
+  /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
+  readonly waitForDataDirMs?: number
   /** With an empty directory, wait until a running cluster lists this member, and never bootstrap a new one. Default false. */
   readonly join?: boolean
   /** How long an empty directory waits for a cluster to join, in ms. May be Infinity. Default 30,000. */
@@ -33,6 +35,7 @@ export interface OperatingCalls extends Omit<MembershipCalls, 'transferLeadershi
 
 export const OPERATING_OPTIONS: OptionKinds<OperatingOptions> = {
   dataDir: 'string',
+  waitForDataDirMs: 'number',
   join: 'boolean',
   openTimeoutMs: 'number',
   signal: 'signal',

@@ -94,8 +94,9 @@ function locked(directory: string, owner: string | null): BalsaError {
   return new BalsaError('LOCKED', `${directory} is in use${owner === null ? '' : ` by process ${owner}`}`, {
     hint:
       owner === String(process.pid)
-        ? 'It is already open in this process: reuse that instance, or close it first.'
-        : 'One process per data directory: stop the other process, or use a different directory.',
+        ? 'It is already open in this process: reuse that instance, or close it first. For hot reloading, see docs/recipes/nextjs.md.'
+        : 'One process per data directory: stop the other process, or use a different directory. ' +
+          'If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). See docs/recipes/pm2.md and docs/recipes/nextjs.md.',
   })
 }
 

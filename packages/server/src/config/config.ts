@@ -41,6 +41,7 @@ export interface ServerConfig extends Bootstrap {
   readonly maxClusterVersion?: number
   /** -1: no snapshots. */
   readonly maxLogBytes: number
+  readonly waitForDataDirMs?: number
   readonly maxHistoryBytes?: number
   readonly snapshotBytesPerSecond: number
   readonly maxRequestBytes: number
@@ -118,6 +119,7 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
   return {
     name,
     dataDir,
+    ...(settings.has('wait-for-data-dir') ? { waitForDataDirMs: settings.integer('wait-for-data-dir') } : {}),
     ...(walDir === null ? {} : { walDir }),
     ...(peerSecretFile === null ? {} : { peerSecretFile }),
     ...(peerPreviousSecretFile === null ? {} : { peerPreviousSecretFile }),

@@ -51,6 +51,14 @@ const MEMBER = {
   name: text('name', 'Name of this member.', 'default'),
   'data-dir': text('directory', 'Directory for the data file, log and snapshots. Default: NAME.balsa'),
   'wal-dir': text('directory', 'Separate directory for the write-ahead log. Default: the data directory.'),
+  'wait-for-data-dir': own(
+    integer(
+      'duration',
+      [0, ANY],
+      undefined,
+      'How long to wait while another process still holds the data directory. Default: fail at once.',
+    ),
+  ),
   'config-file': text('file', "Read the settings from a YAML or JSON file in etcd's format."),
 }
 

@@ -18,6 +18,8 @@ import { type Logger, SILENT_LOGGER } from '../base/logger.js'
 export interface MemberOptions extends Partial<RequestLimits> {
   readonly name: string
   readonly dataDir: string
+  /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
+  readonly waitForDataDirMs?: number
   /** Directory of the write-ahead log. Default: `dataDir`. */
   readonly walDir?: string
   /** Highest cluster version that this member announces; 1 keeps a rollback to 0.1.0 possible. Default: the newest. */

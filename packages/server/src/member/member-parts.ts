@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import { crc32, type DataDirectory, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
-import { nodePorts } from '@balsa/host/internal'
+import { nodePorts, whenUnlocked } from '@balsa/host/internal'
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import {
@@ -82,7 +82,8 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   const { logger, clusterId, memberId, walDir, maxClusterVersion, fileSystem = ports.fileSystem } = options
   const health = new StorageHealth(ports.clock, logger)
   const whileOpening = <Result>(work: () => Promise<Result>) => withProbes({ settings: options, clock: ports.clock }, health, work)
-  const lock = await whileOpening(() => lockDirectory(given, health))
+  const warn = (message: string): void => logger.warn({}, message)
+  const lock = await whenUnlocked(given, warn, () => whileOpening(() => lockDirectory(given, health)))
   const clients = hasClientPort(options) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
   if (hasPeerPort(options)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
   const host = { ...ports, options, logger, health, directory: lock.path }
