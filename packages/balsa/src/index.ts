@@ -73,6 +73,7 @@ export {
   type StateMachine,
 } from '@balsa/raft'
 export { Member, type MemberOptions } from '@balsa/server'
+export { type TestStore, testStore, type TestStoreOptions } from './test-store/test-store.js'
 export { connect, type ConnectOptions } from './connect.js'
 export { type OpenReplicaOptions, Replica } from './node-replica.js'
 export type { BackupInfo, ManagedStore, ManagementOptions, StoreStatus } from './embedded/managed-store.js'

@@ -28,6 +28,7 @@ export async function openStore(options: OpenStoreOptions): Promise<ManagedStore
   const { signal = new AbortController().signal, logger, worker = true } = options
   if (signal.aborted) throw new BalsaError('ABORTED', 'openStore was aborted before it began', { cause: signal.reason })
   const warn = (message: string): void => (logger === undefined ? process.emitWarning(message, 'BalsaWarning') : logger.warn({}, message))
+  if (settings.dataDir === ':memory:') warn('openStore: ":memory:" names a directory on disk. For a store in memory, call testStore().')
   const member = await openMember(settings, { signal, logger, warn }, worker)
   try {
     return new ManagedStore(member, options)

@@ -7,6 +7,7 @@ import {
   type MemberStatus,
   type MemberSummary,
   SessionStore,
+  type SessionStoreOptions,
 } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import type { ManagementRequest } from './management.js'
@@ -56,9 +57,13 @@ export class ManagedStore extends SessionStore {
   #end: BalsaError | null = null
 
   /** @internal */
-  constructor(member: MemberHandle, options: OpenStoreOptions) {
+  constructor(
+    member: MemberHandle,
+    options: Partial<OpenStoreOptions>,
+    session: Pick<SessionStoreOptions, 'clock' | 'sessionTtlMs'> = { clock: new NodeClock() },
+  ) {
     const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
-    const ports = { clock: new NodeClock(), random: new NodeRandom() }
+    const ports = { ...session, random: new NodeRandom() }
     super(new LocalBackend(member, ports), { ...ports, deadlineMs, maxTxnOperations })
     this.#member = member
     this.#deadlineMs = deadlineMs

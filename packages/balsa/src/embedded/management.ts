@@ -2,11 +2,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminAnswer, AdminRequest, MemberDetail } from '@balsa/kv'
 import { asMemberId, BalsaError, invariant, type MembershipChange } from '@balsa/raft'
-import type { Member } from '@balsa/server'
+import type { Member as ServerMember } from '@balsa/server'
 import type { StoreStatus } from './managed-store.js'
 import type { BackupRequest } from './membership-calls.js'
 import { type Call, type MembershipAdmin, type MembershipRequest, manageMembership } from './membership-requests.js'
 import { saveBackup } from './save-backup.js'
+
+type Member = Pick<ServerMember, 'service' | 'store' | 'readiness' | 'status' | 'isConnected'>
 
 const RETRY_DELAY_MS = 50
 
