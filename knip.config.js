@@ -5,7 +5,15 @@ const bundled = Object.keys(JSON.parse(readFileSync(new URL('package.json', impo
 
 export default {
   ignoreExportsUsedInFile: true,
-  ignoreDependencies: ['@biomejs/biome', '@bufbuild/buf', 'oxlint', 'oxlint-tsgolint', '@typescript/native'],
+  ignoreDependencies: [
+    '@arethetypeswrong/cli',
+    'publint',
+    '@biomejs/biome',
+    '@bufbuild/buf',
+    'oxlint',
+    'oxlint-tsgolint',
+    '@typescript/native',
+  ],
   ignoreBinaries: ['openssl', 'cc', 'go', 'h2load', 'apt-get', 'etcd', 'chrt', 'taskset', 'chromium', 'pngquant'],
   workspaces: {
     '.': {

@@ -2,7 +2,7 @@
 FROM node:22-bookworm-slim AS build
 WORKDIR /src
 COPY . .
-RUN npm ci --ignore-scripts && npm pack --workspace balsa
+RUN npm ci --ignore-scripts && npm pack
 
 FROM node:22-bookworm-slim
 RUN --mount=from=build,source=/src,target=/src \

@@ -2,19 +2,27 @@
 /**
  * Builds the self-contained `balsa` package in packages/balsa/dist/bundle from the compiler's output. It holds the code of every
  * `@balsa/*` package, so that one tarball installs alone and an import opens a few files instead of hundreds.
+ *
+ *     NAME.js, NAME.cjs         each entry point as an ES module, and as CommonJS for loaders that cannot require one
+ *     NAME.d.ts, NAME.d.cts     both re-export types/, so that a class has one type in both kinds of module
+ *     types/                    declared as CommonJS, which either kind may import
+ *     node_modules/@balsa/      the modules behind `balsa/raft` and the other lower-level ES entry points
  */
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { rolldown } from 'rolldown'
-import { FOREIGN, joinModules, OUTPUT } from './join-modules.mjs'
+import { COMMONJS, inlinedFiles, isExternal } from './bundle/inlined.mjs'
+import { joinModules, OUTPUT } from './join-modules.mjs'
 import { root } from './processes.mjs'
 
 const BALSA = join(root, 'packages/balsa')
 const BUNDLE = join(BALSA, 'dist/bundle')
+const TYPES = join(BUNDLE, 'types')
 const PROGRAMS = ['balsad', 'balsactl']
-const OWN_ENTRIES = new Set(['index', 'keyv'])
+const OWN_ENTRIES = ['index', 'keyv']
 
-/** @typedef {{ name: string, version: string, workspaces: string[], exports: Record<string, { default: string }> }} Manifest */
+/** @typedef {{ name: string, version: string, workspaces: string[], exports: Record<string, Target> }} Manifest */
+/** @typedef {{ types: string, default: string }} Target */
 
 /** @param {string} folder @returns {Manifest} */
 const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
@@ -25,7 +33,7 @@ const modulesOf = (folder) =>
     .filter((path) => /(?<!\.d|\.test|\.test-support)\.ts$/.test(path))
     .map((path) => path.slice(0, -'.ts'.length))
 
-/** Workers lie beside the chunks, which find them with `new URL('./NAME.worker.js', import.meta.url)`. @param {string} folder */
+/** Workers lie beside the chunks, which find them through `import.meta.url`. @param {string} folder */
 const workersOf = (folder) =>
   modulesOf(folder)
     .filter((path) => path.endsWith('.worker'))
@@ -45,40 +53,73 @@ function writeReexport(file, module) {
   writeFileSync(join(BUNDLE, file), `export * from '${module}'\n`)
 }
 
+const workspaces = () => manifestOf(root).workspaces.map((path) => join(root, path))
+const lowerPackages = () => workspaces().filter((folder) => folder !== BALSA)
+
+/** `@balsa/NAME` is exported as `balsa/NAME`. @returns {{ name: string, file: string, module?: string }[]} */
+export const entryPoints = () => [
+  ...OWN_ENTRIES.map((name) => ({ name, file: join(BALSA, `dist/${name}.js`) })),
+  ...lowerPackages().flatMap((folder) => {
+    const { name, exports } = manifestOf(folder)
+    return Object.entries(exports)
+      .filter(([path]) => path !== './internal')
+      .map(([path, target]) => ({
+        name: basename(folder) + path.slice(1),
+        file: join(folder, target.default),
+        module: name + path.slice(1),
+      }))
+  }),
+]
+
 /**
- * Ships `@balsa/NAME` inside the bundle and exports it as `balsa/NAME`. TypeScript identifies a package by name and version, so its types
- * are the same as those of a copy that is installed beside `balsa`.
+ * Ships `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so its types are the same as those of a copy
+ * that is installed beside `balsa`.
  * @param {string} folder
  */
 function includePackage(folder) {
   const { name, version, exports } = manifestOf(folder)
-  const target = join(BUNDLE, 'node_modules', name)
-  copyCompiled(folder, join(target, 'dist'), ['.js', '.d.ts'])
-  writeFileSync(join(target, 'package.json'), JSON.stringify({ name, version, type: 'module', types: './dist/index.d.ts', exports }))
-  for (const entry of Object.keys(exports).filter((path) => path !== './internal')) {
-    for (const extension of ['.js', '.d.ts']) writeReexport(basename(folder) + entry.slice(1) + extension, name + entry.slice(1))
+  const [code, types] = [join(BUNDLE, 'node_modules', name), join(TYPES, 'node_modules', name)]
+  copyCompiled(folder, join(code, 'dist'), ['.js'])
+  writeFileSync(join(code, 'package.json'), JSON.stringify({ name, version, type: 'module', exports }))
+  copyCompiled(folder, join(types, 'dist'), ['.d.ts'])
+  // With `"module": "commonjs"`, TypeScript 5 ignores `exports`.
+  const subpaths = Object.entries(exports).flatMap(([path, target]) => (path === '.' ? [] : [[path.slice(2), [target.types]]]))
+  const typesVersions = { '*': Object.fromEntries(subpaths) }
+  writeFileSync(join(types, 'package.json'), JSON.stringify({ name, version, types: './dist/index.d.ts', typesVersions, exports }))
+}
+
+/** @param {ReturnType<typeof entryPoints>[number]} entry */
+function writeEntry({ name, module }) {
+  const types = module === undefined ? `types/${name}` : `types/entries/${name}`
+  if (module !== undefined) for (const file of [`${name}.js`, `${types}.d.ts`]) writeReexport(file, module)
+  for (const extension of ['.d.ts', '.d.cts']) writeReexport(name + extension, `${name.includes('/') ? '..' : '.'}/${types}.js`)
+}
+
+async function writeLibraries() {
+  const plugins = [await inlinedFiles(join(BALSA, 'dist/embedded/member.worker.js'))]
+  const builds = [
+    { entries: entryPoints().filter(({ module }) => module === undefined), output: OUTPUT },
+    { entries: entryPoints(), output: { ...COMMONJS, entryFileNames: '[name].cjs', chunkFileNames: '[name]-[hash].cjs' } },
+  ]
+  for (const { entries, output } of builds) {
+    const input = Object.fromEntries(entries.map(({ name, file }) => [name, file]))
+    const library = await rolldown({ input, platform: 'node', external: isExternal, plugins, treeshake: { moduleSideEffects: false } })
+    await library.write({ ...output, dir: BUNDLE })
+    await library.close()
   }
 }
 
 export async function bundlePackage() {
-  const folders = manifestOf(root).workspaces.map((path) => join(root, path))
-  const entries = modulesOf(BALSA).filter((name) => OWN_ENTRIES.has(name))
   const programs = PROGRAMS.map((name) => ({ name, file: join(BALSA, `dist/bin/${name}.js`) }))
   rmSync(BUNDLE, { recursive: true, force: true })
-  const library = await rolldown({
-    input: entries.map((name) => join(BALSA, `dist/${name}.js`)),
-    platform: 'node',
-    external: FOREIGN,
-    treeshake: { moduleSideEffects: false },
-  })
   await Promise.all([
-    library.write({ ...OUTPUT, dir: BUNDLE }),
-    ...[...programs, ...folders.flatMap(workersOf)].map(({ name, file }) =>
+    writeLibraries(),
+    ...[...programs, ...workspaces().flatMap(workersOf)].map(({ name, file }) =>
       joinModules(file, join(BUNDLE, `${name}.js`), { lazy: name === 'balsactl' }),
     ),
   ])
-  await library.close()
-  copyCompiled(BALSA, join(BUNDLE, 'types'), ['.d.ts'])
-  for (const name of entries) writeReexport(`${name}.d.ts`, `./types/${name}.js`)
-  for (const folder of folders) if (folder !== BALSA) includePackage(folder)
+  copyCompiled(BALSA, TYPES, ['.d.ts'])
+  writeFileSync(join(TYPES, 'package.json'), '{ "type": "commonjs" }')
+  for (const folder of lowerPackages()) includePackage(folder)
+  for (const entry of entryPoints()) writeEntry(entry)
 }

@@ -18,6 +18,7 @@ const parts = {
   lint: [[tool('oxlint'), '--type-aware', '--deny-warnings', ...sources]],
   format: [[tool('biome'), 'format', '--reporter=summary', ...sources, ...configuration]],
   dead: [[tool('knip'), '--no-progress', '--no-config-hints']],
+  package: [[process.execPath, 'scripts/check-package.mjs']],
   tidy: [[tool('vitest'), 'run', '--reporter=dot', 'tests/tidy']],
 }
 

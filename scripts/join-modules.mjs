@@ -12,7 +12,7 @@ export const OUTPUT = { format: 'esm', comments: { jsdoc: false }, minify: { com
  * function and declares its constants and classes with `var`. V8 then loads and checks them at every use instead of inlining them.
  * @type {import('rolldown').Plugin}
  */
-const STATIC_IMPORTS = {
+export const STATIC_IMPORTS = {
   name: 'static-imports',
   transform(code) {
     /** @type {string[]} */

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { rolldown } from 'rolldown'
 import { root } from '../../scripts/processes.mjs'
 import { codeOf } from '../docs/blocks.mjs'
 import { appDirectory } from './apps.mjs'
@@ -62,24 +61,4 @@ test('process.exit ends an application in the middle of heavy writes, and loses 
     const { exited, output } = start(['--input-type=module', '-e', program])
     assert.deepEqual([await exited, output()], [7, `run ${run}\n`])
   }
-})
-
-test('in a CommonJS bundle a single node works silently, and a cluster member works with a warning', LIMIT, async (context) => {
-  const { directory, members, write, start } = await appDirectory(context)
-  const program = `
-    import { openStore } from 'balsa'
-    openStore({ dataDir: 'data', ...JSON.parse(process.argv[2]) }).then(async (store) => {
-      console.log('count ' + (await store.increment('n')))
-      await store.close()
-    })`
-  write('app.js', program)
-  const transform = { define: { 'import.meta.url': 'undefined' } }
-  const bundle = await rolldown({ input: join(directory, 'app.js'), platform: 'node', transform })
-  await bundle.write({ file: join(directory, 'app.cjs'), format: 'cjs', codeSplitting: false })
-  await bundle.close()
-  const single = start(['app.cjs', '{}'])
-  assert.deepEqual([await single.exited, single.output()], [0, 'count 1\n'])
-  const member = start(['app.cjs', JSON.stringify({ id: 'a', members: { a: members.a } })])
-  assert.equal(await member.exited, 0, member.output())
-  assert.match(member.output(), /external in your bundler[\s\S]*count 2/)
 })

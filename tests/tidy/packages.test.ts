@@ -35,7 +35,7 @@ const read = (path: string): string => readFileSync(join(repositoryRoot, path), 
 const folderOf = (name: string): string => `packages/${name.replace('@balsa/', '')}`
 
 const SHIPPED =
-  /^(package\.json|README\.md|LICENSE|bin\/\w+\.js|dist\/bundle\/playground\.html|dist\/bundle\/node_modules\/@balsa\/\w+\/package\.json|dist\/.+\.(js|d\.ts)(\.map)?|src\/.+\.ts|proto\/.+\.proto)$/
+  /^(package\.json|README\.md|LICENSE|bin\/\w+\.js|dist\/bundle\/.+(\/package\.json|\.html|\.cjs|\.d\.cts)|dist\/.+\.(js|d\.ts)(\.map)?|src\/.+\.ts|proto\/.+\.proto)$/
 const NOT_SHIPPED = /\.(test|test-support)\./
 
 /** Files that must not be in the package. */
@@ -84,11 +84,11 @@ describe.each(packed)('package $name', ({ name, files }) => {
   // `module: commonjs` makes the compiler look there, also for the packages that these types name.
   it('tells its types to compilers that do not read exports', () => expect(manifest.types).toBe(manifest.exports['.']?.['types']))
 
-  it('builds before it is packed', () => expect(manifest.scripts?.['prepack']).toBe('node ../../scripts/build.mjs'))
+  it('builds before it is packed', () => expect(manifest.scripts?.['prepack']?.split(' && ')[0]).toBe('node ../../scripts/build.mjs'))
 
   it('points to entries that the build writes', () => {
     const entries = Object.entries(manifest.exports).filter(([entry]) => entry !== './*' && entry !== './package.json')
-    const targets = entries.flatMap(([, conditions]) => Object.values(conditions))
+    const targets = entries.flatMap(([, conditions]) => Object.values(conditions).filter((target) => typeof target === 'string'))
     expect(targets.length).toBeGreaterThan(0)
     for (const target of targets) {
       const source = target.replace(/^(\.\/)?dist\/(bundle\/)?/, 'src/').replace(/\.(d\.ts|js)$/, '.ts')
@@ -110,7 +110,7 @@ describe('the bundled package', () => {
 
   it('is also the root package, which is what an install from git packs', () => {
     const root = JSON.parse(read('package.json').replaceAll('./packages/balsa/', './'))
-    for (const field of ['name', 'version', 'engines', 'types', 'exports', 'bin', 'dependencies'])
+    for (const field of ['name', 'version', 'engines', 'types', 'main', 'typesVersions', 'exports', 'bin', 'dependencies'])
       expect(root[field], field).toEqual(balsa[field])
   })
 })

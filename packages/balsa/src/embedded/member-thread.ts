@@ -13,16 +13,24 @@ import { type FromMember, fromPlain, portConnection, readPort, type ThreadCall, 
 
 const NO_WORKER =
   'openStore cannot find its worker file, so the member runs on this thread, where a blocked event loop can cause elections. ' +
-  'Mark "balsa" as external in your bundler, or pass worker: false.'
+  'Import the built package, or pass worker: false.'
 
 /** Null in an application's own bundle, which lacks the file, and as CommonJS also `import.meta.url`. */
 function workerFile(): URL | null {
   try {
-    const url = new URL('./member.worker.js', import.meta.url)
+    // Bundlers copy the target of `new URL('./literal', import.meta.url)` as an asset, away from the libraries that it imports.
+    const url = new URL(import.meta.url.replace(/[^/]*$/, 'member.worker.js'))
     return existsSync(url) ? url : null
   } catch {
     return null
   }
+}
+
+/** Null only when Balsa runs from its sources. */
+async function startWorker(port: MessagePort): Promise<Worker | null> {
+  const code = workerFile() ?? (await import('./worker-source.js')).workerSource()
+  if (code === null) return null
+  return new Worker(code, { eval: typeof code === 'string', workerData: port, transferList: [port], ...withoutPreloads(), name: 'balsa' })
 }
 
 /** The application's side of a cluster member that runs in a worker thread, so that heartbeats do not depend on the application. */
@@ -50,11 +58,9 @@ export class MemberThread implements MemberHandle {
 
   static async open(settings: StoreSettings, context: OpenContext, useWorker: boolean): Promise<MemberThread> {
     const { port1: control, port2: remote } = new MessageChannel()
-    const file = useWorker ? workerFile() : null
-    if (useWorker && file === null) context.warn(NO_WORKER)
-    if (file === null) (await import('./serve-member.js')).serveMember(remote)
-    const worker =
-      file === null ? null : new Worker(file, { workerData: remote, transferList: [remote], ...withoutPreloads(), name: 'balsa' })
+    const worker = useWorker ? await startWorker(remote) : null
+    if (useWorker && worker === null) context.warn(NO_WORKER)
+    if (worker === null) (await import('./serve-member.js')).serveMember(remote)
     const thread = new MemberThread(control, worker, context)
     const abort = (): void => thread.#send({ type: 'abort' })
     if (context.signal.aborted) abort()

@@ -3,12 +3,13 @@
  * pool sync the log, and a commit would wait for whoever logs in.
  */
 import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:crypto'
-import { createRequire } from 'node:module'
+import type { compileFunction } from 'node:vm'
 import { type MessagePort, Worker } from 'node:worker_threads'
 import { withoutPreloads } from '@balsa/host/internal'
 import { type AuthState, bytesEqual } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { networkOf } from '../base/remote.js'
+import { bcryptSource } from './bcrypt-source.js'
 import { FairQueue } from './fair-queue.js'
 
 /** u8 format (1) | u8 log2 of the cost | salt | key */
@@ -31,7 +32,7 @@ interface Job {
   readonly password: string
   readonly salt: Uint8Array
   readonly costLog2: number
-  /** Path of the bcrypt library, for a hash that etcd made. `salt` is then the start of that hash, and the result a whole hash. */
+  /** Source of the bcrypt library, for a hash that etcd made. `salt` is then the start of that hash, and the result a whole hash. */
   readonly bcrypt?: string
 }
 
@@ -40,7 +41,8 @@ const BCRYPT_SALT_BYTES = 29
 /** bcrypt ignores the rest of a longer password. */
 const BCRYPT_PASSWORD_BYTES = 72
 
-const bcryptLibrary = (): string => createRequire(typeof __filename === 'string' ? __filename : import.meta.url).resolve('bcryptjs')
+let bcryptText: string | undefined
+const bcryptLibrary = (): string => (bcryptText ??= bcryptSource())
 
 /** The users who have a password that etcd cannot check. */
 export const usersWithoutBcrypt = ({ users }: AuthState): readonly string[] =>
@@ -54,10 +56,11 @@ const isSame = (a: Job, b: Job): boolean => a.password === b.password && bytesEq
 function runThread(load: (name: string) => unknown, keyBytes: number): void {
   const { parentPort } = load('node:worker_threads') as { readonly parentPort: MessagePort }
   const crypto = load('node:crypto') as { readonly scryptSync: typeof scryptSync }
+  const library = {} as { hashSync(text: string, settings: string): string }
   parentPort.on('message', ({ password, salt, costLog2, bcrypt }: Job) => {
     if (bcrypt !== undefined) {
-      const modules = load('node:module') as { readonly createRequire: typeof createRequire }
-      const library = modules.createRequire(bcrypt)(bcrypt) as { hashSync(text: string, settings: string): string }
+      const vm = load('node:vm') as { readonly compileFunction: typeof compileFunction }
+      if (!('hashSync' in library)) Reflect.apply(vm.compileFunction(bcrypt, ['module', 'exports', 'require']), {}, [{}, library, load])
       return parentPort.postMessage(new TextEncoder().encode(library.hashSync(password, String.fromCharCode(...salt))))
     }
     const options = { N: 2 ** costLog2, r: 8, p: 1, maxmem: 256 * 2 ** costLog2 * 8 }

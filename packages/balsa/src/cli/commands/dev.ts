@@ -114,6 +114,6 @@ ${processes.map(({ name, endpoint, pid }) => `  ${name}       ${endpoint}  pid $
 In another terminal:
 
   export BALSA_ENDPOINTS=${endpoints.join(',')}
-  npx balsactl put greeting hello
+  npx --no-install balsactl put greeting hello
 `
 }

@@ -1,0 +1,56 @@
+// @ts-check
+/** An application's bundler keeps only what is imported. So the library build turns the files that it needs at run time into modules. */
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { basename, dirname, join } from 'node:path'
+import { rolldown } from 'rolldown'
+import { FOREIGN, OUTPUT, STATIC_IMPORTS } from '../join-modules.mjs'
+
+const { resolve } = createRequire(import.meta.url)
+const WS = '\0ws'
+
+/** Without `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
+export const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
+
+export const isExternal = (/** @type {string} */ name) => name !== 'ws' && FOREIGN.test(name)
+
+/** @param {import('rolldown').InputOptions} options */
+async function scriptOf(options) {
+  const bundle = await rolldown({ platform: 'node', external: isExternal, ...options })
+  const { output } = await bundle.generate({ ...COMMONJS, codeSplitting: false })
+  await bundle.close()
+  return output[0].code
+}
+
+/** `ws` calls `require`, which an ES module bundle lacks. Without its optional addons it needs only Node's own modules. */
+async function webSocketModule() {
+  const folder = dirname(resolve('ws'))
+  const define = { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' }
+  return `/*! ws\n${readFileSync(join(folder, 'LICENSE'), 'utf8')}*/
+    function define(exports, require) {
+      ${await scriptOf({ input: join(folder, 'wrapper.mjs'), transform: { define } })}
+      return exports
+    }
+    export const { WebSocketServer } = define({}, process.getBuiltinModule)`
+}
+
+/** @param {string} name @param {string} text */
+const textModule = (name, text) => `export const ${name} = () => ${JSON.stringify(text)}`
+
+/** @param {ReadonlyMap<string, string>} modules by file name @returns {import('rolldown').Plugin} */
+const replacing = (modules) => ({
+  name: 'inlined',
+  resolveId: { filter: { id: /^ws$/ }, handler: () => WS },
+  load: (id) => modules.get(basename(id)) ?? null,
+})
+
+/** @param {string} worker the compiled entry point of a member's thread */
+export async function inlinedFiles(worker) {
+  const libraries = new Map([
+    [WS, await webSocketModule()],
+    ['bcrypt-source.js', textModule('bcryptSource', readFileSync(resolve('bcryptjs'), 'utf8'))],
+  ])
+  const script = await scriptOf({ input: worker, plugins: [replacing(libraries), STATIC_IMPORTS] })
+  // At the top level of a script, its declarations would replace globals.
+  return replacing(new Map([...libraries, ['worker-source.js', textModule('workerSource', `(() => {${script}\n})()`)]]))
+}

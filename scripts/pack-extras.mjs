@@ -1,0 +1,19 @@
+// @ts-check
+/**
+ * `pack-extras.mjs add|remove`, around the packing of packages/balsa. `npm pack --workspaces` writes a file of the same name as `npm pack`,
+ * so it must hold the same manual, deployment files and examples.
+ */
+import { cpSync, readFileSync, rmSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { root } from './processes.mjs'
+
+const BALSA = 'packages/balsa'
+/** @type {{ files: string[] }} */
+const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+const extras = files.filter((path) => !path.startsWith(BALSA))
+
+for (const path of extras) rmSync(join(root, BALSA, path.replace(/\/.*/, '')), { recursive: true, force: true })
+if (process.argv[2] === 'add') {
+  const filter = (/** @type {string} */ path) => basename(path) !== '.env'
+  for (const path of extras) cpSync(join(root, path), join(root, BALSA, path), { recursive: true, filter })
+}

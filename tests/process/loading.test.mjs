@@ -1,0 +1,95 @@
+/** The ways in which applications load the package. `npm run compat -- apps` does the same with the real tools. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { rmSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { hashSync } from 'bcryptjs'
+import { rolldown } from 'rolldown'
+import { WebSocket } from 'ws'
+import { entryPoints } from '../../scripts/bundle.mjs'
+import { root } from '../../scripts/processes.mjs'
+import { appDirectory } from './apps.mjs'
+
+const LIMIT = { timeout: 180_000 }
+const require = createRequire(import.meta.url)
+const commonJs = (name) => require(join(root, `packages/balsa/dist/bundle/${name}.cjs`))
+
+test('both builds have the same exports, and Node.js loads only one', async () => {
+  assert.equal(require('balsa').openStore, (await import('balsa')).openStore)
+  for (const { name } of entryPoints())
+    assert.deepEqual(new Set(Object.keys(commonJs(name))), new Set(Object.keys(await import(`balsa/${name}`))), name)
+})
+
+test('every exported error class recognizes the errors of another copy', async () => {
+  for (const [entry, name] of Object.entries({ index: 'BalsaError', sim: 'Violation', 'server/grpc': 'GrpcError' })) {
+    const [One, Other] = [commonJs(entry)[name], (await import(`balsa/${entry}`))[name]]
+    assert.notEqual(One, Other)
+    assert.deepEqual([new One('INVALID', '') instanceof Other, new Error('') instanceof Other], [true, false])
+  }
+})
+
+test('the CommonJS build needs no ES module loader', LIMIT, async (context) => {
+  const { members, write, start } = await appDirectory(context)
+  write(
+    'app.cjs',
+    `require('balsa').openStore({ dataDir: 'data', id: 'a', members: { a: '${members.a}' } }).then(async (store) => {
+      console.log(require.resolve('balsa').split('/').at(-1), String(await store.increment('n')))
+      await store.close()
+    })`,
+  )
+  const app = start(['--no-experimental-require-module', 'app.cjs'])
+  assert.deepEqual([await app.exited, app.output()], [0, 'index.cjs 1\n'])
+})
+
+for (const [format, file] of Object.entries({ cjs: 'app.cjs', esm: 'app.mjs' })) {
+  test(`a bundle (${format}) without node_modules keeps its worker thread, WebSockets and bcrypt`, LIMIT, async (context) => {
+    const { directory, members, write, start } = await appDirectory(context)
+    write(
+      'app.js',
+      `import { openStore } from 'balsa'
+      process.once('worker', () => console.log('thread'))
+      openStore({ clientAddress: '${members.b}', ...JSON.parse(process.argv[2]) }).then(() => console.log('open'))`,
+    )
+    const transform = format === 'cjs' ? { define: { 'import.meta.url': 'undefined' } } : {}
+    const bundle = await rolldown({ input: join(directory, 'app.js'), platform: 'node', transform })
+    await bundle.write({ file: join(directory, file), format, codeSplitting: false })
+    await bundle.close()
+    rmSync(join(directory, 'node_modules'))
+    const post = async (path, body) =>
+      (await fetch(`http://${members.b}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) })).json()
+
+    for (const options of [{ dataDir: 'single' }, { dataDir: 'member', id: 'a', members: { a: members.a } }]) {
+      const app = start([file, JSON.stringify(options)])
+      await app.prints(/open\n/)
+      assert.equal(app.output(), options.id ? 'thread\nopen\n' : 'open\n')
+      const socket = new WebSocket(`ws://${members.b}/v3/watch`)
+      await once(socket, 'open')
+      socket.send(JSON.stringify({ create_request: { key: btoa('k'.repeat(100)) } }))
+      assert.match(String(await once(socket, 'message')), /"created":true/)
+      socket.terminate()
+      await post('user/add', { name: 'root', hashedPassword: btoa(hashSync('password', 4)) })
+      await post('user/grant', { user: 'root', role: 'root' })
+      await post('enable', {})
+      assert.match(JSON.stringify(await post('authenticate', { name: 'root', password: 'password' })), /"token":/)
+      assert.equal((await post('authenticate', { name: 'root', password: 'wrong' })).token, undefined)
+      app.child.kill('SIGKILL')
+      await app.exited
+    }
+  })
+}
+
+test('a runtime without pre-shared keys refuses a secret at once, and ":memory:" warns', LIMIT, async (context) => {
+  const { members, write, start } = await appDirectory(context)
+  write(
+    'app.js',
+    `import { openStore } from 'balsa'
+    await (await openStore({ dataDir: ':memory:' })).close()
+    process.versions.bun = '1.5.0'
+    await openStore({ dataDir: 'data', id: 'a', members: ${JSON.stringify(members)}, secret: process.env.BALSA_SECRET })`,
+  )
+  const app = start(['app.js'])
+  assert.equal(await app.exited, 1)
+  assert.match(app.output(), /testStore.*Bun does not support.*CONFIG.*tlsFiles/s)
+})
