@@ -14,6 +14,7 @@ const SUITES = {
   etcdctl: () => import('./compat/etcdctl.mjs'),
   gateway: () => import('./compat/gateway.mjs'),
   runtimes: () => import('./compat/runtimes.mjs'),
+  apps: () => import('./compat/apps.mjs'),
   etcd3: () => import('./compat/etcd3.mjs'),
   python: () => import('./compat/python.mjs'),
   'balsa-v1': () => import('./compat/balsa-v1.mjs'),

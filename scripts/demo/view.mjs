@@ -148,16 +148,16 @@ export class DemoView {
     this.#out.write(`
 The cluster keeps running. Try next:
 
-  npx balsactl --endpoints ${endpoints} status
-  npx balsactl --endpoints ${endpoints} put greeting hello
-  npx balsactl --endpoints ${endpoints} get greeting
+  npx --no-install balsactl --endpoints ${endpoints} status
+  npx --no-install balsactl --endpoints ${endpoints} put greeting hello
+  npx --no-install balsactl --endpoints ${endpoints} get greeting
   curl http://${first?.endpoint}/readyz
   http://${first?.endpoint}/   in a browser: the console
   kill -9 ${first?.child?.pid}
 
 Restart a member with the same flags:
 
-  npx balsad ${first === undefined ? '' : cluster.flags(first).join(' ')}
+  npx --no-install balsad ${first === undefined ? '' : cluster.flags(first).join(' ')}
 
 Stop everything and delete the data:
 
