@@ -25,7 +25,7 @@ class WithOwnAdapter extends Keyv {
 // Some of its cases expect a write and a read to finish within a TTL of 100 ms, which a busy machine can miss.
 describe("Keyv's published suite", { retry: 5 }, () => {
   keyvTestSuite(vitest, Keyv, () => new KeyvBalsa(store))
-  keyvIteratorTests(vitest, WithOwnAdapter as typeof Keyv, () => new KeyvBalsa(store))
+  keyvIteratorTests(vitest, WithOwnAdapter, () => new KeyvBalsa(store))
 })
 
 it('a TTL becomes a lease, and clear leaves other namespaces alone', async () => {

@@ -1,6 +1,5 @@
 /** Also true for an error from another realm. Under Jest, the errors of Node.js itself are such. */
-const isError = (value: unknown): value is Error =>
-  value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
+const isError = (value: unknown): value is Error => value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
 
 /** For `Symbol.hasInstance`: recognizes an error from another copy of Balsa by its name and one of its fields. */
 export const isErrorNamed = (value: unknown, name: string, field: string): boolean =>

@@ -96,6 +96,9 @@ export async function request(port, path, { method = 'GET', cookie = '' } = {}) 
 
 /** Repeats the request until the port accepts connections. @param {Parameters<typeof request>} args */
 export function firstResponse(...args) {
-  const attempt = () => request(...args).catch((error) => (error.cause?.code === 'ECONNREFUSED' ? undefined : Promise.reject(error)))
+  const attempt = () =>
+    request(...args).catch((error) => {
+      if (error.cause?.code !== 'ECONNREFUSED') throw error
+    })
   return until(attempt, { what: `port ${args[0]}`, timeoutMs: 120_000, intervalMs: 100 })
 }
