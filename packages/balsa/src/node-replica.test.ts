@@ -134,6 +134,18 @@ describe('Replica.open', () => {
     await Promise.all(founders.map((replica) => replica.close()))
   })
 
+  it('renames its snapshot once earlier releases are ruled out', async () => {
+    const first = await Replica.open(alone())
+    await first.waitFor('is-leader')
+    await first.propose(Uint8Array.of(5))
+    await first.takeSnapshot()
+    first.setMinClusterVersion(3)
+    await first.close()
+    expect((await readdir(alone().dataDir)).flatMap((name) => /\.snap.*/.exec(name) ?? [])).toEqual(['.snapshot'])
+    await using again = await Replica.open(alone())
+    expect(again.query(null)).toBe(5)
+  })
+
   it('stops at corruption without a factory, and repairs it with one', async () => {
     const first = await Replica.open(alone())
     await first.waitFor('is-leader')

@@ -40,6 +40,8 @@ export const RULE_VERSIONS = {
   commandChecksums: 3,
   /** The storage engine's files are the only copy of the state, and state transfer sends them. */
   engineFiles: 3,
+  /** Snapshot files end in `.snapshot`, because Jest deletes unknown files that end in `.snap`. */
+  snapshotExtension: 3,
   /** Peer link: members that `Replica.open` runs take part in rollback detection. */
   replicaRollbackDetection: 3,
   /** The higher limit on operations holds for every shape of transaction. */

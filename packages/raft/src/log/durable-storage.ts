@@ -21,7 +21,7 @@ import { HeadOrigin, type LogHead, SECTOR_BYTES } from './record.js'
 import { checkIdentity, type RecoveredLog, recoverLog } from './recovery.js'
 import { isSegmentName, isSpareName, segmentName, segmentNumbers } from './segment.js'
 import { type DurablePosition, MAX_SEGMENT_BYTES, SegmentWriter, type WriterOptions } from './segment-writer.js'
-import { FileSnapshotStore, isSnapshotName } from './snapshot-store.js'
+import { FileSnapshotStore, isInstalledName, isSnapshotName } from './snapshot-store.js'
 import { SparePool } from './spare-pool.js'
 import type { Storage } from './storage.js'
 import { Wal } from './wal.js'
@@ -232,7 +232,7 @@ function checkedSegmentBytes(options: DurableStorageOptions): number {
 
 /** Without a segment the directory must be one in which nothing was ever acknowledged. */
 function requireNew(names: readonly string[], directory: string): void {
-  const witness = names.find((name) => name === IDENTITY_NAME || name.endsWith('.snap'))
+  const witness = names.find((name) => name === IDENTITY_NAME || isInstalledName(name))
   if (witness === undefined) return
   throw new BalsaError('MISSING_SEGMENT', `${directory} holds no segment of the log, although ${witness} exists`)
 }

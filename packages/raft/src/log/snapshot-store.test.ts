@@ -41,6 +41,22 @@ describe('local snapshots', () => {
     expect([file.length, crc32(file)]).toEqual([meta.sizeBytes, meta.checksum])
   })
 
+  it('lose the extension that Jest deletes, stay readable meanwhile, and keep the new one after a restart', async () => {
+    const disk = new MemoryFileSystem()
+    const storage = await openStorage(disk)
+    const meta = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
+    const renamed = storage.snapshots.dropLegacyExtension()
+    await Promise.resolve()
+    expect(await stateOf(storage, meta)).toEqual(BYTES)
+    await renamed
+    disk.crash('lost')
+    expect(await snapshotFiles(disk)).toEqual(['snapshot-0000000000000007-0000000000000002.snapshot'])
+    const again = await openStorage(disk)
+    expect(await stateOf(again, meta)).toEqual(BYTES)
+    await again.snapshots.write(describeSnapshot(9, 2), chunksOf(BYTES))
+    expect(await snapshotFiles(disk)).toEqual(['snapshot-0000000000000009-0000000000000002.snapshot'])
+  })
+
   it('replace one at the same index only on request', async () => {
     const disk = new MemoryFileSystem()
     const { snapshots } = await openStorage(disk)

@@ -1,7 +1,8 @@
 /**
  * The snapshot files in a directory:
  *
- *  - `snapshot-<index>-<term>.snap` is installed. It got its name after it was durable, so an invalid one is corrupt, never torn.
+ *  - `snapshot-<index>-<term>.snapshot` is installed. It got its name after it was durable, so an invalid one is corrupt, never torn.
+ *    It ends in `.snap` while an earlier release may need to read it. `jest -u` deletes every such file in a project.
  *  - `snapshot-<index>-<term>-<size>-<checksum>.part` is being received. The transfer resumes at its length, even after a restart. After a
  *    direct state transfer it holds the reference to that state until it is installed.
  *  - `snapshot-local.tmp` is being written by this member, and is removed at the next start.
@@ -18,18 +19,18 @@ import { syncOrFail } from './spare-pool.js'
 import type { SnapshotDescription, SnapshotStore } from './storage.js'
 
 export const LOCAL_NAME = 'snapshot-local.tmp'
-const INSTALLED_NAME = /^snapshot-(\d{16})-(\d{16})\.snap$/
+const INSTALLED_NAME = /^snapshot-(\d{16})-(\d{16})\.snap(?:shot)?$/
 const PART_NAME = /^snapshot-(\d{16})-\d{16}-\d+-[0-9a-f]{8}\.part$/
 
 const digits = (value: number): string => String(value).padStart(16, '0')
-export const installedName = (meta: { readonly index: number; readonly term: number }): string =>
-  `snapshot-${digits(meta.index)}-${digits(meta.term)}.snap`
+export const installedName = (meta: { readonly index: number; readonly term: number }, extension = 'snap'): string =>
+  `snapshot-${digits(meta.index)}-${digits(meta.term)}.${extension}`
 const partName = (meta: SnapshotMeta): string =>
   `snapshot-${digits(meta.index)}-${digits(meta.term)}-${meta.sizeBytes}-${meta.checksum.toString(16).padStart(8, '0')}.part`
 
 interface InstalledSnapshot {
   readonly meta: SnapshotMeta
-  readonly path: string
+  path: string
   readers: number
   /** Read since the last installation, so a transfer is probably running. Keeping the file is cheaper than restarting that. */
   inTransfer: boolean
@@ -69,7 +70,7 @@ export async function findNewestSnapshot(
   const handle = await fileSystem.open(path, 'read')
   try {
     const meta = await readSnapshotMeta(handle, crc32, identity.clusterId)
-    if (installedName(meta) !== name) {
+    if (!name.startsWith(installedName(meta))) {
       throw new BalsaError('CORRUPT', `${path}: the file says that it is ${installedName(meta)} (byte 24)`, {
         hint: 'Restore the original file name.',
       })
@@ -79,6 +80,8 @@ export async function findNewestSnapshot(
     await handle.close()
   }
 }
+
+export const isInstalledName = (name: string): boolean => INSTALLED_NAME.test(name)
 
 /** Whether this is the name of a complete or partial snapshot. */
 export const isSnapshotName = (name: string): boolean => name === LOCAL_NAME || INSTALLED_NAME.test(name) || PART_NAME.test(name)
@@ -94,6 +97,9 @@ export class FileSnapshotStore implements SnapshotStore {
   readonly #adopted = new Map<string, SnapshotMeta>()
   /** Serializes all changes to the files. */
   #lastOperation: Promise<unknown> = Promise.resolve()
+  #extension: 'snap' | 'snapshot' = 'snap'
+  /** Readers wait for this before they use a path. */
+  #renaming: Promise<void> | null = null
 
   private constructor(options: SnapshotStoreOptions) {
     this.#options = options
@@ -106,6 +112,7 @@ export class FileSnapshotStore implements SnapshotStore {
     const installed = names.filter((name) => INSTALLED_NAME.test(name)).sort()
     const newest = installed.at(-1)
     if (found !== null) store.#installed.push({ ...found, readers: 0, inTransfer: false, begun: false, verified: null })
+    if (newest?.endsWith('.snapshot') === true) store.#extension = 'snapshot'
     const newestIndex = store.latest?.index ?? 0
     const parts = names.filter((name) => PART_NAME.test(name)).sort()
     const resumable = parts.filter((name) => Number(PART_NAME.exec(name)?.[1]) > newestIndex).at(-1)
@@ -160,7 +167,7 @@ export class FileSnapshotStore implements SnapshotStore {
   /** Gives a durable, verified file its final name and makes that durable. */
   async #place(meta: SnapshotMeta, from: string): Promise<SnapshotMeta> {
     const { fileSystem, directory } = this.#options
-    const path = this.#path(installedName(meta))
+    const path = this.#path(installedName(meta, this.#extension))
     await fileSystem.rename(this.#path(from), path)
     await fileSystem.syncDirectory(directory)
     const older = this.#installed.filter((snapshot) => snapshot.path !== path)
@@ -172,6 +179,25 @@ export class FileSnapshotStore implements SnapshotStore {
     }
     await this.#removeSuperseded(meta.index)
     return meta
+  }
+
+  /** Stops using the extension of earlier releases. A file that is being read keeps it until it is replaced, or until the next start. */
+  dropLegacyExtension(): Promise<void> {
+    return this.#exclusively(async () => {
+      this.#extension = 'snapshot'
+      const latest = this.#installed.at(-1)
+      if (latest === undefined || latest.readers > 0 || !latest.path.endsWith('.snap')) return
+      const path = this.#path(installedName(latest.meta, this.#extension))
+      const { fileSystem, directory } = this.#options
+      this.#renaming = fileSystem.rename(latest.path, path).then(() => void (latest.path = path))
+      await this.#renaming
+      await fileSystem.syncDirectory(directory)
+    })
+  }
+
+  async #openInstalled(snapshot: InstalledSnapshot): Promise<FileHandle> {
+    await this.#renaming
+    return this.#options.fileSystem.open(snapshot.path, 'read')
   }
 
   #find(meta: SnapshotMeta): InstalledSnapshot {
@@ -191,7 +217,7 @@ export class FileSnapshotStore implements SnapshotStore {
     const snapshot = this.#find(meta)
     snapshot.readers += 1
     try {
-      const handle = await this.#options.fileSystem.open(snapshot.path, 'read')
+      const handle = await this.#openInstalled(snapshot)
       try {
         yield* readSnapshotState(handle, this.#options.crc32)
         snapshot.verified = Promise.resolve()
@@ -208,7 +234,7 @@ export class FileSnapshotStore implements SnapshotStore {
     snapshot.readers += 1
     snapshot.inTransfer = true
     try {
-      const handle = await this.#options.fileSystem.open(snapshot.path, 'read')
+      const handle = await this.#openInstalled(snapshot)
       try {
         if (offset === 0) {
           // A restarted transfer may mean that the follower rejected the checksum, so verify the file again.

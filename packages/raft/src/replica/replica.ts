@@ -2,6 +2,7 @@ import type { Role } from '../core/effects.js'
 import type { MembershipChange } from '../core/membership-change.js'
 import { RaftCore } from '../core/core.js'
 import { BalsaError } from '../errors.js'
+import { FileSnapshotStore } from '../log/snapshot-store.js'
 import type { Storage } from '../log/storage.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
@@ -10,6 +11,7 @@ import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
 import { SessionMachine } from '../sessions/session-machine.js'
 import type { SessionOutcome } from '../sessions/session-table.js'
 import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
+import { hasRule } from '../version-rules.js'
 import { ZERO_INDEX } from '../types.js'
 import type { LogPosition } from './apply-loop.js'
 import type { CallOptions, CancelReason, ProposeOptions } from './calls.js'
@@ -143,6 +145,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       const core = create(resolved.core, recovered, clock.now())
       const replica = new Replica<Result, Query, Answer>({ clock, random, storage, transport, machine }, start, core, resolved)
       await replica.#driver.start()
+      replica.setMinClusterVersion(resolved.versions.min)
       return replica
     } catch (error) {
       // Report the original error, not one from the cleanup.
@@ -388,11 +391,15 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * Disconnects and refuses members that do not support `version`. The minimum never falls.
+   * Disconnects and refuses members that do not support `version`. The minimum never falls. From version 3 on, earlier
+   * releases cannot read this member's snapshots.
    * @throws VERSION_MISMATCH when this member does not support it.
    */
   setMinClusterVersion(version: number): void {
     this.#versions.raiseMinimum(version)
+    const { snapshots } = this.#ports.storage
+    if (this.#state !== 'running' || !hasRule(version, 'snapshotExtension') || !(snapshots instanceof FileSnapshotStore)) return
+    this.#driver.track(snapshots.dropLegacyExtension().catch((error: unknown) => this.#driver.fail(error)))
   }
 
   status(): ReplicaStatus {

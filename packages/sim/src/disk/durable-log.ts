@@ -56,7 +56,7 @@ export class DurableLog {
     this.snapshotTerm = 0
     for (const [name, file] of durable) {
       if (name.endsWith('.log') && name.startsWith('wal-')) segments.push([Number(name.slice(4, 20)), file])
-      else if (name.endsWith('.snap')) {
+      else if (/\.snap(?:shot)?$/.test(name)) {
         const index = Number(name.slice(9, 25))
         if (index > this.snapshotIndex) {
           this.snapshotIndex = index

@@ -89,8 +89,8 @@ export const bitFlip: Fault = (arena) => {
   const victim = drawSpare(arena)
   if (victim === null) return
   if ((random.bool(0.3) && damageEveryLog(arena)) || (random.bool(0.3) && damageState(arena, victim))) return
-  const ending = random.pick(['.log', '.log', '.snap', '.snap', 'identity'])
-  const names = victim.disk.durableNames().filter((each) => each.endsWith(ending))
+  const kind = random.pick(['log', 'log', 'snap', 'snap', 'identity'])
+  const names = victim.disk.durableNames().filter((each) => kindOf(each) === kind)
   if (names.length === 0) return
   const name = random.pick(names)
   const file = victim.disk.durableFile(name)
@@ -98,10 +98,13 @@ export const bitFlip: Fault = (arena) => {
   if (file === undefined || place === null) return
   victim.damaged = true
   file.flip(place, random.int(8))
-  world.coverage.hit(`disk bitFlip ${name === 'identity' ? name : name.slice(name.lastIndexOf('.') + 1)}`)
+  world.coverage.hit(`disk bitFlip ${kind}`)
   world.trace.add(world.nowMs, victim.id, 'fault bitFlip', 0, place, 0, name)
   restartSometimes(arena, victim)
 }
+
+/** The extension, or the whole name without one. Snapshots have two extensions. */
+const kindOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1).replace('snapshot', 'snap')
 
 function placeOfFlip(arena: Arena, name: string, file: SimFile): number | null {
   const { random } = arena
@@ -124,17 +127,17 @@ export const lostFile: Fault = (arena) => {
   arena.restartLater(victim, random.next() * 1000)
   if (names.length === 0) return
   // Of snapshots there are few beside all the segments.
-  const snapshots = names.filter((each) => each.endsWith('.snap'))
+  const snapshots = names.filter((each) => kindOf(each) === 'snap')
   const name = random.pick(snapshots.length > 0 && random.bool() ? snapshots : names)
   victim.damaged = true
   victim.disk.loseFile(name)
-  world.coverage.hit(`disk lostFile ${name.slice(name.lastIndexOf('.') + 1)}`)
+  world.coverage.hit(`disk lostFile ${kindOf(name)}`)
   world.trace.add(world.nowMs, victim.id, 'fault lostFile', 0, 0, 0, name)
 }
 
 /** The newest segment is missed only once the one before it was closed. */
 function isNoticed(victim: SimMember, name: string): boolean {
-  if (name.endsWith('.snap')) return true
+  if (kindOf(name) === 'snap') return true
   if (!name.endsWith('.log')) return false
   const logs = victim.disk.durableNames().filter((other) => other.endsWith('.log'))
   if (logs.at(-1) !== name) return true
