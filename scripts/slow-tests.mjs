@@ -8,6 +8,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/etcd-store.test.ts',
   'packages/balsa/src/failed-storage.test.ts',
   'packages/balsa/src/migration.test.ts',
+  'packages/balsa/src/replicate/simulation.test.ts',
   'packages/balsa/src/users.test.ts',
   'packages/client/src/exactly-once.test.ts',
   'packages/client/src/watching.test.ts',

@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs'
 import { root } from './processes.mjs'
 
-export const sources = ['packages', 'tests', 'scripts', 'bench', 'examples/fastify', 'examples/cluster.mjs'].filter((folder) =>
-  existsSync(root + folder),
+export const sources = ['packages', 'tests', 'scripts', 'bench', 'examples/fastify', 'examples/order-book', 'examples/cluster.mjs'].filter(
+  (folder) => existsSync(root + folder),
 )
 
 export const configuration = [

@@ -63,25 +63,24 @@ test("worker threads do not run the application's preloads", LIMIT, async (conte
   }
 })
 
-test('a command that never returns is named, and a version that throws instead gets past it', LIMIT, async (context) => {
+test('a command that never returns is named, and does not run again after a restart', LIMIT, async (context) => {
   const { write, start } = await appDirectory(context)
   write(
     'app.js',
     `import { replicate } from 'balsa'
-    const isFixed = process.argv[2] === 'fixed'
     const rootOf = (state, node) => {
-      for (let steps = 0; state.parents.has(node); node = state.parents.get(node)) if (isFixed && ++steps > state.parents.size) throw new Error('cycle')
+      while (state.parents.has(node)) node = state.parents.get(node)
     }
     const link = (state, node, parent) => state.parents.set(node, parent).size
     const tree = await replicate({ dataDir: 'data', initial: { parents: new Map() }, commands: { link, rootOf } })
     console.log('links ' + (await tree.commands.link(process.argv[2], process.argv[2])))
-    if (!isFixed) await tree.commands.rootOf('broken')
+    if (process.argv[2] === 'broken') await tree.commands.rootOf('broken')
     await tree.close()`,
   )
   const broken = start(['app.js', 'broken'])
-  await broken.prints(/command "rootOf" \(log index \d+\) has been running/)
+  await broken.prints(/command "rootOf" has been running/)
   broken.child.kill('SIGKILL')
   await broken.exited
-  const fixed = start(['app.js', 'fixed'])
-  assert.deepEqual([await fixed.exited, fixed.output()], [0, 'links 2\n'])
+  const again = start(['app.js', 'again'])
+  assert.deepEqual([await again.exited, again.output()], [0, 'links 2\n'])
 })

@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { until } from '../../scripts/local-cluster.mjs'
 import { pickPort } from '../../scripts/ports.mjs'
+import { appDirectory } from './apps.mjs'
 
 /** Each process numbers its commands, and the state counts them: a lost or doubled command makes the two differ. */
 const PROGRAM = `
@@ -63,4 +64,25 @@ test('replicate() applies every command once through kill -9 of the leader', asy
     await progress()
   }
   assert.deepEqual(wrong, [])
+})
+
+test('a command that blocks for several election timeouts takes effect once, beside other commands', async (context) => {
+  const { members, write, start } = await appDirectory(context)
+  write(
+    'app.js',
+    `import { replicate } from 'balsa'
+    const id = process.argv[2]
+    const slow = (state) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000) && ++state.slow
+    const options = { id, dataDir: id, members: ${JSON.stringify(members)}, timeoutMs: Infinity }
+    const app = await replicate({ ...options, initial: { slow: 0, ticks: 0 }, commands: { slow, tick: (state) => ++state.ticks } })
+    process.stdin.once('data', async () => console.log('slow ' + (await app.commands.slow()) + '.'))
+    console.log('ready', await app.commands.tick())
+    for (;;) await app.commands.tick()`,
+  )
+  const apps = Object.keys(members).map((id) => start(['app.js', id]))
+  for (const app of apps) await app.prints(/ready/)
+  for (const [at, app] of apps.entries()) {
+    app.child.stdin.write('go')
+    assert.equal((await app.prints(/slow (\d+)\./))?.[1], String(at + 1))
+  }
 })

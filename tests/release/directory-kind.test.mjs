@@ -23,7 +23,8 @@ const PROGRAMS = {
     return { add: () => store.increment('n'), close: () => store.close() }
   },
   async replicate(balsa, place) {
-    const counter = await balsa.replicate({ ...place, initial: { n: 0 }, commands: { add: (state) => ++state.n } })
+    const held = balsa === current ? { maxClusterVersion: 2 } : {}
+    const counter = await balsa.replicate({ ...place, ...held, initial: { n: 0 }, commands: { add: (state) => ++state.n } })
     return { add: () => counter.commands.add(), close: () => counter.close() }
   },
   async Replica(balsa, place) {

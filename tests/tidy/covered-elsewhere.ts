@@ -47,6 +47,8 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/balsa/src/embedded/membership-requests.ts', 'cluster.test.ts beside it'],
   ['packages/balsa/src/embedded/save-backup.ts', 'cluster.test.ts beside it'],
   ['packages/balsa/src/replicate/backup-format.ts', 'replicate.test.ts beside it'],
+  ['packages/balsa/src/replicate/dispatcher.ts', 'simulation.test.ts beside it'],
+  ['packages/balsa/src/replicate/state/views.ts', 'transaction.test.ts beside it'],
   ['packages/balsa/src/replicate/slow-command.ts', 'tests/process/lifecycle.test.mjs'],
   ['packages/server/src/member/probe-port.ts', 'slow-start.test.ts'],
   ['packages/raft/src/repair/messages.ts', 'the simulator and tests/process/repair.test.mjs'],

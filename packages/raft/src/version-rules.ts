@@ -44,6 +44,8 @@ export const RULE_VERSIONS = {
   snapshotExtension: 3,
   /** Peer link: members that `Replica.open` runs take part in rollback detection. */
   replicaRollbackDetection: 3,
+  /** `replicate` runs a command on one member, and the log holds its changes and result. */
+  replicatedChanges: 3,
   /** The higher limit on operations holds for every shape of transaction. */
   largeTransactions: 3,
 } as const

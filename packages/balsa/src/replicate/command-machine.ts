@@ -1,159 +1,324 @@
 /**
- * The state machine behind `replicate`. Log entries, results and snapshots are values in the format of values.ts:
+ * The state machine behind `replicate`. It applies the entries of entries.ts, in one of three modes:
  *
- *   entry     ['call', name, args] or ['announce', Announcement]
- *   result    the command's return value, or an error's name, message and primitive properties
- *   snapshot  { format: 1, state, members }
+ *   calls --freeze--> frozen --adopt--> changes --freeze, after a divergence--> frozen
  *
- * The initial state and each member's command names go through the log. Members that run different code therefore still agree on where
- * the state began, and on which commands may run.
+ * In `calls` it runs each command, as release 0.2.0 does. In the other modes no application code affects the state.
+ *
+ *   snapshot  session header (raft/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, otherwise 2
  */
-import { type AppliedCommand, BalsaError, ByteWriter, isErrorCode, messageOf, type StateMachine } from '@balsa/raft'
+import { type AppliedCommand, BalsaError, type SessionOutcome, type StateMachine } from '@balsa/raft'
+import {
+  decodeSessionCommand,
+  REPLICATE_TAG as TAG,
+  type SessionCommand,
+  SessionTable,
+  snapshotHeader,
+  splitSnapshot,
+} from '@balsa/raft/internal'
+import { type Announcement, type CallEntry, type KnownMember, type LogEntry, type Part, readRecords, type SharedState } from './entries.js'
+import { transact } from './legacy/transaction.js'
+import type { Program } from './program.js'
+import { type CommandResult, failure } from './results.js'
 import { slowCommandReporter } from './slow-command.js'
-import { transact } from './transaction.js'
-import { decodeValue, encodeValue } from './values.js'
+import { applyChanges, type Changes, NO_CHANGES } from './state/changes.js'
+import { Draft } from './state/draft.js'
+import { DIRECT } from './state/editor.js'
+import { Captures, collect, decodeInSlices, hashOf, type Pause } from './state/slices.js'
+import { type Code, runCommand, runReader } from './state/transaction.js'
+import { decodeValue, valueCodec } from './values.js'
 
-/** Synchronous, deterministic functions that change the state in place. */
-export type Commands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>
-
-export interface Definition<State, Defined> {
-  /** The state of a new cluster: a plain object, array, Map or Set. Ignored once the cluster has a state. */
-  readonly initial: State
-  /** The only way to change the state. Each runs on every member, so it must be synchronous and deterministic. */
-  readonly commands: Defined
+interface Replicated extends SharedState {
+  members: Map<number, KnownMember>
+  mode: 'calls' | 'frozen' | 'changes'
+  /** Rises with every entry that invalidates what was computed before it. */
+  version: number
+  /** How long this version is reserved for; 0 if it is not. */
+  reservedMs: number
+  /** The parts of an incomplete payload for this version. */
+  staged: { readonly id: Part[0]; readonly parts: readonly Uint8Array[] } | null
+  /** The hash of the last adopted state. */
+  adopted: string
 }
 
-interface KnownMember {
-  readonly name: string
-  readonly commands: readonly string[]
+const empty = (): Replicated => ({
+  state: null,
+  migrated: [],
+  members: new Map(),
+  mode: 'calls',
+  version: 0,
+  reservedMs: 0,
+  staged: null,
+  adopted: '',
+})
+
+export interface MachineHooks {
+  readonly pause: Pause
+  /** A call has its outcome. If it has just failed, the state is the one that it ran on. */
+  onOutcome(call: SessionCommand, outcome: SessionOutcome<CommandResult>, entry: AppliedCommand): void
+  /** Entries were applied. */
+  onApplied(): void
+  isWatched(): boolean
+  /** This member's state differs from the cluster's. It is replaced once this resolves. */
+  keepAside(backup: AsyncIterable<Uint8Array>, index: number, hash: string): Promise<void>
 }
 
-interface Announcement extends KnownMember {
-  readonly id: number
-  /** Members whose announcements no longer count. */
-  readonly removed: readonly number[]
-  /** Encoded. */
-  readonly initial: Uint8Array
+/** This member's hash at a `check` or `freeze` entry. */
+interface Check {
+  readonly index: number
+  /** Empty while it is being computed. */
+  hash: string
 }
 
-export type LogEntry = readonly ['call', string, readonly unknown[]] | readonly ['announce', Announcement]
+/** Null if the entry had no effect. The last part of a batch gives the number of records applied; any other entry, the state version. */
+export type EntryResult = number | null
 
-export interface CommandResult {
-  readonly ok: boolean
-  readonly value: Uint8Array
-}
+export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Array> {
+  /** Setting it to null cancels the computation. */
+  check: Check | null = null
+  readonly initial: object
+  readonly #program: Program
+  readonly #hooks: MachineHooks
+  readonly #captures: Captures
+  #data = empty()
+  #sessions = new SessionTable<CommandResult>()
+  #lastIndex = 0
+  #isDrafting = false
+  #hasRunCalls = false
 
-export type Reader = (state: never) => unknown
-
-const SNAPSHOT_FORMAT = 1
-const CHUNK_BYTES = 256 * 1024
-
-/** What the command threw in this process, so that its caller gets the original class and stack. */
-const thrown = new WeakMap<CommandResult, unknown>()
-
-export class CommandMachine implements StateMachine<CommandResult, Reader, Uint8Array> {
-  readonly #commands: Commands<never>
-  readonly #initial: Uint8Array
-  /** Null until the first announcement. */
-  #state: object | null = null
-  #members = new Map<number, KnownMember>()
-
-  constructor(commands: Commands<never>, initial: Uint8Array) {
-    this.#commands = commands
-    this.#initial = initial
+  constructor(program: Program, hooks: MachineHooks) {
+    this.#program = program
+    this.#hooks = hooks
+    this.#captures = new Captures(hooks.pause)
+    this.initial = decodeValue(program.initial) as object
   }
 
-  apply(batch: readonly AppliedCommand[]): CommandResult[] {
-    return batch.map(({ command, index }) => {
-      const entry = decodeValue(command) as LogEntry | undefined
-      if (entry?.[0] === 'call') return this.#call(entry[1], entry[2], index)
-      if (entry?.[0] === 'announce') return this.#announce(entry[1])
-      throw new Error('the log holds an entry that this version of replicate() did not write')
-    })
+  get data(): Readonly<Replicated> {
+    return this.#data
   }
 
-  query(read: Reader): Uint8Array {
-    return transact((this.#state ?? decodeValue(this.#initial)) as never, 'read', read)
+  isNew(call: SessionCommand): boolean {
+    return this.#sessions.isNew(call)
+  }
+
+  apply(
+    batch: readonly AppliedCommand[],
+    isTimeUp: () => boolean = () => false,
+    results: EntryResult[] = [],
+  ): EntryResult[] | Promise<EntryResult[]> {
+    for (const entry of batch.slice(results.length)) {
+      if (results.length > 0 && isTimeUp()) break
+      const result = this.#applyOne(entry)
+      if (result instanceof Promise) return result.then((settled) => this.apply(batch, isTimeUp, [...results, settled]))
+      results.push(result)
+    }
+    this.#hooks.onApplied()
+    return results
+  }
+
+  query(reader: Code): Uint8Array {
+    if (this.#isDrafting) throw new BalsaError('INVALID', 'a command cannot call read() or subscribe(): use its state argument')
+    return runReader(this.#data.state ?? this.initial, reader)
+  }
+
+  /** Whatever `use` changes through the draft is undone before this returns. */
+  withDraft<Value>(use: (draft: Draft, state: object) => Value): Value {
+    const draft = new Draft()
+    this.#isDrafting = true
+    try {
+      return use(draft, this.#data.state as object)
+    } finally {
+      draft.rollBack()
+      this.#isDrafting = false
+    }
+  }
+
+  /** Runs a command, and returns what it would do. */
+  run({ command }: SessionCommand, draft: Draft): { result: CommandResult; changes: Changes } {
+    try {
+      const [, name, args] = decodeValue(command) as CallEntry
+      const code = this.#codeOf(name, args) ?? unavailable(name, 'the leader')
+      const { result, changes } = runCommand(this.#data.state as object, code, {
+        draft,
+        initial: this.initial,
+        onBusy: slowCommandReporter(name),
+      })
+      return { result: { ok: true, value: result }, changes }
+    } catch (error) {
+      return { result: failure(error), changes: NO_CHANGES }
+    }
+  }
+
+  isWatched(): boolean {
+    return this.#hooks.isWatched()
+  }
+
+  /** After the switch, a snapshot keeps the next start from running old commands again. */
+  wantsSnapshot(): boolean {
+    return this.#hasRunCalls && this.#data.mode === 'changes'
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
-    const bytes = encodeValue({ format: SNAPSHOT_FORMAT, state: this.#state, members: this.#members })
-    return (async function* () {
-      for (let at = 0; at < bytes.length; at += CHUNK_BYTES) yield bytes.subarray(at, at + CHUNK_BYTES)
-    })()
+    this.#hasRunCalls = false
+    return this.#encode({ ...this.#data, members: new Map(this.#data.members) }, this.#sessions)
+  }
+
+  /** A snapshot from which a new cluster starts with the current state. */
+  backup(): AsyncIterable<Uint8Array> {
+    const { state, migrated, mode } = this.#data
+    return this.#encode({ ...empty(), state, migrated, mode: mode === 'calls' ? mode : 'changes' }, new SessionTable())
+  }
+
+  /** What members compare, and the payload of `adopt`. */
+  encodeShared({ state, migrated }: SharedState = this.#data): AsyncIterable<Uint8Array> {
+    return this.#captures.encode({ state, migrated })
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const bytes = new ByteWriter()
-    for await (const chunk of chunks) bytes.raw(chunk)
-    const empty = { format: SNAPSHOT_FORMAT, state: null as object | null, members: new Map<number, KnownMember>() }
-    const { format, state, members } = bytes.length === 0 ? empty : (decodeValue(bytes.view()) as typeof empty)
-    if (format !== SNAPSHOT_FORMAT) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
-    this.#state = state
-    this.#members = members
+    const { table, rest } = await splitSnapshot(TAG, chunks[Symbol.asyncIterator]())
+    const decoded = (await decodeInSlices(await collect(rest), this.#hooks.pause)) as Partial<Replicated> | undefined
+    const { format, ...data } = { format: 1, ...empty(), ...decoded }
+    if (format > 2) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
+    // The snapshot takes the place of an `adopt` entry.
+    if (this.#data.mode === 'frozen') await this.#keepUnless(data.mode === 'frozen' ? await hashOf(this.encodeShared(data)) : data.adopted)
+    this.#sessions = table === null ? new SessionTable() : SessionTable.decode(table, valueCodec())
+    this.#data = data
+    this.check = null
   }
 
-  #announce({ id, name, commands, removed, initial }: Announcement): CommandResult {
-    this.#state ??= decodeValue(initial) as object
-    this.#members.set(id, { name, commands })
-    for (const gone of removed) this.#members.delete(gone)
-    return { ok: true, value: encodeValue(undefined) }
+  #encode(data: Replicated, sessions: SessionTable<CommandResult>): AsyncIterable<Uint8Array> {
+    return this.#captures.encode({ format: data.mode === 'calls' ? 1 : 2, ...data }, snapshotHeader(TAG, sessions.encode(valueCodec())))
   }
 
-  #call(name: string, args: readonly unknown[], index: number): CommandResult {
-    for (const member of this.#members.values()) {
-      if (member.commands.includes(name)) continue
-      const hint = 'Deploy the command to every member before calling it.'
-      return failure(
-        new BalsaError('FEATURE_UNAVAILABLE', `cannot run command "${name}": member ${member.name} does not have it`, { hint }),
-      )
-    }
-    const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined
-    // The other members have run it. Stopping is the only alternative to diverging.
-    if (command === undefined)
-      throw new Error(`the cluster has run command "${name}", which this instance lacks: deploy a version that has it`)
-    try {
-      return {
-        ok: true,
-        value: transact(
-          this.#state as never,
-          'write',
-          (state) => command.call(this.#commands, state, ...(args as never[])),
-          slowCommandReporter(name, index),
-        ),
+  #applyOne(applied: AppliedCommand): EntryResult | Promise<EntryResult> {
+    const data = this.#data
+    this.#lastIndex = applied.index
+    const call = decodeSessionCommand(TAG, applied.command)
+    if (call !== null) return data.mode === 'calls' ? this.#applyCall(call, applied) : null
+    const entry = decodeValue(applied.command) as LogEntry | undefined
+    switch (entry?.[0]) {
+      case 'announce':
+        return this.#announce(entry[1])
+      case 'reserve':
+        return data.mode === 'changes' ? this.#nextVersion(entry[1]) : null
+      case 'check':
+      case 'freeze':
+        this.#beginCheck(applied.index)
+        if (entry[0] === 'check') return data.version
+        data.mode = 'frozen'
+        return this.#nextVersion()
+      case 'batch':
+      case 'adopt': {
+        const [type, base, ...part] = entry
+        if (base !== data.version || data.mode !== (type === 'batch' ? 'changes' : 'frozen')) return null
+        const parts = this.#stage(part)
+        if (parts === null || parts.length < part[2]) return parts && data.version
+        return type === 'batch' ? this.#applyBatch(parts, applied) : this.#adopt(parts, String(part[0]))
       }
-    } catch (error) {
-      return failure(error)
+      default:
+        throw new Error('the log holds an entry that this version of replicate() did not write')
     }
   }
-}
 
-/** A snapshot from which a new cluster starts with `state`. */
-export async function* initialSnapshot(state: unknown): AsyncGenerator<Uint8Array> {
-  yield encodeValue({ format: SNAPSHOT_FORMAT, state, members: new Map() })
-}
+  #nextVersion(reservedMs = 0): number {
+    this.#data.reservedMs = reservedMs
+    this.#data.staged = null
+    return ++this.#data.version
+  }
 
-function failure(error: unknown): CommandResult {
-  const result = { ok: false, value: encodeError(error) }
-  thrown.set(result, error)
-  return result
-}
+  /** Returns the parts so far, or null if an earlier one is missing. A part may be in the log twice. */
+  #stage([id, position, , bytes]: Part): readonly Uint8Array[] | null {
+    const { staged } = this.#data
+    const earlier = staged?.id === id ? staged.parts : []
+    if (position > earlier.length) return null
+    // A new array, because a snapshot may be reading the old one.
+    const parts = position < earlier.length ? earlier : [...earlier, bytes]
+    this.#data.staged = { id, parts }
+    return parts
+  }
 
-function encodeError(error: unknown): Uint8Array {
-  try {
-    const fields = error instanceof Error ? Object.entries({ ...error, name: error.name }) : []
-    const simple = fields.filter(([, value]) => ['string', 'number', 'boolean'].includes(typeof value))
-    return encodeValue({ ...Object.fromEntries(simple), message: messageOf(error) })
-  } catch {
-    return encodeValue({ message: 'the command threw a value that cannot be printed' })
+  #applyBatch(parts: readonly Uint8Array[], entry: AppliedCommand): number {
+    const { index, term } = entry
+    const data = this.#data
+    let count = 0
+    for (const record of readRecords(Buffer.concat(parts))) {
+      // An earlier record has evicted or advanced the session. The later ones depend on this one, so all of them run again.
+      if ('call' in record && this.#sessions.isNew(record.call) !== (record.result !== null)) break
+      applyChanges(data.state as object, record.changes, DIRECT, this.#captures.beforeChange)
+      if ('migration' in record) data.migrated = [...data.migrated, record.migration]
+      else this.#conclude(record.call, entry, () => ({ index, term, result: record.result as CommandResult }))
+      count++
+    }
+    // Last, so that nothing computed on a half-applied batch can take effect.
+    this.#nextVersion()
+    return count
+  }
+
+  /** Calls `first` only if the session table does not know the call. */
+  #conclude(call: SessionCommand, entry: AppliedCommand, first: () => Exclude<SessionOutcome<CommandResult>, string>): void {
+    let outcome = this.#sessions.check(call, entry.index)
+    if (outcome === null) this.#sessions.record(call, (outcome = first()))
+    this.#hooks.onOutcome(call, outcome, entry)
+  }
+
+  #beginCheck(index: number): void {
+    const check = { index, hash: '' }
+    this.check = check
+    void hashOf(this.encodeShared(), () => this.check === check).then((hash) => (check.hash = hash))
+  }
+
+  async #adopt(parts: readonly Uint8Array[], hash: string): Promise<number> {
+    if (await this.#keepUnless(hash)) Object.assign(this.#data, await decodeInSlices(parts, this.#hooks.pause))
+    this.#data.mode = 'changes'
+    this.#data.adopted = hash
+    return this.#nextVersion()
+  }
+
+  /** Keeps the frozen state aside unless it has this hash, and returns whether it did. */
+  async #keepUnless(hash: string): Promise<boolean> {
+    const own = this.check?.hash || (await hashOf(this.encodeShared()))
+    if (own !== hash) await this.#hooks.keepAside(this.backup(), Math.max(1, this.#lastIndex), own)
+    return own !== hash
+  }
+
+  #announce({ id, name, commands, version, removed, initial, migrations = [] }: Announcement): number {
+    const data = this.#data
+    if (data.state === null) data.migrated = migrations
+    data.state ??= decodeValue(initial) as object
+    data.members.set(id, { name, commands, version })
+    for (const gone of removed) data.members.delete(gone)
+    return data.version
+  }
+
+  /** Null if every announced member has the command, but this program does not. */
+  #codeOf(name: string, args: readonly unknown[]): Code | null {
+    const { commands } = this.#program
+    for (const member of this.#data.members.values()) {
+      if (!member.commands.includes(name)) return () => unavailable(name, `member ${member.name}`)
+    }
+    return Object.hasOwn(commands, name) ? (state) => commands[name]?.(state, ...(args as never[])) : null
+  }
+
+  #applyCall(call: SessionCommand, entry: AppliedCommand): number {
+    const { index, term } = entry
+    this.#hasRunCalls = true
+    this.#conclude(call, entry, () => {
+      const [, name, args] = decodeValue(call.command) as CallEntry
+      const code = this.#codeOf(name, args)
+      // The other members have run it. Stopping is the only alternative to diverging.
+      if (code === null) throw new Error(`the cluster has run command "${name}", which this instance lacks: deploy a version that has it`)
+      try {
+        const value = transact(this.#data.state as never, 'write', code, slowCommandReporter(name, index), this.#captures.beforeChange)
+        return { index, term, result: { ok: true, value } }
+      } catch (error) {
+        return { index, term, result: failure(error, false) }
+      }
+    })
+    return this.#data.version
   }
 }
 
-/** Returns what the command returned, or throws what it threw. */
-export function settle(result: CommandResult): unknown {
-  if (result.ok) return decodeValue(result.value)
-  if (thrown.has(result)) throw thrown.get(result)
-  const fields = decodeValue(result.value) as { name?: string; message: string; code?: string }
-  const { name, message, code = '' } = fields
-  throw Object.assign(name === 'BalsaError' && isErrorCode(code) ? new BalsaError(code, message) : new Error(message), fields)
+function unavailable(command: string, member: string): never {
+  const hint = 'Deploy the command to every member before calling it.'
+  throw new BalsaError('FEATURE_UNAVAILABLE', `cannot run command "${command}": ${member} does not have it`, { hint })
 }

@@ -4,30 +4,25 @@ import {
   checkOptions,
   type Clock,
   formatId,
-  messageOf,
   offAbort,
   onAbort,
   type OptionKinds,
-  type Random,
   type ReadOptions,
-  type Replica,
   retryCall,
-  SessionMachine,
-  type SessionOutcome,
   SessionProposer,
 } from '@balsa/raft'
-import { REPLICATE_TAG as TAG } from '@balsa/raft/internal'
-import { configError } from '../cluster-options.js'
-import {
-  CommandMachine,
-  type CommandResult,
-  type Commands,
-  type Definition,
-  type LogEntry,
-  type Reader,
-  settle,
-} from './command-machine.js'
-import { decodeValue, encodeValue, isObject, kindOf, valueCodec } from './values.js'
+import { FAIL, hasRule, REPLICATE_TAG as TAG, RULE_VERSIONS } from '@balsa/raft/internal'
+import { Auditor } from './auditor.js'
+import { CommandMachine, type MachineHooks } from './command-machine.js'
+import { Dispatcher } from './dispatcher.js'
+import type { LogEntry } from './entries.js'
+import { Executor } from './executor.js'
+import { type InstancePorts, type InstanceReplica, MemberContext } from './member-context.js'
+import { missingFields, type Program } from './program.js'
+import { type CommandResult, settle } from './results.js'
+import type { Code } from './state/transaction.js'
+import { Subscriptions } from './subscriptions.js'
+import { decodeValue, encodeValue } from './values.js'
 
 /** The commands as the application calls them: without the state argument, and asynchronous. */
 export type CommandCalls<Defined> = {
@@ -36,53 +31,9 @@ export type CommandCalls<Defined> = {
     : never
 }
 
-export type InstanceReplica = Pick<
-  Replica<SessionOutcome<CommandResult>, Reader, Uint8Array>,
-  'propose' | 'read' | 'status' | 'on' | 'peerVersion'
->
-
-/** A checked definition. */
-export interface Program {
-  readonly initial: Uint8Array
-  readonly commands: Commands<never>
-}
-
 const MAX_PENDING = 100_000
-const DEFAULT_MAX_COMMAND_BYTES = 1024 * 1024
-/** For the member's name, the removed members and the session header. */
-const ANNOUNCEMENT_OVERHEAD_BYTES = 4096
+const POLL_MS = 5
 const CALL_OPTIONS: OptionKinds<CallOptions> = { signal: 'signal', timeoutMs: 'number', untilMs: 'number' }
-
-/** Throws CONFIG (fatal). */
-export function readProgram({ initial, commands }: Definition<unknown, Commands<never>>, maxBytes = DEFAULT_MAX_COMMAND_BYTES): Program {
-  if (!isObject(commands) || Object.keys(commands).length === 0) {
-    throw configError('commands is missing or empty', 'For example: commands: { add: (state, by) => (state.n += by) }.')
-  }
-  for (const [name, command] of Object.entries(commands)) {
-    if (Object.prototype.toString.call(command) !== '[object Function]')
-      throw configError(`commands.${name} must be a synchronous function`)
-  }
-  let encoded: Uint8Array
-  try {
-    encoded = encodeValue(initial)
-  } catch (error) {
-    throw configError(`initial: ${messageOf(error)}`, error instanceof BalsaError ? error.hint : undefined)
-  }
-  if (!isObject(initial) || ['date', 'bytes'].includes(kindOf(initial))) {
-    throw configError('initial must be a plain object, array, Map or Set', 'Commands change it in place. Wrap a single value: { value }.')
-  }
-  const bytes = encoded.length + encodeValue(Object.keys(commands)).length + ANNOUNCEMENT_OVERHEAD_BYTES
-  if (bytes > maxBytes) {
-    throw configError(
-      `initial needs a log entry of ${bytes} bytes, but limits.maxCommandBytes is ${maxBytes}`,
-      'Load large data with commands.',
-    )
-  }
-  return { initial: encoded, commands: { ...commands } }
-}
-
-export const machineOf = ({ commands, initial }: Program): SessionMachine<CommandResult, Reader, Uint8Array> =>
-  new SessionMachine(new CommandMachine(commands, initial), TAG, valueCodec())
 
 export function commandCalls<Defined>(
   { commands }: Program,
@@ -91,64 +42,147 @@ export function commandCalls<Defined>(
   return Object.fromEntries(Object.keys(commands).map((name) => [name, (...args: unknown[]) => call(name, args)])) as CommandCalls<Defined>
 }
 
+export interface Assembly {
+  /** For the replica, and again after each repair. */
+  newMachine(): CommandMachine
+  start(replica: InstanceReplica, ports: InstancePorts): Instance
+}
+
+/** Connects a member's state machines to its instance, which can exist only once the replica is open. */
+export function assemble(program: Program, host: Pick<MachineHooks, 'pause' | 'keepAside'>): Assembly {
+  let instance: Instance | undefined
+  let machine: CommandMachine
+  const hooks: MachineHooks = {
+    ...host,
+    onOutcome: (call, outcome, entry) => instance?.dispatcher.onOutcome(call, outcome, entry),
+    onApplied: () => instance?.onApplied(),
+    isWatched: () => (instance?.subscriptions.size ?? 0) > 0,
+  }
+  return {
+    newMachine: () => (machine = new CommandMachine(program, hooks)),
+    start: (replica, ports) => (instance = new Instance(new MemberContext(program, replica, ports, () => machine))),
+  }
+}
+
 /** One member's commands and reads. The same code runs on Node.js and in a test cluster. */
 export class Instance {
-  readonly #program: Program
+  readonly dispatcher: Dispatcher
+  readonly subscriptions: Subscriptions
+  readonly #context: MemberContext
   readonly #replica: InstanceReplica
   readonly #clock: Clock
+  readonly #executor: Executor
+  readonly #auditor: Auditor
   readonly #proposer: SessionProposer<CommandResult>
-  /** Calls that wait for the first announcement, oldest first; null once it is applied. */
+  /** Calls that wait for the announcement and the migrations, oldest first; null afterwards. */
   #waiting: Set<() => void> | null = new Set()
+  #isAnnounced = false
+  #hasSwitched = false
+  #isDraining = false
 
-  constructor(program: Program, replica: InstanceReplica, { clock, random }: { readonly clock: Clock; readonly random: Random }) {
-    this.#program = program
+  constructor(context: MemberContext) {
+    const { replica, ports } = context
+    this.#context = context
     this.#replica = replica
-    this.#clock = clock
-    const propose = replica.propose.bind(replica)
-    this.#proposer = new SessionProposer({ clock, random, tag: TAG, maxPending: MAX_PENDING, propose })
+    this.#clock = ports.clock
+    this.#executor = new Executor(context)
+    this.#auditor = new Auditor(context)
+    this.dispatcher = new Dispatcher(context, this.#executor)
+    this.subscriptions = new Subscriptions(context)
+    const propose = this.dispatcher.propose.bind(this.dispatcher)
+    this.#proposer = new SessionProposer({ ...ports, tag: TAG, maxPending: MAX_PENDING, propose })
     let removed = replica.status().configuration.removed.length
     replica.on('membership', ({ configuration }) => {
       if (configuration.removed.length !== removed) void this.#announce()
       removed = configuration.removed.length
     })
-    void this.#announce()
+    replica.on('restored', () => this.onApplied())
+    this.onApplied()
+    void this.#start()
   }
 
-  get isAnnounced(): boolean {
+  get isReady(): boolean {
     return this.#waiting === null
+  }
+
+  get machine(): CommandMachine {
+    return this.#context.machine()
   }
 
   async call(name: string, args: readonly unknown[], options: CallOptions): Promise<unknown> {
     checkOptions(`command ${name}`, options, CALL_OPTIONS)
+    if (this.#isDraining && !this.#context.isClosed)
+      throw new BalsaError('STOPPED', 'this member is closing', { hint: 'Ask another member.' })
     const entry = encodeValue(['call', name, args] satisfies LogEntry)
-    const limited = this.#waiting === null ? options : await this.#untilAnnounced(this.#waiting, options)
+    const limited = this.#waiting === null ? options : await this.#untilReady(this.#waiting, options)
     return settle((await this.#proposer.propose(entry, { ...limited, forward: true })).result)
   }
 
-  async read(reader: Reader, options: ReadOptions): Promise<unknown> {
+  async read(reader: Code, options: ReadOptions): Promise<unknown> {
     if (typeof reader !== 'function') throw new BalsaError('INVALID', 'read takes a function, for example read((state) => state.n)')
-    const limited = this.#waiting === null || options.consistency === 'stale' ? options : await this.#untilAnnounced(this.#waiting, options)
+    const limited = this.#waiting === null || options.consistency === 'stale' ? options : await this.#untilReady(this.#waiting, options)
     return decodeValue(await retryCall(this.#clock, limited, (each) => this.#replica.read(reader, each)))
+  }
+
+  /** Refuses new commands, and gives those in flight some time to finish. */
+  async drain(timeoutMs: number): Promise<void> {
+    const untilMs = this.#clock.now() + timeoutMs
+    this.#isDraining = true
+    while (this.dispatcher.pending > 0 && this.#clock.now() < untilMs) await this.#context.sleep(POLL_MS)
+  }
+
+  /** The reactions run after the apply loop has returned, and before the callers of the applied commands continue. */
+  onApplied(): void {
+    void Promise.resolve().then(() => {
+      const { mode } = this.machine.data
+      if (mode !== 'calls' && !this.#hasSwitched) this.#requireVersion()
+      if (this.#isAnnounced) this.#executor.migrate()
+      if (this.isReady) this.subscriptions.notify()
+    })
+  }
+
+  #requireVersion(): void {
+    const version = RULE_VERSIONS.replicatedChanges
+    this.#hasSwitched = true
+    if (hasRule(this.#context.ownVersion, 'replicatedChanges')) return this.#replica.setMinClusterVersion(version)
+    const hint = 'The cluster version cannot be lowered. Remove maxClusterVersion. The data is intact.'
+    this.#replica[FAIL](new BalsaError('VERSION_MISMATCH', `the cluster is at version ${version}, above maxClusterVersion`, { hint }))
+  }
+
+  async #start(): Promise<void> {
+    const context = this.#context
+    await this.#announce()
+    this.#isAnnounced = true
+    this.onApplied()
+    void this.#auditor.tick()
+    // Migrations wait for the switch. Waiting with them would stall a rolling upgrade.
+    while (!context.isClosed && !context.isHeldBack && this.#executor.nextMigration !== undefined) await context.sleep(POLL_MS)
+    const fields = missingFields(this.machine.initial, this.machine.data.state)
+    if (fields.length > 0 && this.#replica.status().state === 'running') {
+      context.ports.logger.error({ fields }, 'initial has fields that the stored state lacks; add them with a migration')
+    }
+    // Once the replica has stopped, the waiting calls go on and get its error.
+    const waiting = this.#waiting ?? []
+    this.#waiting = null
+    this.subscriptions.notify()
+    for (const resume of waiting) resume()
   }
 
   /** Announcing twice is harmless, so every failure is retried until the replica stops. */
   async #announce(): Promise<void> {
-    const { initial, commands } = this.#program
+    const { program, ownVersion: version } = this.#context
+    const code = { initial: program.initial, commands: Object.keys(program.commands), migrations: [...program.migrations.keys()], version }
     const attempt = () => {
       const { id, configuration } = this.#replica.status()
       const name = configuration.members.find((member) => member.id === id)?.name || formatId(id)
-      const entry: LogEntry = ['announce', { id, name, commands: Object.keys(commands), removed: configuration.removed, initial }]
+      const entry: LogEntry = ['announce', { id, name, removed: configuration.removed, ...code }]
       return this.#replica.propose(encodeValue(entry), { forward: true })
     }
-    // Once the replica has stopped, the waiting calls go on and get its error.
-    await retryCall(this.#clock, {}, attempt, ({ code }) => code !== 'STOPPED').catch(() => undefined)
-    const waiting = this.#waiting ?? []
-    this.#waiting = null
-    for (const resume of waiting) resume()
+    await retryCall(this.#clock, {}, attempt, (error) => error.code !== 'STOPPED').catch(() => undefined)
   }
 
   /** Returns the options for the rest of the call. */
-  #untilAnnounced<Options extends CallOptions>(waiting: Set<() => void>, options: Options): Promise<Options> {
+  #untilReady<Options extends CallOptions>(waiting: Set<() => void>, options: Options): Promise<Options> {
     const { signal } = options
     const nowMs = this.#clock.now()
     const untilMs = Math.min(options.untilMs ?? Infinity, nowMs + (options.timeoutMs ?? Infinity))

@@ -4,7 +4,7 @@ import { freePorts } from 'test-ports'
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
 import { run } from '../cli/cli.test-support.js'
 import { temporaryDirectory } from '../local-cluster.test-support.js'
-import type { Commands } from './command-machine.js'
+import type { Commands } from './program.js'
 import { replicate } from './replicate.js'
 
 async function placesFor(...ids: string[]) {
@@ -55,8 +55,8 @@ describe('replicate', { timeout: 60_000 }, () => {
     expect([await upgraded.commands.double(), await a.commands.double()]).toEqual([6, 12])
   })
 
-  it('stops an instance that lacks a command in its log, and loses nothing', async () => {
-    const place = (await placesFor('a'))('a')
+  it('at cluster version 2, stops an instance that lacks a command in its log, and loses nothing', async () => {
+    const place = { ...(await placesFor('a'))('a'), maxClusterVersion: 2 }
     const first = await open(place, { add, double })
     await first.commands.add(3)
     await first.commands.double()
@@ -67,6 +67,28 @@ describe('replicate', { timeout: 60_000 }, () => {
     await expect(old.read(({ n }) => n)).rejects.toMatchObject({ code: 'STOPPED', message: expect.stringContaining('command "double"') })
     expect(await old.closed).toMatchObject({ code: 'STATE_MACHINE_FAILED' })
     expect(await (await open(crashed, { add, double })).read(({ n }) => n)).toBe(6)
+  })
+
+  it('refuses unknown events, and a lower cluster version than the data has', async () => {
+    const place = (await placesFor('a'))('a')
+    const counter = await open(place, { add })
+    expect(() => counter.on('change' as never, () => undefined)).toThrow(/unknown event "change"/)
+    await counter.commands.add(1)
+    expect(counter.status().clusterVersion).toBe(3)
+    await counter.close()
+    const held = { ...place, maxClusterVersion: 2 }
+    expect(await (await open(held, { add })).closed).toMatchObject({ code: 'VERSION_MISMATCH' })
+  })
+
+  it('takes an argument on a follower that no peer call can hold', async () => {
+    const place = await placesFor('a', 'b')
+    const commands = { count: (state: State, bytes: Uint8Array) => (state.n += bytes.length) }
+    const large = (id: string) => ({ ...place(id), limits: { maxCommandBytes: 10_000_000 } })
+    for (const member of await Promise.all([open(large('a'), commands), open(large('b'), commands)])) {
+      const before = await member.read(({ n }) => n)
+      expect(await member.commands.count(new Uint8Array(9_000_000))).toBe(before + 9_000_000)
+      await expect(member.commands.count(new Uint8Array(10_000_000))).rejects.toMatchObject({ code: 'TOO_LARGE' })
+    }
   })
 
   it('ends calls without a majority, and names the missing members', async () => {
@@ -133,7 +155,7 @@ describe('self-repair', { timeout: 60_000 }, () => {
       const counter = await open(place, { add })
       expect(await counter.commands.add(1)).toBe(total)
       await counter.close()
-      await cutShort(place, '.snap')
+      await cutShort(place, '.snapshot')
     }
     expect(warned()).toMatch(/storage is corrupt.*repaired by a rebuild/)
     await cutShort(place, '.log')

@@ -1,5 +1,17 @@
+import { resolve } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { NodeClock, NodeRandom } from '@balsa/host'
-import { BalsaError, type CallOptions, checkOptions, type OptionKinds, type ReadOptions } from '@balsa/raft'
+import {
+  BalsaError,
+  type CallOptions,
+  checkOptions,
+  DEFAULT_ELECTION_TIMEOUT_MS,
+  type OptionKinds,
+  type ReadOptions,
+  type ReplicaEventType,
+  type ReplicaStatus,
+} from '@balsa/raft'
+import { LATEST_VERSION, RULE_VERSIONS } from '@balsa/raft/internal'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
 import type { BackupInfo, ManagementOptions } from '../embedded/managed-store.js'
 import { type BackupRequest, backupRequest, type MembershipCalls } from '../embedded/membership-calls.js'
@@ -7,12 +19,17 @@ import { clusterOrSingle } from '../embedded/store-options.js'
 import type { Replica } from '../node-replica.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'
 import { backupState } from './backup-format.js'
-import { type Commands, type Definition, initialSnapshot } from './command-machine.js'
-import { type CommandCalls, commandCalls, Instance, type InstanceReplica, machineOf, type Program, readProgram } from './instance.js'
+import type { MachineHooks } from './command-machine.js'
+import { assemble, type CommandCalls, commandCalls, type Instance } from './instance.js'
+import type { InstancePorts, InstanceReplica } from './member-context.js'
+import { type Commands, type Definition, readProgram } from './program.js'
+import type { Unsubscribe } from './subscriptions.js'
 
 export interface ReplicateOptions<State, Defined> extends ClusterOptions, OperatingOptions, Definition<State, Defined> {
   /** How long a command or read may take, retries included. Default 30,000; Infinity for no limit. */
   readonly timeoutMs?: number
+  /** 2 keeps a rollback to release 0.2.0 possible: every member then runs every command, which must be deterministic. */
+  readonly maxClusterVersion?: number
 }
 
 /** Without `id` and `members`, the member is a single node that opens no port. */
@@ -23,9 +40,9 @@ export interface Replicated<State, Defined>
   extends AsyncDisposable,
     MembershipCalls,
     OperatingCalls,
-    Pick<Replica, 'closed' | 'status' | 'on' | 'changeMembership'> {
+    Pick<Replica, 'closed' | 'on' | 'changeMembership'> {
   /**
-   * Runs a command on every member, exactly once, and returns its result. Works on any member.
+   * Runs a command and returns its result. Its changes take effect exactly once, on every member. Works on any member.
    * @throws What the command threw; the state is then unchanged. Refused: INVALID (not serializable), TOO_LARGE, FEATURE_UNAVAILABLE (a
    * member lacks the command), OVERLOADED, DEADLINE, ABORTED, STOPPED. OUTCOME_UNKNOWN when the call ends after the command was sent.
    */
@@ -37,6 +54,14 @@ export interface Replicated<State, Defined>
    * @throws What `reader` threw. INVALID (it changes the state, or its result is not serializable), DEADLINE, ABORTED, STOPPED, TOO_STALE.
    */
   read<Value>(reader: (state: State) => Value, options?: ReadOptions): Promise<Value>
+  /**
+   * Calls `listener` with copies of the new and the previous selection whenever committed changes have altered it on this member. Changes
+   * that are applied together give one call. `select` runs after every change, so keep it cheap. Errors of both functions are logged.
+   * @throws INVALID, STOPPED.
+   */
+  subscribe<Value>(select: (state: State) => Value, listener: (value: Value, previous: Value) => unknown): Unsubscribe
+  /** This member's view of the cluster. From `clusterVersion` 3, commands need not be deterministic. */
+  status(): ReplicaStatus & { readonly clusterVersion?: number }
   /**
    * Writes a backup for `balsactl snapshot restore`, with every command acknowledged before the call. With `stale` it holds what this
    * member has, and needs no quorum. An existing file is replaced atomically. The result's `revision` is a log index.
@@ -52,11 +77,29 @@ const OPTIONS: OptionKinds<ReplicateOptions<unknown, unknown>> = {
   ...OPERATING_OPTIONS,
   initial: 'any',
   commands: 'object',
+  migrations: 'any',
   timeoutMs: 'number',
+  maxClusterVersion: 'number',
 }
 
+const EVENTS: Record<ReplicaEventType, true> = {
+  role: true,
+  commit: true,
+  snapshot: true,
+  restored: true,
+  membership: true,
+  truncated: true,
+  peer: true,
+  automaticTransfer: true,
+  fatal: true,
+  overflow: true,
+}
+
+/** The cluster version of release 0.2.0, the first with `replicate`. */
+const FIRST_VERSION = RULE_VERSIONS.peerCalls
+
 const DEFAULT_TIMEOUT_MS = 30_000
-/** Commands are small, and a restart runs all of them since the last snapshot again. */
+/** Changes are small, and a restart applies all of them since the last snapshot again. */
 const MAX_LOG_BYTES = 8 * 1024 * 1024
 
 /**
@@ -73,13 +116,19 @@ export async function replicate<State extends object, Defined extends Commands<S
   options: SingleOrClustered<State, Defined>,
 ): Promise<Replicated<State, Defined>> {
   checkOptions('replicate', options, OPTIONS, 'CONFIG')
-  const { initial, commands, timeoutMs = DEFAULT_TIMEOUT_MS, core = {}, limits = {} } = options
+  const { dataDir, timeoutMs = DEFAULT_TIMEOUT_MS, maxClusterVersion: wanted = LATEST_VERSION, core = {}, limits = {} } = options
   if (timeoutMs <= 0) throw configError(`timeoutMs must be greater than 0, not ${timeoutMs}`)
-  const program = readProgram({ initial, commands }, options.limits?.maxCommandBytes)
+  if (!Number.isInteger(wanted) || wanted < FIRST_VERSION)
+    throw configError(`maxClusterVersion must be an integer of at least ${FIRST_VERSION}, not ${wanted}`)
+  const maxClusterVersion = Math.min(wanted, LATEST_VERSION)
+  const program = readProgram(options, options.limits?.maxCommandBytes)
   const cluster = clusterOrSingle(options)
   checkOperatingOptions('replicate', options)
   const snapshots = { maxLogBytes: MAX_LOG_BYTES, ...options.snapshots }
   const { openNodeMember } = await import('../replica/node-member.js')
+  const { errorsAsWarnings } = await import('../embedded/opening.js')
+  const logger = options.logger ?? errorsAsWarnings((text) => process.emitWarning(`replicate: ${dataDir}: ${text}`, 'BalsaWarning'))
+  const assembly = assemble(program, { pause: () => setImmediate(), keepAside: keepingIn(resolve(dataDir), logger) })
   const member = await openNodeMember({
     ...options,
     call: 'replicate',
@@ -87,45 +136,57 @@ export async function replicate<State extends object, Defined extends Commands<S
     cluster,
     reopens: true,
     deadlineMs: timeoutMs,
-    settings: () => ({ core, limits, snapshots, busyPolling: false, stateMachine: machineOf(program) }),
+    settings: () => ({ core, limits, snapshots, maxClusterVersion, busyPolling: false, stateMachine: assembly.newMachine() }),
   })
   const { replica } = member
-  const instance = new Instance(program, replica as InstanceReplica, { clock: new NodeClock(), random: new NodeRandom() })
+  const instance = assembly.start(replica as Replica as InstanceReplica, { clock: new NodeClock(), random: new NodeRandom(), logger })
   const commandsWith = (call: CallOptions) =>
     commandCalls<Defined>(program, (name, args) => instance.call(name, args, { timeoutMs, ...call }))
-  const close = (): Promise<void> => member.trySnapshot().then(() => replica.close({ transferLeadership: true }))
+  const close = async (): Promise<void> => {
+    await member.trySnapshot()
+    await instance.drain(core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS)
+    await replica.close({ transferLeadership: true })
+  }
   return {
     ...member.membership,
     metrics: () => replica.metrics(),
-    backup: async (path, call = {}) => backup(program, instance, replica, backupRequest(path, call, timeoutMs)),
+    backup: async (path, call = {}) => backup(instance, replica, backupRequest(path, call, timeoutMs)),
     commands: commandsWith({}),
     commandsWith,
     read: <Value>(reader: (state: State) => Value, call?: ReadOptions) => instance.read(reader, { timeoutMs, ...call }) as Promise<Value>,
     closed: replica.closed,
-    status: () => replica.status(),
-    on: (type, listener) => replica.on(type, listener),
+    subscribe: (select, listener) => instance.subscriptions.add(select, listener),
+    status: () => ({
+      ...replica.status(),
+      clusterVersion: instance.machine.data.mode === 'calls' ? FIRST_VERSION : RULE_VERSIONS.replicatedChanges,
+    }),
+    on: (type, listener) => {
+      if (Object.hasOwn(EVENTS, type)) return replica.on(type, listener)
+      const hint = `Use subscribe(select, listener) for changes of the state. The events are: ${Object.keys(EVENTS).join(', ')}.`
+      throw new BalsaError('INVALID', `on: unknown event ${JSON.stringify(type)}`, { hint })
+    },
     changeMembership: (changes, call) => replica.changeMembership(changes, call),
     close,
     [Symbol.asyncDispose]: close,
   }
 }
 
-async function backup(
-  program: Program,
-  instance: Instance,
-  replica: Replica,
-  { path, stale, timeoutMs }: BackupRequest,
-): Promise<BackupInfo> {
-  let index = 0
-  const whole = (state: unknown): unknown => {
-    index = replica.status().appliedIndex
-    return state
-  }
-  const state = await instance.read(whole, { timeoutMs, consistency: stale ? 'stale' : 'linearizable' })
-  // The reader then saw `initial`, which must not replace a real backup.
-  if (index === 0) throw new BalsaError('UNAVAILABLE', 'backup: this member has not applied any of its log yet')
-  const machine = machineOf(program)
-  await machine.restore(initialSnapshot(state))
+async function save(path: string, index: number, state: AsyncIterable<Uint8Array>): Promise<BackupInfo> {
   const { saveBackup } = await import('../embedded/save-backup.js')
-  return saveBackup(path, () => backupState(index, machine.snapshot()))
+  return saveBackup(path, () => backupState(index, state))
+}
+
+function keepingIn(directory: string, logger: InstancePorts['logger']): MachineHooks['keepAside'] {
+  return async (state, index, hash) => {
+    const { path } = await save(resolve(directory, `diverged-${hash.slice(0, 16)}.backup`), index, state)
+    logger.error({ path }, "this member's state had diverged; it is saved as a backup and replaced by the cluster's")
+  }
+}
+
+async function backup(instance: Instance, replica: Replica, { path, stale, timeoutMs }: BackupRequest): Promise<BackupInfo> {
+  await instance.read(() => null, { timeoutMs, consistency: stale ? 'stale' : 'linearizable' })
+  const { machine } = instance
+  // An empty state must not replace a real backup.
+  if (machine.data.state === null) throw new BalsaError('UNAVAILABLE', 'backup: this member has not applied any of its log yet')
+  return save(path, replica.status().appliedIndex, machine.backup())
 }

@@ -51,14 +51,12 @@ describe('testCluster with commands', () => {
     expect(cluster.members.map((member) => cluster.query(member, ({ n }) => n))).toEqual([0, 0, 0])
   })
 
-  let outside = 0
-  it.each([
-    [() => Date.now(), /"set" is not deterministic: it uses Date.now[^]*seed 42/],
-    [() => new Date().getFullYear(), /uses new Date[^]*seed 42/],
-    [() => Math.floor(Math.random()), /uses Math.random[^]*seed 42/],
-    [() => outside++, /state-machine-safety[^]*seed 42/],
-  ])('reports a non-deterministic command with the seed (%#)', async (source, message) => {
-    const cluster = await testCluster({ seed: 42, initial: { n: 0 }, commands: { set: (state) => void (state.n = source()) } })
-    await expect(cluster.commands.set().then(() => cluster.converge())).rejects.toThrow(message)
+  it('gives all members the result of a non-deterministic command', async () => {
+    let outside = 0
+    const cluster = await testCluster({ initial: { n: 0 }, commands: { set: (state) => (state.n = Date.now() + outside++) } })
+    const result = await cluster.commands.set()
+    await cluster.converge()
+    expect(cluster.members.map((member) => cluster.query(member, ({ n }) => n))).toEqual([result, result, result])
+    expect(outside).toBe(1)
   })
 })

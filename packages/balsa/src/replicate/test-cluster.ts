@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto'
-import { BalsaError, type CallOptions, type StateMachine } from '@balsa/raft'
+import { BalsaError, type CallOptions } from '@balsa/raft'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
-import type { Commands, Definition, Reader } from './command-machine.js'
-import { type CommandCalls, commandCalls, Instance, type InstanceReplica, machineOf, type Program, readProgram } from './instance.js'
+import { type Assembly, assemble, type CommandCalls, commandCalls, type Instance } from './instance.js'
+import type { InstanceReplica } from './member-context.js'
+import { type Commands, type Definition, readProgram } from './program.js'
+import type { Code } from './state/transaction.js'
 import { decodeValue, isObject } from './values.js'
 
 type AtMember = CallOptions & { readonly member?: number }
@@ -27,7 +29,7 @@ export interface ReplicatedTestCluster<State, Defined> extends Omit<AnyCluster, 
  * const cluster = await testCluster({ seed: 7, initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
  * cluster.crash(await cluster.leader())
  * await cluster.commands.add(2)
- * @throws INVALID or CONFIG for invalid options. Later calls throw, naming the seed, when a command is not deterministic.
+ * @throws INVALID or CONFIG for invalid options. Later calls throw, naming the seed, when members diverge.
  */
 export function testCluster<State extends object, Defined extends Commands<State>>(
   options: ReplicatedTestOptions<State, Defined>,
@@ -48,22 +50,36 @@ export function testCluster(
   return isObject(options) && 'commands' in options ? openReplicated(options) : TestCluster.open(options)
 }
 
-async function openReplicated({ initial, commands, ...rest }: ReplicatedTestOptions<object, Commands<object>>): Promise<unknown> {
+const ignore = (): void => undefined
+const HOST = { pause: () => Promise.resolve(), keepAside: () => Promise.reject(new Error('the members have diverged')) }
+
+async function openReplicated({
+  initial,
+  commands,
+  migrations,
+  ...rest
+}: ReplicatedTestOptions<object, Commands<object>>): Promise<unknown> {
   if ('machine' in rest) throw new BalsaError('INVALID', 'testCluster: pass either machine, or initial and commands')
-  const program = readProgram({ initial, commands }, rest.limits?.maxCommandBytes)
-  const instances = new Map<number, Instance>()
-  const fingerprints = new WeakMap<object, () => string>()
-  const cluster: AnyCluster = await TestCluster.open({
+  const program = readProgram({ initial, commands, migrations }, rest.limits?.maxCommandBytes)
+  const assemblies = new Map<number, Assembly>()
+  const instances = new Map<number, Instance | undefined>()
+  const logger = { info: ignore, error: ignore }
+  const cluster: AnyCluster = await TestCluster.open<unknown, unknown, unknown>({
     ...rest,
-    machine: () => {
-      const { machine, fingerprint } = watchedMachine(program)
-      fingerprints.set(machine, fingerprint)
-      return machine
+    machine: (member) => {
+      const assembly = assemble(program, HOST)
+      assemblies.set(member, assembly)
+      return assembly.newMachine()
     },
-    fingerprint: (machine) => fingerprints.get(machine)?.() ?? '',
-    opened: (replica, ports) => instances.set(replica.id, new Instance(program, replica as InstanceReplica, ports)),
+    fingerprint: (machine) =>
+      createHash('sha256')
+        .update(machine.query((state: unknown) => state) as Uint8Array)
+        .digest('hex'),
+    opened: (replica, ports) =>
+      instances.set(replica.id, assemblies.get(replica.id)?.start(replica as InstanceReplica, { ...ports, logger })),
   })
-  await cluster.until(() => cluster.members.every((id) => instances.get(id)?.isAnnounced === true))
+  const isServing = (instance?: Instance): boolean => instance?.isReady === true && instance.machine.data.mode === 'changes'
+  await cluster.until(() => cluster.members.every((id) => isServing(instances.get(id))))
   const query = cluster.query.bind(cluster)
   const commandsWith = (options: AtMember) =>
     commandCalls(program, (name, args) =>
@@ -72,49 +88,8 @@ async function openReplicated({ initial, commands, ...rest }: ReplicatedTestOpti
   return Object.assign(cluster, {
     commands: commandsWith({}),
     commandsWith,
-    read: (reader: Reader, options: AtMember = {}) =>
+    read: (reader: Code, options: AtMember = {}) =>
       cluster.call(options, 'UNAVAILABLE', async ({ id }, call) => instances.get(id)?.read(reader, call)),
-    query: (member: number, reader: Reader) => decodeValue(query(member, reader) as Uint8Array),
+    query: (member: number, reader: Code) => decodeValue(query(member, reader) as Uint8Array),
   })
-}
-
-/** The cluster takes the fingerprint after each entry. An offence is thrown there, because a throw inside a command only rejects it. */
-function watchedMachine(program: Program): { machine: StateMachine; fingerprint: () => string } {
-  let offence: string | null = null
-  const commands: Record<string, Commands<never>[string]> = {}
-  for (const [name, command] of Object.entries(program.commands)) {
-    const report = (source: string) =>
-      (offence = `command "${name}" is not deterministic: it uses ${source}. Pass the value as an argument.`)
-    commands[name] = (...args) => watchGlobals(report, () => command.apply(program.commands, args))
-  }
-  const machine = machineOf({ ...program, commands })
-  const fingerprint = (): string => {
-    if (offence !== null) throw new Error(offence)
-    return createHash('sha256')
-      .update(machine.query((state) => state))
-      .digest('hex')
-  }
-  return { machine, fingerprint }
-}
-
-/** Comparing states would miss these: simulated members read the same real clock, and a random branch is mostly not taken. */
-function watchGlobals(report: (source: string) => void, run: () => unknown): unknown {
-  const realDate = Date
-  const { random } = Math
-  const reporting = <Value>(source: string, value: Value): Value => {
-    report(source)
-    return value
-  }
-  Math.random = () => reporting('Math.random()', random())
-  globalThis.Date = new Proxy(realDate, {
-    get: (target, key): unknown => (key === 'now' ? () => reporting('Date.now()', target.now()) : Reflect.get(target, key)),
-    apply: (target) => reporting('Date()', target()),
-    construct: (target, args) => (args.length === 0 ? reporting('new Date()', new target()) : (Reflect.construct(target, args) as Date)),
-  })
-  try {
-    return run()
-  } finally {
-    globalThis.Date = realDate
-    Math.random = random
-  }
 }

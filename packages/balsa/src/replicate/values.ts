@@ -7,7 +7,7 @@
  *   value     u8 position in TAGS | a varint, string or bytes, depending on the tag
  *   contents  varint count | count values (array, set) or pairs of values (all others)
  *
- * Contents follow one another instead of nesting, so no depth overflows the stack.
+ * Contents follow one another instead of nesting, so no depth overflows the stack, and both directions can pause after any value.
  */
 import { BalsaError, ByteReader, ByteWriter, type ResultCodec } from '@balsa/raft'
 
@@ -76,10 +76,34 @@ export function setOwn(target: object, key: string, value: unknown): void {
   else (target as Record<string, unknown>)[key] = value
 }
 
-/** Throws INVALID (refused) for a value that cannot be serialized. */
-export const encodeValue = (value: unknown, unwrap?: Unwrap): Uint8Array => new Encoder(unwrap, null).encode(value)
+interface EncoderHooks {
+  readonly unwrap?: Unwrap | undefined
+  /** Numbers the object behind a proxy, which is then referred to instead of encoded. */
+  readonly share?: (target: object) => number
+  /** Returns the object that holds the contents of `container`. */
+  readonly contentsOf?: (container: object) => object
+}
 
-export const decodeValue = (bytes: Uint8Array): unknown => new Decoder(bytes, []).decode()
+/** Creating a writer costs more than encoding a small value. Null while in use, because a getter may encode another value. */
+let spareWriter: ByteWriter | null = null
+
+/** Throws INVALID (refused) for a value that cannot be serialized. */
+export function encodeWith(value: unknown, hooks: EncoderHooks): Uint8Array {
+  const writer = spareWriter ?? new ByteWriter()
+  spareWriter = null
+  const bytes = new Encoder(value, hooks, writer).next(Infinity)
+  spareWriter = writer
+  return bytes
+}
+
+export const encodeValue = (value: unknown, unwrap?: Unwrap): Uint8Array => encodeWith(value, { unwrap })
+
+/** `shared` holds the objects that the encoder's `share` has numbered. */
+export function decodeValue(bytes: Uint8Array, shared: readonly object[] = []): unknown {
+  const decoder = new Decoder(bytes, shared)
+  decoder.next(Infinity)
+  return decoder.root
+}
 
 export const valueCodec = <Value>(): ResultCodec<Value> => ({
   encode: (value) => encodeValue(value),
@@ -89,26 +113,94 @@ export const valueCodec = <Value>(): ResultCodec<Value> => ({
 /** A deep copy that refers to the objects behind proxies instead of copying them. Throws as `encodeValue`. */
 export function copyAroundProxies<Value>(value: Value, unwrap: Unwrap): Value {
   const shared: object[] = []
-  return new Decoder(new Encoder(unwrap, shared).encode(value), shared).decode() as Value
+  return decodeValue(encodeWith(value, { unwrap, share: (target) => shared.push(target) - 1 }), shared) as Value
 }
 
-class Encoder {
-  readonly #writer = new ByteWriter(64)
-  readonly #ids = new Map<object, number>()
-  readonly #containers: [Tag, object][] = []
-  readonly #unwrap: Unwrap | undefined
-  readonly #shared: object[] | null
+/** A shallow copy of an object. That of a Date or a Uint8Array has one value. */
+interface Listing {
+  readonly tag: Tag
+  readonly keys: readonly unknown[] | null
+  readonly values: readonly unknown[]
+}
 
-  constructor(unwrap: Unwrap | undefined, shared: object[] | null) {
-    this.#unwrap = unwrap
-    this.#shared = shared
+function tagOf(object: object): Tag {
+  const kind = kindOf(object)
+  return kind === 'array' && !isDense(object as unknown[]) ? 'sparseArray' : kind
+}
+
+function listingOf(tag: Tag, object: object): Listing {
+  if (tag === 'date') return { tag, keys: null, values: [new Date(object as Date)] }
+  if (tag === 'bytes') return { tag, keys: null, values: [new Uint8Array(object as Uint8Array)] }
+  if (tag === 'array' || tag === 'set') return { tag, keys: null, values: [...(object as Iterable<unknown>)] }
+  if (tag === 'map') {
+    const map = object as Map<unknown, unknown>
+    return { tag, keys: [...map.keys()], values: [...map.values()] }
+  }
+  Object.getOwnPropertySymbols(object).forEach(requirePrimitiveKey)
+  const keys = Object.keys(object)
+  if (tag === 'sparseArray') keys.push('length')
+  return { tag, keys, values: keys.map((key) => (object as Record<string, unknown>)[key]) }
+}
+
+const NO_CONTENTS: Listing = { tag: 'array', keys: null, values: [] }
+/** A Map grows by copying all its entries at once, which blocks the event loop if there are many more. */
+const IDS_PER_MAP = 2 ** 17
+/** Short ASCII text that JSON does not escape. */
+const SIMPLE_TEXT = /^[ !#-[\]-~]{0,48}$/
+const QUOTE = 0x22
+
+export class Encoder {
+  isDone = false
+  readonly #writer: ByteWriter
+  readonly #hooks: EncoderHooks
+  #newestIds = new Map<object, number>()
+  readonly #ids = [this.#newestIds]
+  #nextId = 0
+  readonly #containers: object[] = []
+  readonly #tags: Tag[] = []
+  #nextContainer = 0
+  #listing = NO_CONTENTS
+  #position = 0
+  #preserved: Map<object, Listing> | undefined
+
+  constructor(root: unknown, hooks: EncoderHooks = {}, writer: ByteWriter = new ByteWriter()) {
+    this.#hooks = hooks
+    this.#writer = writer
+    this.#value(root)
   }
 
-  encode(root: unknown): Uint8Array {
-    this.#value(root)
-    // The list grows during the loop.
-    for (const [tag, container] of this.#containers) this.#contents(tag, container)
-    return this.#writer.detach()
+  /** Call this before changing an object between two chunks. The encoding then has its earlier contents. */
+  preserve(object: object): void {
+    this.#preserved ??= new Map()
+    if (!this.#preserved.has(object)) this.#preserved.set(object, listingOf(tagOf(object), object))
+  }
+
+  /** Returns the next chunk, which ends with the value that reaches `bytes`. */
+  next(bytes: number): Uint8Array {
+    while (!this.isDone && this.#writer.length < bytes) {
+      const { tag, keys, values } = this.#listing
+      const at = this.#position++
+      if (at === values.length) {
+        this.#beginContainer()
+        continue
+      }
+      requirePrimitiveKey(tag === 'set' ? values[at] : keys?.[at])
+      if (keys !== null) this.#value(keys[at])
+      this.#value(values[at])
+    }
+    return this.isDone ? this.#writer.detach() : this.#writer.take()
+  }
+
+  #beginContainer(): void {
+    const container = this.#containers[this.#nextContainer]
+    const tag = this.#tags[this.#nextContainer++]
+    if (container === undefined || tag === undefined) {
+      this.isDone = true
+      return
+    }
+    this.#listing = this.#preserved?.get(container) ?? listingOf(tag, this.#hooks.contentsOf?.(container) ?? container)
+    this.#position = 0
+    this.#writer.varint(this.#listing.values.length)
   }
 
   #tag(tag: Tag): ByteWriter {
@@ -118,12 +210,21 @@ class Encoder {
 
   #value(value: unknown): void {
     if (isObject(value)) this.#object(value)
-    // JSON escapes lone surrogates, which UTF-8 cannot hold.
-    else if (typeof value === 'string') this.#tag('string').string(JSON.stringify(value))
+    else if (typeof value === 'string') this.#string(value)
     else if (typeof value === 'number') this.#number(value)
     else if (typeof value === 'bigint') this.#tag('bigint').string(String(value))
     else if (value === undefined || value === null || typeof value === 'boolean') this.#tag(`${value}`)
     else throw unserializable(`a ${typeof value}`)
+  }
+
+  #string(value: string): void {
+    const writer = this.#tag('string')
+    // JSON escapes lone surrogates, which UTF-8 cannot hold.
+    if (!SIMPLE_TEXT.test(value)) return writer.bytes(Buffer.from(JSON.stringify(value)))
+    writer.varint(value.length + 2)
+    writer.u8(QUOTE)
+    for (let at = 0; at < value.length; at++) writer.u8(value.charCodeAt(at))
+    writer.u8(QUOTE)
   }
 
   #number(value: number): void {
@@ -133,60 +234,65 @@ class Encoder {
   }
 
   #object(given: object): void {
-    const value = this.#unwrap?.(given) ?? given
-    if (value !== given && this.#shared !== null) return this.#tag('shared').varint(this.#shared.push(value) - 1)
-    const id = this.#ids.get(value)
-    if (id !== undefined) return this.#tag('reference').varint(id)
-    this.#ids.set(value, this.#ids.size)
-    const kind = kindOf(value)
-    if (kind === 'date') return this.#tag(kind).string(String((value as Date).getTime()))
-    if (kind === 'bytes') return this.#tag(kind).bytes(value as Uint8Array)
-    const tag = kind === 'array' && !isDense(value as unknown[]) ? 'sparseArray' : kind
+    const { unwrap, share } = this.#hooks
+    const value = unwrap?.(given) ?? given
+    if (value !== given && share !== undefined) return this.#tag('shared').varint(share(value))
+    for (const ids of this.#ids) {
+      const id = ids.get(value)
+      if (id !== undefined) return this.#tag('reference').varint(id)
+    }
+    if (this.#newestIds.size === IDS_PER_MAP) this.#ids.push((this.#newestIds = new Map<object, number>()))
+    this.#newestIds.set(value, this.#nextId++)
+    const preserved = this.#preserved?.get(value)
+    const tag = preserved?.tag ?? tagOf(value)
+    if (tag === 'date') return this.#tag(tag).string(String(((preserved?.values[0] ?? value) as Date).getTime()))
+    if (tag === 'bytes') return this.#tag(tag).bytes((preserved?.values[0] ?? value) as Uint8Array)
     this.#tag(tag)
-    this.#containers.push([tag, value])
-  }
-
-  #contents(tag: Tag, container: object): void {
-    if (tag === 'array' || tag === 'set') {
-      const items = [...(container as Iterable<unknown>)]
-      if (tag === 'set') items.forEach(requirePrimitiveKey)
-      this.#writer.varint(items.length)
-      for (const item of items) this.#value(item)
-      return
-    }
-    Object.getOwnPropertySymbols(container).forEach(requirePrimitiveKey)
-    const pairs: [unknown, unknown][] = tag === 'map' ? [...(container as Map<unknown, unknown>)] : Object.entries(container)
-    if (tag === 'sparseArray') pairs.push(['length', (container as unknown[]).length])
-    this.#writer.varint(pairs.length)
-    for (const [key, value] of pairs) {
-      requirePrimitiveKey(key)
-      this.#value(key)
-      this.#value(value)
-    }
+    this.#containers.push(value)
+    this.#tags.push(tag)
   }
 }
 
-/** No holes and no named properties. */
+/** No holes and no named properties. `Object.keys` would create a string for each index. */
 function isDense(array: readonly unknown[]): boolean {
-  const keys = Object.keys(array)
-  return keys.length === array.length && (keys.length === 0 || keys.at(-1) === String(keys.length - 1))
+  if (Object.values(array).length !== array.length) return false
+  return !array.includes(undefined) || array.findIndex((_item, at) => !(at in array)) < 0
 }
 
-class Decoder {
+export class Decoder {
+  /** Complete once `next` has returned false. */
+  readonly root: unknown
   readonly #reader: ByteReader
-  readonly #objects: [Tag, object][] = []
+  readonly #objects: object[] = []
+  readonly #tags: Tag[] = []
   readonly #shared: readonly object[]
+  /** The object that is being filled, and how many of its entries are still to come. */
+  #current = -1
+  #left = 0
 
-  constructor(bytes: Uint8Array, shared: readonly object[]) {
+  constructor(bytes: Uint8Array, shared: readonly object[] = []) {
     this.#reader = new ByteReader(bytes, 'value')
     this.#shared = shared
+    this.root = this.#value()
   }
 
-  decode(): unknown {
-    const root = this.#value()
-    for (const [tag, object] of this.#objects) if (tag !== 'date' && tag !== 'bytes') this.#fill(tag, object)
-    this.#reader.end()
-    return root
+  /** Decodes about `bytes` more, and returns whether there is a rest. */
+  next(bytes: number): boolean {
+    const reader = this.#reader
+    for (const end = reader.offset + bytes; reader.offset < end; ) {
+      if (this.#left > 0) {
+        this.#left--
+        this.#addEntry(this.#tags[this.#current], this.#objects[this.#current] as object)
+        continue
+      }
+      const tag = this.#tags[++this.#current]
+      if (tag === undefined) {
+        reader.end()
+        return false
+      }
+      if (tag !== 'date' && tag !== 'bytes') this.#left = reader.count('count')
+    }
+    return true
   }
 
   #value(): unknown {
@@ -209,25 +315,24 @@ class Decoder {
       case 'string':
         return JSON.parse(reader.string(tag))
       case 'reference':
-        return this.#objects[reader.varint(tag)]?.[1] ?? reader.fail(tag, 'no such object')
+        return this.#objects[reader.varint(tag)] ?? reader.fail(tag, 'no such object')
       case 'shared':
         return this.#shared[reader.varint(tag)] ?? reader.fail(tag, 'no such object')
       default: {
         const object = CREATE[tag](reader)
-        this.#objects.push([tag, object])
+        this.#objects.push(object)
+        this.#tags.push(tag)
         return object
       }
     }
   }
 
-  #fill(tag: Tag, container: object): void {
-    for (let left = this.#reader.count('count'); left > 0; left--) {
-      const first = this.#value()
-      if (tag === 'array') (container as unknown[]).push(first)
-      else if (container instanceof Set) container.add(first)
-      else if (container instanceof Map) container.set(first, this.#value())
-      else setOwn(container, first as string, this.#value())
-    }
+  #addEntry(tag: Tag | undefined, container: object): void {
+    const first = this.#value()
+    if (tag === 'array') (container as unknown[]).push(first)
+    else if (container instanceof Set) container.add(first)
+    else if (container instanceof Map) container.set(first, this.#value())
+    else setOwn(container, first as string, this.#value())
   }
 }
 

@@ -50,6 +50,13 @@ export class SessionTable<Result> {
     return session.applied.get(sequence) ?? (sequence < session.floor || sinceIndex < session.horizon ? 'forgotten' : null)
   }
 
+  /** Whether `check` would return null now. Changes nothing. */
+  isNew({ session: id, sequence, floor, sinceIndex }: SessionCommand): boolean {
+    const session = this.#sessions.get(id)
+    if (sequence < Math.max(floor, session?.floor ?? 0) || sinceIndex < (session?.horizon ?? this.#evictedIndex)) return false
+    return session?.applied.has(sequence) !== true
+  }
+
   record({ session, sequence }: SessionCommand, applied: Applied<Result>): void {
     this.#sessions.get(session)?.applied.set(sequence, applied)
   }

@@ -1,4 +1,4 @@
-import { setOwn } from './values.js'
+import { setOwn } from '../values.js'
 
 /** Objects, arrays, maps and sets through one interface. */
 export interface Slots {

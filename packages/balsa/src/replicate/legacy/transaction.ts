@@ -1,25 +1,28 @@
 /**
+ * How release 0.2.0 runs a command. Old logs and mixed clusters depend on every detail, so its behaviour must not change.
+ *
  * Runs application code against the state, all or nothing. The code gets proxies that change the state in place and keep an undo log, so
  * the cost follows what it touches rather than the size of the state. Objects that it stores are checked and copied when it returns: the
  * state is always serializable, and shares nothing with the application.
  */
 import { BalsaError } from '@balsa/raft'
 import { slotsOf, UndoLog } from './undo-log.js'
-import { copyAroundProxies, encodeValue, isObject, kindOf, requirePrimitiveKey, unserializable } from './values.js'
+import { copyAroundProxies, encodeValue, isObject, kindOf, requirePrimitiveKey, unserializable } from '../values.js'
 
 const READS_PER_REPORT = 4096
 
 /**
  * Returns the encoded result of `run`. If that throws, or stores or returns something unserializable, the state is unchanged.
- * `onBusy` is called now and then while `run` keeps reading the state.
+ * `onBusy` is called now and then while `run` keeps reading the state, and `onReach` before `run` can change an object.
  */
 export function transact<State extends object>(
   state: State,
   mode: 'read' | 'write',
   run: (state: State) => unknown,
   onBusy?: () => void,
+  onReach?: (object: object) => void,
 ): Uint8Array {
-  return new Transaction(mode === 'write', onBusy).run(state, run)
+  return new Transaction(mode === 'write', onBusy, onReach).run(state, run)
 }
 
 function unsupported(): never {
@@ -37,10 +40,12 @@ class Transaction {
   readonly #foreign = new Set<unknown>()
   readonly #foreignSlots: [container: object, key: unknown][] = []
   readonly #onBusy: (() => void) | undefined
+  readonly #onReach: ((object: object) => void) | undefined
   #reads = 0
   #writable: boolean
 
-  constructor(writable: boolean, onBusy?: () => void) {
+  constructor(writable: boolean, onBusy?: () => void, onReach?: (object: object) => void) {
+    this.#onReach = onReach
     this.#onBusy = onBusy
     this.#writable = writable
   }
@@ -78,6 +83,7 @@ class Transaction {
     if (!isObject(value) || this.#foreign.has(value)) return value
     const known = this.#views.get(value)
     if (known !== undefined) return known
+    this.#onReach?.(value)
     const kind = kindOf(value)
     let view = value
     if (kind === 'date' || kind === 'bytes') {

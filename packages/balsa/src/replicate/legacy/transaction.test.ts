@@ -1,7 +1,7 @@
 import { SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { transact } from './transaction.js'
-import { decodeValue, encodeValue } from './values.js'
+import { decodeValue, encodeValue } from '../values.js'
 
 type Item = { n: number; other?: Item | undefined }
 const fresh = () => ({

@@ -1,0 +1,162 @@
+/**
+ * Makes the members agree on one state: when the cluster switches to replicating changes, and whenever a periodic check finds different
+ * hashes. The leader drives it, and a new leader starts over.
+ *
+ *  1. A `freeze` entry stops all changes, and every member hashes its state.
+ *  2. The leader collects the hashes. It picks the state of a majority of the voters, or else its own.
+ *  3. A member with that state appends all of it as `adopt`. A member with another one keeps its copy aside.
+ *
+ * The state goes through the log even if all hashes are equal. A member that later replays the old calls, perhaps with other code, then
+ * still arrives at the state that the following changes were computed on.
+ */
+import { BalsaError, type Member, type MemberId, messageOf } from '@balsa/raft'
+import type { LogEntry } from './entries.js'
+import type { MemberContext } from './member-context.js'
+import { collect } from './state/slices.js'
+import { decodeValue, encodeValue } from './values.js'
+
+/** [log index] -> the hash at that entry, or '' if the member does not have it yet. */
+const HASH = 'balsa.replicate.hash'
+/** [state version, hash] -> whether the member is appending that state. */
+const PUBLISH = 'balsa.replicate.publish'
+
+const POLL_MS = 20
+const IDLE_MS = 250
+const CALL_TIMEOUT_MS = 1000
+/** How long the leader waits for hashes, in addition to twice the time for its own. */
+const VOTE_TIMEOUT_MS = 10_000
+const CHECK_INTERVAL_MS = 60_000
+/** Checks are at least this many times as far apart as hashing takes. */
+const CHECK_SPACING = 100
+
+interface Poll {
+  readonly version: number
+  readonly hashes: ReadonlyMap<Member, string>
+}
+
+export class Auditor {
+  readonly #context: MemberContext
+  #checkAtMs: number
+  #checkedVersion = 0
+  #publishing: number | null = null
+  #isBusy = false
+
+  constructor(context: MemberContext) {
+    this.#context = context
+    this.#checkAtMs = context.ports.clock.now() + CHECK_INTERVAL_MS
+    context.replica.handlePeerCalls(HASH, (request) => {
+      const { check } = context.machine()
+      return encodeValue(check !== null && check.index === (decodeValue(request) as [number])[0] ? check.hash : '')
+    })
+    context.replica.handlePeerCalls(PUBLISH, (request) => encodeValue(this.#publish(...(decodeValue(request) as [number, string]))))
+    void this.#watch()
+  }
+
+  /** Begins what is due, if this member leads. */
+  async tick(): Promise<void> {
+    const context = this.#context
+    if (this.#isBusy || !context.isLeader || this.#due() === null) return
+    this.#isBusy = true
+    try {
+      // A new leader may still be applying an earlier switch.
+      await context.replica.readIndex()
+      const due = this.#due()
+      if (due === 'agree' || (due === 'check' && (await this.#findsDivergence()))) await this.#agree()
+    } catch (error) {
+      // After a leader change or a timeout, a later tick starts over.
+      if (!(error instanceof BalsaError)) context.ports.logger.error({ error: messageOf(error) }, 'comparing the states failed')
+    } finally {
+      this.#isBusy = false
+    }
+  }
+
+  async #watch(): Promise<void> {
+    while (!this.#context.isClosed) {
+      await this.#context.sleep(IDLE_MS)
+      await this.tick()
+    }
+  }
+
+  #due(): 'agree' | 'check' | null {
+    const { machine, isHeldBack, ports } = this.#context
+    const { mode, state, version } = machine().data
+    if (mode !== 'changes') return state === null || isHeldBack ? null : 'agree'
+    return version !== this.#checkedVersion && ports.clock.now() >= this.#checkAtMs && this.#holders().length > 1 ? 'check' : null
+  }
+
+  /** The members that hold a state. */
+  #holders(): Member[] {
+    const { members, witnesses } = this.#context.replica.status().configuration
+    return members.filter(({ id }) => !witnesses.includes(id))
+  }
+
+  async #findsDivergence(): Promise<boolean> {
+    const { version, hashes } = await this.#poll('check')
+    const differ = new Set(hashes.values()).size > 1
+    if (!differ) this.#checkedVersion = version
+    return differ
+  }
+
+  async #agree(): Promise<void> {
+    const context = this.#context
+    const { version, hashes } = await this.#poll('freeze')
+    const own = [...hashes].find(([{ id }]) => id === context.replica.id)
+    const chosen = this.#majorityOf(hashes) ?? own?.[1]
+    const [source] = (own?.[1] === chosen ? own : [...hashes].find(([, hash]) => hash === chosen)) ?? []
+    if (source === undefined) return
+    const diverged = [...hashes].filter(([, hash]) => hash !== chosen).map(([{ name }]) => name)
+    if (diverged.length > 0)
+      context.ports.logger.error({ diverged, source: source.name }, 'members have diverged, and will adopt the state of one')
+    while (context.isLeader && context.machine().data.version === version) {
+      const isPublishing = await this.#ask(source.id, PUBLISH, [version, chosen])
+      if (isPublishing !== true) return
+      await context.sleep(POLL_MS)
+    }
+  }
+
+  #majorityOf(hashes: Poll['hashes']): string | undefined {
+    const { voters, witnesses } = this.#context.replica.status().configuration
+    const electorate = voters.filter((id) => !witnesses.includes(id))
+    const votes = [...hashes].filter(([{ id }]) => electorate.includes(id)).map(([, hash]) => hash)
+    return votes.find((hash) => 2 * votes.filter((other) => other === hash).length > electorate.length)
+  }
+
+  /** Appends the entry and collects the hashes for it. Commands wait during a freeze, so that ends as soon as a majority agrees. */
+  async #poll(type: 'check' | 'freeze'): Promise<Poll> {
+    const context = this.#context
+    const { replica, ports } = context
+    const { index, result } = await replica.propose(encodeValue([type] satisfies LogEntry), { forward: false })
+    const startMs = ports.clock.now()
+    const members = this.#holders()
+    const hashes = new Map<Member, string>()
+    for (let ownMs = 0; ports.clock.now() < startMs + 3 * ownMs + VOTE_TIMEOUT_MS; await context.sleep(POLL_MS)) {
+      const { check } = context.machine()
+      if (!context.isLeader || check?.index !== index) throw new BalsaError('NOT_LEADER', 'the leader changed during the comparison')
+      if (check.hash === '') ownMs = ports.clock.now() - startMs
+      this.#checkAtMs = startMs + Math.max(CHECK_INTERVAL_MS, CHECK_SPACING * ownMs)
+      const missing = members.filter((member) => !hashes.has(member))
+      const responses = await Promise.all(missing.map(({ id }) => this.#ask(id, HASH, [index]).catch(() => '')))
+      for (const [at, member] of missing.entries()) if (responses[at] !== '') hashes.set(member, responses[at] as string)
+      if (hashes.size === members.length || (type === 'freeze' && this.#majorityOf(hashes) !== undefined)) break
+    }
+    return { version: result as number, hashes }
+  }
+
+  async #ask(member: MemberId, method: string, args: unknown[]): Promise<unknown> {
+    return decodeValue(await this.#context.replica.callPeer(member, method, encodeValue(args), { timeoutMs: CALL_TIMEOUT_MS }))
+  }
+
+  #publish(version: number, hash: string): boolean {
+    const context = this.#context
+    const machine = context.machine()
+    if (this.#publishing === version) return true
+    // After a restart, the replay may have given this member another state.
+    if (machine.data.version !== version || machine.check?.hash !== hash) return false
+    this.#publishing = version
+    collect(machine.encodeShared())
+      .then((payload) => context.append('adopt', version, hash, payload))
+      // The leader asks again.
+      .catch(() => (this.#publishing = null))
+    return true
+  }
+}

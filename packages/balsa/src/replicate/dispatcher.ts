@@ -1,0 +1,216 @@
+/**
+ * Takes this member's calls to the leader's executor. An attempt succeeds when this member applies its outcome, so the caller's next stale
+ * read sees it. Any doubt ends the attempt with an unknown outcome, and the `SessionProposer` repeats it.
+ *
+ *   peer call  an array of encoded session commands
+ *   response   for each, null once the leader has applied it, or [code, message]
+ */
+import {
+  type AppliedCommand,
+  BalsaError,
+  type CallOptions,
+  type ErrorCode,
+  Fifo,
+  type MemberId,
+  messageOf,
+  type Proposed,
+  type SessionOutcome,
+} from '@balsa/raft'
+import {
+  CallGuards,
+  cancelled,
+  cancelledUnknown,
+  decodeSessionCommand,
+  hasRule,
+  MAX_CALL_BYTES,
+  REPLICATE_TAG as TAG,
+  type SessionCommand,
+} from '@balsa/raft/internal'
+import { type Executor, proposeCall, type Request } from './executor.js'
+import { type MemberContext, unknownOutcome } from './member-context.js'
+import { adoptError, type CommandResult } from './results.js'
+import { decodeValue, encodeValue } from './values.js'
+
+type Outcome = Proposed<SessionOutcome<CommandResult>>
+type Response = readonly (readonly [ErrorCode, string] | null)[]
+
+interface Attempt extends Request {
+  stage: 'queued' | 'sent'
+  end(outcome: Outcome | BalsaError): void
+}
+
+const METHOD = 'balsa.replicate.run'
+const MAX_IN_FLIGHT = 8
+const MESSAGE_BYTES = 256 * 1024
+const MAX_SENT_BYTES = MAX_CALL_BYTES - 2 * MESSAGE_BYTES
+/** A peer call is repeated after this time, plus that for its bytes on a slow link. Each timeout in a row doubles it. */
+const RESEND_MS = 500
+const MAX_RESEND_MS = 4000
+const SLOW_BYTES_PER_MS = 100
+/** These concern the leader or the link to it, so the caller waits for another leader. */
+const LEADER_GONE: readonly ErrorCode[] = ['STOPPED', 'UNAVAILABLE', 'UNSUPPORTED']
+
+export class Dispatcher {
+  readonly #context: MemberContext
+  readonly #executor: Executor
+  readonly #guards: CallGuards
+  /** By sequence number. */
+  readonly #attempts = new Map<number, Attempt>()
+  readonly #queue = new Fifo<Attempt>()
+  /** The messages that the current leader has not responded to. */
+  readonly #inFlight = new Set<Attempt[]>()
+  #resendMs = RESEND_MS
+  #isScheduled = false
+
+  constructor(context: MemberContext, executor: Executor) {
+    const { replica, ports } = context
+    this.#context = context
+    this.#executor = executor
+    this.#guards = new CallGuards(ports.clock)
+    replica.handlePeerCalls(METHOD, (request) => this.#serve(request))
+    replica.on('role', () => {
+      for (const attempts of this.#inFlight) for (const attempt of attempts) attempt.end(unknownOutcome('the leader changed'))
+      this.#inFlight.clear()
+      this.#schedule()
+    })
+    replica.on('fatal', () => this.#abandon())
+    void replica.closed.then(() => {
+      this.#abandon()
+      this.#guards.stop()
+    })
+  }
+
+  get pending(): number {
+    return this.#attempts.size
+  }
+
+  /** One attempt, with the errors of `Replica.propose`. */
+  propose(bytes: Uint8Array, options: CallOptions): Promise<Outcome> {
+    const { program, replica, isClosed } = this.#context
+    // The replica refuses these itself, with the reason.
+    if (isClosed || bytes.length > program.maxEntryBytes) return replica.propose(bytes, options) as Promise<never>
+    const refusal = this.#guards.refusal(options) ?? replica.stall?.refusal
+    if (refusal) return Promise.reject(refusal)
+    const call = decodeSessionCommand(TAG, bytes) as SessionCommand
+    return new Promise((resolve, reject) => {
+      const end = (outcome: Outcome | BalsaError): void => {
+        if (attempt.isAbandoned === true) return
+        attempt.isAbandoned = true
+        this.#attempts.delete(call.sequence)
+        guard?.release()
+        if (outcome instanceof Error) reject(outcome)
+        else resolve(outcome)
+      }
+      const done = (error: BalsaError | null): void => {
+        if (attempt.isAbandoned !== true) end(error ?? unknownOutcome('this member has not applied the result'))
+      }
+      const attempt: Attempt = { call, bytes, stage: 'queued', isAbandoned: false, end, done }
+      const guard = this.#guards.guard(
+        { cancel: (reason, cause) => end((attempt.stage === 'queued' ? cancelled : cancelledUnknown)(reason, cause)) },
+        options,
+      )
+      this.#attempts.set(call.sequence, attempt)
+      this.#queue.push(attempt)
+      this.#schedule()
+    })
+  }
+
+  onOutcome({ session, sequence }: SessionCommand, outcome: SessionOutcome<CommandResult>, { index, term }: AppliedCommand): void {
+    const attempt = this.#attempts.get(sequence)
+    if (attempt?.call.session !== session) return
+    const machine = this.#context.machine()
+    if (outcome !== 'forgotten' && 'result' in outcome && !outcome.result.ok && machine.data.mode === 'changes') {
+      // A class cannot be sent. Running the command again here, without effect, gives the caller an error of its own class.
+      adoptError(outcome.result, attempt.failure ?? machine.withDraft((draft) => machine.run(attempt.call, draft).result))
+    }
+    attempt.end({ index, term, result: outcome })
+  }
+
+  #abandon(): void {
+    for (const attempt of this.#attempts.values()) if (attempt.stage !== 'queued') attempt.end(unknownOutcome('this member stopped'))
+    this.#inFlight.clear()
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#queue.length === 0) return
+    this.#isScheduled = true
+    this.#context.ports.clock.defer(() => {
+      this.#isScheduled = false
+      this.#flush()
+    })
+  }
+
+  #flush(): void {
+    const context = this.#context
+    const { replica } = context
+    const { leaderId } = replica
+    const version = Math.min(context.ownVersion, (leaderId === null ? null : replica.peerVersion(leaderId)) ?? 0)
+    if (context.isClosed || leaderId === null || version === 0) {
+      const error = new BalsaError('NO_LEADER', 'no leader is known and connected')
+      for (const attempt of this.#take(Infinity)) attempt.end(error)
+    } else if (!hasRule(version, 'replicatedChanges')) {
+      for (const attempt of this.#take(Infinity)) proposeCall(context, attempt)
+    } else if (context.isLeader) {
+      this.#executor.submit(this.#take(Infinity))
+    } else {
+      while (this.#queue.length > 0 && this.#inFlight.size < MAX_IN_FLIGHT) {
+        const attempts = this.#take(MESSAGE_BYTES)
+        for (const attempt of attempts) attempt.isPinned = attempt.bytes.length > MAX_SENT_BYTES
+        if (attempts.some(({ isPinned }) => isPinned === true)) this.#executor.submit(attempts)
+        else if (attempts.length > 0) void this.#send(leaderId, attempts)
+      }
+    }
+  }
+
+  #take(maxBytes: number): Attempt[] {
+    const attempts: Attempt[] = []
+    for (let bytes = 0; bytes < maxBytes; ) {
+      const attempt = this.#queue.shift()
+      if (attempt === undefined) break
+      if (attempt.isAbandoned === true) continue
+      attempt.stage = 'sent'
+      attempts.push(attempt)
+      bytes += attempt.bytes.length
+    }
+    return attempts
+  }
+
+  async #send(leader: MemberId, attempts: Attempt[]): Promise<void> {
+    const { replica } = this.#context
+    const request = encodeValue(attempts.map(({ bytes }) => bytes))
+    const timeoutMs = this.#resendMs + (request.length * this.#inFlight.add(attempts).size) / SLOW_BYTES_PER_MS
+    let response: Response
+    try {
+      response = decodeValue(await replica.callPeer(leader, METHOD, request, { timeoutMs })) as Response
+      this.#resendMs = RESEND_MS
+    } catch (error) {
+      response = attempts.map(() => [
+        error instanceof BalsaError && error.code !== 'MALFORMED' ? error.code : 'OUTCOME_UNKNOWN',
+        messageOf(error),
+      ])
+      this.#resendMs = Math.min(2 * this.#resendMs, MAX_RESEND_MS)
+    }
+    this.#inFlight.delete(attempts)
+    this.#schedule()
+    for (const [at, error] of response.entries()) {
+      if (error !== null) attempts[at]?.end(new BalsaError(LEADER_GONE.includes(error[0]) ? 'NO_LEADER' : error[0], error[1]))
+    }
+    // The leader has applied the rest. What is still pending after this member has caught up was skipped by a snapshot.
+    if (attempts.some(({ isAbandoned }) => isAbandoned !== true)) await replica.readIndex().catch(() => undefined)
+    for (const attempt of attempts) attempt.done(null)
+  }
+
+  async #serve(message: Uint8Array): Promise<Uint8Array> {
+    const requests: Request[] = []
+    const responses = (decodeValue(message) as Uint8Array[]).map((bytes) => {
+      const call = decodeSessionCommand(TAG, bytes)
+      if (call === null) throw new BalsaError('INVALID', `${METHOD}: a command has no session header`)
+      return new Promise<Response[number]>((resolve) =>
+        requests.push({ call, bytes, done: (error) => resolve(error && [error.code, error.message]) }),
+      )
+    })
+    this.#executor.submit(requests)
+    return encodeValue(await Promise.all(responses))
+  }
+}

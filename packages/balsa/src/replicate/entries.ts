@@ -1,0 +1,102 @@
+/**
+ * The log entries of `replicate`. Each is an array in the format of values.ts.
+ *
+ *   ['announce', Announcement]       a member's command names, and the initial state of a new cluster
+ *   ['call', name, args]             with a session header; below cluster version 3 every member runs it
+ *
+ * From cluster version 3:
+ *
+ *   ['batch', base, ...Part]         what some commands or migrations did (executor.ts)
+ *   ['reserve', ms]                  asks other members not to run commands for a while (executor.ts)
+ *   ['check']                        every member hashes its state (auditor.ts)
+ *   ['freeze']                       the same, and nothing changes the state until the next `adopt`
+ *   ['adopt', base, ...Part]         the state that every member continues with, as a `SharedState`
+ *
+ * `base` is the state version that the entry was computed on. At any other version the entry has no effect. A payload is a series of parts,
+ * and takes effect with the last one. The payload of a batch is a series of records:
+ *
+ *   record  u8 kind | subject | bytes result | bytes paths | bytes operations (state/changes.ts)
+ *   kind    0 a command returned, 1 it threw, 2 it did not run because the session table knows it, 3 a migration
+ *   subject varints session, sequence, floor and sinceIndex; or the string name of the migration
+ */
+import { ByteReader, type ByteWriter } from '@balsa/raft'
+import type { SessionCommand } from '@balsa/raft/internal'
+import type { CommandResult } from './results.js'
+import type { Changes } from './state/changes.js'
+
+export interface KnownMember {
+  readonly name: string
+  readonly commands: readonly string[]
+  /** The highest cluster version that it supports. Release 0.2.0 leaves it out. */
+  readonly version?: number | undefined
+}
+
+export interface Announcement extends KnownMember {
+  readonly id: number
+  /** Members whose announcements no longer count. */
+  readonly removed: readonly number[]
+  /** Encoded. */
+  readonly initial: Uint8Array
+  /** The migrations that `initial` does not need. */
+  readonly migrations?: readonly string[]
+}
+
+/** `id` is random for a batch, and the hash of the payload for `adopt`. */
+export type Part = readonly [id: number | string, position: number, count: number, bytes: Uint8Array]
+export type CallEntry = readonly ['call', string, readonly unknown[]]
+
+export type LogEntry =
+  | CallEntry
+  | readonly ['announce', Announcement]
+  | readonly ['batch' | 'adopt', number, ...Part]
+  | readonly ['reserve', number]
+  | readonly ['check' | 'freeze']
+
+export interface SharedState {
+  /** Null until the first announcement. */
+  state: object | null
+  migrated: readonly string[]
+}
+
+export type BatchRecord =
+  | { readonly call: SessionCommand; readonly result: CommandResult | null; readonly changes: Changes }
+  | { readonly migration: string; readonly changes: Changes }
+
+const KIND = { returned: 0, threw: 1, known: 2, migration: 3 }
+const NO_BYTES = new Uint8Array(0)
+
+export function writeRecord(writer: ByteWriter, record: BatchRecord): void {
+  if ('migration' in record) {
+    writer.u8(KIND.migration)
+    writer.string(record.migration)
+    writer.bytes(NO_BYTES)
+  } else {
+    const { call, result } = record
+    writer.u8(result === null ? KIND.known : result.ok ? KIND.returned : KIND.threw)
+    for (const field of [call.session, call.sequence, call.floor, call.sinceIndex]) writer.varint(field)
+    writer.bytes(result?.value ?? NO_BYTES)
+  }
+  writer.bytes(record.changes.paths)
+  writer.bytes(record.changes.operations)
+}
+
+export function* readRecords(payload: Uint8Array): Generator<BatchRecord> {
+  const reader = new ByteReader(payload, 'batch')
+  const readCall = (): SessionCommand => ({
+    session: reader.varint('session'),
+    sequence: reader.varint('sequence'),
+    floor: reader.varint('floor'),
+    sinceIndex: reader.varint('sinceIndex'),
+    command: NO_BYTES,
+  })
+  while (reader.remaining > 0) {
+    const kind = reader.u8('kind')
+    if (kind > KIND.migration) reader.fail('kind', 'unknown')
+    const subject = kind === KIND.migration ? reader.string('migration') : readCall()
+    // A copy, because the session table outlives the payload.
+    const value = new Uint8Array(reader.bytes('result'))
+    const changes = { paths: reader.bytes('paths'), operations: reader.bytes('operations') }
+    if (typeof subject === 'string') yield { migration: subject, changes }
+    else yield { call: subject, result: kind === KIND.known ? null : { ok: kind === KIND.returned, value }, changes }
+  }
+}

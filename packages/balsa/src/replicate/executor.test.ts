@@ -1,0 +1,97 @@
+import { describe, expect, it } from 'vitest'
+import { simulate } from './cluster.test-support.js'
+
+type State = { n: number; visits?: number }
+const add = (state: State) => ++state.n
+
+describe('commands', () => {
+  it('that arrive together share one entry, and a failed one does not disturb the others', async () => {
+    const commands = { add, fail: (state: State) => JSON.parse(`${add(state)}!`) }
+    const { cluster, call, follower, switched } = await simulate<State>(() => ({ initial: { n: 0 }, commands }))
+    await switched()
+    const member = await follower()
+    const { lastIndex } = cluster.status(member)
+    const results = await Promise.all(['add', 'fail', 'add'].map((name) => call(member, name).catch((error: Error) => error.name)))
+    expect([results, cluster.status(member).lastIndex]).toEqual([[1, 'SyntaxError', 2], lastIndex + 1])
+  })
+
+  it("throw the caller's own error class on every member, with the values of the run that counts", async () => {
+    let runs = 0
+    class SoldOut extends Error {
+      readonly details = { left: [0] }
+      readonly run = ++runs
+    }
+    const buy = (state: State) => {
+      if (state.n % 2 === 0) throw new SoldOut(`run ${runs + 1}`)
+    }
+    const { cluster, call } = await simulate<State>(() => ({ initial: { n: 0 }, commands: { add, buy } }))
+    for (const member of cluster.members) {
+      const run = runs + 1
+      // The next command of the batch removes the cause.
+      const [error] = await Promise.all([call(member, 'buy').catch((thrown: unknown) => thrown), call(member, 'add')])
+      expect(error).toBeInstanceOf(SoldOut)
+      expect(error).toMatchObject({ message: `run ${run}`, run, details: { left: [0] } })
+      await call(member, 'add')
+    }
+  })
+
+  it('keep their effect when their code changes', async () => {
+    let step = 1
+    const { cluster, call, restart, states } = await simulate<State>(() => ({
+      initial: { n: 0 },
+      commands: { add: (state) => (state.n += step) },
+    }))
+    for (const member of cluster.members) {
+      await call(member, 'add')
+      step *= 10
+      await restart(member)
+    }
+    expect(await states()).toEqual([{ n: 111 }, { n: 111 }, { n: 111 }])
+  })
+})
+
+describe('a new field', () => {
+  const commands = { add, visit: (state: State) => ++(state.visits as number) }
+  const migrations = { addVisits: (state: State) => (state.visits = state.n), double: (state: State) => ((state.visits as number) *= 2) }
+
+  it('is added once, in order, by the first member that has the migrations', async () => {
+    let release: object = {}
+    const { cluster, call, restart, follower, states, errors } = await simulate<State>(
+      () => ({ initial: { n: 5 }, commands, ...release }),
+      { snapshots: { maxLogBytes: 100 } },
+    )
+    release = { initial: { n: 5, visits: 0 }, migrations }
+    for (const member of [await follower(), ...cluster.members]) {
+      await restart(member)
+      await call(member, 'visit')
+    }
+    expect([(await states()).map(({ visits }) => visits), errors]).toEqual([[14, 14, 14], []])
+  })
+
+  it('needs no migration in a new cluster', async () => {
+    const { call } = await simulate<State>(() => ({ initial: { n: 5, visits: 0 }, commands, migrations }))
+    expect(await call(1, 'visit')).toBe(1)
+  })
+
+  it('is migrated after the switch, and until then the member serves', async () => {
+    let [release, isHeldBack] = [{}, true]
+    const { cluster, call, restart, instance } = await simulate<State>(() => ({ initial: { n: 5 }, commands, ...release }), {
+      isHeldBack: () => isHeldBack,
+    })
+    release = { migrations }
+    for (const member of cluster.members) await restart(member)
+    expect(await call(1, 'add')).toBe(6)
+    isHeldBack = false
+    await cluster.until(() => instance(1).machine.data.mode === 'frozen')
+    expect(await call(1, 'visit')).toBe(13)
+  })
+
+  it('is reported without a migration, and does not become NaN', async () => {
+    let initial: State = { n: 0 }
+    const { call, restart, errors } = await simulate<State>(() => ({ initial, commands }), { size: 1 })
+    initial = { n: 0, visits: 0 }
+    await restart(1)
+    expect(errors).toEqual([expect.stringContaining('state.visits')])
+    await expect(call(1, 'visit')).rejects.toThrow('state.visits would become NaN')
+  })
+})

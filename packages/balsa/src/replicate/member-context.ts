@@ -1,0 +1,115 @@
+/** What the parts of one member share: its replica and state machine, its ports, and the ways to wait and to append. */
+import { BalsaError, type Clock, type Random, type Replica, retryCall } from '@balsa/raft'
+import { hasRule, isLeaderChange } from '@balsa/raft/internal'
+import type { Logger } from '@balsa/server'
+import type { CommandMachine, EntryResult } from './command-machine.js'
+import type { LogEntry, Part } from './entries.js'
+import type { Program } from './program.js'
+import { split } from './state/slices.js'
+import type { Code } from './state/transaction.js'
+import { encodeValue } from './values.js'
+
+export type InstanceReplica = Replica<EntryResult, Code, Uint8Array>
+
+export interface InstancePorts {
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Pick<Logger, 'info' | 'error'>
+}
+
+const PART_HEADER_BYTES = 128
+const MAX_PART_BYTES = 512 * 1024
+
+export class MemberContext {
+  readonly program: Program
+  readonly replica: InstanceReplica
+  readonly ports: InstancePorts
+  /** A repair replaces the state machine. */
+  readonly machine: () => CommandMachine
+  readonly partBytes: number
+  isClosed = false
+  readonly #sleepers = new Set<() => void>()
+
+  constructor(program: Program, replica: InstanceReplica, ports: InstancePorts, machine: () => CommandMachine) {
+    this.program = program
+    this.replica = replica
+    this.ports = ports
+    this.machine = machine
+    this.partBytes = Math.min(MAX_PART_BYTES, program.maxEntryBytes - PART_HEADER_BYTES)
+    void replica.closed.then(() => {
+      this.isClosed = true
+      machine().check = null
+      for (const wake of this.#sleepers) wake()
+    })
+  }
+
+  /** The highest cluster version that this member supports. */
+  get ownVersion(): number {
+    return this.replica.peerVersion(this.replica.id) ?? 1
+  }
+
+  /** A failed replica keeps its last role. */
+  get isLeader(): boolean {
+    return !this.isClosed && this.replica.role === 'leader'
+  }
+
+  /**
+   * Whether a member that may not support change replication holds the cluster in the mode `calls`. A cluster in which no such member has
+   * announced itself does not wait for absent ones.
+   */
+  get isHeldBack(): boolean {
+    const { replica } = this
+    const { mode, members } = this.machine().data
+    if (mode !== 'calls') return false
+    const supports = (version: number | null | undefined): boolean => hasRule(version ?? 1, 'replicatedChanges')
+    if (supports(replica.supportedClusterVersion())) return false
+    const connected = replica.status().configuration.members.map(({ id }) => replica.peerVersion(id) ?? this.ownVersion)
+    return !connected.every(supports) || ![...members.values()].every(({ version }) => supports(version))
+  }
+
+  /** Ends early when the member stops, so that no timer keeps the process alive. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel()
+        this.#sleepers.delete(wake)
+        resolve()
+      }
+      const timer = this.ports.clock.setTimer(this.isClosed ? 0 : ms, wake)
+      this.#sleepers.add(wake)
+    })
+  }
+
+  /**
+   * Appends a payload in parts, through whichever member leads, and returns the last part's result. Retries are safe because of `base`.
+   * @throws A refusal only if the payload can never take effect.
+   */
+  async append(type: 'batch' | 'adopt', base: number, id: Part[0], payload: readonly Uint8Array[]): Promise<EntryResult> {
+    const parts = payload.flatMap((bytes) => [...split(bytes, this.partBytes)])
+    if (parts.length === 0) parts.push(new Uint8Array(0))
+    let result: EntryResult = null
+    for (const [position, bytes] of parts.entries()) {
+      result = await this.propose([type, base, id, position, parts.length, bytes])
+      if (result === null) break
+    }
+    return result
+  }
+
+  /** Retries across leader changes, so the entry may be applied more than once. */
+  async propose(entry: LogEntry): Promise<EntryResult> {
+    const bytes = encodeValue(entry)
+    let mayBeApplied = false
+    const shouldRetry = (error: BalsaError): boolean => {
+      mayBeApplied ||= error.family === 'unknown'
+      return error.family === 'unknown' || isLeaderChange(error)
+    }
+    try {
+      return (await retryCall(this.ports.clock, {}, () => this.replica.propose(bytes, { forward: true }), shouldRetry)).result
+    } catch (cause) {
+      throw mayBeApplied ? unknownOutcome('a retry was refused', cause) : cause
+    }
+  }
+}
+
+export const unknownOutcome = (why: string, cause?: unknown): BalsaError =>
+  new BalsaError('OUTCOME_UNKNOWN', `${why}: the command may still be applied`, { cause })

@@ -1,0 +1,67 @@
+/** A command's result in the log: its return value, or its error's name, message and primitive properties. */
+import { BalsaError, isErrorCode, messageOf } from '@balsa/raft'
+import { decodeValue, encodeValue } from './values.js'
+
+export interface CommandResult {
+  readonly ok: boolean
+  readonly value: Uint8Array
+}
+
+interface ErrorFields {
+  readonly name?: string
+  readonly message: string
+  readonly code?: string
+}
+
+/** What the command threw in this process, so that its caller gets the original class and stack. */
+const thrown = new WeakMap<CommandResult, unknown>()
+const BUILT_IN_ERRORS = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError]
+
+/** The class name travels under this key, because many error classes do not set `name`. */
+const CLASS_KEY = '\0class'
+
+/** Release 0.2.0 would show the class name as a property, so results that it may read have none. */
+export function failure(error: unknown, namesClass = true): CommandResult {
+  const result = { ok: false, value: encodeError(error, namesClass) }
+  thrown.set(result, error)
+  return result
+}
+
+function encodeError(error: unknown, namesClass: boolean): Uint8Array {
+  try {
+    const fields = error instanceof Error ? Object.entries({ ...error, name: error.name }) : []
+    if (namesClass && error instanceof Error) fields.push([CLASS_KEY, error.constructor.name])
+    const simple = fields.filter(([, value]) => ['string', 'number', 'boolean'].includes(typeof value))
+    return encodeValue({ ...Object.fromEntries(simple), message: messageOf(error) })
+  } catch {
+    return encodeValue({ message: 'the command threw a value that cannot be printed' })
+  }
+}
+
+function decodeError({ value }: CommandResult): { className: unknown; fields: ErrorFields } {
+  const { [CLASS_KEY]: className, ...fields } = decodeValue(value) as ErrorFields & { [CLASS_KEY]?: string }
+  return { className, fields }
+}
+
+/** Gives the caller of `logged` the error object from a local run of the same command, if that failed with the same class. */
+export function adoptError(logged: CommandResult, local: CommandResult): void {
+  const error = thrown.get(local)
+  if (local.ok) return
+  if (Buffer.compare(logged.value, local.value) !== 0) {
+    const { className, fields } = decodeError(logged)
+    if (!(error instanceof Error) || className !== decodeError(local).className) return
+    // A time or a random value in the error is that of the run that counts.
+    for (const [key, value] of Object.entries(fields)) if (Reflect.get(error, key) !== value) Reflect.defineProperty(error, key, { value })
+  }
+  thrown.set(logged, error)
+}
+
+/** Returns what the command returned, or throws what it threw. */
+export function settle(result: CommandResult): unknown {
+  if (result.ok) return decodeValue(result.value)
+  if (thrown.has(result)) throw thrown.get(result)
+  const { fields } = decodeError(result)
+  const { name, message, code = '' } = fields
+  const ErrorClass = BUILT_IN_ERRORS.find((each) => each.name === name) ?? Error
+  throw Object.assign(name === 'BalsaError' && isErrorCode(code) ? new BalsaError(code, message) : new ErrorClass(message), fields)
+}

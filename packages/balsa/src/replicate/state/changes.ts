@@ -1,0 +1,100 @@
+/**
+ * What one command has changed, as data. `paths` and `operations` are flat arrays in the format of values.ts.
+ *
+ *   paths       (parent, key)*. Each pair finds an object in the state before the command, and gives it the next number. The root is 0.
+ *   operations  (code, object, a, b)*. Objects of the state appear as `shared` values with their number; all others are new.
+ *
+ * Objects need no ids, and a reference to an existing object stays a reference.
+ */
+import { BalsaError } from '@balsa/raft'
+import { decodeValue, encodeValue, encodeWith, isObject } from '../values.js'
+import type { Editor } from './editor.js'
+
+/** Part of the format. The arguments a and b are: key and value; key; start and [count, items]; time; offset and bytes. */
+export const OPERATION = { set: 0, delete: 1, splice: 2, setTime: 3, write: 4 } as const
+
+export interface Changes {
+  readonly paths: Uint8Array
+  readonly operations: Uint8Array
+}
+
+export const NO_CHANGES: Changes = { paths: new Uint8Array(0), operations: new Uint8Array(0) }
+
+/** An object of the state, and where a command first reached it. */
+export interface Reached {
+  readonly target: object
+  readonly parent: Reached | null
+  readonly key: unknown
+}
+
+/** After this many linear searches in one command, arrays get an index. */
+const MAX_SEARCHES = 64
+
+/** The command must be rolled back already. `reachedBy` takes an object of the state or its view. */
+export function encodeChanges(operations: readonly unknown[], reachedBy: (object: object) => Reached | undefined): Changes {
+  if (operations.length === 0) return NO_CHANGES
+  const paths = new Paths()
+  const hooks = {
+    unwrap: (view: object) => reachedBy(view)?.target,
+    share: (target: object) => paths.numberOf(reachedBy(target) as Reached),
+  }
+  return { operations: encodeWith(operations, hooks), paths: encodeValue(paths.pairs) }
+}
+
+class Paths {
+  readonly pairs: unknown[] = []
+  readonly #numbers = new Map<Reached, number>()
+  #indexes: Map<object, Map<unknown, number>> | undefined
+  #searches = 0
+
+  numberOf(object: Reached): number {
+    const missing: Reached[] = []
+    let known = object
+    for (; known.parent !== null && !this.#numbers.has(known); known = known.parent) missing.push(known)
+    let number = this.#numbers.get(known) ?? 0
+    for (const step of missing.reverse()) {
+      number = this.pairs.push(number, this.#originalKey(step)) / 2
+      this.#numbers.set(step, number)
+    }
+    return number
+  }
+
+  /** Only a splice moves objects that the command has not reached yet. */
+  #originalKey({ target, parent, key }: Reached): unknown {
+    const array = parent?.target
+    if (!Array.isArray(array) || array[key as number] === target) return key
+    if (++this.#searches <= MAX_SEARCHES) return array.indexOf(target)
+    this.#indexes ??= new Map()
+    const index = this.#indexes.get(array) ?? new Map<unknown, number>()
+    if (index.size === 0) array.forEach((item, at) => index.set(item, at))
+    this.#indexes.set(array, index)
+    return index.get(target)
+  }
+}
+
+/** Throws CORRUPT, before any change, if `state` lacks an object that the command had. */
+export function applyChanges(state: object, changes: Changes, editor: Editor, beforeChange?: (object: object) => void): void {
+  if (changes.operations.length === 0) return
+  const objects = [state]
+  const paths = decodeValue(changes.paths) as unknown[]
+  for (let at = 0; at < paths.length; at += 2) {
+    const object = editor.get(objects[paths[at] as number] as object, paths[at + 1])
+    if (!isObject(object)) throw new BalsaError('CORRUPT', "a change refers to an object that this member's state does not have")
+    objects.push(object)
+  }
+  const operations = decodeValue(changes.operations, objects) as unknown[]
+  for (let at = 0; at < operations.length; at += 4) {
+    const object = operations[at + 1] as object
+    beforeChange?.(object)
+    applyOperation(editor, operations[at], object, operations[at + 2], operations[at + 3])
+  }
+}
+
+function applyOperation(editor: Editor, code: unknown, object: object, a: unknown, b: unknown): void {
+  if (code === OPERATION.set) editor.set(object, a, b)
+  else if (code === OPERATION.delete) editor.delete(object, a)
+  else if (code === OPERATION.splice) editor.splice(object as unknown[], a as number, ...(b as [number, unknown[]]))
+  else if (code === OPERATION.setTime) editor.setTime(object as Date, a as number)
+  else if (code === OPERATION.write) editor.write(object as Uint8Array, a as number, b as Uint8Array)
+  else throw new BalsaError('NEWER_VERSION', `a change was written by a newer version (operation ${String(code)})`)
+}

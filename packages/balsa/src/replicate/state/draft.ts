@@ -1,0 +1,171 @@
+/**
+ * Uncommitted changes to the state. They are made in place, and must be rolled back before any other code runs.
+ *
+ * Deleting a key is the exception, because putting it back in its position would mean rebuilding the container. An overlay hides the key
+ * instead, and holds the keys that are added afterwards. A rollback therefore costs as much as the changes did.
+ */
+import { type Collection, DIRECT, type Editor, isCollection } from './editor.js'
+
+interface Added {
+  readonly key: unknown
+  value: unknown
+}
+
+interface Overlay {
+  readonly hidden: Set<unknown>
+  readonly added: Map<unknown, Added>
+  /** In insertion order. An entry counts only while `added` holds it. */
+  readonly order: Added[]
+  /** The rollback rebuilds the container, so keys are really deleted. No savepoint is taken meanwhile: a transaction undoes its purge. */
+  isPurged: boolean
+  /** How often iterators have passed a hidden key. */
+  skipped: number
+}
+
+const SKIPS_PER_KEY = 8
+
+const isIndex = (key: unknown): boolean => String(Number(key) >>> 0) === key
+
+export class Draft implements Editor {
+  readonly #undo: (() => unknown)[] = []
+  readonly #overlays = new Map<object, Overlay>()
+
+  /** For `rollBack`. */
+  get savepoint(): number {
+    return this.#undo.length
+  }
+
+  rollBack(savepoint = 0): void {
+    while (this.#undo.length > savepoint) this.#undo.pop()?.()
+  }
+
+  has(container: object, key: unknown): boolean {
+    const overlay = this.#overlays.get(container)
+    return overlay?.added.has(key) === true || (overlay?.hidden.has(key) !== true && DIRECT.has(container, key))
+  }
+
+  get(container: object, key: unknown): unknown {
+    const overlay = this.#overlays.get(container)
+    const added = overlay?.added.get(key)
+    return added !== undefined || overlay?.hidden.has(key) === true ? added?.value : DIRECT.get(container, key)
+  }
+
+  size(collection: Collection): number {
+    const overlay = this.#overlays.get(collection)
+    return collection.size + (overlay === undefined ? 0 : overlay.added.size - overlay.hidden.size)
+  }
+
+  /** Follows changes during the iteration, as the iterators of Map and Set do. */
+  *keys(container: object): Generator<unknown, undefined> {
+    for (const key of isCollection(container) ? container.keys() : Object.keys(container)) {
+      const overlay = this.#overlays.get(container)
+      if (overlay?.hidden.has(key) !== true) yield key
+      else if (isCollection(container) && ++overlay.skipped > SKIPS_PER_KEY * container.size) this.#purge(container, overlay)
+    }
+    const overlay = this.#overlays.get(container)
+    for (const entry of overlay?.order ?? []) if (overlay?.added.get(entry.key) === entry) yield entry.key
+  }
+
+  /** The container, or a shallow copy of it that includes its overlay. */
+  readonly contentsOf = (container: object): object => {
+    if (!this.#overlays.has(container)) return container
+    if (container instanceof Set) return new Set(this.keys(container))
+    const copy = container instanceof Map ? new Map() : {}
+    for (const key of this.keys(container)) DIRECT.set(copy, key, this.get(container, key))
+    return copy
+  }
+
+  set(container: object, key: unknown, value: unknown): void {
+    if (Array.isArray(container)) this.#saveLength(container, key === 'length' ? Number(value) : container.length)
+    const overlay = this.#overlays.get(container)
+    const added = overlay?.added.get(key)
+    const before = this.get(container, key)
+    if (added !== undefined) {
+      added.value = value
+      this.#undo.push(() => (added.value = before))
+    } else if (this.has(container, key)) {
+      DIRECT.set(container, key, value)
+      this.#undo.push(() => DIRECT.set(container, key, before))
+    } else if (overlay === undefined) {
+      DIRECT.set(container, key, value)
+      this.#undo.push(() => DIRECT.delete(container, key))
+    } else {
+      // Map and Set turn the key -0 into 0.
+      const entry = { key: key === 0 ? 0 : key, value }
+      overlay.added.set(key, entry)
+      overlay.order.push(entry)
+      this.#undo.push(() => overlay.added.delete(overlay.order.pop()?.key))
+    }
+  }
+
+  delete(container: object, key: unknown): void {
+    if (!this.has(container, key)) return
+    if (Array.isArray(container)) {
+      this.#saveEntries(container, isIndex(key) ? [key] : Object.keys(container).filter((name) => !isIndex(name)))
+      return DIRECT.delete(container, key)
+    }
+    const { hidden, added, isPurged } = this.#overlays.get(container) ?? this.#addOverlay(container)
+    const entry = added.get(key)
+    if (entry === undefined && isPurged) return DIRECT.delete(container, key)
+    if (entry === undefined) hidden.add(key)
+    else added.delete(key)
+    this.#undo.push(() => (entry === undefined ? hidden.delete(key) : added.set(key, entry)))
+  }
+
+  splice(array: unknown[], start: number, count: number, items: readonly unknown[]): void {
+    const removed = array.slice(start, start + count)
+    DIRECT.splice(array, start, count, items)
+    this.#undo.push(() => DIRECT.splice(array, start, items.length, removed))
+  }
+
+  setTime(date: Date, time: number): void {
+    this.#undo.push(date.setTime.bind(date, date.getTime()))
+    date.setTime(time)
+  }
+
+  write(bytes: Uint8Array, offset: number, data: Uint8Array): void {
+    this.#undo.push(bytes.set.bind(bytes, bytes.slice(offset, offset + data.length), offset))
+    bytes.set(data, offset)
+  }
+
+  #addOverlay(container: object): Overlay {
+    const overlay: Overlay = { hidden: new Set(), added: new Map(), order: [], isPurged: false, skipped: 0 }
+    this.#overlays.set(container, overlay)
+    this.#undo.push(() => this.#overlays.delete(container))
+    return overlay
+  }
+
+  #saveLength(array: unknown[], kept: number): void {
+    const { length } = array
+    // The assignment is about to throw.
+    if (kept >>> 0 !== kept) return
+    const tail = array.slice(kept)
+    this.#undo.push(() => {
+      array.length = length
+      tail.forEach((item, at) => (array[kept + at] = item))
+    })
+  }
+
+  /** The rollback appends these entries again, in this order. */
+  #saveEntries(container: object, keys: readonly unknown[]): void {
+    const values = keys.map((key) => DIRECT.get(container, key))
+    this.#undo.push(() => {
+      for (const key of keys) DIRECT.delete(container, key)
+      for (const [at, key] of keys.entries()) DIRECT.set(container, key, values[at])
+    })
+  }
+
+  /** A loop that keeps deleting the first key would pass all earlier ones each time. Once that has cost as much as a copy, delete them. */
+  #purge(collection: Collection, overlay: Overlay): void {
+    const hidden = [...overlay.hidden]
+    this.#saveEntries(collection, [...collection.keys()])
+    for (const key of hidden) collection.delete(key)
+    overlay.hidden.clear()
+    overlay.isPurged = true
+    this.#undo.push(() => {
+      for (const key of hidden) overlay.hidden.add(key)
+      overlay.isPurged = false
+      overlay.skipped = 0
+    })
+  }
+}

@@ -1,0 +1,85 @@
+import { inspect } from 'node:util'
+import { SeededRandom } from '@balsa/raft'
+import { describe, expect, it } from 'vitest'
+import { decodeValue, encodeValue } from '../values.js'
+import { applyChanges, type Changes } from './changes.js'
+import { Draft } from './draft.js'
+import { DIRECT } from './editor.js'
+import { fresh, randomCommand, type State } from './random-commands.test-support.js'
+import { runCommand, runReader } from './transaction.js'
+
+const text = (value: unknown) => encodeValue(value).join()
+
+function commit<Value extends object>(state: Value, command: (state: Value) => unknown): number {
+  const { changes } = runCommand(state, command, { draft: new Draft() })
+  applyChanges(state, changes, DIRECT)
+  return changes.paths.length + changes.operations.length
+}
+
+describe('a command', () => {
+  it.each([1, 2, 3])('behaves like plain JavaScript, leaves no trace, and its changes give the same state (seed %i)', (seed) => {
+    const random = new SeededRandom(seed)
+    const [state, model] = [fresh(), fresh()]
+    for (let batch = 0; batch < 200; batch++) {
+      const [before, draft, log] = [text(state), new Draft(), [] as Changes[]]
+      for (let left = random.int(8); left >= 0; left--) {
+        const [command, failing] = [randomCommand(random), randomCommand(random)]
+        expect(() => runCommand(state, (view) => [failing(view), JSON.parse('!')], { draft })).toThrow(SyntaxError)
+        const { result, changes } = runCommand(state, command, { draft })
+        expect(result.join(), `result in batch ${batch}`).toBe(text(command(model)))
+        applyChanges(state, changes, draft)
+        log.push(changes)
+      }
+      draft.rollBack()
+      expect(text(state), `rollback of batch ${batch}`).toBe(before)
+      for (const changes of log) applyChanges(state, changes, DIRECT)
+      expect(text(state), `state after batch ${batch}`).toBe(text(model))
+    }
+  })
+
+  it.each<(state: State) => unknown>([
+    (state) => void (state.bare['bad'] = { deep: [/x/] }),
+    (state) => void (state.bare['bad'] = () => 1),
+    (state) => Object.freeze(state),
+    (state) => Object.assign(state.map, { extra: 1 }),
+    (state) => Map.prototype.set.call(state.map, 1, 1),
+    (state) => structuredClone(state.set),
+    (state) => state.set.add({}),
+    (state) => (state.list.length = -1),
+    () => new WeakMap(),
+    async (state) => (state.bare['n'] = await Promise.resolve(2)),
+  ])('throws at what cannot be replicated (%#)', async (run) => {
+    const state = fresh()
+    expect(() => commit(state, (view) => view.list.push({ n: 1 }) && run(view))).toThrow(
+      /serialize|frozen|extensible|cloned|length|synchronous/,
+    )
+    await Promise.resolve()
+    expect(state).toEqual(fresh())
+  })
+
+  it('logs only what it changed, and only the last value', () => {
+    const state = { n: 0, queue: Array.from({ length: 30_000 }, (_, n) => ({ n })), done: [] as unknown[], bytes: new Uint8Array(9999) }
+    expect(commit(state, ({ queue, done, bytes }) => [done.push(queue.shift()), (bytes[5000] = 1)])).toBeLessThan(100)
+    expect(commit(state, (view) => view.queue.forEach(() => view.n++))).toBeLessThan(100)
+    commit(state, ({ queue, done }) => [queue.shift(), done.push(queue.splice(0, 25_000))])
+    expect(state.done.flat()).toEqual(Array.from({ length: 25_001 }, (_, n) => ({ n: n && n + 1 })))
+    expect(state.queue[0]).toEqual({ n: 25_002 })
+  })
+
+  it('shares nothing with the application, and cannot reach a prototype', () => {
+    const [state, item] = [fresh(), { n: 1 }]
+    expect(decodeValue(runReader(state, ({ byName }: State) => byName['__proto__']))).toBeUndefined()
+    commit(state, ({ byName }) => (byName['__proto__'] = item))
+    item.n = 2
+    expect(Object.entries(state.byName)).toEqual([['__proto__', { n: 1 }]])
+    const { changes } = runCommand(state, ({ byName }: State) => Object.assign(byName['__proto__'] ?? {}, item), { draft: new Draft() })
+    expect(() => applyChanges(fresh(), changes, DIRECT)).toThrow(expect.objectContaining({ code: 'CORRUPT' }))
+  })
+})
+
+it('a reader can print the state, but not change it', () => {
+  const state = { ...fresh(), set: new Set([1]) }
+  expect(() => runReader(state, ({ list }: State) => list.shift())).toThrow(/only be changed inside a command/)
+  expect(decodeValue(runReader(state, ({ bytes, set }: State) => bytes[0]?.fill(1) && inspect(set)))).toBe('Set(1) { 1 }')
+  expect(state.bytes).toEqual(fresh().bytes)
+})

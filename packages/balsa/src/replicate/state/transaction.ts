@@ -1,0 +1,206 @@
+/**
+ * Runs application code against the state, records its changes, and undoes them. The code gets views, so the cost follows what it touches
+ * rather than the size of the state. Objects that it stores are encoded when it returns: the state shares nothing with the application.
+ */
+import { BalsaError } from '@balsa/raft'
+import { encodeWith, isObject, requirePrimitiveKey, unserializable } from '../values.js'
+import { type Changes, encodeChanges, OPERATION, type Reached } from './changes.js'
+import { Draft } from './draft.js'
+import { DIRECT, isCollection } from './editor.js'
+import { collectionView, type Handle, isLength, objectView, unsupported, wasBypassed } from './views.js'
+
+const READS_PER_REPORT = 4096
+
+export type Code = (state: never) => unknown
+
+interface Context {
+  /** Holds the changes of earlier commands in the batch. */
+  readonly draft: Draft
+  /** The program's `initial`, to recognize a field that needs a migration. */
+  readonly initial?: object
+  /** Called now and then while the code keeps reading the state. */
+  readonly onBusy?: () => void
+}
+
+/** Throws what `command` throws, and INVALID if it stores or returns something unserializable. */
+export function runCommand(state: object, command: Code, context: Context): { result: Uint8Array; changes: Changes } {
+  const transaction = new Transaction(context, true)
+  const result = transaction.run(state, command)
+  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodes.get(object)) }
+}
+
+/** Returns the encoded result. */
+export const runReader = (state: object, reader: Code): Uint8Array => new Transaction({ draft: new Draft() }, false).run(state, reader)
+
+class Transaction {
+  readonly context: Context
+  /** In the format of changes.ts, with views for the objects of the state. */
+  readonly operations: unknown[] = []
+  /** By object of the state, and by its view. */
+  readonly nodes = new Map<object, Node>()
+  /** Nodes whose views are not proxies, and can change unobserved. */
+  readonly unobserved: Node[] = []
+  /** The application's own objects that it has stored. */
+  #foreign: Set<object> | undefined
+  #isWritable: boolean
+  #reads = 0
+
+  constructor(context: Context, isWritable: boolean) {
+    this.context = context
+    this.#isWritable = isWritable
+  }
+
+  run(state: object, code: Code): Uint8Array {
+    const { draft } = this.context
+    const { savepoint, contentsOf } = draft
+    try {
+      const result = code(this.viewOf(state, null, null) as never)
+      if (result instanceof Promise) {
+        // The rest of the function fails at its next write. The caller gets the error below instead.
+        result.catch(() => undefined)
+        throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
+      }
+      for (const node of this.unobserved) node.compareView()
+      return encodeWith(result, { unwrap: (view) => this.nodes.get(view)?.target, contentsOf })
+    } finally {
+      this.#isWritable = false
+      draft.rollBack(savepoint)
+    }
+  }
+
+  viewOf(value: unknown, parent: Node | null, key: unknown): unknown {
+    if (++this.#reads % READS_PER_REPORT === 0) this.context.onBusy?.()
+    if (!isObject(value) || this.#foreign?.has(value) === true) return value
+    const known = this.nodes.get(value)
+    if (known !== undefined) return known.view
+    const node = new Node(this, value, parent, key)
+    this.nodes.set(value, node).set(node.view, node)
+    return node.view
+  }
+
+  /** What the draft holds for a value of the application. */
+  toStored(value: unknown): unknown {
+    if (typeof value === 'function' || typeof value === 'symbol') throw unserializable(`a ${typeof value}`)
+    if (!isObject(value)) return value
+    const node = this.nodes.get(value)
+    if (node === undefined) (this.#foreign ??= new Set()).add(value)
+    return node?.target ?? value
+  }
+
+  requireWritable(): void {
+    if (this.#isWritable) return
+    throw new BalsaError('INVALID', 'replicated state can only be changed inside a command', {
+      hint: 'In a read, copy before sorting or changing, for example with toSorted().',
+    })
+  }
+}
+
+/** One object of the state within one transaction. */
+class Node implements Handle, Reached {
+  readonly target: object
+  readonly parent: Node | null
+  readonly key: unknown
+  readonly draft: Draft
+  readonly view: object
+  readonly #transaction: Transaction
+  /** Where `operations` holds the value of each key that was set, so that only the last one is logged. */
+  #assignments: Map<unknown, number> | undefined
+
+  constructor(transaction: Transaction, target: object, parent: Node | null, key: unknown) {
+    this.#transaction = transaction
+    this.target = target
+    this.parent = parent
+    this.key = key
+    this.draft = transaction.context.draft
+    const copy = target instanceof Date ? new Date(target) : target instanceof Uint8Array ? target.slice() : null
+    const unobserved = copy ?? (isCollection(target) ? collectionView(this) : null)
+    if (unobserved !== null) transaction.unobserved.push(this)
+    this.view = unobserved === null ? objectView(this) : Object.preventExtensions(unobserved)
+  }
+
+  get(key: unknown): unknown {
+    return this.#transaction.viewOf(this.draft.get(this.target, key), this, key)
+  }
+
+  set(key: unknown, value: unknown): void {
+    const { target, draft } = this
+    this.#transaction.requireWritable()
+    requirePrimitiveKey(key)
+    if (isLength(target, key)) return this.#setLength(Number(value))
+    if (Number.isNaN(value) && !draft.has(target, key)) this.#refuseMissingField(key)
+    draft.set(target, key, this.#transaction.toStored(value))
+    this.#assignments ??= new Map()
+    const position = this.#assignments.get(key)
+    if (position === undefined) this.#assignments.set(key, this.#record(OPERATION.set, key, value))
+    else this.#transaction.operations[position] = value
+  }
+
+  delete(key: unknown): boolean {
+    this.#transaction.requireWritable()
+    if (!this.draft.has(this.target, key)) return false
+    this.draft.delete(this.target, key)
+    const position = this.#assignments?.get(key)
+    if (position !== undefined) this.#transaction.operations[position] = undefined
+    this.#assignments?.delete(key)
+    this.#record(OPERATION.delete, key)
+    return true
+  }
+
+  splice(start: number, count: number, items: unknown[]): unknown[] {
+    const transaction = this.#transaction
+    const array = this.target as unknown[]
+    transaction.requireWritable()
+    const removed = array.slice(start, start + count).map((item, at) => transaction.viewOf(item, this, start + at))
+    const stored = items.map((item) => transaction.toStored(item))
+    this.draft.splice(array, start, count, stored)
+    this.#assignments = undefined
+    this.#record(OPERATION.splice, start, [count, items])
+    return removed
+  }
+
+  /** The view of a Date or Uint8Array is a copy. This records how it differs. */
+  compareView(): void {
+    const { target, view, draft } = this
+    if (isCollection(view) && wasBypassed(view)) unsupported()
+    if (target instanceof Date && view instanceof Date && !Object.is(target.getTime(), view.getTime())) {
+      draft.setTime(target, view.getTime())
+      this.#record(OPERATION.setTime, view.getTime())
+    }
+    if (target instanceof Uint8Array && view instanceof Uint8Array && Buffer.compare(target, view) !== 0) {
+      let [start, end] = [0, view.length]
+      while (view[start] === target[start]) start++
+      while (end > start && view[end - 1] === target[end - 1]) end--
+      draft.write(target, start, view.subarray(start, end))
+      this.#record(OPERATION.write, start, view.subarray(start, end))
+    }
+  }
+
+  #setLength(length: number): void {
+    if (length === (this.target as unknown[]).length) return
+    this.draft.set(this.target, 'length', length)
+    this.#assignments = undefined
+    this.#record(OPERATION.set, 'length', length)
+  }
+
+  /** Returns the position of `b`. */
+  #record(code: number, a: unknown, b?: unknown): number {
+    return this.#transaction.operations.push(code, this.view, a, b) - 1
+  }
+
+  /** Catches `state.visits++` after `visits` was added to `initial` without a migration. */
+  #refuseMissingField(key: unknown): void {
+    const path = pathTo(this, key)
+    let expected: unknown = this.#transaction.context.initial
+    for (const step of path) expected = isObject(expected) ? DIRECT.get(expected, step) : undefined
+    if (typeof expected !== 'number' || Number.isNaN(expected)) return
+    throw new BalsaError('INVALID', `state.${path.join('.')} would become NaN: it is in initial, but not in the stored state`, {
+      hint: 'initial applies only to a new cluster. Add the field with a migration.',
+    })
+  }
+}
+
+function pathTo(container: Reached, key: unknown): unknown[] {
+  const path = [key]
+  for (let step = container; step.parent !== null; step = step.parent) path.push(step.key)
+  return path.reverse()
+}

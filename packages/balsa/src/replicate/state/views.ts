@@ -1,0 +1,185 @@
+/** What application code gets in place of a container of the state. Every access goes through a handle. */
+import { BalsaError } from '@balsa/raft'
+import type { Draft } from './draft.js'
+import type { Collection } from './editor.js'
+
+/** One container within one transaction. Values go in and out as the application sees them. */
+export interface Handle {
+  readonly target: object
+  readonly draft: Draft
+  get(key: unknown): unknown
+  set(key: unknown, value: unknown): void
+  delete(key: unknown): boolean
+  splice(start: number, count: number, items: unknown[]): unknown[]
+}
+
+export function unsupported(): never {
+  throw new BalsaError('INVALID', 'replicated state cannot be frozen, given accessors or prototypes, or changed through a prototype')
+}
+
+type Method = (this: unknown, ...args: unknown[]) => unknown
+
+const clamp = (value: number, max: number): number => Math.min(Math.max(value, 0), max)
+const toInteger = (value: unknown): number => Math.trunc(value as number) || 0
+
+/** The built-in versions would move every element through the proxy. */
+const SPLICING = new Map<unknown, (array: Handle, length: number, args: unknown[]) => unknown>([
+  ['shift', (array, length) => array.splice(0, Math.min(1, length), [])[0]],
+  [
+    'unshift',
+    (array, length, items) => {
+      array.splice(0, 0, items)
+      return length + items.length
+    },
+  ],
+  [
+    'splice',
+    (array, length, args) => {
+      const from = toInteger(args[0])
+      const start = clamp(from < 0 ? length + from : from, length)
+      return array.splice(start, clamp(args.length === 1 ? length : toInteger(args[1]), length - start), args.slice(2))
+    },
+  ],
+])
+
+class ObjectTraps implements ProxyHandler<object> {
+  readonly #handle: Handle
+
+  constructor(handle: Handle) {
+    this.#handle = handle
+  }
+
+  get(target: object, key: string | symbol, view: unknown): unknown {
+    const handle = this.#handle
+    const value = handle.get(key)
+    // `state.users[name].admin = true` must not reach Object.prototype.
+    if (value !== undefined || key === '__proto__' || handle.draft.has(target, key)) return value
+    const inherited = (Object.getPrototypeOf(target) as Record<PropertyKey, unknown> | null)?.[key]
+    const splicing = SPLICING.get(key)
+    if (splicing === undefined || !Array.isArray(target)) return inherited
+    return function (this: unknown, ...args: unknown[]): unknown {
+      return this === view ? splicing(handle, target.length, args) : (inherited as Method).apply(this, args)
+    }
+  }
+
+  has(target: object, key: string | symbol): boolean {
+    const prototype = Reflect.getPrototypeOf(target)
+    return this.#handle.draft.has(target, key) || (prototype !== null && key in prototype)
+  }
+
+  ownKeys(target: object): (string | symbol)[] {
+    return Reflect.ownKeys(this.#handle.draft.contentsOf(target))
+  }
+
+  getOwnPropertyDescriptor(target: object, key: string | symbol): PropertyDescriptor | undefined {
+    if (!this.#handle.draft.has(target, key)) return undefined
+    const isOrdinary = !isLength(target, key)
+    return { value: this.#handle.get(key), writable: true, enumerable: isOrdinary, configurable: isOrdinary }
+  }
+
+  set(_target: object, key: string | symbol, value: unknown): boolean {
+    this.#handle.set(key, value)
+    return true
+  }
+
+  deleteProperty(target: object, key: string | symbol): boolean {
+    if (isLength(target, key)) return false
+    this.#handle.delete(key)
+    return true
+  }
+
+  readonly defineProperty = unsupported
+  readonly setPrototypeOf = unsupported
+  readonly preventExtensions = unsupported
+}
+
+export const isLength = (target: object, key: unknown): boolean => key === 'length' && Array.isArray(target)
+
+export const objectView = (handle: Handle): object => new Proxy(handle.target, new ObjectTraps(handle))
+
+const HANDLE = Symbol('handle')
+type View = Collection & { readonly [HANDLE]: Handle }
+
+const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
+
+/** Unlike a generator it has no `return`, so it can go on after a `break`. */
+function iterate({ draft, target }: Handle, map: (key: unknown) => unknown): object {
+  const keys = draft.keys(target)
+  const next = (): IteratorResult<unknown> => {
+    const step = keys.next()
+    return step.done === true ? step : { value: map(step.value), done: false }
+  }
+  return Object.assign(Object.create(ITERATOR_PROTOTYPE) as object, { next })
+}
+
+const valueAt = (handle: Handle, key: unknown): unknown => (handle.target instanceof Set ? key : handle.get(key))
+const copyOf = (view: Collection): Collection => (view instanceof Map ? new Map(view.entries()) : new Set(view.keys()))
+
+function put(handle: Handle, view: View, key: unknown, value: unknown): View {
+  handle.set(key, value)
+  return view
+}
+
+function getOrInsert(handle: Handle, key: unknown, compute: Method): unknown {
+  if (!handle.draft.has(handle.target, key)) handle.set(key, compute(key))
+  return handle.get(key)
+}
+
+const COLLECTION_METHODS: Record<string, (handle: Handle, view: View, a: unknown, b: unknown) => unknown> = {
+  has: ({ draft, target }, _view, key) => draft.has(target, key),
+  get: (handle, _view, key) => handle.get(key),
+  set: put,
+  add: (handle, view, key) => put(handle, view, key, undefined),
+  getOrInsert: (handle, _view, key, value) => getOrInsert(handle, key, () => value),
+  getOrInsertComputed: (handle, _view, key, compute) => getOrInsert(handle, key, compute as Method),
+  delete: (handle, _view, key) => handle.delete(key),
+  clear(handle) {
+    for (const key of handle.draft.keys(handle.target)) handle.delete(key)
+  },
+  keys: (handle) => iterate(handle, (key) => key),
+  values: (handle) => iterate(handle, (key) => valueAt(handle, key)),
+  entries: (handle) => iterate(handle, (key) => [key, valueAt(handle, key)]),
+  forEach(handle, view, visit, self) {
+    for (const key of handle.draft.keys(handle.target)) (visit as Method).call(self, valueAt(handle, key), key, view)
+  },
+}
+
+/** Overrides every method that this runtime has. Those that are not listed above, such as `union`, only read: they run on a copy. */
+function overridesOf(prototype: object, iterator: string): [PropertyKey, PropertyDescriptor][] {
+  const override = (name: string): PropertyDescriptor => ({
+    value(this: View, a: unknown, b: unknown): unknown {
+      const method = COLLECTION_METHODS[name]
+      return method === undefined ? (Reflect.get(prototype, name) as Method).call(copyOf(this), a, b) : method(this[HANDLE], this, a, b)
+    },
+  })
+  function size(this: View): number {
+    return this[HANDLE].draft.size(this[HANDLE].target as Collection)
+  }
+  function inspect(this: View): Collection {
+    return copyOf(this)
+  }
+  const names = Object.getOwnPropertyNames(prototype).filter((name) => name !== 'constructor' && name !== 'size')
+  return [
+    ...names.map((name): [string, PropertyDescriptor] => [name, override(name)]),
+    ['size', { get: size }],
+    [Symbol.iterator, override(iterator)],
+    [Symbol.for('nodejs.util.inspect.custom'), { value: inspect }],
+  ]
+}
+
+const MAP_OVERRIDES = overridesOf(Map.prototype, 'entries')
+const SET_OVERRIDES = overridesOf(Set.prototype, 'values')
+const PLACEHOLDER = Symbol('replicated state: copy it with new Map() or new Set() first')
+
+/**
+ * A real Map or Set, because deep comparisons do not recognize a proxy of one. Its only entry is a symbol, so that `structuredClone`, which
+ * ignores the overrides, throws.
+ */
+export function collectionView(handle: Handle): object {
+  const view = handle.target instanceof Map ? new Map().set(PLACEHOLDER, PLACEHOLDER) : new Set().add(PLACEHOLDER)
+  for (const [name, descriptor] of view instanceof Map ? MAP_OVERRIDES : SET_OVERRIDES) Object.defineProperty(view, name, descriptor)
+  return Object.preventExtensions(Object.defineProperty(view, HANDLE, { value: handle }))
+}
+
+/** Whether a call such as `Map.prototype.set.call(view)` has gone around the overrides. */
+export const wasBypassed = (view: Collection): boolean => Reflect.get(Object.getPrototypeOf(view) as object, 'size', view) !== 1

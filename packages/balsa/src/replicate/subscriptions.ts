@@ -1,0 +1,78 @@
+/** Tells the application when a selection of the committed state has changed. Selections are compared by their encoding. */
+import { BalsaError, messageOf } from '@balsa/raft'
+import type { MemberContext } from './member-context.js'
+import type { Code } from './state/transaction.js'
+import { decodeValue, encodeValue } from './values.js'
+
+/** Call it, or dispose of it, to end the subscription. */
+export type Unsubscribe = (() => void) & Disposable
+export type Listener = (value: never, previous: never) => unknown
+
+interface Subscription {
+  readonly select: Code
+  readonly listener: Listener
+  last: Uint8Array
+  isFailing: boolean
+}
+
+export class Subscriptions {
+  readonly #context: MemberContext
+  readonly #all = new Set<Subscription>()
+  /** After a repair, the member applies older entries again. Subscribers do not see that. */
+  #seenIndex = 0
+
+  constructor(context: MemberContext) {
+    this.#context = context
+  }
+
+  get size(): number {
+    return this.#all.size
+  }
+
+  add(select: Code, listener: Listener): Unsubscribe {
+    if (typeof select !== 'function' || typeof listener !== 'function') {
+      throw new BalsaError('INVALID', 'subscribe takes two functions, for example subscribe((state) => state.n, console.log)')
+    }
+    if (this.#context.isClosed) throw new BalsaError('STOPPED', 'subscribe: this member has stopped')
+    const subscription = { select, listener, last: encodeValue(undefined), isFailing: false }
+    try {
+      subscription.last = this.#context.machine().query(select)
+    } catch (error) {
+      // Any other error may only mean that this member has not caught up yet.
+      if (error instanceof BalsaError) throw error
+    }
+    this.#all.add(subscription)
+    const end = (): void => void this.#all.delete(subscription)
+    return Object.assign(end, { [Symbol.dispose]: end })
+  }
+
+  notify(): void {
+    if (this.#all.size === 0) return
+    const { appliedIndex, state } = this.#context.replica.status()
+    if (appliedIndex < this.#seenIndex || state === 'failed') return
+    this.#seenIndex = appliedIndex
+    for (const subscription of this.#all) {
+      const previous = subscription.last
+      try {
+        subscription.last = this.#context.machine().query(subscription.select)
+        subscription.isFailing = false
+      } catch (error) {
+        if (!subscription.isFailing) this.#report('selector', error)
+        subscription.isFailing = true
+      }
+      if (Buffer.compare(previous, subscription.last) !== 0) void this.#tell(subscription, previous)
+    }
+  }
+
+  async #tell({ listener, last }: Subscription, previous: Uint8Array): Promise<void> {
+    try {
+      await listener(decodeValue(last) as never, decodeValue(previous) as never)
+    } catch (error) {
+      this.#report('listener', error)
+    }
+  }
+
+  #report(part: string, error: unknown): void {
+    this.#context.ports.logger.error({ error: messageOf(error) }, `the ${part} of a subscription threw`)
+  }
+}

@@ -1,0 +1,140 @@
+// @ts-check
+/** Clusters of `replicate` that the real 0.2.0 has written, upgraded one member at a time. */
+import assert from 'node:assert/strict'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { replicate } from 'balsa'
+import { until } from '../../scripts/local-cluster.mjs'
+import { root } from '../../scripts/processes.mjs'
+import { appDirectory } from '../process/apps.mjs'
+import { releasedBuild } from './released-build.mjs'
+
+const LIMIT = { timeout: 240_000 }
+const IDS = ['a', 'b', 'c']
+const OLD = pathToFileURL(releasedBuild('0.2.0').index).href
+const NEW = 'balsa'
+
+/** Counts its own commands in the background, and answers each line of its input. */
+const PROGRAM = `
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+const { replicate } = await import(process.argv[2])
+const options = JSON.parse(process.argv[3])
+class Refused extends Error {}
+const commands = {
+  count: ({ counts }, writer) => counts.set(writer, (counts.get(writer) ?? 0) + 1).get(writer),
+  add: (state) => ++state.first.n && state.second.n,
+  fill: (state) => (state.text = 'x'.repeat(3e6)).length,
+  mark: (state) => (state.mark = options.id === 'c' ? 'minority' : 'majority'),
+  draw: (state) => (state.mark = Math.random()),
+  refuse: () => { throw new Refused() },
+}
+const shared = { n: 0 }
+const app = await replicate({ ...options, timeoutMs: Infinity, initial: { counts: new Map(), first: shared, second: shared }, commands })
+const calls = { ...app.commands, version: async () => app.status().clusterVersion, marked: () => app.read(({ mark }) => mark), close: app.close }
+createInterface(process.stdin).on('line', async (line) => {
+  const result = await calls[line.split(' ')[0]]().catch((error) => (error instanceof Refused ? 'own class' : error.message))
+  console.log(line, JSON.stringify(result ?? null))
+})
+for (let sent = 1; ; sent++, await sleep(5)) {
+  const counted = await app.commands.count(process.pid).catch(() => new Promise(() => {}))
+  if (counted !== sent) console.log('miscounted')
+}`
+
+/** @param {import('node:test').TestContext} context */
+async function oldCluster(context) {
+  const site = await appDirectory(context)
+  site.write('app.js', PROGRAM)
+  const running = new Map()
+  let [lines, sum] = [0, 0]
+  /** @param {string} id @param {string} release */
+  const start = (id, release, options = {}) =>
+    running.set(id, site.start(['app.js', release, JSON.stringify({ id, dataDir: id, members: site.members, ...options })]))
+  /** @param {string} id @param {string} call */
+  async function ask(id, call) {
+    const line = `${call} ${++lines}`
+    running.get(id).child.stdin.write(`${line}\n`)
+    return JSON.parse((await running.get(id).prints(new RegExp(`${line} (.*)\n`)))[1])
+  }
+  async function check() {
+    for (const id of IDS) assert.deepEqual([await ask(id, 'add'), await ask(id, 'refuse')], [++sum, 'own class'])
+    for (const { output } of site.apps) assert.doesNotMatch(output(), /miscounted/)
+  }
+  for (const id of IDS) start(id, OLD)
+  await check()
+  return {
+    site,
+    ask,
+    askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
+    switched: () =>
+      until(async () => (await ask('a', 'version')) === 3 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
+    /** Member b is killed, so that it replays its log. The others write a snapshot. @param {string} id @param {string} release */
+    async deploy(id, release, options = {}) {
+      if (id !== 'b') await ask(id, 'close')
+      running.get(id).child.kill('SIGKILL')
+      await running.get(id).exited
+      start(id, release, options)
+      await check()
+    },
+  }
+}
+
+test('replicate upgrades from 0.2.0 under load, and rolls back until the cluster switches', LIMIT, async (context) => {
+  const { site, ask, askAll, deploy, switched } = await oldCluster(context)
+  await ask('a', 'fill')
+  for (const id of IDS) await deploy(id, NEW, id === 'c' ? { maxClusterVersion: 2 } : {})
+  assert.deepEqual(await askAll('version'), [2, 2, 2])
+  for (const release of [OLD, NEW]) for (const id of IDS) await deploy(id, release)
+  await switched()
+  assert.deepEqual(await askAll('fill'), [3e6, 3e6, 3e6])
+  const drawn = await ask('b', 'draw')
+  await deploy('b', NEW)
+  assert.deepEqual(await askAll('marked'), [drawn, drawn, drawn])
+  for (const { output } of site.apps) assert.doesNotMatch(output(), /diverged/)
+})
+
+for (const snapshots of [{}, { maxLogBytes: 1000, trailingEntries: 0 }]) {
+  test(`0.2.0 does not serve a switched directory, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
+    const { directory, members } = await appDirectory(context)
+    const commands = { add: (/** @type {{ n: number }} */ state, /** @type {string} */ text) => ++Object.assign(state, { text }).n }
+    const options = { id: 'a', members: { a: members.a }, dataDir: join(directory, 'a'), snapshots, initial: { n: 0 }, commands }
+    /** @param {typeof replicate} open */
+    async function addTen(open) {
+      const counter = await open(options)
+      try {
+        for (let left = 9; left > 0; left--) await counter.commands.add('x'.repeat(1e6))
+        return await counter.commands.add('')
+      } finally {
+        await counter.close()
+      }
+    }
+    const old = (await import(OLD)).replicate
+    assert.deepEqual([await addTen(old), await addTen(replicate)], [10, 20])
+    await assert.rejects(addTen(old), { name: 'BalsaError' })
+    assert.equal(await addTen(replicate), 30)
+  })
+}
+
+test("members that diverged under 0.2.0 say so, take the majority's state and keep their own", LIMIT, async (context) => {
+  const { site, ask, askAll, deploy, switched } = await oldCluster(context)
+  await ask('a', 'mark')
+  assert.deepEqual(await askAll('marked'), ['majority', 'majority', 'minority'])
+  for (const id of IDS) await deploy(id, NEW)
+  await switched()
+  await site.apps.at(-1)?.prints(/state had diverged/)
+  await deploy('c', NEW)
+  assert.deepEqual(await askAll('marked'), ['majority', 'majority', 'majority'])
+
+  const copies = IDS.flatMap((id) => readdirSync(join(site.directory, id)).map((name) => `${id}/${name}`)).filter((path) =>
+    path.endsWith('.backup'),
+  )
+  assert.match(copies.join(), /^c\/diverged-\w+\.backup$/)
+  const restore = site.start([join(root, 'packages/balsa/bin/balsactl.js'), 'snapshot', 'restore', ...copies, '--data-dir', 'copy'])
+  assert.equal(await restore.exited, 0, restore.output())
+  const copy = await replicate({ dataDir: join(site.directory, 'copy'), initial: { mark: '' }, commands: { get: ({ mark }) => mark } })
+  const kept = await copy.commands.get()
+  await copy.close()
+  assert.equal(kept, 'minority')
+})
