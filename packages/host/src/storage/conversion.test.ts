@@ -126,6 +126,16 @@ it('a repair sets the files of both formats aside', async () => {
   expect((await start(disk)).appliedIndex).toBe(0)
 })
 
+it('a repair that is repeated after a crash keeps all files of the engine', async () => {
+  const disk = await oldDisk(third.bytes)
+  await digestAfterStart(disk)
+  const kept = (await disk.list(directory)).filter((name) => /\.seg$|^MANIFEST$/.test(name)).map((name) => `${name}.damaged`)
+  for (const crashed of await crashesDuring(disk, () => quarantineTables('/data', disk))) {
+    await quarantineTables('/data', crashed)
+    expect(await crashed.list(directory)).toEqual(expect.arrayContaining(kept))
+  }
+})
+
 describe('a file from an older leader', () => {
   it('can be adopted by this release and by the older one, after a crash at every file call', async () => {
     const disk = await oldDisk(first.bytes)

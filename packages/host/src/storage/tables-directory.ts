@@ -75,8 +75,10 @@ export async function verifyTables(dataDir: string, { onProgress }: VerifyOption
 export async function quarantineTables(dataDir: string, fileSystem: FileSystem): Promise<void> {
   const files = tablesIn(dataDir, fileSystem)
   if (!(await fileSystem.exists(files.directory))) return
-  const hasData = (await fileSystem.list(files.directory)).some((name) => /(\.seg|[1-9]\d*\.mdb)$/.test(name))
-  if (hasData) await removeQuarantined(fileSystem, files.directory)
+  const names = await fileSystem.list(files.directory)
+  const has = (pattern: RegExp): boolean => names.some((name) => pattern.test(name))
+  // Segments without a manifest are the rest of an interrupted quarantine, whose first part must stay.
+  if (has(/[1-9]\d*\.mdb$/) || (has(/\.seg$/) && has(/^MANIFEST$/))) await removeQuarantined(fileSystem, files.directory)
   // The LMDB file goes first, because a start without the engine's files would convert it.
   await new LmdbDirectory(files).quarantine()
   await quarantineFiles(files)
