@@ -66,7 +66,7 @@ describe('where packets get lost', () => {
     return lone
   }
 
-  it('a follower that has recordGap a silence does not campaign at the next one', () => {
+  it('a follower that has outlived a silence does not campaign at the next one', () => {
     const lone = follower()
     lone.tick(899)
     expect(lone.core.role).toBe('follower')

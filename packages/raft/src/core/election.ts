@@ -154,8 +154,8 @@ function sendVoteRequests(state: CoreState, preVote: boolean, transfer: number |
 }
 
 /**
- * Leader stickiness (thesis, section 4.2.3): a member that recently heard from a leader grants no vote. A leader never grants one, because
- * check-quorum makes it step down when it loses its majority.
+ * Leader stickiness (thesis, section 4.2.3): a leader, and a member that recently heard from one, grant no vote except in a leadership
+ * transfer. It needs check-quorum, which makes a leader step down when it loses its majority.
  */
 export function isSticky(state: CoreState, message: RequestVote): boolean {
   if (!state.options.checkQuorum) return false
