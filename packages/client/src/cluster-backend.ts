@@ -89,6 +89,7 @@ export class ClusterBackend implements StoreBackend {
   /** Cluster that the first welcome named; members of another one are refused, so that no write ever lands in the wrong place. */
   #clusterId: number | null = null
   #closed = false
+  #clusterVersion: number | undefined
   /** When a member last said who the others are, or was asked. */
   #learnedMs: number
 
@@ -113,6 +114,11 @@ export class ClusterBackend implements StoreBackend {
     this.#listener = listener
   }
 
+  /** The highest that a member has announced with a response. */
+  get clusterVersion(): number | undefined {
+    return this.#clusterVersion
+  }
+
   /** Configured members and those that hints have named. */
   get endpoints(): readonly string[] {
     return this.#finder.known
@@ -131,6 +137,7 @@ export class ClusterBackend implements StoreBackend {
         this.#abandoned.answered(endpoint)
         if (provesLeader) this.#finder.succeeded(endpoint)
         guard.noteAnswer(request, answer)
+        this.#clusterVersion = Math.max(this.#clusterVersion ?? 1, connection.cluster?.version ?? 1)
         if (guard.isVerified) this.#learn(answer)
         handlers.onAnswer(withVersions(answer, connection))
         if (provesLeader) this.#refresh(connection)

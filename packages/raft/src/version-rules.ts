@@ -48,6 +48,10 @@ export const RULE_VERSIONS = {
   replicatedChanges: 3,
   /** The higher limit on operations holds for every shape of transaction. */
   largeTransactions: 3,
+  /** Puts with a TTL, the `clock` command, and key leases that count downtime. */
+  keyExpiry: 3,
+  /** The `acquire` command. */
+  lockCommand: 3,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

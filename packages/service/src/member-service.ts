@@ -14,6 +14,7 @@ import { AdminRouter } from './admin/admin-router.js'
 import { memberStatus, withNames } from './admin/member-status.js'
 import { type Readiness, ReadinessTracker } from './admin/readiness.js'
 import { type Divergence, refuseBackupIfDiverged } from './background/divergence-watch.js'
+import { DowntimeCounter } from './background/downtime.js'
 import { type Duties, startDuties } from './background/duties.js'
 import type { ClientInfo } from './native/client-session.js'
 import type { RequestHandler } from './native/handler.js'
@@ -54,6 +55,7 @@ export class MemberService {
   readonly #legacy: LegacyLink | null
   readonly #leaderDuty: LeaderDuty
   readonly #duties: Duties | null
+  readonly #downtime: DowntimeCounter | null
   readonly #unsubscribe: () => void
   #tracker: ReadinessTracker | null
 
@@ -68,7 +70,8 @@ export class MemberService {
     const peers = new PeerClient({ ...settings, legacy: this.#legacy, clientAddressOf })
     this.peers = peers
     const admission = new WriteAdmission(settings)
-    const store = new ReplicaStore({ ...settings, admission, peers, status })
+    this.#downtime = DowntimeCounter.start(settings)
+    const store = new ReplicaStore({ ...settings, downtime: this.#downtime, admission, peers, status })
     this.store = new GuardedStore({ store, guard, principal: '' })
     const local = new AdminRequests({
       ...settings,
@@ -202,6 +205,7 @@ export class MemberService {
   close(): void {
     this.beginShutdown()
     this.#unsubscribe()
+    this.#downtime?.stop()
     this.native.close()
     this.#legacy?.close()
   }

@@ -2,6 +2,7 @@ import { Client } from '@balsa/client'
 import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine } from '@balsa/kv'
 import {
   asMemberId,
+  type Clock,
   crc32,
   DurableStorage,
   foundingConfiguration,
@@ -33,17 +34,20 @@ export class ServiceCluster {
   readonly network = new MemoryNetwork(this.clock, this.random.fork(), { minDelayMs: 1, maxDelayMs: 3 })
   readonly streams = new MemoryStreams(this.clock, this.random.fork(), { delayMs: 1 })
   readonly members: TestMember[] = []
+  /** By how much each member's wall clock is wrong. A member without an entry has no wall clock. */
+  wallErrorsMs: number[] = []
 
   /** `versions`: the highest cluster version of each member. */
-  static async start(versions = [2, 2, 2]): Promise<ServiceCluster> {
+  static async start(versions = [2, 2, 2], wallErrorsMs: number[] = []): Promise<ServiceCluster> {
     const cluster = new ServiceCluster()
+    cluster.wallErrorsMs = wallErrorsMs
     for (const id of [1, 2, 3]) await cluster.open(id, [1, 2, 3], versions[id - 1])
     await cluster.run(Promise.all(cluster.members.map(({ service }) => service.whenReady())))
     return cluster
   }
 
   async open(number: number, initialMembers: readonly number[], maxClusterVersion = 2): Promise<TestMember> {
-    const { clock, random } = this
+    const [clock, { random }] = [this.#clockOf(number), this]
     const { id, clientAddress } = memberOf(number)
     const fileSystem = new MemoryFileSystem()
     const storage = await DurableStorage.open({
@@ -70,6 +74,17 @@ export class ServiceCluster {
     this.streams.listen(clientAddress, (connection) => member.service.accept(connection))
     this.members.push(member)
     return member
+  }
+
+  #clockOf(number: number): Clock {
+    const { clock, wallErrorsMs } = this
+    if (number > wallErrorsMs.length) return clock
+    return {
+      now: () => clock.now(),
+      wallMs: () => 1_800_000_000_000 + clock.now() + (wallErrorsMs[number - 1] ?? 0),
+      setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+      defer: (callback) => clock.defer(callback),
+    }
   }
 
   withRole(role: 'leader' | 'follower'): TestMember {

@@ -27,6 +27,8 @@ const MOST_ATTEMPTS = 3
 /** A cluster of etcd as something that takes attempts. */
 export class EtcdBackend implements StoreBackend {
   readonly hasAdjustableLimits = true
+  /** etcd's API has no counterpart of the later commands. */
+  readonly clusterVersion = 1
   readonly #client: EtcdClient
   readonly #channel: GrpcChannel
   readonly #clock: Clock

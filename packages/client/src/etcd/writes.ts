@@ -6,6 +6,7 @@ import {
   type KeyEntry,
   type OperationOutcome,
   PLAIN_RANGE,
+  requiredVersion,
   type Txn,
   type TxnOperation,
 } from '@balsa/kv'
@@ -27,6 +28,8 @@ type TxnResult = Extract<CommandResult, { readonly type: 'txn' }>
 
 /** A command of the store, done by etcd. Sessions are kept by nobody: they answer themselves. */
 export function write(ask: Ask, command: Command): Promise<CommandResult> {
+  // A put must never lose its TTL on the way.
+  if (requiredVersion(command) > 1) return Promise.reject(new BalsaError('UNSUPPORTED', `etcd has no such ${command.type} command`))
   switch (command.type) {
     case 'openSession':
       return Promise.resolve({ type: 'sessionOpened', session: 1, ttlMs: command.ttlMs })

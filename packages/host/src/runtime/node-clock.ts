@@ -18,6 +18,10 @@ export class NodeClock implements Clock {
     return performance.now()
   }
 
+  wallMs(): number {
+    return Date.now()
+  }
+
   setTimer(delayMs: number, callback: () => void): Timer {
     // A fraction marks a delay that was computed from a deadline.
     const wholeMs = delayMs < ROUND_UP_FROM_MS || Number.isInteger(delayMs) ? delayMs : Math.ceil(delayMs) + 1

@@ -89,7 +89,7 @@ export interface WriteOptions extends CallOptions {
 }
 
 export interface PutOptions extends WriteOptions {
-  /** The key expires after this time, rounded up to at least one second. It gets a lease of its own. */
+  /** The key expires after this time, rounded up to at least one second. Downtime counts. The key gets a lease of its own. */
   readonly ttlMs?: number
   /** Attach the key to this lease. By default a put detaches the key from any lease. */
   readonly lease?: bigint
@@ -181,6 +181,8 @@ export type Operation =
       readonly key: BytesLike
       readonly value: BytesLike | { readonly keep: true }
       readonly lease?: bigint | 'keep'
+      /** As {@link PutOptions.ttlMs}. Cannot be combined with `lease`. */
+      readonly ttlMs?: number
       readonly previous?: boolean
     }
   | { readonly type: 'append'; readonly key: BytesLike; readonly value: BytesLike }

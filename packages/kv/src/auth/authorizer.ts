@@ -10,6 +10,8 @@ import { covers, type Intervals, lastFrom, merged } from './intervals.js'
 import type { TableReader } from '../backend/backend.js'
 import { pageOfLeases } from '../mvcc/lease-pages.js'
 import { keysOfLease as leasedKeys } from '../mvcc/leases.js'
+import { queueKey } from '../model/lease-ids.js'
+import { behindPrefix } from '../mvcc/table-keys.js'
 
 /** Whoever asks: the name of a user, '' for the members themselves, null for somebody who has not proved anything. */
 export type Principal = string | null
@@ -51,7 +53,8 @@ export class Authorizer {
    */
   ofCommand(command: Command, leases: KeysOfLease | TableReader): RefusalCode | null {
     // Upkeep is proposed by leaders, never taken from clients.
-    if (!this.enabled || command.type === 'advance' || command.type === 'space' || command.type === 'epoch') return null
+    if (!this.enabled || command.type === 'advance' || command.type === 'space' || command.type === 'epoch' || command.type === 'clock')
+      return null
     const rights = this.#of(command.user ?? null)
     if (rights === null) return 'UNAUTHENTICATED'
     if (rights.root) return null
@@ -177,6 +180,10 @@ function mayChange(rights: Rights, command: Command, mayEnd: MayEnd): boolean {
       return covers(rights.write, ofKey(command.key)) && covers(rights.read, ofKey(command.key))
     case 'txn':
       return mayRun(rights, command.txn, mayEnd)
+    case 'acquire': {
+      const from = keyToString(command.key)
+      return covers(rights.read, { from, to: behindPrefix(from) }) && covers(rights.write, ofKey(queueKey(command.key, command.lease)))
+    }
     // Both decide when the lease's keys are deleted.
     case 'leaseKeepAlive':
     case 'leaseRevoke':
@@ -184,6 +191,7 @@ function mayChange(rights: Rights, command: Command, mayEnd: MayEnd): boolean {
     case 'compact':
     case 'bumpRevision':
     case 'epoch':
+    case 'clock':
     case 'alarm':
     case 'auth':
     case 'advance':

@@ -12,6 +12,12 @@ const HOUR_MS = 3_600_000
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1)
 const leaseOf = async (store: Store, key: string): Promise<bigint> => (await store.get(key))?.lease ?? 0n
 
+/** Waits for revocations, which may run in the background. */
+async function leasesLeft(store: Store, expected: number): Promise<number> {
+  for (let round = 0; round < 100 && (await store.leases()).length > expected; round++) await store.put('wait', '')
+  return (await store.leases()).length
+}
+
 const cases: Record<string, (store: Store) => Promise<void>> = {
   async 'put with ttlMs attaches a lease, and leaves no empty ones behind'(store) {
     const own = await store.grantLease(HOUR_MS)
@@ -20,11 +26,36 @@ const cases: Record<string, (store: Store) => Promise<void>> = {
     await refuses(store.put('k', 'd', { ttlMs: HOUR_MS, ifAbsent: true }), 'COMPARE_FAILED', 'a failed condition')
     const info = await store.leaseInfo(await leaseOf(store, 'k'), { keys: true })
     equal([info?.ttlMs, info?.keys, await store.get('k')], [HOUR_MS, ['k'], 'k=c'], 'the lease')
-    // The revocations run in the background.
-    for (let round = 0; round < 100 && (await store.leases()).length > 2; round++) await store.put('wait', '')
-    equal((await store.leases()).length, 2, 'the lease of the key and that of the application')
+    equal(await leasesLeft(store, 2), 2, 'the lease of the key and that of the application')
     await refuses(store.put('k', 'v', { ttlMs: 0 }), 'INVALID', 'a TTL of 0')
     await refuses(store.put('k', 'v', { ttlMs: 1000, lease: own.id }), 'INVALID', 'a TTL and a lease')
+  },
+  async 'touch sets a new TTL and keeps the value'(store) {
+    const view = store.namespace('a/')
+    equal([await view.touch('k', HOUR_MS), await view.get('k')], [false, null], 'a missing key')
+    await view.put('k', '1')
+    for (const ttlMs of [HOUR_MS, HOUR_MS, 2 * HOUR_MS]) {
+      equal([await view.json().touch('k', ttlMs), await view.get('k')], [true, 'k=1'], 'the value')
+      equal((await store.leaseInfo(await leaseOf(store, 'a/k')))?.ttlMs, ttlMs, 'the TTL')
+    }
+    const held = await store.lock('lock')
+    await held.release()
+    await refuses(view.touch('k', HOUR_MS, { fence: held.fence }), 'FENCED', 'a lost lock')
+    for (const ttlMs of [0, 1.5, Number.MAX_SAFE_INTEGER]) await refuses(view.touch('k', ttlMs), 'INVALID', `a TTL of ${ttlMs}`)
+    equal(await leasesLeft(store, 1), 1, 'no empty leases')
+  },
+  async 'a transaction gives each put its own TTL'(store) {
+    const put = (key: string, ttlMs: number) => ({ type: 'put', key, value: 'v', ttlMs }) as const
+    await store.transaction({
+      success: [put('a', HOUR_MS), { type: 'transaction', success: [put('b', 2 * HOUR_MS)] }],
+      failure: [put('c', HOUR_MS)],
+    })
+    const ttlOf = async (key: string) => (await store.leaseInfo(await leaseOf(store, key)))?.ttlMs
+    equal([await ttlOf('a'), await ttlOf('b'), await store.get('c')], [HOUR_MS, 2 * HOUR_MS, null], 'the TTLs')
+    await refuses(store.transaction({ success: [{ ...put('a', HOUR_MS), lease: 'keep' }] }), 'INVALID', 'a TTL and a lease')
+    const unknownLease = { type: 'put', key: 'e', value: '', lease: 99n } as const
+    await refuses(store.transaction({ success: [put('d', HOUR_MS), unknownLease] }), 'LEASE_NOT_FOUND', 'another put fails')
+    equal(await leasesLeft(store, 2), 2, 'no lease of a put that did not run')
   },
   async 'concurrent increments each get their own number'(store) {
     const numbers = await Promise.all(upTo(20).map(() => store.increment('n')))

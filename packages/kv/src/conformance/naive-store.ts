@@ -3,6 +3,9 @@ import { LEASE_GRACE_MS, MAX_VALUE_BYTES } from '../model/limits.js'
 import type { Compare, Txn, TxnOperation } from '../mvcc/txn.js'
 import type { KeyRange, RangeRequest } from '../mvcc/range.js'
 import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js'
+import { isKeyLease, keyLeaseId, queueKey } from '../model/lease-ids.js'
+import type { Epoch } from '../mvcc/cluster-state.js'
+import { type KeyClock, withReading } from '../mvcc/key-clock.js'
 
 export interface NaiveRecord extends KeyMetadata {
   readonly key: readonly number[]
@@ -30,6 +33,8 @@ interface NaiveLease {
   readonly id: bigint
   readonly ttlMs: number
   readonly deadlineMs: number
+  /** Downtime brings the deadline forward. */
+  readonly countsDowntime?: boolean
 }
 
 type Records = Readonly<Record<string, NaiveRecord>>
@@ -56,16 +61,24 @@ export class NaiveStore {
   compacted = 0
   timeMs = 0
   restartedAtMs: number = Infinity
+  /** The epoch of the next command. Whoever sets it selects the expiry rules of cluster version 3. */
+  epoch: Epoch | null = null
+  #keyClock: KeyClock | undefined
+  #drawn = 0
+  #replaced: bigint[] = []
 
   apply(index: number, timeMs: number, command: Command): CommandResult {
     this.timeMs = Math.max(this.timeMs, timeMs)
     this.sessions = this.sessions.filter((session) => this.timeMs - session.lastActiveMs <= session.ttlMs)
     if (command.type === 'epoch' && command.restarted) this.restartedAtMs = timeMs
+    if (command.type === 'clock') this.#setClock(command.term, command.wallMs)
     for (const lease of this.overdue().slice(0, 16)) this.#expire(lease)
+    for (const id of this.epoch === null ? [] : this.#leasesNamedBy(command))
+      for (const lease of this.overdue().filter((each) => each.id === id)) this.#expire(lease)
     if (command.type === 'openSession') return this.#open(index, command.ttlMs, command.clientNonce.join())
     if (command.type === 'advance' || command.type === 'space' || command.type === 'alarm' || command.type === 'auth')
       return { type: 'advanced' }
-    if (command.type === 'epoch') return { type: 'advanced' }
+    if (command.type === 'epoch' || command.type === 'clock') return { type: 'advanced' }
     if (!isWrite(command)) {
       const session = this.#touch(command.session)
       if (session === null) return refused('SESSION_EXPIRED')
@@ -89,6 +102,54 @@ export class NaiveStore {
     return this.leases
       .filter((lease) => this.timeMs > lease.deadlineMs)
       .sort((a, b) => a.deadlineMs - b.deadlineMs || (unsigned(a.id) < unsigned(b.id) ? -1 : 1))
+      .sort((a, b) => Number(a.countsDowntime === true) - Number(b.countsDowntime === true))
+  }
+
+  #setClock(term: number, wallMs: number): void {
+    if (this.epoch?.term !== term) return
+    const before = this.#keyClock?.downtimeMs ?? 0
+    this.#keyClock = withReading(this.#keyClock, this.epoch.number, wallMs, this.timeMs)
+    const downMs = this.#keyClock.downtimeMs - before
+    this.leases = this.leases.map((lease) =>
+      lease.countsDowntime === true
+        ? { ...lease, deadlineMs: lease.deadlineMs - downMs }
+        : { ...lease, countsDowntime: isKeyLease(lease.id) },
+    )
+    if (this.leases.some(({ id }) => isKeyLease(id))) for (const lease of this.overdue()) this.#expire(lease)
+  }
+
+  /** Those that it names by id, then the key leases of its keys. */
+  #leasesNamedBy(command: Command): bigint[] {
+    const partsOf = ({ compares, success, failure }: Txn): { key?: Uint8Array; lease?: bigint | null }[] => [
+      ...compares,
+      ...[...success, ...failure].flatMap((step) =>
+        step.type === 'txn' ? partsOf(step.txn) : step.type === 'range' ? step.request : step,
+      ),
+    ]
+    const parts = command.type === 'txn' ? partsOf(command.txn) : [command]
+    const ofKeys = parts.map((part) => ('key' in part ? this.records[part.key.join()]?.lease : 0n) ?? 0n)
+    return [...parts.map((part) => ('lease' in part ? part.lease : 0n) ?? 0n), ...ofKeys.filter(isKeyLease)]
+  }
+
+  #keyLease(records: Records, key: Uint8Array, wantedMs: number): bigint {
+    const ttlMs = Math.max(1000, wantedMs)
+    let id = records[key.join()]?.lease ?? 0n
+    const isShared = Object.values(records).filter(({ lease }) => lease === id).length > 1
+    if (!isKeyLease(id) || isShared || this.living(id)?.ttlMs !== ttlMs) {
+      this.#replaced.push(id)
+      do id = keyLeaseId((this.epoch?.id ?? 0) + this.revision, this.#drawn++)
+      while (this.leases.some((lease) => lease.id === id))
+    }
+    this.#setLease(id, ttlMs)
+    return id
+  }
+
+  #acquire({ key: prefix, value, lease, ttlMs }: Extract<Command, { type: 'acquire' }>): CommandResult {
+    const key = [...queueKey(prefix, lease)]
+    if (this.records[key.join()] !== undefined || this.#grant(lease, ttlMs, 0).type === 'refused') return refused('LEASE_EXISTS')
+    const succeeded = !Object.values(this.records).some((record) => text(record.key).startsWith(text([...prefix])))
+    this.#change((draft) => draft.put(key, [...value], lease))
+    return { type: 'txn', revision: this.revision, succeeded, responses: [] }
   }
 
   living(id: bigint): NaiveLease | undefined {
@@ -172,6 +233,8 @@ export class NaiveStore {
         if (lease !== undefined) this.#setLease(lease.id, lease.ttlMs)
         return { type: 'leaseKept', lease: command.lease, ttlMs: lease?.ttlMs ?? 0, revision: this.revision }
       }
+      case 'acquire':
+        return this.#acquire(command)
       case 'increment':
       case 'bumpRevision':
         return refused('FEATURE_UNAVAILABLE')
@@ -192,13 +255,14 @@ export class NaiveStore {
   }
 
   #setLease(id: bigint, ttlMs: number): void {
-    this.leases = [...this.leases.filter((lease) => lease.id !== id), { id, ttlMs, deadlineMs: this.timeMs + ttlMs }]
+    const countsDowntime = isKeyLease(id) && this.epoch !== null && this.#keyClock?.epoch === this.epoch.number
+    this.leases = [...this.leases.filter((lease) => lease.id !== id), { id, ttlMs, deadlineMs: this.timeMs + ttlMs, countsDowntime }]
   }
 
   /** A lease that was live when the cluster restarted gets a grace period. */
   #expire(lease: NaiveLease): void {
     const deadlineMs = this.restartedAtMs + Math.min(lease.ttlMs, LEASE_GRACE_MS)
-    if (lease.deadlineMs < this.restartedAtMs || this.timeMs > deadlineMs) this.#endLease(lease)
+    if (isKeyLease(lease.id) || lease.deadlineMs < this.restartedAtMs || this.timeMs > deadlineMs) this.#endLease(lease)
     else this.leases = this.leases.map((each) => (each === lease ? { ...lease, deadlineMs } : each))
   }
 
@@ -220,6 +284,11 @@ export class NaiveStore {
     this.records = draft.records
     this.past[this.revision] = draft.records
     this.events.push(...draft.events)
+    const emptied = this.#replaced
+      .splice(0)
+      .filter((id) => isKeyLease(id) && Object.values(draft.records).every(({ lease }) => lease !== id))
+    this.leases = this.leases.filter(({ id }) => !emptied.includes(id))
+    this.#drawn = 0
     return result
   }
 
@@ -240,7 +309,8 @@ export class NaiveStore {
     const appends = command.type === 'append'
     const value = [...(appends ? (before?.value ?? []) : []), ...command.value]
     if (value.length > MAX_VALUE_BYTES) return refused('TOO_LARGE')
-    const record = this.#change((draft) => draft.put(key, value, appends ? (before?.lease ?? 0n) : 0n))
+    const lease = command.type === 'put' && command.ttlMs !== undefined ? this.#keyLease(this.records, command.key, command.ttlMs) : 0n
+    const record = this.#change((draft) => draft.put(key, value, appends ? (before?.lease ?? 0n) : lease))
     return { type: 'written', metadata: meta(record), previous, valueBytes: value.length }
   }
 
@@ -295,6 +365,12 @@ export class NaiveStore {
     return { succeeded: path.succeeded, responses: path.steps.map((step) => this.#runStep(draft, before, step)) }
   }
 
+  #leaseAfter(records: Records, step: Extract<TxnOperation, { type: 'put' | 'append' }>): bigint {
+    const present = records[step.key.join()]?.lease ?? 0n
+    if (step.type === 'append') return present
+    return step.ttlMs === undefined ? (step.lease ?? present) : this.#keyLease(records, step.key, step.ttlMs)
+  }
+
   #runStep(draft: Draft, before: number, step: Step): Record<string, unknown> {
     if (step.type === 'nested') return { type: 'txn', outcome: this.#run(draft, before, step.path) }
     if (step.type === 'range') {
@@ -308,7 +384,7 @@ export class NaiveStore {
       return { type: 'delete', deleted: found.length, previous: step.previous ? found.map((record) => shown(record, false)) : [] }
     }
     const value = step.type === 'append' ? [...(present?.value ?? []), ...step.value] : [...(step.value ?? present?.value ?? [])]
-    const lease = step.type === 'append' ? (present?.lease ?? 0n) : (step.lease ?? present?.lease ?? 0n)
+    const lease = this.#leaseAfter(draft.records, step)
     const record = draft.put([...step.key], value, lease)
     const showsPrevious = step.type === 'put' && step.previous && present !== undefined
     const previous = showsPrevious ? { ...meta(present), lease: present.lease, value: Uint8Array.from(present.value) } : null

@@ -10,7 +10,7 @@ import { operationsIn } from '../mvcc/txn.js'
 /** Returns why a client's command must not enter the log, or null. */
 export function admissionRefusal(command: Command, store: MvccStore, authorizer: Authorizer): BalsaError | null {
   const { type } = command
-  if (type === 'epoch' || type === 'space' || type === 'advance')
+  if (type === 'epoch' || type === 'clock' || type === 'space' || type === 'advance')
     return new BalsaError('INVALID', `the ${type} command is internal: only the leader can propose it`)
   const { version } = store.counters.cluster
   const required = requiredVersion(command)

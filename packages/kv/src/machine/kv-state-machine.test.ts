@@ -367,7 +367,7 @@ describe('against the naive store', () => {
   /** Sessions are numbered by their open command; generated commands name them by position. */
   const resolve = (given: Command, sessions: readonly number[]): Command => {
     const real = (n: number): number => sessions[n] ?? 999_999
-    if (given.type === 'openSession' || given.type === 'epoch') return given
+    if (given.type === 'openSession' || given.type === 'epoch' || given.type === 'clock') return given
     if (given.type === 'advance' || given.type === 'space' || given.type === 'alarm' || given.type === 'auth') return given
     if (!isWrite(given)) return { ...given, session: real(given.session) }
     if (given.stamp === null) return given

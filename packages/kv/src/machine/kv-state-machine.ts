@@ -30,7 +30,7 @@ import { LEASE_KEYS_ENDED_PER_COMMAND, MAX_KEPT_RESPONSE_BYTES } from '../model/
 import { loadMachine, type MachineState, saveMachine, saveSessions } from './machine-tables.js'
 import type { RaisedAlarm } from '../mvcc/alarms.js'
 import { pageOfLeases } from '../mvcc/lease-pages.js'
-import { keysOfLease } from '../mvcc/leases.js'
+import { hasKeyLeases, keysOfLease } from '../mvcc/leases.js'
 import { MvccStore, type StoreWrites } from '../mvcc/mvcc-store.js'
 import { STEP_KEYS } from '../mvcc/execute-txn.js'
 import { operationsIn } from '../mvcc/txn.js'
@@ -45,7 +45,7 @@ import { StateHash } from './state-hash.js'
 import { EventJournal } from '../watch/events.js'
 import { WatchHub, type WatchLimits } from '../watch/hub.js'
 import { requireSupported } from '../model/cluster-version.js'
-import { checkHistory, type Epoch, type HistoryPosition, type HistoryVerdict } from '../mvcc/cluster-state.js'
+import { checkHistory, type Epoch, type HistoryPosition, type HistoryVerdict, isKeyClockSet } from '../mvcc/cluster-state.js'
 import { endsHeavyLeases } from '../mvcc/lease-writes.js'
 import { type KvStateMachineOptions, type LongCommands, maxClusterVersionOf } from './machine-options.js'
 import { StoreReads } from './store-reads.js'
@@ -66,6 +66,7 @@ interface Held {
   readonly timeMs: number
   readonly sessions: number
   readonly sessionResults: number
+  readonly isClock: boolean
 }
 
 /** The replicated key/value store: data, revisions and sessions, changed by commands from the log alone. */
@@ -144,6 +145,20 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** The current epoch, the same object until it changes; null at cluster version 1. */
   get epoch(): Epoch | null {
     return this.#store.counters.cluster.epochs.at(-1) ?? null
+  }
+
+  /** Whether the downtime before this term has been counted against expiring keys. */
+  hasCountedDowntime(term: number): boolean {
+    return this.epoch?.term === term && isKeyClockSet(this.#store.counters.cluster)
+  }
+
+  /** A clock command is deleting expired keys, which readers still see. */
+  get isCountingDowntime(): boolean {
+    return this.#held?.isClock === true
+  }
+
+  get hasExpiringKeys(): boolean {
+    return hasKeyLeases(this.#backend)
   }
 
   /** Tells whether what a client has seen is part of this cluster's history. */
@@ -259,7 +274,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     if (!this.#mayBeLong(next)) return false
     const [{ command }, { timeMs }] = [next, next.entry]
     if (this.#isLongTxn(command) || this.#sessions.endsMoreThan(this.#mostKeys, timeMs)) return true
-    return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(this.#backend, command, timeMs, this.#mostKeys)
+    const { cluster } = this.#store.counters
+    return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(this.#backend, command, timeMs, this.#mostKeys, cluster)
   }
 
   #isLongTxn(command: Command | null): command is TxnCommand {
@@ -279,7 +295,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   async #applyLong({ entry, command }: DecodedEntry, pause: () => Promise<void> | null): Promise<CommandResult> {
-    this.#held = { timeMs: this.#sessions.timeMs, sessions: this.#sessions.size, sessionResults: this.#sessions.results }
+    const { timeMs, size, results } = this.#sessions
+    this.#held = { timeMs, sessions: size, sessionResults: results, isClock: command?.type === 'clock' }
     const { batch, writes, changed, commit } = this.#store.begin(entry.index)
     const steps = this.#applySteps(batch, writes, entry, command)
     let next = steps.next()
@@ -509,6 +526,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
         return this.#sessions.open(id, command.ttlMs, keyToString(command.clientNonce), command.user)
       }
       case 'epoch':
+      case 'clock':
         return { type: 'advanced' }
       case 'auth':
         return this.guard.change(command.change)

@@ -96,7 +96,13 @@ export function loadMachine(tables: TableReader): MachineState {
   }
 }
 
-function readMachine(tables: TableReader, bytes: Uint8Array, clusterVersion: number): MachineState {
+/** The cluster time of the last command in these tables, without reading the sessions. Null if they do not record it. */
+export function storedTimeMs(tables: TableReader): number | null {
+  const bytes = tables.get('meta', MACHINE_KEY)
+  return bytes === undefined ? null : decodeMachine(bytes, storedClusterVersion(tables)).sessions.timeMs
+}
+
+function decodeMachine(bytes: Uint8Array, clusterVersion: number): MachineState {
   const reader = new ByteReader(bytes, 'machine')
   const format = reader.u8('format')
   if (format !== formatOf(clusterVersion)) reader.fail('format', `${format} does not match cluster version ${clusterVersion}`)
@@ -105,6 +111,11 @@ function readMachine(tables: TableReader, bytes: Uint8Array, clusterVersion: num
   const sessions = new SessionTable()
   sessions.loadTimes(reader.varint('timeMs'), reader.varint('sweptMs'))
   reader.end()
+  return { clusterVersion, appliedIndex, stateHash, sessions }
+}
+
+function readMachine(tables: TableReader, bytes: Uint8Array, clusterVersion: number): MachineState {
+  const { appliedIndex, stateHash, sessions } = decodeMachine(bytes, clusterVersion)
   for (const session of readSessions(tables).sort((a, b) => a.place - b.place)) sessions.load(session, session.place)
   sessions.takeChanges()
   return { clusterVersion, appliedIndex, stateHash, sessions }

@@ -4,7 +4,7 @@
  *     version  release  commands  machine record  state stream and backup
  *     1        0.1.0    9         2               3
  *     2        0.2.0    9, 10     3               4
- *     3        0.3.0    9, 10     4               5
+ *     3        0.3.0    9 to 11   4               5
  *
  * version-rules.ts in the raft package names the rules of each version.
  */

@@ -1,14 +1,14 @@
 /**
  * The replicated commands as bytes in the log.
  *
- *     u8 format (9, or 10 for the kinds of cluster version 2) | u8 kind | body
+ *     u8 format (8 + the cluster version that the command needs) | u8 kind | body
  *     openSession   varint ttlMs | 16 bytes client nonce
  *     closeSession  varint session
  *     keepAlive     varint session
  *     put, append   stamp | bytes key | bytes value
  *     delete        stamp | bytes key
  *     compareAndPut stamp | bytes key | u8 flags (1 revision, 2 value) | [varint modRevision] | [bytes expected value] | bytes value
- *     txn           stamp | transaction (txn-codec.ts)
+ *     txn           stamp | transaction (txn-codec.ts); format 11 if a put in it has a TTL
  *     compact       stamp | varint revision
  *     leaseGrant    stamp | 8 bytes lease (0 = choose one) | varint ttlMs
  *     leaseRevoke, leaseKeepAlive   stamp | 8 bytes lease
@@ -19,6 +19,9 @@
  *     epoch         (10) varint clusterVersion | varint id | varint maxHistoryBytes | u8 restarted
  *     increment     (10) stamp | bytes key | signed by | varint ttlMs
  *     bumpRevision  (10) stamp | varint by | varint atLeast | u8 markCompacted
+ *     expiringPut   (11) stamp | bytes key | bytes value | varint ttlMs: a put with a TTL
+ *     acquire       (11) stamp | bytes key | bytes value | varint ttlMs | 8 bytes lease
+ *     clock         (11) varint term | varint wallMs
  *     as            string user | u8 kind | body: any of these, asked for by a user ('' = by the members themselves)
  *     stamp         varint session (0 = none) | when there is one: varint sequence | varint firstUnanswered
  *
@@ -29,11 +32,12 @@ import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } fr
 import { RULE_VERSIONS } from '@balsa/raft/internal'
 import { readAuthChange, writeAuthChange } from '../auth/auth-codec.js'
 import type { AuthChange } from '../auth/auth-state.js'
-import { CLIENT_NONCE_BYTES, MAX_LEASE_TTL_MS } from './limits.js'
+import { CLIENT_NONCE_BYTES } from './limits.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../mvcc/alarms.js'
 import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from '../mvcc/txn-codec.js'
-import { keyRefusal, type Refusal, sizeRefusal, type Txn, txnRefusal, txnBytes } from '../mvcc/txn.js'
+import { hasTtl, keyRefusal, type Refusal, sizeRefusal, ttlRefusal, type Txn, txnRefusal, txnBytes } from '../mvcc/txn.js'
 import { MAX_CLUSTER_VERSION, newerVersion, requireSupported } from './cluster-version.js'
+import { isKeyLease, queueKey } from './lease-ids.js'
 
 const formatOf = (clusterVersion: number): number => 8 + clusterVersion
 
@@ -58,6 +62,9 @@ const Kind = {
   epoch: 18,
   increment: 19,
   bumpRevision: 20,
+  expiringPut: 21,
+  acquire: 22,
+  clock: 23,
 } as const
 
 /**
@@ -103,6 +110,8 @@ interface Write extends Stamped {
 export interface PutCommand extends Write {
   readonly type: 'put' | 'append'
   readonly value: Uint8Array
+  /** Only for a put: the key gets a key lease with this TTL. */
+  readonly ttlMs?: number
 }
 
 export interface DeleteCommand extends Write {
@@ -189,6 +198,24 @@ export interface BumpRevisionCommand extends Stamped {
   readonly markCompacted: boolean
 }
 
+/**
+ * Grants a lease and puts its key into the lock queue whose prefix is `key`. The result is that of a transaction without responses:
+ * `revision` created the key, and `succeeded` tells that no other key has the prefix.
+ */
+interface AcquireCommand extends Write {
+  readonly type: 'acquire'
+  readonly value: Uint8Array
+  readonly ttlMs: number
+  readonly lease: bigint
+}
+
+/** The Unix time that the leader of `term` has read (mvcc/key-clock.ts). Ignored in any other term, and never accepted from a client. */
+interface ClockCommand {
+  readonly type: 'clock'
+  readonly term: number
+  readonly wallMs: number
+}
+
 /** Writes of one key. */
 export type KeyWriteCommand = PutCommand | DeleteCommand | CompareAndPutCommand
 /** Everything that may carry a stamp. */
@@ -200,6 +227,7 @@ export type WriteCommand =
   | LeaseCommand
   | IncrementCommand
   | BumpRevisionCommand
+  | AcquireCommand
 export type ModelCommand = Exclude<WriteCommand, KeyWriteCommand> | AdvanceCommand | SpaceCommand | AlarmCommand
 export type Command = (
   | OpenSessionCommand
@@ -210,6 +238,7 @@ export type Command = (
   | AlarmCommand
   | AuthCommand
   | EpochCommand
+  | ClockCommand
 ) & {
   /** Who asked for it, as a member has made sure; '' = the members themselves. Only looked at while there are users. */
   readonly user?: string
@@ -224,15 +253,21 @@ const NO_WRITES: ReadonlySet<Command['type']> = new Set([
   'alarm',
   'auth',
   'epoch',
+  'clock',
 ])
 
 export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES.has(command.type)
 
 /** The lowest cluster version whose members can apply the command. */
-export function requiredVersion({ type }: Command): number {
+export function requiredVersion(command: Command): number {
+  const { type } = command
+  if (type === 'clock' || isExpiringPut(command) || (type === 'txn' && hasTtl(command.txn))) return RULE_VERSIONS.keyExpiry
+  if (type === 'acquire') return RULE_VERSIONS.lockCommand
   if (type === 'epoch') return RULE_VERSIONS.epochs
   return type === 'increment' || type === 'bumpRevision' ? RULE_VERSIONS.counterCommands : 1
 }
+
+const isExpiringPut = (command: Command): boolean => command.type === 'put' && command.ttlMs !== undefined
 
 const FLAG_REVISION = 1
 const FLAG_VALUE = 2
@@ -272,7 +307,7 @@ export function encodeCommand(command: Command): Uint8Array {
     writer.u8(Kind.as)
     writer.string(command.user)
   }
-  writer.u8(Kind[command.type])
+  writer.u8(isExpiringPut(command) ? Kind.expiringPut : Kind[command.type])
   switch (command.type) {
     case 'openSession':
       if (command.clientNonce.length !== CLIENT_NONCE_BYTES)
@@ -302,6 +337,10 @@ export function encodeCommand(command: Command): Uint8Array {
       writer.varint(command.maxHistoryBytes)
       writer.boolean(command.restarted)
       break
+    case 'clock':
+      writer.varint(command.term)
+      writer.varint(command.wallMs)
+      break
     default:
       encodeWrite(command)
   }
@@ -321,7 +360,7 @@ function encodeWrite(command: WriteCommand): void {
     writer.varint(command.atLeast)
     return writer.boolean(command.markCompacted)
   }
-  if ('lease' in command) {
+  if (!('key' in command)) {
     writeLease(writer, command.lease)
     if (command.type === 'leaseGrant') writer.varint(command.ttlMs)
     return
@@ -339,6 +378,8 @@ function encodeWrite(command: WriteCommand): void {
     if (value !== null) writer.bytes(value)
   }
   writer.bytes(command.value)
+  if ((command.type === 'put' || command.type === 'acquire') && command.ttlMs !== undefined) writer.varint(command.ttlMs)
+  if (command.type === 'acquire') writeLease(writer, command.lease)
 }
 
 /**
@@ -348,13 +389,15 @@ function encodeWrite(command: WriteCommand): void {
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new ByteReader(bytes, 'command')
   const format = reader.u8('format')
-  if (format !== formatOf(1) && format !== formatOf(2)) throw unsupported(`command format ${format}`)
+  if (format < formatOf(1) || format > formatOf(3)) throw unsupported(`command format ${format}`)
   const first = reader.u8('kind')
   const user = first === Kind.as ? reader.string('user') : undefined
   const kind = user === undefined ? first : reader.u8('kind')
   if (kind === Kind.as) reader.fail('kind', 'one user in place of another')
-  // Each kind has one format. A client's bytes enter the log as they are, so an old kind in a new format would stop older members.
-  const command = format === formatOf(1) ? decodeBody(reader, kind) : decodeVersion2(reader, kind)
+  // Each command has one format. A client's bytes enter the log as they are, so any other format would stop older members.
+  const decode = format === formatOf(1) ? decodeBody : format === formatOf(2) ? decodeVersion2 : decodeVersion3
+  const command = decode(reader, kind)
+  if (kind === Kind.txn && format !== formatOf(requiredVersion(command))) throw unsupported(`this transaction in format ${format}`)
   reader.end()
   return user === undefined ? command : { ...command, user }
 }
@@ -438,6 +481,15 @@ function decodeVersion2(reader: ByteReader, kind: number): Command {
   }
 }
 
+function decodeVersion3(reader: ByteReader, kind: number): Command {
+  if (kind === Kind.txn) return decodeBody(reader, kind)
+  if (kind === Kind.clock) return { type: 'clock', term: reader.varint('term'), wallMs: reader.varint('wallMs') }
+  if (kind !== Kind.expiringPut && kind !== Kind.acquire) throw unsupported(`command kind ${kind} in format ${formatOf(3)}`)
+  const [stamp, key, value, ttlMs] = [decodeStamp(reader), reader.bytes('key'), reader.bytes('value'), reader.varint('ttlMs')]
+  if (kind === Kind.expiringPut) return { type: 'put', stamp, key, value, ttlMs }
+  return { type: 'acquire', stamp, key, value, ttlMs, lease: readLease(reader) }
+}
+
 function decodeSession(reader: ByteReader): number {
   const session = reader.varint('session')
   if (session === 0) reader.fail('session', '0 is not a session')
@@ -478,6 +530,11 @@ export function refusalOf(command: Command, clusterVersion = 1): Refusal | null 
       return ttlRefusal(command.ttlMs)
     case 'increment':
       return keyRefusal(command.key) ?? ttlRefusal(command.ttlMs)
+    case 'acquire':
+      if (command.lease <= 0n || isKeyLease(command.lease)) return { code: 'INVALID', message: `a lock cannot have lease ${command.lease}` }
+      return (
+        keyRefusal(command.key) ?? keyWriteRefusal({ ...command, type: 'put', key: queueKey(command.key, command.lease) }, clusterVersion)
+      )
     case 'bumpRevision':
     case 'leaseRevoke':
     case 'leaseKeepAlive':
@@ -487,11 +544,8 @@ export function refusalOf(command: Command, clusterVersion = 1): Refusal | null 
   }
 }
 
-const ttlRefusal = (ttlMs: number): Refusal | null =>
-  ttlMs > MAX_LEASE_TTL_MS ? { code: 'INVALID', message: `the time to live is limited to ${MAX_LEASE_TTL_MS} ms, got ${ttlMs}` } : null
-
 function keyWriteRefusal(command: KeyWriteCommand, clusterVersion: number): Refusal | null {
-  const refusal = keyRefusal(command.key)
+  const refusal = keyRefusal(command.key) ?? (command.type === 'put' ? ttlRefusal(command.ttlMs) : null)
   if (refusal !== null) return refusal
   const expectedBytes = command.type === 'compareAndPut' ? (command.expected.value?.length ?? 0) : 0
   const total = command.key.length + expectedBytes + (command.type === 'delete' ? 0 : command.value.length)

@@ -2,12 +2,14 @@
  * Replicated facts about the cluster itself, under the key `cluster` of the table `meta`. The record is absent at cluster version 1.
  *
  *     varint version | varint maxHistoryBytes | varint restartedAtMs + 1 (0 = never) | varint epochs |
- *     per epoch, oldest first: varint number | varint id | varint term | varint revision
+ *     per epoch, oldest first: varint number | varint id | varint term | varint revision |
+ *     after the first clock command: varint epoch number | varint downtimeMs | signed offsetMs | signed previousOffsetMs
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import { MIN_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
 import { MAX_HISTORY_BYTES } from '../model/limits.js'
+import { type KeyClock, readKeyClock, writeKeyClock } from './key-clock.js'
 
 /**
  * The part of the history that one leader wrote. Indexes, terms and revisions repeat when a cluster is re-created, restored or rolled
@@ -29,7 +31,15 @@ export interface ClusterState {
   readonly restartedAtMs: number | null
   /** The most recent epochs, oldest first. */
   readonly epochs: readonly Epoch[]
+  /** Absent until a leader has logged the wall time. */
+  readonly keyClock?: KeyClock
 }
+
+export const downtimeOf = ({ keyClock }: ClusterState): number => keyClock?.downtimeMs ?? 0
+
+/** Whether key time includes the downtime before the current epoch. Until it does, it may still jump. */
+export const isKeyClockSet = ({ keyClock, epochs }: ClusterState): boolean =>
+  keyClock !== undefined && keyClock.epoch === epochs.at(-1)?.number
 
 /** The newest epoch and the highest revision that a client has seen. */
 export interface HistoryPosition {
@@ -70,10 +80,11 @@ export function checkHistory({ epochs }: ClusterState, revision: number, seen: H
   return seen.revision <= revision ? 'same' : 'ahead'
 }
 
-export function encodeCluster({ version, maxHistoryBytes, restartedAtMs, epochs }: ClusterState): Uint8Array {
+export function encodeCluster({ version, maxHistoryBytes, restartedAtMs, epochs, keyClock }: ClusterState): Uint8Array {
   const writer = new ByteWriter(256)
   for (const field of [version, maxHistoryBytes, (restartedAtMs ?? -1) + 1, epochs.length]) writer.varint(field)
   for (const { number, id, term, revision } of epochs) for (const field of [number, id, term, revision]) writer.varint(field)
+  if (keyClock !== undefined) writeKeyClock(writer, keyClock)
   return writer.take()
 }
 
@@ -90,8 +101,9 @@ export function decodeCluster(bytes: Uint8Array): ClusterState {
     term: reader.varint('term'),
     revision: reader.varint('revision'),
   }))
+  const clock = reader.remaining > 0 ? { keyClock: readKeyClock(reader) } : {}
   reader.end()
-  return { version, maxHistoryBytes, restartedAtMs: restarted === 0 ? null : restarted - 1, epochs }
+  return { version, maxHistoryBytes, restartedAtMs: restarted === 0 ? null : restarted - 1, epochs, ...clock }
 }
 
 export function writeCluster(to: Pick<WriteBatch, 'put'>, cluster: ClusterState): void {

@@ -276,7 +276,7 @@ function checkPut(reader: VersionReader, context: TxnContext, step: PutOperation
   if (step.previous && present !== undefined) budget.bytes -= present.valueBytes
   budget.planned.put(key, step.value?.length ?? present?.valueBytes ?? 0)
   if (step.lease === null || step.lease === 0n) return null
-  return livingLease(reader.tables, step.lease, context.timeMs) === undefined ? 'LEASE_NOT_FOUND' : null
+  return livingLease(reader.tables, step.lease, context.timeMs, context.counters.cluster) === undefined ? 'LEASE_NOT_FOUND' : null
 }
 
 function* checkDelete(reader: VersionReader, { stepKeys }: TxnContext, step: DeleteOperation, budget: Budget): Steps<RefusalCode | null> {
@@ -310,13 +310,16 @@ function* chargeRange(reader: VersionReader, step: DeleteOperation, budget: Budg
 export const adds = (path: Path): boolean =>
   path.steps.some((step) => (step.type === 'txn' ? adds(step.path) : step.type === 'put' || step.type === 'append'))
 
+/** Returns the lease for a put with a TTL. */
+type LeaseForKey = (key: ByteString, ttlMs: number) => bigint
+
 /** Does what `planTxn` let pass. The caller finishes the revision. */
-export function* runPath(versions: VersionWriter, path: Path, stepKeys: number): Steps<TxnOutcome> {
+export function* runPath(versions: VersionWriter, path: Path, stepKeys: number, leaseFor: LeaseForKey): Steps<TxnOutcome> {
   const responses: OperationOutcome[] = []
   for (const step of path.steps) {
-    if (step.type === 'put') responses.push(runPut(versions, step))
+    if (step.type === 'put') responses.push(runPut(versions, step, leaseFor))
     else if (step.type === 'append') responses.push(runAppend(versions, step))
-    else if (step.type === 'txn') responses.push({ type: 'txn', outcome: yield* runPath(versions, step.path, stepKeys) })
+    else if (step.type === 'txn') responses.push({ type: 'txn', outcome: yield* runPath(versions, step.path, stepKeys, leaseFor) })
     else if (step.type === 'delete') responses.push({ type: 'delete', ...(yield* deleteRange(versions, step, stepKeys)) })
     else responses.push({ type: 'range', ...(yield* runRange(versions, step.request, stepKeys)) })
     if (versions.reader.endsStep() || responses.length % stepKeys === 0) yield
@@ -340,11 +343,12 @@ function* runRange(versions: VersionWriter, request: RangeRequest, stepKeys: num
 /** A range without a revision sees the writes before it; one with a revision, even the present one, does not. */
 const atRevision = (revision: number): number | null => (revision === 0 ? null : revision)
 
-function runPut(versions: VersionWriter, step: PutOperation): OperationOutcome {
+function runPut(versions: VersionWriter, step: PutOperation, leaseFor: LeaseForKey): OperationOutcome {
   const key = keyToString(step.key)
   const keeps = step.value === null || step.lease === null ? versions.reader.current(key) : undefined
   const value = step.value ?? keeps?.value ?? new Uint8Array(0)
-  const { record, valueBytes, previous, stored } = versions.put(key, value, step.lease ?? keeps?.lease ?? 0n, step.previous)
+  const lease = step.ttlMs === undefined ? (step.lease ?? keeps?.lease ?? 0n) : leaseFor(key, step.ttlMs)
+  const { record, valueBytes, previous, stored } = versions.put(key, value, lease, step.previous)
   const shown = previous !== undefined && stored !== undefined ? { ...withoutValue(previous), value: decodeRecord(stored).value } : null
   return { type: 'put', record: withoutValue(record), valueBytes, previous: shown }
 }

@@ -65,6 +65,7 @@ describe('LeaseClock', () => {
       leases.set(BigInt(timeMs % 100), 300, timeMs)
       expect(leases.clock.hasEnded(tables, timeMs)).toBe(false)
     }
-    expect(looked).toBeLessThan(100)
+    // Each look reads both halves of the index.
+    expect(looked).toBeLessThan(2 * 100)
   })
 })

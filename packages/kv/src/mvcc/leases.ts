@@ -11,8 +11,13 @@
  * From cluster version 2, all keys of a lease are deleted in one revision (up to MAX_DELETED_KEYS and MAX_DELETED_BYTES), and no result
  * reports the lease as gone before that. After a restart of the whole cluster, leases get a grace period.
  * At version 1, a large lease loses a fixed number of keys with each command.
+ *
+ * From version 3, a key lease (model/lease-ids.ts) gets no grace period, and its deadline is in key time (key-clock.ts). It is stored
+ * with KEY_TIME added, which gives such deadlines their own half of the index. Until an epoch's clock command, key leases get deadlines
+ * in cluster time, and that command converts them: downtime from before a key was written must not count against it.
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import {
@@ -26,15 +31,17 @@ import { behindPrefix, LEASE_BYTES, leaseAt, leaseKey, u64At, u64Key } from './t
 import type { VersionWriter } from './writer.js'
 import { PAGE_BYTES } from '../backend/page.js'
 import type { Steps } from '../scheduling/steps.js'
-import type { ClusterState } from './cluster-state.js'
+import { type ClusterState, downtimeOf } from './cluster-state.js'
+import { FIRST_KEY_LEASE, isKeyLease } from '../model/lease-ids.js'
 
 export interface Lease {
   readonly id: bigint
   readonly ttlMs: number
-  /** Cluster time; it ends when time is greater. */
+  /** Cluster time, or KEY_TIME plus key time; it ends when time is greater. */
   readonly deadlineMs: number
 }
 
+export const KEY_TIME: number = 2 ** 52
 const EMPTY = new Uint8Array(0)
 const DEADLINE_BYTES = 8
 const writer = new ByteWriter(32)
@@ -67,14 +74,33 @@ export function leaseOf(tables: TableReader, id: bigint): Lease | undefined {
   }
 }
 
-export const livingLease = (tables: TableReader, id: bigint, timeMs: number): Lease | undefined => {
+/** The deadline in cluster time. */
+export const dueMs = ({ deadlineMs }: Lease, cluster: ClusterState): number =>
+  deadlineMs < KEY_TIME ? deadlineMs : deadlineMs - KEY_TIME - downtimeOf(cluster)
+
+export const livingLease = (tables: TableReader, id: bigint, timeMs: number, cluster: ClusterState): Lease | undefined => {
   const lease = leaseOf(tables, id)
-  return lease === undefined || timeMs > lease.deadlineMs ? undefined : lease
+  return lease === undefined || timeMs > dueMs(lease, cluster) ? undefined : lease
 }
 
-/** The deadline, extended by the grace period if the lease was live when the cluster restarted. */
-export const expiryMs = ({ ttlMs, deadlineMs }: Lease, { restartedAtMs }: ClusterState): number =>
-  restartedAtMs === null || deadlineMs < restartedAtMs ? deadlineMs : Math.max(deadlineMs, restartedAtMs + Math.min(ttlMs, LEASE_GRACE_MS))
+/** The deadline in cluster time, extended by the grace period if the lease was live when the cluster restarted. */
+export function expiryMs(lease: Lease, cluster: ClusterState): number {
+  const [deadlineMs, { restartedAtMs, version }] = [dueMs(lease, cluster), cluster]
+  if (restartedAtMs === null || deadlineMs < restartedAtMs || (hasRule(version, 'keyExpiry') && isKeyLease(lease.id))) return deadlineMs
+  return Math.max(deadlineMs, restartedAtMs + Math.min(lease.ttlMs, LEASE_GRACE_MS))
+}
+
+export const hasKeyLeases = (tables: TableReader): boolean => leasesFrom(tables, FIRST_KEY_LEASE, 1).some(isKeyLease)
+
+/** The leases whose deadlines are in cluster time, earliest first. The caller may change those of a page before it takes the next. */
+export function* leasesInClusterTime(tables: TableReader, pageSize: number): Generator<bigint[], void> {
+  for (let from = ''; ; ) {
+    const keys = tables.keys('leaseDeadlines', { from, to: u64Key(KEY_TIME) }, pageSize)
+    if (keys.length === 0) return
+    yield keys.map((key) => leaseAt(key, DEADLINE_BYTES))
+    from = `${keys.at(-1)}\0`
+  }
+}
 
 /** Up to `limit` ids from this one on, in the order of their unsigned bits. */
 export const leasesFrom = (tables: TableReader, from: bigint, limit: number): bigint[] =>
@@ -89,9 +115,13 @@ export function keysOfLease(tables: TableReader, id: bigint, from: ByteString, l
 }
 
 /** Deadline of the lease that ends first; null = there is none. */
-function earliestDeadlineMs(tables: TableReader): number | null {
-  const [first] = tables.keys('leaseDeadlines', { from: '', to: null }, 1)
-  return first === undefined ? null : u64At(first, 0)
+function earliestDeadlineMs(tables: TableReader, downtimeMs: number): number | null {
+  const firstFrom = (fromMs: number): number => {
+    const [first] = tables.keys('leaseDeadlines', { from: u64Key(fromMs), to: null }, 1)
+    return first === undefined ? Infinity : u64At(first, 0)
+  }
+  const firstMs = firstFrom(0)
+  return firstMs === Infinity ? null : Math.min(firstMs, firstFrom(KEY_TIME) - KEY_TIME - downtimeMs)
 }
 
 /**
@@ -104,8 +134,8 @@ export class LeaseClock {
   #boundMs: number | null | undefined = undefined
   #isExact = false
 
-  earliestMs(tables: TableReader): number | null {
-    if (this.#boundMs === undefined || !this.#isExact) this.#boundMs = earliestDeadlineMs(tables)
+  earliestMs(tables: TableReader, downtimeMs = 0): number | null {
+    if (this.#boundMs === undefined || !this.#isExact) this.#boundMs = earliestDeadlineMs(tables, downtimeMs)
     this.#isExact = true
     return this.#boundMs
   }
@@ -116,8 +146,8 @@ export class LeaseClock {
   }
 
   /** Whether a lease is overdue. */
-  hasEnded(tables: TableReader, timeMs: number): boolean {
-    return this.mayHaveEnded(timeMs) && timeMs > (this.earliestMs(tables) ?? timeMs)
+  hasEnded(tables: TableReader, timeMs: number, downtimeMs = 0): boolean {
+    return this.mayHaveEnded(timeMs) && timeMs > (this.earliestMs(tables, downtimeMs) ?? timeMs)
   }
 
   /** A lease was granted or renewed until then. */
@@ -126,20 +156,33 @@ export class LeaseClock {
     if (this.#boundMs !== undefined) this.#boundMs = Math.min(this.#boundMs ?? deadlineMs, deadlineMs)
   }
 
+  /** A lease has ended, which leaves the bound valid. */
+  removed(): void {
+    this.#isExact = false
+  }
+
   /** After every other change. */
   changed(): void {
     this.#boundMs = undefined
   }
 }
 
-/** Up to `most` leases whose deadline has passed, earliest first. */
-export function overdueLeases(tables: TableReader, timeMs: number, most: number): bigint[] {
-  return tables.keys('leaseDeadlines', { from: '', to: u64Key(timeMs) }, most).map((key) => leaseAt(key, DEADLINE_BYTES))
+/** Up to `most` leases whose deadline has passed, earliest first. Those in key time come last: a lock must not wait for a million keys. */
+export function overdueLeases(tables: TableReader, timeMs: number, most: number, downtimeMs = 0): bigint[] {
+  const keys = tables.keys('leaseDeadlines', { from: '', to: u64Key(timeMs) }, most)
+  const inKeyTime = { from: u64Key(KEY_TIME), to: u64Key(KEY_TIME + timeMs + downtimeMs) }
+  const more = keys.length < most ? tables.keys('leaseDeadlines', inKeyTime, most - keys.length) : []
+  return [...keys, ...more].map((key) => leaseAt(key, DEADLINE_BYTES))
 }
 
-/** Grants, or renews: the deadline counts from `timeMs`. */
-export function setLease(batch: WriteBatch, id: bigint, ttlMs: number, timeMs: number): Lease {
-  const before = leaseOf(batch, id)
+/** Grants, or renews: the deadline counts from `timeMs`. `before` is the stored lease. */
+export function setLease(
+  batch: WriteBatch,
+  id: bigint,
+  ttlMs: number,
+  timeMs: number,
+  before: Lease | undefined = leaseOf(batch, id),
+): Lease {
   if (before !== undefined) batch.delete('leaseDeadlines', deadlineKey(before))
   const lease = { id, ttlMs, deadlineMs: timeMs + ttlMs }
   batch.put('leases', leaseKey(id), encodeLease(lease))
@@ -175,9 +218,14 @@ export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Leas
   return vanished
 }
 
-function close(batch: WriteBatch, lease: Lease, hasKeysLeft: boolean, timeMs: number): void {
+export function deleteLease(batch: WriteBatch, lease: Lease): void {
   batch.delete('leaseDeadlines', deadlineKey(lease))
-  if (!hasKeysLeft) return batch.delete('leases', leaseKey(lease.id))
+  batch.delete('leases', leaseKey(lease.id))
+}
+
+function close(batch: WriteBatch, lease: Lease, hasKeysLeft: boolean, timeMs: number): void {
+  deleteLease(batch, lease)
+  if (!hasKeysLeft) return
   // To the end of the line of those that are over: a lock must not wait until a million keys have gone.
   const over = { ...lease, deadlineMs: Math.max(0, timeMs - 1) }
   batch.put('leases', leaseKey(lease.id), encodeLease(over))

@@ -10,6 +10,7 @@ import type {
   KeyWriteCommand,
   LeaseCommand,
   ModelCommand,
+  PutCommand,
   TxnCommand,
 } from '../model/command.js'
 import {
@@ -34,11 +35,14 @@ import type { StoredHead, StoredRecord } from './record.js'
 import { VersionWriter, type Written } from './writer.js'
 import { ChangedKeys, type EventJournal } from '../watch/events.js'
 import { parseCounter } from '../model/counter.js'
-import { type ClusterState, withEpoch, writeCluster } from './cluster-state.js'
+import { type ClusterState, downtimeOf, withEpoch, writeCluster } from './cluster-state.js'
 import { LeaseWrites } from './lease-writes.js'
+import { queueKey } from '../model/lease-ids.js'
+import { withReading } from './key-clock.js'
+import { behindPrefix } from './table-keys.js'
 
 /** What takes space, whatever it says; transactions only when they put. */
-const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'increment', 'leaseGrant'])
+const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'increment', 'leaseGrant', 'acquire'])
 
 /** What a client changes. Leases are still kept alive, and end. */
 const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])
@@ -99,7 +103,7 @@ export class MvccStore {
   /** When the leader should propose an `advance`, in cluster time, though nobody else writes; 0 = at once, null = never. */
   advanceAfter(timeMs: number): number | null {
     if (this.#counters.sweepFrom !== null) return 0
-    const deadline = this.#leases.earliestMs(this.backend)
+    const deadline = this.#leases.earliestMs(this.backend, downtimeOf(this.#counters.cluster))
     if (deadline === null) return null
     return hasRule(this.#counters.cluster.version, 'leaseCheckpoints') ? Math.min(deadline + 1, timeMs + LEASE_CHECKPOINT_MS) : deadline + 1
   }
@@ -107,7 +111,8 @@ export class MvccStore {
   /** Whether the command may delete all keys of a lease. Does not read the tables. */
   mayEndWholeLease(command: Command | null, timeMs: number): boolean {
     return (
-      hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry') && (command?.type === 'leaseRevoke' || this.#leases.mayHaveEnded(timeMs))
+      hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry') &&
+      (command?.type === 'leaseRevoke' || command?.type === 'clock' || this.#leases.mayHaveEnded(timeMs))
     )
   }
 
@@ -225,23 +230,40 @@ export class StoreWrites {
 
   /** What comes before every command: leases that have ended, and a little of the compaction under way. */
   prepare(timeMs: number, command: Command | null = null): void {
-    if (this.#leases.hasEnded(this.#batch, timeMs)) toEnd(this.prepareInSteps(timeMs, command, STEP_KEYS))
+    if (command?.type === 'clock' || this.#hasOverdue(timeMs)) toEnd(this.prepareInSteps(timeMs, command, STEP_KEYS))
     else sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
   }
 
   *prepareInSteps(timeMs: number, command: Command | null, stepKeys: number): Steps<void> {
-    if (this.#leases.hasEnded(this.#batch, timeMs)) {
+    const isClockSet = command?.type === 'clock' && this.#setKeyClock(command.term, command.wallMs, timeMs)
+    if (isClockSet || this.#hasOverdue(timeMs)) {
       const { historyBytes } = this.#counters
+      if (isClockSet) yield* this.#leaseWrites.catchUp(timeMs, stepKeys)
       yield* this.#leaseWrites.expire(command, timeMs, stepKeys)
       yield* keepUp(this.#batch, this.#counters, this.#history, historyBytes)
     }
     sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
   }
 
+  #hasOverdue(timeMs: number): boolean {
+    return this.#leases.hasEnded(this.#batch, timeMs, downtimeOf(this.#counters.cluster))
+  }
+
+  /** False if the reading is ignored. */
+  #setKeyClock(term: number, wallMs: number, timeMs: number): boolean {
+    const { cluster } = this.#counters
+    const epoch = cluster.epochs.at(-1)
+    if (!hasRule(cluster.version, 'keyExpiry') || epoch?.term !== term) return false
+    this.#counters.cluster = { ...cluster, keyClock: withReading(cluster.keyClock, epoch.number, wallMs, timeMs) }
+    writeCluster(this.#batch, this.#counters.cluster)
+    return true
+  }
+
   /** Executes a command that {@link refusalOf} lets pass. `index` is its place in the log. */
   execute(command: KeyWriteCommand | ModelCommand, index: number, timeMs: number): CommandResult {
     const { historyBytes } = this.#counters
     const result = this.#execute(command, index, timeMs)
+    this.#leaseWrites.finishCommand()
     this.#versions.finish()
     this.#limitHistory(historyBytes)
     this.#keepUp(historyBytes)
@@ -254,6 +276,7 @@ export class StoreWrites {
     const refusal = this.#alarmed(command.type)
     const steps = command.type === 'txn' ? this.#txn(command, timeMs, stepKeys) : this.#leaseWrites.revoke(command.lease, timeMs, stepKeys)
     const result = refusal === null ? yield* steps : refused(refusal)
+    this.#leaseWrites.finishCommand()
     this.#versions.finish()
     this.#limitHistory(historyBytes)
     yield* keepUp(this.#batch, this.#counters, this.#history, historyBytes)
@@ -270,7 +293,9 @@ export class StoreWrites {
     if (refusal !== null) return refused(refusal)
     switch (command.type) {
       case 'put':
-        return written(this.#versions.put(keyToString(command.key), command.value, 0n))
+        return this.#put(command, timeMs)
+      case 'acquire':
+        return this.#acquire(command, index, timeMs)
       case 'append':
         return this.#append(keyToString(command.key), command.value)
       case 'delete':
@@ -316,6 +341,21 @@ export class StoreWrites {
     return CHANGING.has(type) && this.#isRaised('corrupt') ? 'CORRUPT_ALARM' : null
   }
 
+  #put(command: PutCommand, timeMs: number): CommandResult {
+    const key = keyToString(command.key)
+    const lease = command.ttlMs === undefined ? 0n : this.#leaseWrites.forKey(key, command.ttlMs, timeMs)
+    return written(this.#versions.put(key, command.value, lease))
+  }
+
+  #acquire({ key: prefix, value, lease, ttlMs }: Extract<ModelCommand, { type: 'acquire' }>, index: number, timeMs: number): CommandResult {
+    const [from, key] = [keyToString(prefix), keyToString(queueKey(prefix, lease))]
+    const isFree = this.#batch.keys('current', { from, to: behindPrefix(from) }, 1).length === 0
+    const isKeyTaken = !isFree && this.#versions.reader.current(key) !== undefined
+    if (isKeyTaken || this.#leaseWrites.grant(lease, ttlMs, index, timeMs) === null) return refused('LEASE_EXISTS')
+    this.#versions.put(key, value, lease)
+    return { type: 'txn', revision: this.#versions.finish(), succeeded: isFree, responses: [] }
+  }
+
   #append(key: ByteString, more: Uint8Array): CommandResult {
     const present = this.#versions.reader.current(key)?.valueBytes ?? 0
     if (present + more.length > MAX_VALUE_BYTES) return refused('TOO_LARGE')
@@ -344,7 +384,7 @@ export class StoreWrites {
     const plan = yield* planTxn(this.#versions.reader, { counters: this.#counters, timeMs, stepKeys, isUnstamped: stamp === null }, txn)
     if (typeof plan === 'string') return refused(plan)
     if (this.#isFull() && adds(plan)) return refused('NO_SPACE')
-    const outcome = yield* runPath(this.#versions, plan, stepKeys)
+    const outcome = yield* runPath(this.#versions, plan, stepKeys, (key, ttlMs) => this.#leaseWrites.forKey(key, ttlMs, timeMs))
     return { type: 'txn', revision: this.#versions.finish(), succeeded: outcome.succeeded, responses: outcome.responses }
   }
 
@@ -398,10 +438,16 @@ export class StoreWrites {
     if (before === null) return refused('INVALID')
     const value = before + command.by
     if (!Number.isSafeInteger(value)) return refused('TOO_LARGE')
-    const granted = present === undefined && command.ttlMs > 0 ? this.#leaseWrites.grant(0n, command.ttlMs, index, timeMs) : null
-    const { record } = this.#versions.put(key, keyFromString(String(value)), present?.lease ?? granted?.id ?? 0n)
+    const lease = present?.lease ?? this.#counterLease(key, command.ttlMs, index, timeMs)
+    const { record } = this.#versions.put(key, keyFromString(String(value)), lease)
     const { createRevision, modRevision, version } = record
     return { type: 'incremented', value, metadata: { createRevision, modRevision, version } }
+  }
+
+  #counterLease(key: ByteString, ttlMs: number, index: number, timeMs: number): bigint {
+    if (ttlMs === 0) return 0n
+    if (hasRule(this.#counters.cluster.version, 'keyExpiry')) return this.#leaseWrites.forKey(key, ttlMs, timeMs)
+    return this.#leaseWrites.grant(0n, ttlMs, index, timeMs)?.id ?? 0n
   }
 
   #grant(wanted: bigint, ttlMs: number, index: number, timeMs: number): CommandResult {

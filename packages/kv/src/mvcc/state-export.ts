@@ -8,10 +8,12 @@ import type { ByteString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
 import { type Counters, readCounters } from './counters.js'
 import { HistoryBlock } from './history-block.js'
-import { decodeLease, type Lease } from './leases.js'
+import { decodeLease, dueMs, type Lease } from './leases.js'
 import { VersionReader } from './reader.js'
 import { decodeRecord, type KeyRecord } from './record.js'
 import { HISTORY_KEY_BYTES, historyKey, leaseAt } from './table-keys.js'
+import { storedTimeMs } from '../machine/machine-tables.js'
+import { isKeyLease } from '../model/lease-ids.js'
 
 interface ExportedChange {
   readonly revision: number
@@ -67,9 +69,14 @@ export class StateExport {
       yield { revision: event.revision, key: event.name, record: reader.writtenBy(event) }
   }
 
-  /** In the order of their ids as unsigned numbers. */
+  /** In the order of their ids as unsigned numbers. An import starts each TTL again, so a key lease has its remaining time as its TTL. */
   *leases(): Generator<Lease> {
-    for (const { key, value } of allOf(this.#tables, 'leases', PAGE_ENTRIES)) yield decodeLease(leaseAt(key, 0), value)
+    const timeMs = storedTimeMs(this.#tables) ?? 0
+    for (const { key, value } of allOf(this.#tables, 'leases', PAGE_ENTRIES)) {
+      const lease = decodeLease(leaseAt(key, 0), value)
+      const remainingMs = Math.max(0, dueMs(lease, this.counters.cluster) - timeMs)
+      yield isKeyLease(lease.id) ? { ...lease, ttlMs: Math.min(lease.ttlMs, remainingMs) } : lease
+    }
   }
 
   *#events(fromRevision: number): Generator<HistoryBlock> {

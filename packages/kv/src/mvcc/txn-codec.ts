@@ -6,6 +6,7 @@
  *     operation    u8 kind | body
  *       range      bytes key | bytes rangeEnd | u8 flags | u8 sort target | varint limit | varint revision | 4 x varint bounds
  *       put        bytes key | u8 flags (1 value, 2 lease, 4 previous) | [bytes value] | [8 bytes lease]
+ *       expiring   as put | varint ttlMs. A kind of its own, because older members ignore unknown flags
  *       append     bytes key | bytes value
  *       delete     bytes key | bytes rangeEnd | u8 previous
  *       txn        transaction
@@ -20,7 +21,7 @@ import { type RangeRequest, type RangeResult, SORT_TARGETS } from './range.js'
 import type { KeyEntry, KeyRecord } from './record.js'
 import { type Compare, COMPARE_RESULTS, type Txn, type TxnOperation } from './txn.js'
 
-const Operation = { range: 1, put: 2, append: 3, delete: 4, txn: 5 } as const
+const Operation = { range: 1, put: 2, append: 3, delete: 4, txn: 5, expiring: 6 } as const
 const TARGETS = ['version', 'createRevision', 'modRevision', 'lease', 'value'] as const
 const TWO_32 = 0x1_0000_0000n
 
@@ -112,7 +113,7 @@ function oneOf<Value>(reader: ByteReader, values: readonly Value[], field: strin
 }
 
 function writeOperation(writer: ByteWriter, operation: TxnOperation): void {
-  writer.u8(Operation[operation.type])
+  writer.u8(operation.type === 'put' && operation.ttlMs !== undefined ? Operation.expiring : Operation[operation.type])
   switch (operation.type) {
     case 'range':
       return writeRangeRequest(writer, operation.request)
@@ -125,6 +126,7 @@ function writeOperation(writer: ByteWriter, operation: TxnOperation): void {
       )
       if (operation.value !== null) writer.bytes(operation.value)
       if (operation.lease !== null) writeLease(writer, operation.lease)
+      if (operation.ttlMs !== undefined) writer.varint(operation.ttlMs)
       return
     case 'append':
       writer.bytes(operation.key)
@@ -143,12 +145,15 @@ function readOperation(reader: ByteReader, depth: number): TxnOperation {
   switch (kind) {
     case Operation.range:
       return { type: 'range', request: readRangeRequest(reader) }
+    case Operation.expiring:
     case Operation.put: {
       const key = reader.bytes('key')
       const flags = reader.u8('flags')
       const value = (flags & PutFlag.value) === 0 ? null : reader.bytes('value')
       const lease = (flags & PutFlag.lease) === 0 ? null : readLease(reader)
-      return { type: 'put', key, value, lease, previous: (flags & PutFlag.previous) !== 0 }
+      const previous = (flags & PutFlag.previous) !== 0
+      if (kind === Operation.put) return { type: 'put', key, value, lease, previous }
+      return { type: 'put', key, value, lease, previous, ttlMs: reader.varint('ttlMs') }
     }
     case Operation.append:
       return { type: 'append', key: reader.bytes('key'), value: reader.bytes('value') }

@@ -6,6 +6,7 @@ import {
   LARGE_REQUEST_BYTES,
   LARGE_TXN_OPERATIONS,
   MAX_KEY_BYTES,
+  MAX_LEASE_TTL_MS,
   MAX_REQUEST_BYTES,
   MAX_TXN_DEPTH,
   MAX_TXN_OPERATIONS,
@@ -33,6 +34,8 @@ export interface PutOperation {
   readonly value: Uint8Array | null
   /** 0n = none, which detaches the key; null = the lease that is there. */
   readonly lease: bigint | null
+  /** The key gets a key lease with this TTL. `lease` must be 0n. */
+  readonly ttlMs?: number
   /** Answers the pair as it was before. */
   readonly previous: boolean
 }
@@ -70,6 +73,15 @@ export interface Refusal {
 /** Whether anything in it could change the store, on either branch. */
 export const canWrite = (txn: Txn): boolean =>
   [...txn.success, ...txn.failure].some((operation) => (operation.type === 'txn' ? canWrite(operation.txn) : operation.type !== 'range'))
+
+/** Whether a put on either branch has a TTL. */
+export const hasTtl = ({ success, failure }: Txn): boolean => success.some(setsTtl) || failure.some(setsTtl)
+
+const setsTtl = (operation: TxnOperation): boolean =>
+  operation.type === 'txn' ? hasTtl(operation.txn) : operation.type === 'put' && operation.ttlMs !== undefined
+
+export const ttlRefusal = (ttlMs = 0): Refusal | null =>
+  ttlMs > MAX_LEASE_TTL_MS ? { code: 'INVALID', message: `the time to live is limited to ${MAX_LEASE_TTL_MS} ms, got ${ttlMs}` } : null
 
 export function sizeRefusal(subject: string, bytes: number, clusterVersion: number): Refusal | null {
   const max = hasRule(clusterVersion, 'largeRequests') ? LARGE_REQUEST_BYTES : MAX_REQUEST_BYTES
@@ -153,7 +165,9 @@ const addOperation = (sum: number, operation: TxnOperation): number =>
 function operationRefusal(operation: Exclude<TxnOperation, { readonly type: 'txn' }>): Refusal | null {
   if (operation.type === 'range') return rangeRefusal(operation.request)
   if (operation.type === 'delete') return rangeRefusal(operation)
-  return keyRefusal(operation.key)
+  if (operation.type === 'append' || operation.ttlMs === undefined) return keyRefusal(operation.key)
+  if (operation.lease !== 0n) return { code: 'INVALID', message: 'a put cannot have both ttlMs and a lease' }
+  return keyRefusal(operation.key) ?? ttlRefusal(operation.ttlMs)
 }
 
 /** What each compare and operation takes beside its bytes, at most. */

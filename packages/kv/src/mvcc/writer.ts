@@ -120,6 +120,11 @@ export class VersionWriter {
     return old
   }
 
+  /** The key's lease, or 0n. Avoids reading the value. */
+  leaseOf(key: ByteString): bigint {
+    return this.#lookUp(key, false)?.previous.lease ?? 0n
+  }
+
   /** Reads the version that is about to be superseded; its value only if the caller, a watch or the backend needs it. */
   #lookUp(key: ByteString, withStored: boolean): Removed | undefined {
     const batch = this.#batch

@@ -2,6 +2,8 @@
 export interface Clock {
   /** Monotonic time in ms since an arbitrary start. Never the wall clock: NTP steps must not move leases or elections. */
   now(): number
+  /** Unix time in ms, which may jump. A member uses it only to count downtime for expiring keys; without it, downtime does not count. */
+  wallMs?(): number
   /** Calls `callback` once, `delayMs` or more from now. */
   setTimer(delayMs: number, callback: () => void): Timer
   /** Calls `callback` after all input that has already arrived was delivered. */

@@ -11,6 +11,7 @@ import {
   type WatchHub,
 } from '@balsa/kv'
 import { type AgedAnswer, BalsaError, type Clock, diskFullRefusal, invariant, type MemberId, type Replica } from '@balsa/raft'
+import type { DowntimeCounter } from '../background/downtime.js'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
 import { type LaggingReplica, LagWatch } from './lag-watch.js'
@@ -28,6 +29,7 @@ export interface ReplicaStoreOptions {
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
   readonly peers: Pick<PeerClient, 'write'>
   readonly clock: Clock
+  readonly downtime?: Pick<DowntimeCounter, 'hold' | 'isCounted'> | null
   readonly electionTimeoutMs?: number
   readonly disk?: { readonly isFull: boolean }
   readonly metrics: Pick<ServiceMetrics, 'proposals' | 'commitLatency'>
@@ -51,6 +53,7 @@ export class ReplicaStore implements MemberStore {
   readonly #options: ReplicaStoreOptions
   readonly #lag: LagWatch
   #largeRelayed = 0
+  #hasReplayedLog = false
 
   constructor(options: ReplicaStoreOptions) {
     this.#options = options
@@ -94,9 +97,20 @@ export class ReplicaStore implements MemberStore {
   }
 
   #read<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
+    const held = options.consistency === 'stale' || query.type === 'stats' ? null : this.#holdRead(options)
+    if (held !== null) return held.then(() => this.#read(query, options))
     const isQuick = query.type !== 'range' || isSmall(query.request)
     const answer = isQuick ? this.#options.replica.readWithAge(query, options) : this.#scan(query, options)
     return answer as Promise<AgedAnswer<AnswerOf<Q>>>
+  }
+
+  /** See `DowntimeCounter.hold`. After a start, this member knows whether expiring keys exist only once it has caught up. */
+  #holdRead(options: ReadOptions): Promise<unknown> | null {
+    const { downtime = null, replica } = this.#options
+    if (downtime === null) return null
+    this.#hasReplayedLog ||= downtime.isCounted
+    if (this.#hasReplayedLog) return downtime.hold(null)
+    return replica.readWithAge({ type: 'stats' }, options).then(() => (this.#hasReplayedLog = true))
   }
 
   async #scan(query: RangeQuery, options: ReadOptions): Promise<AgedAnswer<KvAnswer>> {
@@ -133,7 +147,10 @@ export class ReplicaStore implements MemberStore {
 
   /** Adds only one promise to the replica's own: thousands of writes wait at a time, and the garbage collector copies what they hold. */
   #attempt(command: ClientCommand, encoded: Uint8Array, options: WriteOptions): Promise<CommandResult> {
-    const { clock, metrics } = this.#options
+    const { clock, metrics, replica, downtime } = this.#options
+    const isRedirected = options.forward === false && replica.leaderId !== replica.id
+    const held = isRedirected ? null : (downtime?.hold(command) ?? null)
+    if (held !== null) return held.then(() => this.#attempt(command, encoded, options))
     const startMs = clock.now()
     return this.#send(command, encoded, options).then(
       ({ result }) => {

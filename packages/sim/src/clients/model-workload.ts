@@ -1,4 +1,4 @@
-import { decodeCommand, type RangeAnswer, type RangeRequest } from '@balsa/kv'
+import { decodeCommand, KvStateMachine, type RangeAnswer, type RangeRequest } from '@balsa/kv'
 import { NaiveStore } from '@balsa/kv/internal'
 import { type AppliedCommand, SeededRandom } from '@balsa/raft'
 import { violate } from '../invariants/violate.js'
@@ -41,6 +41,8 @@ export class ModelWorkload implements ExclusiveWorkload {
   applied({ member, service }: Life, { index, timeMs, command }: AppliedCommand, _fingerprint: string, result: unknown): void {
     let expected = this.#expected.get(index)
     if (expected === undefined) {
+      // The id of an epoch may come from the state hash, which the model does not have.
+      this.#model.epoch = service?.machine instanceof KvStateMachine ? service.machine.epoch : null
       const modelResult = this.#model.apply(index, timeMs, decodeCommand(command))
       const request = this.#commands.request()
       expected = { request, text: canonical([modelResult, this.#model.range(request)]) }

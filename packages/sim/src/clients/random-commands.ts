@@ -14,6 +14,7 @@ import type { SeededRandom } from '@balsa/raft'
 /** Few keys, so that commands collide, with the bytes that are special in range bounds. */
 const KEYS = ['a', 'a\0', 'ab', 'b', 'b\u00ff', '\u00ff', 'c']
 const LEASES = [7n, 8n, -9n]
+const TTLS_MS = [1, 1000, 2500, 8000]
 
 /** Draws commands and range requests from the data model, with revisions near the current one. */
 export class RandomCommands {
@@ -28,12 +29,15 @@ export class RandomCommands {
   command(): Command {
     const random = this.#random
     const stamp = null
-    const draw = random.int(28)
+    const draw = random.int(33)
     if (draw < 8) return { type: random.pick(['put', 'append'] as const), stamp, key: this.#key(), value: this.#value() }
     if (draw < 10) return { type: 'delete', stamp, key: this.#key() }
     if (draw < 11) return { type: 'compact', stamp, revision: this.#revision() }
     if (draw < 14) return { type: 'leaseGrant', stamp, lease: random.pick(LEASES), ttlMs: random.int(3000) }
     if (draw < 16) return { type: random.pick(['leaseRevoke', 'leaseKeepAlive'] as const), stamp, lease: random.pick(LEASES) }
+    const ttlMs = random.pick(TTLS_MS)
+    if (draw < 20) return { type: 'put', stamp, key: this.#key(), value: this.#value(), ttlMs }
+    if (draw < 21) return { type: 'acquire', stamp, key: this.#key(), value: this.#value(), ttlMs, lease: random.pick(LEASES) }
     return { type: 'txn', stamp, txn: this.#txn(2) }
   }
 
@@ -69,7 +73,8 @@ export class RandomCommands {
     if (draw < 4) return { type: 'delete', ...this.#range(), previous: random.bool() }
     if (draw < 6) return { type: 'append', key: this.#key(), value: this.#value() }
     const lease = random.pick([null, 0n, 0n, ...LEASES])
-    return { type: 'put', key: this.#key(), value: random.bool(0.15) ? null : this.#value(), lease, previous: random.bool() }
+    const expiry = lease === 0n && random.bool() ? { ttlMs: random.pick(TTLS_MS) } : {}
+    return { type: 'put', key: this.#key(), value: random.bool(0.15) ? null : this.#value(), lease, ...expiry, previous: random.bool() }
   }
 
   #compare(): Compare {

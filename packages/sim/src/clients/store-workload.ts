@@ -18,6 +18,8 @@ const GROUPS = 3
 const PARTS = ['a', 'b', 'c'] as const
 const DEADLINE_MS = 6000
 const MIN_TTL_MS = 1000
+/** Longer than any run. */
+const LONG_TTL_MS = 86_400_000
 /** For each step of the final checks. A client takes 35 s to give up on a silent watch. */
 const FINISH_MS = 60_000
 
@@ -87,6 +89,7 @@ export class StoreWorkload {
       this.#loops.repeat(this.#thinkMs, () => this.#read(client))
       this.#loops.repeat(this.#thinkMs, () => this.#lease(client))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#counter.increment(client, DEADLINE_MS))
+      this.#loops.repeat(2 * this.#thinkMs, () => this.#expiringKey(client))
       const seen = new Seen()
       this.#seen.push(seen)
       this.#watch(client, seen).catch((error: unknown) => this.#loops.failed(error))
@@ -217,6 +220,17 @@ export class StoreWorkload {
       leased.sureUntilMs = Math.max(leased.sureUntilMs, renewedMs + ttlMs / this.#maxDrift)
       this.#world.coverage.hit('lease renewed')
     }
+  }
+
+  /** A key with a short TTL must be gone at the end (lease-expires). One whose TTL was extended must stay (lease-early). */
+  async #expiringKey(client: Client): Promise<void> {
+    const options = { deadlineMs: DEADLINE_MS }
+    const isExtended = this.#random.bool(0.2)
+    const key = isExtended ? `${ROOT}t/${this.#next++}` : `${ROOT}l/ttl${this.#random.int(3)}`
+    await client.put(key, 'expires', { ...options, ttlMs: this.#random.pick([MIN_TTL_MS, 3 * MIN_TTL_MS]) })
+    if (!isExtended || !(await client.touch(key, LONG_TTL_MS, options))) return
+    this.#leased.push({ key, lease: 0n, ttlMs: LONG_TTL_MS, sureUntilMs: Infinity, present: true, gone: false })
+    this.#world.coverage.hit('key touched')
   }
 
   #vanished(leased: Leased, how: string): void {

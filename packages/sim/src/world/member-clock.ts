@@ -11,6 +11,8 @@ export interface ClockShape {
   turnMs: number
 }
 
+const WALL_START_MS = 1_800_000_000_000
+
 /** The Clock port of one life: monotonic, with a rate of its own. Nothing that a dead life asks for ever happens. */
 export class MemberClock implements Clock {
   readonly #scheduler: Scheduler
@@ -31,6 +33,11 @@ export class MemberClock implements Clock {
     const { offsetMs, rate } = this.#shape
     const reading = offsetMs + (this.#scheduler.nowMs - this.#startMs) * rate
     return reading > this.#floorMs ? reading : this.#floorMs
+  }
+
+  /** Synchronized among all members, so it drifts against `now`. */
+  wallMs(): number {
+    return WALL_START_MS + this.#scheduler.nowMs
   }
 
   /** The moment of virtual time at which this clock showed `readingMs`. */

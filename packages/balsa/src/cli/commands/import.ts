@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs'
 import { DEFAULT_TXN_OPERATIONS, keyToString, type KeyValueStore, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { isKeyLease } from '@balsa/kv/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { type ImportRecord, parseRecord } from '../import-record.js'
 import { inputLines, sourceName } from '../input.js'
@@ -105,7 +106,7 @@ class BatchWriter {
 
   async write(records: readonly ImportRecord[]): Promise<void> {
     const putOf = async (record: ImportRecord) =>
-      ({ type: 'put', key: record.key, value: record.value, lease: await this.#lease(record) }) as const
+      ({ type: 'put', key: record.key, value: record.value, ...(await this.#expiry(record)) }) as const
     const success = await Promise.all(records.map(putOf))
     const only = success.length === 1 ? success[0] : undefined
     try {
@@ -124,11 +125,13 @@ class BatchWriter {
     }
   }
 
-  async #lease({ ttlMs, lease }: ImportRecord): Promise<bigint> {
-    if (ttlMs === null) return 0n
+  async #expiry({ ttlMs, lease }: ImportRecord): Promise<{ readonly lease?: bigint; readonly ttlMs?: number }> {
+    if (ttlMs === null) return { lease: 0n }
+    // An expiring key stays one, so that downtime still counts for it.
+    if (lease === null || (/^[0-9a-f]{16}$/.test(lease) && isKeyLease(BigInt(`0x${lease}`)))) return { ttlMs }
     const granted = this.#leases.get(lease) ?? this.#store.grantLease(ttlMs).then(({ id }) => id)
     if (this.#leases.size >= MAX_REMEMBERED_LEASES) this.#leases.clear()
-    if (lease !== null) this.#leases.set(lease, granted)
-    return granted
+    this.#leases.set(lease, granted)
+    return { lease: await granted }
   }
 }

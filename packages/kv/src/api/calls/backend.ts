@@ -78,6 +78,8 @@ export interface BackendListener {
 export interface StoreBackend {
   /** The server's flags may raise its limits, so only requests beyond the highest ones are refused without asking it. */
   readonly hasAdjustableLimits?: boolean
+  /** The cluster version, if known. Calls avoid commands that need a higher one, instead of trying them first. */
+  readonly clusterVersion?: number | undefined
   /** Begins one attempt. At most one of the handlers is called, once; never before this returns. */
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt
   /** Begins one attempt of a watch; `credit`: bytes of events that may come. The handlers are never called before this returns. */

@@ -53,6 +53,7 @@ const OPTIONS = {
   entries: { ...READ, ...ENTRIES } satisfies OptionKinds<EntriesOptions>,
   put: PUT,
   append: WRITE,
+  touch: WRITE,
   increment: { ...CALL, ttlMs: 'number' } satisfies OptionKinds<IncrementOptions>,
   update: { ...WRITE, ttlMs: 'number' } satisfies OptionKinds<UpdateOptions>,
   getMany: { ...CALL, revision: 'number' } satisfies OptionKinds<GetManyOptions>,
@@ -91,7 +92,7 @@ const TRANSACTION: OptionKinds<Transaction> = { compare: 'any', success: 'any', 
 const OF_ALL = { type: 'any', key: 'any' } as const
 const OPERATIONS: Readonly<Record<Operation['type'], Readonly<Record<string, OptionKind>>>> = {
   range: { ...OF_ALL, ...SELECTED },
-  put: { ...OF_ALL, value: 'any', lease: 'any', previous: 'boolean' },
+  put: { ...OF_ALL, value: 'any', lease: 'any', ttlMs: 'number', previous: 'boolean' },
   append: { ...OF_ALL, value: 'any' },
   delete: { ...OF_ALL, previous: 'boolean' },
   transaction: { type: 'any', ...TRANSACTION },

@@ -50,6 +50,11 @@ export function compareAndPutResult(result: CommandResult): CompareAndPutResult 
   return { succeeded: true, ...putResult(result) }
 }
 
+export function acquireResult(result: CommandResult): { readonly createRevision: number; readonly isFirst: boolean } {
+  if (result.type !== 'txn') throw unfitting(result.type)
+  return { createRevision: result.revision, isFirst: result.succeeded }
+}
+
 export function compactResult(result: CommandResult): CompactResult {
   if (result.type !== 'compacted') throw unfitting(result.type)
   return { revision: result.revision }

@@ -1,6 +1,7 @@
 import { BalsaError } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION, MIN_CLUSTER_VERSION } from '../../model/cluster-version.js'
-import { encodeCommand, payloadBytes, refusalOf, type WriteCommand } from '../../model/command.js'
+import { encodeCommand, payloadBytes, refusalOf } from '../../model/command.js'
 import type {
   AppendResult,
   BytesLike,
@@ -34,14 +35,14 @@ import type {
 import { Coordinator } from '../coordination/coordinator.js'
 import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../coordination/types.js'
 import type { DailyEnvironment } from '../daily/budget.js'
-import { expiringPut } from '../daily/expiring-put.js'
+import { expiringPut, expiringTransaction, touch } from '../daily/expiring-put.js'
 import { getMany } from '../daily/get-many.js'
 import { jsonStore } from '../daily/json-store.js'
 import { namespaceOf } from '../daily/namespace.js'
 import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from '../daily/types.js'
 import { Updates } from '../daily/updates.js'
 import { MAX_SESSION_RESULTS } from '../../model/limits.js'
-import { canWrite, listRefusal, txnBytes, type TxnOperation } from '../../mvcc/txn.js'
+import { canWrite, hasTtl, listRefusal, txnBytes, type TxnOperation } from '../../mvcc/txn.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { CommandResult } from '../../model/result.js'
 import { atCaller } from './at-caller.js'
@@ -49,6 +50,7 @@ import type { StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import { Call, type CallEnvironment, type CallOwner } from './call.js'
 import { type CallName, checkCall } from './call-options.js'
 import type { ClientSession } from './client-session.js'
+import type { Commands, Draft } from './commands.js'
 import { allLeases, leaseInfo } from './leases.js'
 import { entriesOf, pageOf, rangeQuery } from './ranges.js'
 import {
@@ -56,7 +58,6 @@ import {
   compactResult,
   compareAndPutResult,
   deleteResult,
-  incrementResult,
   leaseResult,
   putResult,
   resultOf,
@@ -97,8 +98,6 @@ const WATCH_SILENCE_MS = 35_000
 /** Enough for a change of the leader, and less than a process has that is told to end. */
 const CLOSING_MS = 3000
 
-/** A write without its stamp, which it gets when it leaves. */
-type Draft = WriteCommand & { readonly stamp: null }
 /** What a call wants to do when its turn comes, and the bytes that it holds. */
 type Work = { readonly request: StoreRequest; readonly bytes: number } | { readonly draft: Draft; readonly bytes: number }
 
@@ -147,10 +146,12 @@ export class SessionStore implements Store {
       blockedBy: (call) => (this.#waitingWrites.has(call) ? this.#keeper.lastError : null),
       sessionExpired: (call, session, again) => this.#sessionExpired(call, session, again),
     }
-    this.#daily = { ...this.#environment, store: this, random: options.random }
-    this.#updates = new Updates(this.#daily, (command, call) =>
-      this.#write('increment', call, incrementResult, () => ({ type: 'increment', stamp: null, ...command })),
-    )
+    const commands: Commands = {
+      mayHave: (rule) => hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, rule),
+      write: (call, callOptions, map, draft) => this.#write(call, callOptions, map, draft),
+    }
+    this.#daily = { ...this.#environment, store: this, commands, random: options.random }
+    this.#updates = new Updates(this.#daily)
     this.#coordinator = new Coordinator(this.#daily)
     const sessionTtlMs = positive(options.sessionTtlMs ?? DEFAULT_SESSION_TTL_MS, 'sessionTtlMs')
     this.#keeper = new SessionKeeper(this.#environment, options.random, sessionTtlMs, {
@@ -258,6 +259,10 @@ export class SessionStore implements Store {
     }))
   }
 
+  touch(key: BytesLike, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
+    return touch(this.#daily, key, ttlMs, options)
+  }
+
   increment(key: BytesLike, by = 1, options: IncrementOptions = {}): Promise<number> {
     return this.#updates.increment(key, by, options)
   }
@@ -282,6 +287,7 @@ export class SessionStore implements Store {
     const txn = toTxn(transaction)
     const refusal = listRefusal(txn, this.#maxTxnOperations)
     if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
+    if (hasTtl(txn)) return expiringTransaction(this.#daily, txn, options)
     const command = { type: 'txn', stamp: null, txn } as const
     if (canWrite(txn))
       return this.#write(

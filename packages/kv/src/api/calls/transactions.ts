@@ -86,6 +86,7 @@ function toOperation(operation: Operation): TxnOperation {
         value: isKept(operation.value) ? null : toBytes(operation.value, 'value'),
         lease: operation.lease === 'keep' ? null : toLease(operation.lease ?? 0n),
         previous: operation.previous ?? false,
+        ...(operation.ttlMs === undefined ? {} : { ttlMs: toNumber(operation.ttlMs, 'ttlMs', 1) }),
       }
     case 'append':
       return { type: 'append', key: toKey(operation.key), value: toBytes(operation.value, 'value') }

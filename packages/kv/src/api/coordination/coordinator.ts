@@ -10,14 +10,16 @@ import { Waiting } from './waiting.js'
 /** Somebody else's errors may be each other's cause. */
 const MOST_CAUSES = 10
 const WATCH_AGAIN_MS = 200
+/** Most locks are released sooner and need no watch. A later watch misses nothing, because it starts at the key's revision. */
+const WATCH_AFTER_MS = 100
 
 /** Leases, locks and elections over any store. */
 export class Coordinator implements Coordination {
   readonly #environment: CoordinationEnvironment
 
   constructor(environment: Omit<CoordinationEnvironment, 'leases' | 'isClosing'>) {
-    const { store, clock, random } = environment
-    this.#environment = { store, clock, random, leases: new Set(), isClosing: false }
+    const { store, commands, clock, random } = environment
+    this.#environment = { store, commands, clock, random, leases: new Set(), isClosing: false }
   }
 
   /** The store is about to close: resolves when it has given back what it holds. `idle` resolves when no write is under way. */
@@ -140,7 +142,7 @@ class HeldPlace implements Leadership {
     this.key = key
     this.fencingToken = createRevision
     this.fence = { key, createRevision }
-    void this.#watchOwnKey()
+    lease.whenHeldFor(WATCH_AFTER_MS, () => void this.#watchOwnKey())
   }
 
   get signal(): AbortSignal {

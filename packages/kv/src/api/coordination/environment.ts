@@ -1,11 +1,14 @@
 import type { BalsaError, Clock, Random } from '@balsa/raft'
 import type { KeyValueStore } from '../key-value-store.js'
+import type { Commands } from '../calls/commands.js'
 
 export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>
 
 /** What coordination needs: a store, time, and chance for its pauses after failures. */
 export interface CoordinationEnvironment {
   readonly store: LeaseCalls & Pick<KeyValueStore, 'put' | 'range' | 'watch'>
+  /** Without it, locks use only the calls of `store`. */
+  readonly commands?: Commands | undefined
   readonly clock: Clock
   readonly random: Random
   /** Those that are kept alive. */

@@ -32,7 +32,11 @@ export class KeptLease implements Lease {
   readonly ttlMs: number
   readonly #store: LeaseCalls
   readonly #clock: Clock
-  readonly #controller = new AbortController()
+  /** The signal and its reason are created on first use: they would be a tenth of the cost of a lock whose holder never asks. */
+  #controller: AbortController | null = null
+  /** Null until the lease has ended. */
+  #reason: (() => BalsaError) | null = null
+  #holderTimer: Timer | null = null
   readonly #leases: CoordinationEnvironment['leases']
   /** Others wait for its end, and it protects something from them. */
   readonly #isLock: boolean
@@ -64,11 +68,18 @@ export class KeptLease implements Lease {
   }
 
   get signal(): AbortSignal {
+    this.#controller ??= new AbortController()
+    if (this.#reason !== null && !this.#controller.signal.aborted) this.#controller.abort(this.#reason())
     return this.#controller.signal
   }
 
+  /** Calls `callback` after the delay, unless the lease ends first. For one caller. */
+  whenHeldFor(delayMs: number, callback: () => void): void {
+    if (this.#reason === null) this.#holderTimer = this.#clock.setTimer(delayMs, callback)
+  }
+
   get remainingMs(): number {
-    if (this.signal.aborted) return 0
+    if (this.#reason !== null) return 0
     const remainingMs = this.#certainUntilMs - this.#clock.now()
     if (remainingMs > 0) return remainingMs
     this.#expire()
@@ -87,7 +98,7 @@ export class KeptLease implements Lease {
 
   /** Whoever sees from something else that it is gone says so. */
   lose(message: string, cause?: unknown): void {
-    this.abort(new BalsaError('LEASE_LOST', message, { cause }))
+    this.#end(() => new BalsaError('LEASE_LOST', message, { cause }))
   }
 
   /** Sends the next keep-alive now, unless one is in flight. */
@@ -96,11 +107,17 @@ export class KeptLease implements Lease {
   }
 
   abort(reason: BalsaError): void {
-    if (this.signal.aborted) return
+    this.#end(() => reason)
+  }
+
+  #end(reason: () => BalsaError): void {
+    if (this.#reason !== null) return
+    this.#reason = reason
+    this.#holderTimer?.cancel()
     this.#expiryTimer?.cancel()
     this.#renewalTimer?.cancel()
     this.#leases.delete(this)
-    this.#controller.abort(reason)
+    this.#controller?.abort(reason())
   }
 
   /**

@@ -4,11 +4,15 @@
  */
 import { BalsaError } from '@balsa/raft'
 import { bytesEqual } from '../../backend/byte-string.js'
-import { toBytes } from '../calls/selection.js'
+import { toBytes, toNumber } from '../calls/selection.js'
 import type { BytesLike, KeyValue } from '../key-value-store.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from './waiting.js'
+import { queueKey } from '../../model/lease-ids.js'
+import { MIN_LEASE_TTL_MS } from '../../model/limits.js'
+import { isUnavailable } from '../calls/commands.js'
+import { acquireResult } from '../calls/results.js'
 
 export interface Place {
   readonly lease: KeptLease
@@ -80,11 +84,14 @@ async function tryOnce(
 ): Promise<Place | null> {
   let lease: KeptLease | null = null
   try {
-    lease = await KeptLease.grant(environment, ttlMs, { signal: waiting.signal }, true)
-    const key = keyOf(prefix, lease.id)
-    const { createRevision } = await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, signal: waiting.signal })
+    const { signal } = waiting
+    const entered = await enterAtOnce(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), signal)
+    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, { signal }, true))
+    const key = queueKey(prefix, lease.id)
+    const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, signal }))
     const place = { lease, key, createRevision }
-    await untilFirst(environment, prefix, place, waiting, waitMs)
+    if (entered?.isFirst !== true) await untilFirst(environment, prefix, place, waiting, waitMs)
+    if (environment.isClosing) throw new BalsaError('STOPPED', 'the store is closed')
     if (!waiting.signal.aborted && lease.remainingMs > 0) return place
   } catch (error) {
     if (!(error instanceof BalsaError)) throw error
@@ -101,12 +108,33 @@ async function tryOnce(
   return null
 }
 
-function keyOf(prefix: Uint8Array, lease: bigint): Uint8Array {
-  const digits = toBytes(lease.toString(16), 'lease')
-  const key = new Uint8Array(prefix.length + digits.length)
-  key.set(prefix)
-  key.set(digits, prefix.length)
-  return key
+/**
+ * Enters the queue with one command. Returns null if the cluster does not have it. The client chooses the lease id, so that it can leave
+ * the queue even if it never gets the response.
+ */
+async function enterAtOnce(
+  environment: CoordinationEnvironment,
+  prefix: Uint8Array,
+  value: Uint8Array,
+  ttlMs: number,
+  signal: AbortSignal,
+): Promise<{ readonly lease: KeptLease; readonly createRevision: number; readonly isFirst: boolean } | null> {
+  const { commands, clock, random } = environment
+  if (commands?.mayHave('lockCommand') !== true) return null
+  const bits = (): bigint => BigInt(Math.floor(random.next() * 2 ** 30))
+  // Below the ids that the store chooses, and those of key leases.
+  const id = (1n << 61n) | (bits() << 30n) | bits()
+  const sentMs = clock.now()
+  const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sentMs, true)
+  try {
+    const draft = { type: 'acquire', stamp: null, key: prefix, value, ttlMs, lease: id } as const
+    const { createRevision, isFirst } = await commands.write('lock', { signal }, acquireResult, () => draft)
+    return { lease: keep(), createRevision, isFirst }
+  } catch (error) {
+    if (isUnavailable(error)) return null
+    if (error instanceof BalsaError && error.family === 'unknown') await settledWithin(clock, LEAVING_MS, keep().release())
+    throw error
+  }
 }
 
 async function untilFirst(
@@ -166,7 +194,7 @@ async function lookBefore(
 
 /** Other keys may lie below the same prefix: of locks with longer names, or of users. Their keys do not end with their leases. */
 export function isContender(prefix: Uint8Array, { key, lease }: KeyValue): boolean {
-  return lease !== 0n && bytesEqual(key, keyOf(prefix, lease))
+  return lease !== 0n && bytesEqual(key, queueKey(prefix, lease))
 }
 
 /** Returns when the key was deleted after `revision`, and perhaps for no reason: whoever calls looks again. */

@@ -2,10 +2,12 @@ import { BalsaError, type Clock, type ErrorCode, type Random } from '@balsa/raft
 import { positive } from '../calls/selection.js'
 import { Waiting } from '../coordination/waiting.js'
 import type { CallOptions, KeyValueStore } from '../key-value-store.js'
+import type { Commands } from '../calls/commands.js'
 
 /** What the calls that take several requests are built on. */
 export interface DailyEnvironment {
   readonly store: KeyValueStore
+  readonly commands: Commands
   readonly clock: Clock
   readonly random: Random
   readonly defaultDeadlineMs: number

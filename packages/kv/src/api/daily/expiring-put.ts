@@ -1,16 +1,18 @@
-/** `put` with `ttlMs`: the key gets a lease of its own. This needs nothing beyond etcd's API. */
+/** The writes that give a key a TTL. Each is one command, unless the cluster needs the fallback in granted-expiry.ts. */
 import { BalsaError } from '@balsa/raft'
+import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
+import type { CommandResult } from '../../model/result.js'
+import { type Txn, txnRefusal } from '../../mvcc/txn.js'
 import { checkCall } from '../calls/call-options.js'
+import { type Draft, isUnavailable } from '../calls/commands.js'
+import { putResult } from '../calls/results.js'
 import { invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
-import type { BytesLike, PutOptions, PutResult } from '../key-value-store.js'
+import { guardedPut, guardedResult, guardedTxn, isPlainPut, putOperation, toTransactionResult } from '../calls/transactions.js'
+import type { BytesLike, CallOptions, PutOptions, PutResult, TransactionResult, WriteOptions } from '../key-value-store.js'
 import { Budget, type DailyEnvironment, hasCode } from './budget.js'
+import { writeWithGrantedLeases } from './granted-expiry.js'
 
-/** The top 24 bits of the lease ids granted here, so that any client can tell them from leases that an application manages. */
-const TAG = 0x74746cn
-const TAG_SHIFT = 40n
-/** With a longer TTL, the replaced lease is revoked. Otherwise a key that is rewritten often would pile up empty leases. */
-const MAX_ORPHAN_TTL_MS = 60_000
-
+/** `lease` is reported only for a put with a condition. */
 export async function expiringPut(
   environment: DailyEnvironment,
   givenKey: BytesLike,
@@ -18,55 +20,59 @@ export async function expiringPut(
   options: PutOptions,
 ): Promise<{ readonly result: PutResult; readonly lease: bigint }> {
   checkCall('put', options)
-  const { ttlMs = 0, ...rest } = options
-  toNumber(ttlMs, 'ttlMs', 1)
-  if (rest.lease !== undefined || rest.keepLease === true) throw invalid('put: ttlMs cannot be combined with lease or keepLease')
+  const ttlMs = toNumber(options.ttlMs ?? 0, 'ttlMs', 1)
+  if (options.lease !== undefined || options.keepLease === true) throw invalid('put: ttlMs cannot be combined with lease or keepLease')
   const [key, value] = [toKey(givenKey), toBytes(givenValue, 'value')]
-  const budget = new Budget(environment, 'put', options)
-  for (;;) {
-    const [lease, replaced] = await Promise.all([
-      grant(environment, ttlMs, budget),
-      ttlMs > MAX_ORPHAN_TTL_MS ? leaseOf(environment, key, budget) : 0n,
-    ])
-    try {
-      const result = await environment.store.put(key, value, { ...rest, ...budget.remaining(), lease })
-      void revokeIfEmpty(environment, replaced)
-      return { result, lease }
-    } catch (error) {
-      // The lease expired before the put was applied.
-      if (hasCode(error, 'LEASE_NOT_FOUND')) continue
-      if (error instanceof BalsaError && error.family === 'refused') void revokeIfEmpty(environment, lease)
-      throw error
-    }
-  }
+  const txn = (): Txn => guardedTxn(key, options, { ...putOperation(key, value, options), ttlMs })
+  const plain = isPlainPut(options) ? ({ type: 'put', stamp: null, key, value, ttlMs } as const) : undefined
+  const written = await write(environment, 'put', options, txn, plain)
+  if (written.type !== 'txn') return { result: putResult(written), lease: 0n }
+  const guarded = guardedResult(written, options, true)
+  const { valueBytes: _, ...result } = guardedPut(guarded, key)
+  return { result, lease: guarded.outcome.type === 'put' ? guarded.outcome.record.lease : 0n }
 }
 
-async function grant({ store, random }: DailyEnvironment, ttlMs: number, budget: Budget): Promise<bigint> {
-  const bits = (): bigint => BigInt(Math.floor(random.next() * 2 ** 20))
-  for (;;) {
-    try {
-      return (await store.grantLease(ttlMs, { ...budget.remaining(), id: (TAG << TAG_SHIFT) | (bits() << 20n) | bits() })).id
-    } catch (error) {
-      if (!hasCode(error, 'LEASE_EXISTS', 'OUTCOME_UNKNOWN')) throw error
-      // Whatever became of the grant, the key was not written: report the reason as a refusal.
-      const { cause } = error as BalsaError
-      if (hasCode(cause, 'DEADLINE', 'ABORTED', 'NO_SPACE')) throw cause
-      if (cause instanceof BalsaError && hasCode(cause.cause, 'NO_SPACE')) throw cause.cause
-      await budget.backOff()
-    }
-  }
-}
-
-async function leaseOf({ store }: DailyEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
-  return (await store.range(key, { ...budget.remaining(), keysOnly: true })).entries[0]?.lease ?? 0n
-}
-
-async function revokeIfEmpty({ store }: DailyEnvironment, lease: bigint): Promise<void> {
-  if (lease >> TAG_SHIFT !== TAG) return
+export async function touch(environment: DailyEnvironment, key: BytesLike, ttlMs: number, options: WriteOptions): Promise<boolean> {
+  checkCall('touch', options)
+  const put = { type: 'put', key: toKey(key), value: null, lease: 0n, previous: false, ttlMs: toNumber(ttlMs, 'ttlMs', 1) } as const
   try {
-    // The application may have attached other keys to it.
-    if ((await store.leaseInfo(lease, { keys: true }))?.keys.length === 0) await store.revokeLease(lease)
-  } catch {
-    // The lease still expires by itself.
+    guardedResult(await write(environment, 'touch', options, () => guardedTxn(null, options, put)), options, false)
+    return true
+  } catch (error) {
+    if (hasCode(error, 'KEY_NOT_FOUND')) return false
+    throw error
   }
+}
+
+export async function expiringTransaction(environment: DailyEnvironment, txn: Txn, options: CallOptions): Promise<TransactionResult> {
+  checkCall('transaction', options)
+  return toTransactionResult(await write(environment, 'transaction', options, () => txn), txn)
+}
+
+/** `shortcut` is a cheaper command with the same effect as the transaction. */
+async function write(
+  environment: DailyEnvironment,
+  call: 'put' | 'touch' | 'transaction',
+  options: CallOptions,
+  txnOf: () => Txn,
+  shortcut?: Draft,
+): Promise<CommandResult> {
+  const { commands } = environment
+  const budget = new Budget(environment, call, options)
+  if (commands.mayHave('keyExpiry')) {
+    try {
+      return await commands.write(
+        call,
+        options,
+        (result) => result,
+        () => shortcut ?? { type: 'txn', stamp: null, txn: txnOf() },
+      )
+    } catch (error) {
+      if (!isUnavailable(error)) throw error
+    }
+  }
+  const txn = txnOf()
+  const refusal = txnRefusal(txn, MAX_CLUSTER_VERSION)
+  if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
+  return writeWithGrantedLeases(environment, txn, budget)
 }

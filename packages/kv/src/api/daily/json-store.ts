@@ -18,6 +18,7 @@ export function jsonStore<T>(store: Namespace, parse: (value: unknown) => T = (v
     getMany: async (keys, options) => (await store.getMany(keys, options)).map(read),
     put: async (key, value, options) => store.put(key, stringify(value), options),
     delete: (selection, options) => store.delete(selection, options),
+    touch: (key, ttlMs, options) => store.touch(key, ttlMs, options),
     async update(key, updater, options) {
       let written: T | undefined
       await store.update(key, async (current) => stringify((written = await updater(read(current)))), options)

@@ -33,6 +33,7 @@ export function namespaceOf(store: Namespace, name: BytesLike): Namespace {
     append: async (key, value, options) => store.append(prefix.key(key), value, options),
     delete: async (selection, options) => prefix.entries(await store.delete(prefix.selection(selection), options)),
     compareAndPut: async (key, expected, value, options) => store.compareAndPut(prefix.key(key), expected, value, options),
+    touch: async (key, ttlMs, options) => store.touch(prefix.key(key), ttlMs, options),
     increment: async (key, by, options) => store.increment(prefix.key(key), by, options),
     update: async (key, updater, options) =>
       prefix.entry(

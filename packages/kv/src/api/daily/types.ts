@@ -33,6 +33,14 @@ export type Updater = (current: KeyValue | null) => BytesLike | null | undefined
 /** What `openStore` and `connect` return: a {@link KeyValueStore} with helpers for everyday tasks. */
 export interface Store extends KeyValueStore {
   /**
+   * Makes a key expire `ttlMs` from now, without sending its value. Returns false if the key does not exist. Like a put, it takes a
+   * revision, is seen by watchers, and replaces any lease that the key had.
+   * @throws INVALID if `ttlMs` is not a positive integer; FENCED.
+   * @example
+   * const isLoggedIn = await store.touch('session/42', 3_600_000)
+   */
+  touch(key: BytesLike, ttlMs: number, options?: WriteOptions): Promise<boolean>
+  /**
    * Atomically adds `by` (default 1) to a counter and returns the new value. The counter is stored as decimal text, and a missing key
    * counts as 0. This takes one command at cluster version 2, and a compare-and-swap loop on older clusters and over the etcd API.
    * @throws INVALID if `by` or the stored value is not a safe integer; TOO_LARGE if the sum is not.
@@ -83,7 +91,7 @@ export type JsonEvent<T> =
  * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value.
  * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a BigInt, a Map, a cycle).
  */
-export interface JsonStore<T> extends Pick<KeyValueStore, 'delete'> {
+export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   get(key: string, options?: GetOptions): Promise<T | undefined>
   getMany(keys: readonly string[], options?: GetManyOptions): Promise<(T | undefined)[]>
   put(key: string, value: T, options?: PutOptions): Promise<PutResult>

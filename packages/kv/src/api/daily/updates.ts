@@ -3,14 +3,12 @@ import { keyToString } from '../../backend/byte-string.js'
 import { parseCounter } from '../../model/counter.js'
 import { checkCall } from '../calls/call-options.js'
 import { refusalError } from '../calls/refusal.js'
+import { incrementResult } from '../calls/results.js'
 import { describeValue, invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
-import { type BytesLike, type CallOptions, type Fence, KeyValue } from '../key-value-store.js'
+import { type BytesLike, type Fence, KeyValue } from '../key-value-store.js'
 import { Budget, type DailyEnvironment, hasCode } from './budget.js'
 import { expiringPut } from './expiring-put.js'
 import type { IncrementOptions, UpdateOptions, Updater } from './types.js'
-
-/** Sends the increment command. A `ttlMs` of 0 means none. */
-export type IncrementCommand = (command: { key: Uint8Array; by: number; ttlMs: number }, options: CallOptions) => Promise<number>
 
 interface Update {
   readonly key: Uint8Array
@@ -25,13 +23,11 @@ const CONFLICT = Symbol('conflict')
 /** Read-modify-write calls. */
 export class Updates {
   readonly #environment: DailyEnvironment
-  readonly #command: IncrementCommand
   /** The end of the queue of each contended key. Without it, n concurrent updates of one client take about n * n / 2 attempts. */
   readonly #queues = new Map<string, Promise<unknown>>()
 
-  constructor(environment: DailyEnvironment, command: IncrementCommand) {
+  constructor(environment: DailyEnvironment) {
     this.#environment = environment
-    this.#command = command
   }
 
   async update(key: BytesLike, updater: Updater, options: UpdateOptions): Promise<KeyValue | null> {
@@ -51,7 +47,8 @@ export class Updates {
     const ttlMs = options.ttlMs === undefined ? 0 : toNumber(options.ttlMs, 'ttlMs', 1)
     const budget = new Budget(this.#environment, 'increment', options)
     try {
-      return await this.#command({ key, by, ttlMs }, budget.remaining())
+      const draft = { type: 'increment', stamp: null, key, by, ttlMs } as const
+      return await this.#environment.commands.write('increment', budget.remaining(), incrementResult, () => draft)
     } catch (error) {
       // The last two are refusals without detail. The fallback reads the value, and can say what is wrong with it.
       if (!hasCode(error, 'FEATURE_UNAVAILABLE', 'UNSUPPORTED', 'INVALID', 'TOO_LARGE')) throw error

@@ -1,4 +1,5 @@
 import { behindKey, behindLease } from '@balsa/kv'
+import { isKeyLease } from '@balsa/kv/internal'
 import type { Random } from '@balsa/raft'
 import {
   LeaseLeasesResponseType,
@@ -49,7 +50,7 @@ export function drawLeaseId(random: Random): bigint {
   for (;;) {
     const part = (): bigint => BigInt(Math.floor(random.next() * 2 ** 24))
     const id = ((part() << 48n) | (part() << 24n) | part()) & 0x7fff_ffff_ffff_ffffn
-    if (id > 0n) return id
+    if (id > 0n && !isKeyLease(id)) return id
   }
 }
 

@@ -1,0 +1,20 @@
+import { BalsaError } from '@balsa/raft'
+import type { WriteCommand } from '../../model/command.js'
+import type { CommandResult } from '../../model/result.js'
+import type { CallOptions } from '../key-value-store.js'
+import type { CallName } from './call-options.js'
+
+/** A write without its stamp, which it gets when it leaves. */
+export type Draft = WriteCommand & { readonly stamp: null }
+
+/** For calls that take one command on a current cluster, and fall back to several requests on an older one or on etcd. */
+export interface Commands {
+  /** False if the cluster is known to lack the rule. */
+  mayHave(rule: 'keyExpiry' | 'lockCommand'): boolean
+  /** Sends the command exactly once. */
+  write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result>
+}
+
+/** Whether a command was refused because the cluster does not have it. */
+export const isUnavailable = (error: unknown): boolean =>
+  error instanceof BalsaError && (error.code === 'FEATURE_UNAVAILABLE' || error.code === 'UNSUPPORTED')

@@ -1,0 +1,90 @@
+/** Puts with `ttlMs` on etcd and below cluster version 3, where the client has to grant the key leases itself. */
+import { BalsaError } from '@balsa/raft'
+import { isKeyLease, keyLeaseId } from '../../model/lease-ids.js'
+import type { CommandResult } from '../../model/result.js'
+import type { PutOperation, Txn, TxnOperation } from '../../mvcc/txn.js'
+import { type Budget, type DailyEnvironment, hasCode } from './budget.js'
+
+/** With a longer TTL, the replaced lease is revoked. Otherwise a key that is rewritten often would pile up empty leases. */
+const MAX_ORPHAN_TTL_MS = 60_000
+
+/** Grants a lease for each put that has a TTL, and runs the transaction with those leases. */
+export async function writeWithGrantedLeases(environment: DailyEnvironment, txn: Txn, budget: Budget): Promise<CommandResult> {
+  for (;;) {
+    const granted: bigint[] = []
+    const unused: bigint[] = []
+    const leased = await mapPuts(txn, async ({ ttlMs, ...put }) => {
+      if (ttlMs === undefined) return put
+      const [lease, replaced] = await Promise.all([
+        grant(environment, ttlMs, budget),
+        ttlMs > MAX_ORPHAN_TTL_MS ? leaseOf(environment, put.key, budget) : 0n,
+      ])
+      granted.push(lease)
+      unused.push(replaced)
+      return { ...put, lease }
+    })
+    try {
+      const draft = { type: 'txn', stamp: null, txn: leased } as const
+      const result = await environment.commands.write(
+        'transaction',
+        budget.remaining(),
+        (answer) => answer,
+        () => draft,
+      )
+      const responses = result.type === 'txn' ? (result.responses ?? []) : []
+      const used = new Set(responses.map((response) => (response.type === 'put' ? response.record.lease : 0n)))
+      unused.push(...granted.filter((lease) => !used.has(lease)))
+      return result
+    } catch (error) {
+      if (error instanceof BalsaError && error.family === 'refused') unused.push(...granted)
+      // A lease that was granted here may have expired before the put. If none has, the missing lease is the caller's.
+      if (!hasCode(error, 'LEASE_NOT_FOUND') || (await allExist(environment, granted, budget))) throw error
+    } finally {
+      for (const lease of unused) void revokeIfEmpty(environment, lease)
+    }
+  }
+}
+
+async function mapPuts(txn: Txn, map: (put: PutOperation) => Promise<PutOperation>): Promise<Txn> {
+  const mapOne = async (operation: TxnOperation): Promise<TxnOperation> => {
+    if (operation.type === 'txn') return { type: 'txn', txn: await mapPuts(operation.txn, map) }
+    return operation.type === 'put' ? map(operation) : operation
+  }
+  const [success, failure] = await Promise.all([Promise.all(txn.success.map(mapOne)), Promise.all(txn.failure.map(mapOne))])
+  return { compares: txn.compares, success, failure }
+}
+
+async function allExist({ store }: DailyEnvironment, leases: readonly bigint[], budget: Budget): Promise<boolean> {
+  const options = budget.remaining()
+  return !(await Promise.all(leases.map((lease) => store.leaseInfo(lease, options)))).includes(null)
+}
+
+async function grant({ store, random }: DailyEnvironment, ttlMs: number, budget: Budget): Promise<bigint> {
+  const bits = (): number => Math.floor(random.next() * 2 ** 20)
+  for (;;) {
+    try {
+      return (await store.grantLease(ttlMs, { ...budget.remaining(), id: keyLeaseId(bits() * 2 ** 20 + bits()) })).id
+    } catch (error) {
+      if (!hasCode(error, 'LEASE_EXISTS', 'OUTCOME_UNKNOWN')) throw error
+      // Whatever became of the grant, the key was not written: report the reason as a refusal.
+      const { cause } = error as BalsaError
+      if (hasCode(cause, 'DEADLINE', 'ABORTED', 'NO_SPACE')) throw cause
+      if (cause instanceof BalsaError && hasCode(cause.cause, 'NO_SPACE')) throw cause.cause
+      await budget.backOff()
+    }
+  }
+}
+
+async function leaseOf({ store }: DailyEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
+  return (await store.range(key, { ...budget.remaining(), keysOnly: true })).entries[0]?.lease ?? 0n
+}
+
+async function revokeIfEmpty({ store }: DailyEnvironment, lease: bigint): Promise<void> {
+  if (!isKeyLease(lease)) return
+  try {
+    // The application may have attached other keys to it.
+    if ((await store.leaseInfo(lease, { keys: true }))?.keys.length === 0) await store.revokeLease(lease)
+  } catch {
+    // The lease still expires by itself.
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Expiring keys run on key time: cluster time, plus the downtime during which cluster time stood still. Each leader logs a reading of the
+ * wall clock. By as much as that is ahead of key time, the cluster was down.
+ *
+ * Key time never goes back, and only the first reading of an epoch moves it. A later reading means that the wall clock was set while the
+ * leader's monotonic clock was running, so no time is missing.
+ */
+import type { ByteReader, ByteWriter } from '@balsa/raft'
+import { readSigned, writeSigned } from './txn-codec.js'
+
+export interface KeyClock {
+  /** The number of the epoch of the last reading. */
+  readonly epoch: number
+  readonly downtimeMs: number
+  /** Wall time minus key time. */
+  readonly offsetMs: number
+  /** The offset before the wall clock was last set. A return to it, as after one start in 1970, is not downtime. */
+  readonly previousOffsetMs: number
+}
+
+/** Wall clocks that differ by no more than this agree. */
+export const MAX_CLOCK_SKEW_MS = 5000
+/** Keeps deadlines safe integers, whatever the clocks report. */
+const MAX_DOWNTIME_MS = 2 ** 50
+
+/** `timeMs` is the cluster time of the reading. */
+export function withReading(clock: KeyClock | undefined, epoch: number, wallMs: number, timeMs: number): KeyClock {
+  const offsetMs = wallMs - timeMs - (clock?.downtimeMs ?? 0)
+  if (clock === undefined) return { epoch, downtimeMs: 0, offsetMs, previousOffsetMs: offsetMs }
+  const hasReturned = Math.abs(offsetMs - clock.previousOffsetMs) < Math.abs(offsetMs - clock.offsetMs)
+  const [nearMs, farMs] = hasReturned ? [clock.previousOffsetMs, clock.offsetMs] : [clock.offsetMs, clock.previousOffsetMs]
+  const aheadMs = offsetMs - nearMs
+  if (epoch === clock.epoch || aheadMs < -MAX_CLOCK_SKEW_MS) {
+    const previousOffsetMs = Math.abs(aheadMs) > MAX_CLOCK_SKEW_MS ? nearMs : farMs + aheadMs
+    return { ...clock, epoch, offsetMs, previousOffsetMs }
+  }
+  const downtimeMs = Math.min(MAX_DOWNTIME_MS, clock.downtimeMs + Math.max(0, aheadMs))
+  return { epoch, downtimeMs, offsetMs: nearMs, previousOffsetMs: farMs }
+}
+
+export function writeKeyClock(writer: ByteWriter, clock: KeyClock): void {
+  writer.varint(clock.epoch)
+  writer.varint(clock.downtimeMs)
+  writeSigned(writer, clock.offsetMs)
+  writeSigned(writer, clock.previousOffsetMs)
+}
+
+export const readKeyClock = (reader: ByteReader): KeyClock => ({
+  epoch: reader.varint('clock epoch'),
+  downtimeMs: reader.varint('downtimeMs'),
+  offsetMs: readSigned(reader, 'offsetMs'),
+  previousOffsetMs: readSigned(reader, 'previousOffsetMs'),
+})

@@ -1,0 +1,107 @@
+import { dailyCallConformance } from '@balsa/kv/conformance'
+import { describe, expect, it } from 'vitest'
+import { ServiceCluster } from '../service-cluster.test-support.js'
+
+const YEAR_MS = 365 * 86_400_000
+
+async function start(versions = [3, 3, 3]) {
+  const cluster = await ServiceCluster.start(versions, [0, 0, 0])
+  const client = cluster.clientOf(cluster.withRole('leader'))
+  const remainingMs = async (key: string) => {
+    const entry = await cluster.run(client.get(key))
+    return entry === null ? null : (await cluster.run(client.leaseInfo(entry.lease)))?.remainingMs
+  }
+  const outage = async (ms: number) => {
+    for (const { replica } of cluster.members) cluster.network.isolate(replica.id)
+    await cluster.clock.advanceAsync(ms)
+    cluster.network.heal()
+  }
+  return { cluster, client, remainingMs, outage }
+}
+
+describe('downtime', () => {
+  it('has expired a key before the first request at any member, and leaves a lease its time', async () => {
+    const { cluster, client, remainingMs, outage } = await start()
+    await cluster.run(client.put('code', '1', { ttlMs: 10_000 }))
+    await cluster.run(client.increment('rate', 5, { ttlMs: 10_000 }))
+    await cluster.run(client.put('leased', '1', { lease: (await cluster.run(client.grantLease(10_000))).id }))
+    await outage(20_000)
+    const key = Uint8Array.from('code', (letter) => letter.charCodeAt(0))
+    const reads = cluster.members.map(({ service }) =>
+      service.store.readWithAge({ type: 'get', key }, { ...cluster.deadline, consistency: 'linearizable', patient: true }),
+    )
+    expect(await cluster.run(client.increment('rate'))).toBe(1)
+    expect((await cluster.run(Promise.all(reads))).map(({ answer }) => answer.record)).toEqual([null, null, null])
+    expect(await remainingMs('leased')).toBeGreaterThan(5000)
+  })
+
+  it.each([YEAR_MS, -YEAR_MS])('is not measured by a leader whose clock is wrong by %d ms', async (errorMs) => {
+    const { cluster, client, remainingMs } = await start()
+    await cluster.run(client.put('k', 'v', { ttlMs: 60_000 }))
+    cluster.wallErrorsMs[1] = errorMs
+    const startMs = cluster.clock.now()
+    for (const member of cluster.members) {
+      await cluster.clock.advanceAsync(3000)
+      await cluster.lead(member)
+      expect(await remainingMs('k')).toBeCloseTo(60_000 - (cluster.clock.now() - startMs), -3)
+    }
+  })
+
+  it('counts only once the clocks agree, and the cluster serves meanwhile', async () => {
+    const { cluster, client, remainingMs, outage } = await start()
+    await cluster.run(client.put('old', 'v', { ttlMs: 15_000 }))
+    cluster.wallErrorsMs.splice(0, 2, YEAR_MS, 2 * YEAR_MS)
+    await outage(20_000)
+    await cluster.run(client.put('new', 'v', { ttlMs: 15_000 }))
+    expect(await remainingMs('old')).toBeGreaterThan(0)
+    cluster.wallErrorsMs.fill(0)
+    await cluster.clock.advanceAsync(2000)
+    expect(await remainingMs('old')).toBeNull()
+    expect(await remainingMs('new')).toBeGreaterThan(12_000)
+  })
+
+  it('does not include a step of all clocks under a running leader', async () => {
+    const { cluster, client, remainingMs } = await start()
+    await cluster.run(client.put('k', 'v', { ttlMs: 60_000 }))
+    cluster.wallErrorsMs.fill(YEAR_MS)
+    await cluster.clock.advanceAsync(2000)
+    await cluster.lead(cluster.withRole('follower'))
+    expect(await remainingMs('k')).toBeGreaterThan(55_000)
+  })
+})
+
+describe('expiring keys and locks', () => {
+  it('take one log entry for each call', async () => {
+    const { cluster, client } = await start()
+    const { machine } = cluster.withRole('leader')
+    await cluster.run(client.put('k', '0', { ttlMs: 3_600_000 }))
+    const before = machine.appliedIndex
+    await cluster.run(client.put('k', '1', { ttlMs: 3_600_000 }))
+    await cluster.run(client.touch('k', 7_200_000))
+    await cluster.run((await cluster.run(client.lock('lock'))).release())
+    await cluster.clock.advanceAsync(500)
+    expect(machine.appliedIndex - before).toBe(4)
+  })
+
+  it('leave no lock behind when an acquire is aborted in flight', async () => {
+    const { cluster, client } = await start()
+    const { revision } = await cluster.run(client.put('k', 'v'))
+    const controller = new AbortController()
+    cluster.clock.setTimer(2, () => controller.abort())
+    await expect(cluster.run(client.lock('lock', { signal: controller.signal }))).rejects.toMatchObject({ code: 'ABORTED' })
+    expect(await cluster.run(client.range({ prefix: 'lock/' }))).toMatchObject({ count: 0, revision: revision + 2 })
+  })
+
+  it('tell a holder whose key was deleted before its watch began', async () => {
+    const { cluster, client } = await start()
+    const held = await cluster.run(client.lock('lock'))
+    await cluster.run(client.delete(held.key))
+    await cluster.clock.advanceAsync(200)
+    expect(held.signal.aborted).toBe(true)
+  })
+
+  it.each(dailyCallConformance().filter(({ name }) => /ttl|lock/i.test(name)))('at cluster version 2: $name', async ({ run }) => {
+    const { cluster, client } = await start([2, 2, 2])
+    await cluster.run(run(client))
+  })
+})

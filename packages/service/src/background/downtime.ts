@@ -1,0 +1,192 @@
+/**
+ * Counts downtime for expiring keys. Each leader logs the wall time, once a majority of the voters agrees on it, and again if its clock is
+ * set. The state machine derives the downtime from that (kv/mvcc/key-clock.ts).
+ *
+ * The peer call "clock" has an empty request, and the response is a varint of Unix ms.
+ */
+import { type Command, encodeCommand, requiredVersion } from '@balsa/kv'
+import { MAX_CLOCK_SKEW_MS } from '@balsa/kv/internal'
+import { ByteReader, ByteWriter, type MemberId, type Timer } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
+import type { ServiceSettings } from '../service-options.js'
+
+const METHOD = 'clock'
+const POLL_MS = 4
+const CHECK_MS = 1000
+/** For a peer's response, and the longest that requests are held after an election. */
+const TIMEOUT_MS = 1000
+/** A wall clock that moves this far against the monotonic clock is logged again. */
+const MAX_DRIFT_MS = 1000
+
+export class DowntimeCounter {
+  readonly #settings: ServiceSettings
+  readonly #subscriptions: readonly Disposable[]
+  #timer: Timer | null = null
+  #isStopped = false
+  #isBusy = false
+  /** Wall time minus monotonic time when this member last logged the time. */
+  #loggedOffsetMs = Infinity
+  #warnedTerm = 0
+  /** The last term in which requests were held for as long as necessary. */
+  #releasedTerm = 0
+  #holding: Promise<void> | null = null
+
+  /** Null if the member has no wall clock or no background duties. */
+  static start(settings: ServiceSettings): DowntimeCounter | null {
+    const { background, clock, machine } = settings
+    return background && clock.wallMs !== undefined && hasRule(machine.maxClusterVersion, 'keyExpiry')
+      ? new DowntimeCounter(settings)
+      : null
+  }
+
+  private constructor(settings: ServiceSettings) {
+    const { replica } = settings
+    this.#settings = settings
+    this.#subscriptions = [
+      replica.handlePeerCalls(METHOD, async () => {
+        const writer = new ByteWriter(8)
+        writer.varint(this.#wallMs(this.#ownOffsetMs()))
+        return writer.take()
+      }),
+      replica.on('role', () => this.#checkIn(0)),
+    ]
+    this.#checkIn(0)
+    void replica.closed.then(() => this.stop())
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    for (const subscription of this.#subscriptions) subscription[Symbol.dispose]()
+  }
+
+  get isCounted(): boolean {
+    return this.#settings.machine.hasCountedDowntime(this.#settings.replica.term)
+  }
+
+  /**
+   * Null unless the request could meet a key that expired while there was no leader. It must then wait for the returned promise. `command`
+   * is null for a read. The wait only keeps keys from expiring late, so it gives up rather than make the cluster depend on wall clocks.
+   */
+  hold(command: Command | null): Promise<void> | null {
+    const { replica } = this.#settings
+    if (this.#releasedTerm === replica.term || command?.type === 'leaseKeepAlive') return null
+    if (this.#holding !== null) return this.#holding
+    if (this.isCounted) this.#releasedTerm = replica.term
+    if (!this.#isPending() || !(setsTtl(command) || this.#hasExpiringKeys())) return null
+    this.#holding = this.#untilCounted()
+    return this.#holding
+  }
+
+  #hasExpiringKeys(): boolean {
+    try {
+      return this.#settings.machine.hasExpiringKeys
+    } catch {
+      // The tables cannot be read. The request goes on to the replica, which handles that.
+      return false
+    }
+  }
+
+  #isPending(): boolean {
+    const { replica, machine } = this.#settings
+    if (this.#isStopped || replica.leaderId === null) return false
+    return hasRule(machine.clusterVersion, 'keyExpiry') && !this.isCounted
+  }
+
+  async #untilCounted(): Promise<void> {
+    const { clock, replica } = this.#settings
+    const { term } = replica
+    const untilMs = clock.now() + TIMEOUT_MS
+    this.#checkIn(0)
+    do await new Promise<void>((resolve) => void clock.setTimer(POLL_MS, resolve))
+    while (this.#isPending() && (clock.now() < untilMs || this.#settings.machine.isCountingDowntime))
+    this.#releasedTerm = term
+    this.#holding = null
+  }
+
+  /** Checks often after an election, while the epoch is not yet applied or peers are starting, and then once a second. */
+  #checkIn(delayMs: number): void {
+    if (this.#isStopped || this.#isBusy) return
+    this.#timer?.cancel()
+    this.#timer = this.#settings.clock.setTimer(delayMs, () => void this.#check(delayMs))
+  }
+
+  async #check(delayMs: number): Promise<void> {
+    const { replica } = this.#settings
+    const { role, term } = replica
+    if (role !== 'leader') return
+    const hasDrifted = this.isCounted && Math.abs(this.#ownOffsetMs() - this.#loggedOffsetMs) > MAX_DRIFT_MS
+    if (hasDrifted || this.#isPending()) {
+      this.#isBusy = true
+      // After a failure, the next check tries again.
+      await this.#logTime(term).catch(() => undefined)
+      this.#isBusy = false
+    }
+    this.#checkIn(replica.term === term ? Math.min(CHECK_MS, 2 * delayMs + POLL_MS) : 0)
+  }
+
+  async #logTime(term: number): Promise<void> {
+    const ownMs = this.#ownOffsetMs()
+    const offsetMs = await this.#agreedOffsetMs(ownMs)
+    if (offsetMs === null || this.#isStopped) return
+    if (offsetMs !== ownMs) this.#warn(ownMs - offsetMs, "this member's wall clock differs from the majority's and is ignored")
+    const command = encodeCommand({ type: 'clock', term, wallMs: this.#wallMs(offsetMs) })
+    const { clock, replica } = this.#settings
+    const readAtMs = clock.now()
+    this.#loggedOffsetMs = Infinity
+    await replica.propose(command, { forward: false })
+    // A reading that entered the log late is repeated. Otherwise the next leader would take the delay for downtime.
+    if (clock.now() - readAtMs <= MAX_DRIFT_MS) this.#loggedOffsetMs = ownMs
+  }
+
+  /** Resolves as soon as a majority agrees with one clock, preferably this member's. Null if there is no such clock. */
+  #agreedOffsetMs(ownMs: number): Promise<number | null> {
+    const { replica } = this.#settings
+    const { voters } = replica.status().configuration
+    const offsets: number[] = []
+    const isMajority = (some: readonly number[]): boolean => 2 * some.length > voters.length
+    const isAgreed = (offsetMs: number): boolean => isMajority(offsets.filter((other) => Math.abs(other - offsetMs) <= MAX_CLOCK_SKEW_MS))
+    return new Promise((resolve) => {
+      const ask = async (id: MemberId): Promise<void> => {
+        offsets.push(id === replica.id ? ownMs : await this.#offsetOf(id))
+        const agreed = [ownMs, ...offsets].find(isAgreed)
+        if (agreed !== undefined) resolve(agreed)
+      }
+      void Promise.allSettled(voters.map(ask)).then(() => {
+        if (isMajority(offsets) && !offsets.some(isAgreed))
+          this.#warn(
+            Math.max(...offsets) - Math.min(...offsets),
+            "the members' wall clocks disagree, so downtime does not count for expiring keys",
+          )
+        resolve(null)
+      })
+    })
+  }
+
+  async #offsetOf(id: MemberId): Promise<number> {
+    const { replica, clock } = this.#settings
+    const response = await replica.callPeer(id, METHOD, new Uint8Array(0), { timeoutMs: TIMEOUT_MS })
+    return new ByteReader(response, 'clock response').varint('wallMs') - clock.now()
+  }
+
+  #ownOffsetMs(): number {
+    const { clock } = this.#settings
+    return (clock.wallMs?.() ?? 0) - clock.now()
+  }
+
+  #wallMs(offsetMs: number): number {
+    return Math.max(0, Math.round(this.#settings.clock.now() + offsetMs))
+  }
+
+  #warn(differenceMs: number, problem: string): void {
+    const { replica, logger } = this.#settings
+    if (this.#warnedTerm !== replica.term) logger.warn({ differenceMs: Math.round(differenceMs) }, `${problem}; check time synchronization`)
+    this.#warnedTerm = replica.term
+  }
+}
+
+/** The first expiring key waits too: a process that writes it and exits must leave the time in the log. */
+function setsTtl(command: Command | null): boolean {
+  if (command?.type === 'increment') return command.ttlMs > 0
+  return (command?.type === 'put' || command?.type === 'txn') && hasRule(requiredVersion(command), 'keyExpiry')
+}

@@ -1,0 +1,40 @@
+/** Expiring keys and locks between this client and released members, and between released clients and this member. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { connect } from 'balsa'
+import { BALSAD } from '../../scripts/local-cluster.mjs'
+import { RELEASES, releasedBuild } from './released-build.mjs'
+import { startCluster } from './support.mjs'
+
+const ttlMs = 3_600_000
+
+for (const name of RELEASES) {
+  const release = releasedBuild(name)
+  for (const [member, program] of Object.entries({ [name]: release.balsad, current: BALSAD })) {
+    test(`${name} and current clients share expiring keys and locks on a ${member} member`, async (t) => {
+      const { endpoints } = await startCluster(t, { size: 1, program })
+      const options = { endpoints, deadlineMs: 60_000 }
+      const [store, old] = [await connect(options), await (await import(release.index)).connect(options)]
+      const locker = await connect(options)
+      try {
+        // The first write of a client may be sent before it knows the cluster version.
+        await (await locker.lock('first')).release()
+        await store.put('put', 'v', { ttlMs })
+        await store.transaction({ success: [{ type: 'put', key: 'txn', value: 'v', ttlMs }] })
+        await old.put('touched', 'v', name === '0.1.0' ? {} : { ttlMs: 2 * ttlMs })
+        assert.equal(await store.touch('touched', ttlMs), true)
+        for (const key of ['put', 'txn', 'touched']) assert.equal((await old.leaseInfo((await old.get(key)).lease)).ttlMs, ttlMs)
+        for (const [holder, other] of [
+          [store, old],
+          [old, store],
+        ]) {
+          const held = await holder.lock('lock', { ttlMs: 60_000 })
+          await assert.rejects(other.lock('lock', { waitMs: 0 }), { code: 'DEADLINE' })
+          await held.release()
+        }
+      } finally {
+        await Promise.all([store.close(), old.close(), locker.close()])
+      }
+    })
+  }
+}
