@@ -30,7 +30,9 @@ function workerFile(): URL | null {
 async function startWorker(port: MessagePort): Promise<Worker | null> {
   const code = workerFile() ?? (await import('./worker-source.js')).workerSource()
   if (code === null) return null
-  return new Worker(code, { eval: typeof code === 'string', workerData: port, transferList: [port], ...withoutPreloads(), name: 'balsa' })
+  const options = { eval: typeof code === 'string', workerData: port, transferList: [port], ...withoutPreloads(), name: 'balsa' }
+  // For `new Worker(variable)`, Turbopack compiles every file in this folder as a possible worker.
+  return Reflect.construct(Worker, [code, options])
 }
 
 /** The application's side of a cluster member that runs in a worker thread, so that heartbeats do not depend on the application. */
