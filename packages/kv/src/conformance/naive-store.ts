@@ -107,8 +107,10 @@ export class NaiveStore {
 
   #setClock(term: number, wallMs: number): void {
     if (this.epoch?.term !== term) return
+    const isFirst = this.#keyClock?.epoch !== this.epoch.number
     const before = this.#keyClock?.downtimeMs ?? 0
     this.#keyClock = withReading(this.#keyClock, this.epoch.number, wallMs, this.timeMs)
+    if (!isFirst) return
     const downMs = this.#keyClock.downtimeMs - before
     this.leases = this.leases.map((lease) =>
       lease.countsDowntime === true

@@ -157,6 +157,11 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return this.#held?.isClock === true
   }
 
+  /** Whether the keys of this lease have expired and only wait to be deleted. Without a lease, whether any key may. */
+  isOverdue(lease?: bigint): boolean {
+    return this.#store.isOverdue(this.timeMs, lease)
+  }
+
   get hasExpiringKeys(): boolean {
     return hasKeyLeases(this.#backend)
   }

@@ -29,15 +29,15 @@ import { type Counters, readCounters, writeCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
 import { HistoryEnd } from './history.js'
-import { keysOfLease, LeaseClock } from './leases.js'
+import { keysOfLease, LeaseClock, livingLease } from './leases.js'
 import { VersionReader } from './reader.js'
 import type { StoredHead, StoredRecord } from './record.js'
 import { VersionWriter, type Written } from './writer.js'
 import { ChangedKeys, type EventJournal } from '../watch/events.js'
 import { parseCounter } from '../model/counter.js'
-import { type ClusterState, downtimeOf, withEpoch, writeCluster } from './cluster-state.js'
+import { type ClusterState, downtimeOf, isKeyClockSet, withEpoch, writeCluster } from './cluster-state.js'
 import { LeaseWrites } from './lease-writes.js'
-import { queueKey } from '../model/lease-ids.js'
+import { isKeyLease, queueKey } from '../model/lease-ids.js'
 import { withReading } from './key-clock.js'
 import { behindPrefix } from './table-keys.js'
 
@@ -114,6 +114,13 @@ export class MvccStore {
       hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry') &&
       (command?.type === 'leaseRevoke' || command?.type === 'clock' || this.#leases.mayHaveEnded(timeMs))
     )
+  }
+
+  /** Whether the lease is a key lease whose time is over. Without an id, whether there may be one. */
+  isOverdue(timeMs: number, id?: bigint): boolean {
+    const { cluster } = this.#counters
+    if (!hasRule(cluster.version, 'keyExpiry') || !this.#leases.mayHaveEnded(timeMs)) return false
+    return id === undefined || (isKeyLease(id) && livingLease(this.backend, id, timeMs, cluster) === undefined)
   }
 
   get(key: Uint8Array): StoredRecord | undefined {
@@ -249,14 +256,14 @@ export class StoreWrites {
     return this.#leases.hasEnded(this.#batch, timeMs, downtimeOf(this.#counters.cluster))
   }
 
-  /** False if the reading is ignored. */
+  /** True for the first reading of an epoch, which alone can move key time. */
   #setKeyClock(term: number, wallMs: number, timeMs: number): boolean {
     const { cluster } = this.#counters
     const epoch = cluster.epochs.at(-1)
     if (!hasRule(cluster.version, 'keyExpiry') || epoch?.term !== term) return false
     this.#counters.cluster = { ...cluster, keyClock: withReading(cluster.keyClock, epoch.number, wallMs, timeMs) }
     writeCluster(this.#batch, this.#counters.cluster)
-    return true
+    return !isKeyClockSet(cluster)
   }
 
   /** Executes a command that {@link refusalOf} lets pass. `index` is its place in the log. */

@@ -74,11 +74,13 @@ export const revisionOf = (historyTableKey: ByteString): number => u64At(history
 export const placeOf = (historyTableKey: ByteString): number => u32At(historyTableKey, REVISION_BYTES)
 export const HISTORY_KEY_BYTES: number = REVISION_BYTES + PLACE_BYTES
 
+const leaseBits = new DataView(new ArrayBuffer(8))
+const byteAt = (at: number): number => leaseBits.getUint8(at)
+
 /** A 64-bit number, of either sign, as 8 bytes. */
 export function leaseKey(id: bigint): ByteString {
-  const bits = BigInt.asUintN(64, id)
-  const high = Number(bits >> 32n)
-  return u64Key(high).slice(4) + u64Key(Number(bits & 0xffff_ffffn)).slice(4)
+  leaseBits.setBigInt64(0, id)
+  return String.fromCharCode(byteAt(0), byteAt(1), byteAt(2), byteAt(3), byteAt(4), byteAt(5), byteAt(6), byteAt(7))
 }
 
 export const leaseAt = (key: ByteString, at: number): bigint =>

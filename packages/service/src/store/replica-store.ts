@@ -25,7 +25,7 @@ export interface ReplicaStoreOptions {
     'id' | 'term' | 'leaderId' | 'canForward' | 'readWithAge' | 'waitFor' | 'status'
   > &
     LaggingReplica
-  readonly machine: Pick<KvStateMachine, 'watches' | 'revision' | 'admit'>
+  readonly machine: Pick<KvStateMachine, 'watches' | 'revision' | 'admit'> & Partial<Pick<KvStateMachine, 'isOverdue'>>
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
   readonly peers: Pick<PeerClient, 'write'>
   readonly clock: Clock
@@ -99,6 +99,8 @@ export class ReplicaStore implements MemberStore {
   #read<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
     const held = options.consistency === 'stale' || query.type === 'stats' ? null : this.#holdRead(options)
     if (held !== null) return held.then(() => this.#read(query, options))
+    if (query.type === 'get' && options.consistency !== 'stale' && this.#options.machine.isOverdue?.() === true)
+      return this.#getUnexpired(query, options) as Promise<AgedAnswer<AnswerOf<Q>>>
     const isQuick = query.type !== 'range' || isSmall(query.request)
     const answer = isQuick ? this.#options.replica.readWithAge(query, options) : this.#scan(query, options)
     return answer as Promise<AgedAnswer<AnswerOf<Q>>>
@@ -111,6 +113,17 @@ export class ReplicaStore implements MemberStore {
     this.#hasReplayedLog ||= downtime.isCounted
     if (this.#hasReplayedLog) return downtime.hold(null)
     return replica.readWithAge({ type: 'stats' }, options).then(() => (this.#hasReplayedLog = true))
+  }
+
+  /** While many expired keys wait to be deleted, a get has its key deleted first. Hiding it instead would contradict ranges and watches. */
+  async #getUnexpired(query: KvQuery, options: ReadOptions): Promise<AgedAnswer<KvAnswer>> {
+    const { replica, machine } = this.#options
+    const aged = await replica.readWithAge(query, options)
+    const lease = aged.answer.type === 'get' ? (aged.answer.record?.lease ?? 0n) : 0n
+    if (machine.isOverdue?.(lease) !== true) return aged
+    // An overdue lease ends before any command that names it. A cluster that cannot write still serves the read.
+    await this.execute({ type: 'leaseKeepAlive', stamp: null, lease, user: '' }, { untilMs: options.untilMs }).catch(() => undefined)
+    return replica.readWithAge(query, options)
   }
 
   async #scan(query: RangeQuery, options: ReadOptions): Promise<AgedAnswer<KvAnswer>> {
