@@ -42,8 +42,8 @@ count().then(console.log)`
 
 /** @param {Project} project @param {string} name @param {string[]} command @param {boolean} [prints] false if it checks EXPECTED itself */
 async function runTwice(project, name, command, prints = true) {
-  // Outside the project, where Jest would take Raft snapshots for obsolete test snapshots.
-  const env = { DATA: join(project.setup.directory, 'data', name), PEER: `127.0.0.1:${await pickPort()}` }
+  // Inside the project, where Jest must not take a Raft snapshot for an obsolete one of its own.
+  const env = { DATA: join(project.cwd, 'data', name), PEER: `127.0.0.1:${await pickPort()}` }
   for (const EXPECTED of ['1,1,1,1,1', '2,2,2,1,2']) {
     const output = await project.run(command, { ...env, EXPECTED })
     if (prints) equal(output, EXPECTED)

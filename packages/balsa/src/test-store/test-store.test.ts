@@ -31,6 +31,15 @@ it('a watch sees the expiry, and concurrent advances add up', async () => {
   expect((await next).value).toMatchObject({ type: 'delete' })
 })
 
+it('touch renews a key', async () => {
+  await using store = await testStore()
+  await store.put('key', '', { ttlMs: 2000 })
+  for (const ms of [1999, 1999, 2000]) {
+    await store.clock.advance(ms)
+    expect(await store.touch('key', 2000)).toBe(ms < 2000)
+  }
+})
+
 it('held locks are renewed, a granted lease is not, and waits end on either kind of time', async () => {
   await using store = await testStore()
   const locks = await Promise.all(['a', 'b', 'c'].map((name) => store.lock(name, { ttlMs: 300_000 })))
