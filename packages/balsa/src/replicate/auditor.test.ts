@@ -33,6 +33,17 @@ describe('the switch to replicating changes', () => {
     expect(keptAside).toHaveLength(2)
   })
 
+  it('waits for a slow member whose vote decides', async () => {
+    const { cluster, instance, follower, leader, switched, states } = await diverged((member, leading) => (member === leading ? 7 : 1))
+    const slow = await follower()
+    await cluster.until(() => instance(leader).machine.data.mode === 'frozen')
+    cluster.pause(slow)
+    await cluster.advance(30_000)
+    cluster.resume(slow)
+    await switched()
+    expect(await states()).toEqual([{ n: 1 }, { n: 1 }, { n: 1 }])
+  })
+
   it('waits for an absent member that may still run the old release', async () => {
     const { cluster, follower, instance, leader, switched } = await diverged(() => 1)
     const absent = await follower()

@@ -15,7 +15,7 @@ import type { MemberContext } from './member-context.js'
 import { collect } from './state/slices.js'
 import { decodeValue, encodeValue } from './values.js'
 
-/** [log index] -> the hash at that entry, or '' if the member does not have it yet. */
+/** [log index] -> the hash at that entry, '' if the member does not have it yet, or null if it has skipped the entry. */
 const HASH = 'balsa.replicate.hash'
 /** [state version, hash] -> whether the member is appending that state. */
 const PUBLISH = 'balsa.replicate.publish'
@@ -25,6 +25,8 @@ const IDLE_MS = 250
 const CALL_TIMEOUT_MS = 1000
 /** How long the leader waits for hashes, in addition to twice the time for its own. */
 const VOTE_TIMEOUT_MS = 10_000
+/** The same while the outcome is open and a connected voter has yet to respond. */
+const OPEN_VOTE_TIMEOUT_MS = 120_000
 const CHECK_INTERVAL_MS = 60_000
 /** Checks are at least this many times as far apart as hashing takes. */
 const CHECK_SPACING = 100
@@ -46,7 +48,8 @@ export class Auditor {
     this.#checkAtMs = context.ports.clock.now() + CHECK_INTERVAL_MS
     context.replica.handlePeerCalls(HASH, (request) => {
       const { check } = context.machine()
-      return encodeValue(check !== null && check.index === (decodeValue(request) as [number])[0] ? check.hash : '')
+      const [index] = decodeValue(request) as [number]
+      return encodeValue(check?.index === index ? check.hash : context.replica.status().appliedIndex < index ? '' : null)
     })
     context.replica.handlePeerCalls(PUBLISH, (request) => encodeValue(this.#publish(...(decodeValue(request) as [number, string]))))
     void this.#watch()
@@ -129,15 +132,19 @@ export class Auditor {
     const startMs = ports.clock.now()
     const members = this.#holders()
     const hashes = new Map<Member, string>()
-    for (let ownMs = 0; ports.clock.now() < startMs + 3 * ownMs + VOTE_TIMEOUT_MS; await context.sleep(POLL_MS)) {
+    const mayDecide = (member: Member): boolean =>
+      !hashes.has(member) && replica.peerVersion(member.id) !== null && replica.status().configuration.voters.includes(member.id)
+    const timeoutMs = (): number => (type === 'freeze' && members.some(mayDecide) ? OPEN_VOTE_TIMEOUT_MS : VOTE_TIMEOUT_MS)
+    for (let ownMs = 0; ports.clock.now() < startMs + 3 * ownMs + timeoutMs(); await context.sleep(POLL_MS)) {
       const { check } = context.machine()
       if (!context.isLeader || check?.index !== index) throw new BalsaError('NOT_LEADER', 'the leader changed during the comparison')
       if (check.hash === '') ownMs = ports.clock.now() - startMs
       this.#checkAtMs = startMs + Math.max(CHECK_INTERVAL_MS, CHECK_SPACING * ownMs)
       const missing = members.filter((member) => !hashes.has(member))
       const responses = await Promise.all(missing.map(({ id }) => this.#ask(id, HASH, [index]).catch(() => '')))
-      for (const [at, member] of missing.entries()) if (responses[at] !== '') hashes.set(member, responses[at] as string)
+      for (const [at, member] of missing.entries()) if (responses[at]) hashes.set(member, responses[at] as string)
       if (hashes.size === members.length || (type === 'freeze' && this.#majorityOf(hashes) !== undefined)) break
+      if (type === 'freeze' && responses.includes(null)) throw new BalsaError('UNAVAILABLE', 'a member needs a new entry to vote on')
     }
     return { version: result as number, hashes }
   }

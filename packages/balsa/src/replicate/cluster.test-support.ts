@@ -21,9 +21,9 @@ export async function simulate<State extends object>(
     machine: (member) => {
       const program = readProgram(programOf(member), options.limits?.maxCommandBytes)
       const pause = () => new Promise<void>((resolve) => (running.get(member)?.clock ?? { defer: resolve as never }).defer(resolve))
-      async function keepAside(backup: AsyncIterable<Uint8Array>) {
+      async function keepAside(backup: () => AsyncIterable<Uint8Array>) {
         const copy = assemble(program, { pause, keepAside }).newMachine()
-        await copy.restore(backup)
+        await copy.restore(backup())
         keptAside.push({ member, state: copy.data.state })
       }
       const assembly = assemble(program, { pause, keepAside })

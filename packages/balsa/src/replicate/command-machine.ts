@@ -60,7 +60,7 @@ export interface MachineHooks {
   onApplied(): void
   isWatched(): boolean
   /** This member's state differs from the cluster's. It is replaced once this resolves. */
-  keepAside(backup: AsyncIterable<Uint8Array>, index: number, hash: string): Promise<void>
+  keepAside(backup: () => AsyncIterable<Uint8Array>, index: number, hash: string): Promise<void>
 }
 
 /** This member's hash at a `check` or `freeze` entry. */
@@ -118,7 +118,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
 
   query(reader: Code): Uint8Array {
     if (this.#isDrafting) throw new BalsaError('INVALID', 'a command cannot call read() or subscribe(): use its state argument')
-    return runReader(this.#data.state ?? this.initial, reader)
+    return runReader(this.#data.state ?? this.initial, reader, this.initial)
   }
 
   /** Whatever `use` changes through the draft is undone before this returns. */
@@ -277,7 +277,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   /** Keeps the frozen state aside unless it has this hash, and returns whether it did. */
   async #keepUnless(hash: string): Promise<boolean> {
     const own = this.check?.hash || (await hashOf(this.encodeShared()))
-    if (own !== hash) await this.#hooks.keepAside(this.backup(), Math.max(1, this.#lastIndex), own)
+    if (own !== hash) await this.#hooks.keepAside(() => this.backup(), Math.max(1, this.#lastIndex), own)
     return own !== hash
   }
 

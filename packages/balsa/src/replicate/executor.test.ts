@@ -92,6 +92,6 @@ describe('a new field', () => {
     initial = { n: 0, visits: 0 }
     await restart(1)
     expect(errors).toEqual([expect.stringContaining('state.visits')])
-    await expect(call(1, 'visit')).rejects.toThrow('state.visits would become NaN')
+    await expect(call(1, 'visit')).rejects.toThrow('NaN after reading state.visits')
   })
 })

@@ -1,4 +1,3 @@
-import { resolve } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { NodeClock, NodeRandom } from '@balsa/host'
 import {
@@ -18,10 +17,9 @@ import { type BackupRequest, backupRequest, type MembershipCalls } from '../embe
 import { clusterOrSingle } from '../embedded/store-options.js'
 import type { Replica } from '../node-replica.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'
-import { backupState } from './backup-format.js'
-import type { MachineHooks } from './command-machine.js'
+import { keepingIn, saveState } from './backups.js'
 import { assemble, type CommandCalls, commandCalls, type Instance } from './instance.js'
-import type { InstancePorts, InstanceReplica } from './member-context.js'
+import type { InstanceReplica } from './member-context.js'
 import { type Commands, type Definition, readProgram } from './program.js'
 import type { Unsubscribe } from './subscriptions.js'
 
@@ -128,7 +126,8 @@ export async function replicate<State extends object, Defined extends Commands<S
   const { openNodeMember } = await import('../replica/node-member.js')
   const { errorsAsWarnings } = await import('../embedded/opening.js')
   const logger = options.logger ?? errorsAsWarnings((text) => process.emitWarning(`replicate: ${dataDir}: ${text}`, 'BalsaWarning'))
-  const assembly = assemble(program, { pause: () => setImmediate(), keepAside: keepingIn(resolve(dataDir), logger) })
+  let isStopping = (): boolean => options.signal?.aborted === true
+  const assembly = assemble(program, { pause: () => setImmediate(), keepAside: keepingIn(dataDir, logger, () => isStopping()) })
   const member = await openNodeMember({
     ...options,
     call: 'replicate',
@@ -139,10 +138,12 @@ export async function replicate<State extends object, Defined extends Commands<S
     settings: () => ({ core, limits, snapshots, maxClusterVersion, busyPolling: false, stateMachine: assembly.newMachine() }),
   })
   const { replica } = member
+  isStopping = () => replica.status().state !== 'running'
   const instance = assembly.start(replica as Replica as InstanceReplica, { clock: new NodeClock(), random: new NodeRandom(), logger })
   const commandsWith = (call: CallOptions) =>
     commandCalls<Defined>(program, (name, args) => instance.call(name, args, { timeoutMs, ...call }))
   const close = async (): Promise<void> => {
+    isStopping = () => true
     await member.trySnapshot()
     await instance.drain(core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS)
     await replica.close({ transferLeadership: true })
@@ -171,22 +172,11 @@ export async function replicate<State extends object, Defined extends Commands<S
   }
 }
 
-async function save(path: string, index: number, state: AsyncIterable<Uint8Array>): Promise<BackupInfo> {
-  const { saveBackup } = await import('../embedded/save-backup.js')
-  return saveBackup(path, () => backupState(index, state))
-}
-
-function keepingIn(directory: string, logger: InstancePorts['logger']): MachineHooks['keepAside'] {
-  return async (state, index, hash) => {
-    const { path } = await save(resolve(directory, `diverged-${hash.slice(0, 16)}.backup`), index, state)
-    logger.error({ path }, "this member's state had diverged; it is saved as a backup and replaced by the cluster's")
-  }
-}
-
 async function backup(instance: Instance, replica: Replica, { path, stale, timeoutMs }: BackupRequest): Promise<BackupInfo> {
   await instance.read(() => null, { timeoutMs, consistency: stale ? 'stale' : 'linearizable' })
   const { machine } = instance
   // An empty state must not replace a real backup.
   if (machine.data.state === null) throw new BalsaError('UNAVAILABLE', 'backup: this member has not applied any of its log yet')
-  return save(path, replica.status().appliedIndex, machine.backup())
+  const state = machine.backup()
+  return saveState(path, replica.status().appliedIndex, () => state)
 }

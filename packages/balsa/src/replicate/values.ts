@@ -82,6 +82,7 @@ interface EncoderHooks {
   readonly share?: (target: object) => number
   /** Returns the object that holds the contents of `container`. */
   readonly contentsOf?: (container: object) => object
+  readonly onNaN?: () => void
 }
 
 /** Creating a writer costs more than encoding a small value. Null while in use, because a getter may encode another value. */
@@ -228,6 +229,7 @@ export class Encoder {
   }
 
   #number(value: number): void {
+    if (Number.isNaN(value)) this.#hooks.onNaN?.()
     if (Object.is(value, -0)) this.#tag('number').string('-0')
     else if (Number.isSafeInteger(value) && value >= 0) this.#tag('integer').varint(value)
     else this.#tag('number').string(String(value))

@@ -83,3 +83,13 @@ it('a reader can print the state, but not change it', () => {
   expect(decodeValue(runReader(state, ({ bytes, set }: State) => bytes[0]?.fill(1) && inspect(set)))).toBe('Set(1) { 1 }')
   expect(state.bytes).toEqual(fresh().bytes)
 })
+
+it.each<(state: { total: unknown; rates: { fee: number } }) => unknown>([
+  (state) => void (state.total = 1 + state.rates.fee),
+  (state) => void (state.total = [{ fee: 2 * state.rates.fee }]),
+  (state) => 2 * state.rates.fee,
+])('NaN is refused after reading a field that only initial has (%#)', (command) => {
+  const run = (rates: object) => () => runCommand({ total: 0, rates }, command, { draft: new Draft(), initial: { rates: { fee: 1 } } })
+  expect(run({})).toThrow('NaN after reading state.rates.fee')
+  expect(run({ fee: NaN })).not.toThrow()
+})

@@ -17,7 +17,7 @@ interface Context {
   /** Holds the changes of earlier commands in the batch. */
   readonly draft: Draft
   /** The program's `initial`, to recognize a field that needs a migration. */
-  readonly initial?: object
+  readonly initial?: object | undefined
   /** Called now and then while the code keeps reading the state. */
   readonly onBusy?: () => void
 }
@@ -26,11 +26,12 @@ interface Context {
 export function runCommand(state: object, command: Code, context: Context): { result: Uint8Array; changes: Changes } {
   const transaction = new Transaction(context, true)
   const result = transaction.run(state, command)
-  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodes.get(object)) }
+  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodes.get(object), transaction.onNaN) }
 }
 
 /** Returns the encoded result. */
-export const runReader = (state: object, reader: Code): Uint8Array => new Transaction({ draft: new Draft() }, false).run(state, reader)
+export const runReader = (state: object, reader: Code, initial?: object): Uint8Array =>
+  new Transaction({ draft: new Draft(), initial }, false).run(state, reader)
 
 class Transaction {
   readonly context: Context
@@ -40,6 +41,8 @@ class Transaction {
   readonly nodes = new Map<object, Node>()
   /** Nodes whose views are not proxies, and can change unobserved. */
   readonly unobserved: Node[] = []
+  /** The path of a field that the code has read, which is in `initial` but not in the state. */
+  missingField: string | undefined
   /** The application's own objects that it has stored. */
   #foreign: Set<object> | undefined
   #isWritable: boolean
@@ -61,7 +64,7 @@ class Transaction {
         throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
       }
       for (const node of this.unobserved) node.compareView()
-      return encodeWith(result, { unwrap: (view) => this.nodes.get(view)?.target, contentsOf })
+      return encodeWith(result, { unwrap: (view) => this.nodes.get(view)?.target, contentsOf, onNaN: this.onNaN })
     } finally {
       this.#isWritable = false
       draft.rollBack(savepoint)
@@ -87,6 +90,14 @@ class Transaction {
     return node?.target ?? value
   }
 
+  /** Catches `state.visits++` after `visits` was added to `initial` without a migration. */
+  readonly onNaN = (): void => {
+    if (this.missingField === undefined) return
+    throw new BalsaError('INVALID', `a value became NaN after reading state.${this.missingField}, which only initial has`, {
+      hint: 'initial applies only to a new cluster. Add the field with a migration.',
+    })
+  }
+
   requireWritable(): void {
     if (this.#isWritable) return
     throw new BalsaError('INVALID', 'replicated state can only be changed inside a command', {
@@ -103,6 +114,8 @@ class Node implements Handle, Reached {
   readonly draft: Draft
   readonly view: object
   readonly #transaction: Transaction
+  /** What `initial` has at the same path. */
+  readonly #initial: unknown
   /** Where `operations` holds the value of each key that was set, so that only the last one is logged. */
   #assignments: Map<unknown, number> | undefined
 
@@ -111,6 +124,7 @@ class Node implements Handle, Reached {
     this.target = target
     this.parent = parent
     this.key = key
+    this.#initial = parent === null ? transaction.context.initial : parent.#initialAt(key)
     this.draft = transaction.context.draft
     const copy = target instanceof Date ? new Date(target) : target instanceof Uint8Array ? target.slice() : null
     const unobserved = copy ?? (isCollection(target) ? collectionView(this) : null)
@@ -119,7 +133,15 @@ class Node implements Handle, Reached {
   }
 
   get(key: unknown): unknown {
-    return this.#transaction.viewOf(this.draft.get(this.target, key), this, key)
+    const value = this.draft.get(this.target, key)
+    if (value === undefined && this.#initialAt(key) !== undefined && !this.draft.has(this.target, key)) {
+      this.#transaction.missingField = pathTo(this, key).join('.')
+    }
+    return this.#transaction.viewOf(value, this, key)
+  }
+
+  #initialAt(key: unknown): unknown {
+    return isObject(this.#initial) ? DIRECT.get(this.#initial, key) : undefined
   }
 
   set(key: unknown, value: unknown): void {
@@ -127,7 +149,6 @@ class Node implements Handle, Reached {
     this.#transaction.requireWritable()
     requirePrimitiveKey(key)
     if (isLength(target, key)) return this.#setLength(Number(value))
-    if (Number.isNaN(value) && !draft.has(target, key)) this.#refuseMissingField(key)
     draft.set(target, key, this.#transaction.toStored(value))
     this.#assignments ??= new Map()
     const position = this.#assignments.get(key)
@@ -185,17 +206,6 @@ class Node implements Handle, Reached {
   /** Returns the position of `b`. */
   #record(code: number, a: unknown, b?: unknown): number {
     return this.#transaction.operations.push(code, this.view, a, b) - 1
-  }
-
-  /** Catches `state.visits++` after `visits` was added to `initial` without a migration. */
-  #refuseMissingField(key: unknown): void {
-    const path = pathTo(this, key)
-    let expected: unknown = this.#transaction.context.initial
-    for (const step of path) expected = isObject(expected) ? DIRECT.get(expected, step) : undefined
-    if (typeof expected !== 'number' || Number.isNaN(expected)) return
-    throw new BalsaError('INVALID', `state.${path.join('.')} would become NaN: it is in initial, but not in the stored state`, {
-      hint: 'initial applies only to a new cluster. Add the field with a migration.',
-    })
   }
 }
 

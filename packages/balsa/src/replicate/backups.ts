@@ -1,0 +1,34 @@
+/** Writes the state to a backup file: on request, and before a diverged state is replaced. */
+import { resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '@balsa/raft'
+import type { BackupInfo } from '../embedded/managed-store.js'
+import { backupState } from './backup-format.js'
+import type { MachineHooks } from './command-machine.js'
+import type { InstancePorts } from './member-context.js'
+
+const RETRY_MS = 1000
+
+export async function saveState(path: string, index: number, state: () => AsyncIterable<Uint8Array>): Promise<BackupInfo> {
+  const { saveBackup } = await import('../embedded/save-backup.js')
+  return saveBackup(path, () => backupState(index, state()))
+}
+
+/** While the file cannot be written, for example on a full disk, the member applies nothing. A replay replaces the file with its equal. */
+export function keepingIn(dataDir: string, logger: InstancePorts['logger'], isStopping: () => boolean): MachineHooks['keepAside'] {
+  const directory = resolve(dataDir)
+  return async (state, index, hash) => {
+    const path = resolve(directory, `diverged-${hash.slice(0, 16)}.backup`)
+    for (let attempt = 0; ; attempt++) {
+      try {
+        await saveState(path, index, state)
+        break
+      } catch (error) {
+        if (isStopping()) throw error
+        if (attempt === 0) logger.error({ path, error: messageOf(error) }, "waiting until this member's diverged state can be saved")
+      }
+      await sleep(RETRY_MS)
+    }
+    logger.error({ path }, "this member's state had diverged; it is saved as a backup and replaced by the cluster's")
+  }
+}
