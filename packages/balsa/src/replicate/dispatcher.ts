@@ -40,6 +40,7 @@ interface Attempt extends Request {
 }
 
 const METHOD = 'balsa.replicate.run'
+const APPLY_WAIT_MS = 50
 const MAX_IN_FLIGHT = 8
 const MESSAGE_BYTES = 256 * 1024
 const MAX_SENT_BYTES = MAX_CALL_BYTES - 2 * MESSAGE_BYTES
@@ -59,6 +60,8 @@ export class Dispatcher {
   readonly #queue = new Fifo<Attempt>()
   /** The messages that the current leader has not responded to. */
   readonly #inFlight = new Set<Attempt[]>()
+  /** The messages that it has responded to recently. */
+  readonly #unapplied: Attempt[][] = []
   #resendMs = RESEND_MS
   #isScheduled = false
 
@@ -67,7 +70,7 @@ export class Dispatcher {
     this.#context = context
     this.#executor = executor
     this.#guards = new CallGuards(ports.clock)
-    replica.handlePeerCalls(METHOD, (request) => this.#serve(request))
+    replica.handlePeerCalls(METHOD, (request, origin) => this.#serve(request, origin))
     replica.on('role', () => {
       for (const attempts of this.#inFlight) for (const attempt of attempts) attempt.end(unknownOutcome('the leader changed'))
       this.#inFlight.clear()
@@ -104,7 +107,7 @@ export class Dispatcher {
       const done = (error: BalsaError | null): void => {
         if (attempt.isAbandoned !== true) end(error ?? unknownOutcome('this member has not applied the result'))
       }
-      const attempt: Attempt = { call, bytes, stage: 'queued', isAbandoned: false, end, done }
+      const attempt: Attempt = { call, bytes, origin: replica.id, stage: 'queued', isAbandoned: false, end, done }
       const guard = this.#guards.guard(
         { cancel: (reason, cause) => end((attempt.stage === 'queued' ? cancelled : cancelledUnknown)(reason, cause)) },
         options,
@@ -196,18 +199,27 @@ export class Dispatcher {
     for (const [at, error] of response.entries()) {
       if (error !== null) attempts[at]?.end(new BalsaError(LEADER_GONE.includes(error[0]) ? 'NO_LEADER' : error[0], error[1]))
     }
-    // The leader has applied the rest. What is still pending after this member has caught up was skipped by a snapshot.
-    if (attempts.some(({ isAbandoned }) => isAbandoned !== true)) await replica.readIndex().catch(() => undefined)
+    if (this.#unapplied.push(attempts) === 1) void this.#retryUnapplied()
+  }
+
+  /** What the leader has applied, and is still pending after this member has caught up, was skipped by a snapshot. */
+  async #retryUnapplied(): Promise<void> {
+    await this.#context.sleep(APPLY_WAIT_MS)
+    const attempts = this.#unapplied
+      .splice(0)
+      .flat()
+      .filter(({ isAbandoned }) => isAbandoned !== true)
+    if (attempts.length > 0) await this.#context.replica.readIndex().catch(() => undefined)
     for (const attempt of attempts) attempt.done(null)
   }
 
-  async #serve(message: Uint8Array): Promise<Uint8Array> {
+  async #serve(message: Uint8Array, origin: MemberId): Promise<Uint8Array> {
     const requests: Request[] = []
     const responses = (decodeValue(message) as Uint8Array[]).map((bytes) => {
       const call = decodeSessionCommand(TAG, bytes)
       if (call === null) throw new BalsaError('INVALID', `${METHOD}: a command has no session header`)
       return new Promise<Response[number]>((resolve) =>
-        requests.push({ call, bytes, done: (error) => resolve(error && [error.code, error.message]) }),
+        requests.push({ call, bytes, origin, done: (error) => resolve(error && [error.code, error.message]) }),
       )
     })
     this.#executor.submit(requests)

@@ -35,6 +35,16 @@ describe('commands', () => {
     }
   })
 
+  it('return on a follower without waiting for a heartbeat', async () => {
+    const { cluster, call } = await simulate<State>(() => ({ initial: { n: 0 }, commands: { add } }), { core: { commitNotifyMs: 45 } })
+    await call(1, 'add')
+    for (const member of cluster.members) {
+      const startMs = cluster.nowMs
+      for (let left = 10; left > 0; left--) await call(member, 'add')
+      expect(cluster.nowMs - startMs).toBeLessThan(300)
+    }
+  })
+
   it('keep their effect when their code changes', async () => {
     let step = 1
     const { cluster, call, restart, states } = await simulate<State>(() => ({

@@ -9,8 +9,8 @@
  * the next one's batches. So a member that has lost a slow batch reserves the next version, runs the batch again and forwards the entry.
  * The others wait for it, up to the reserved time. Migrations are reserved from the start, because the leader may not have them.
  */
-import { BalsaError, ByteWriter, messageOf, retryCall } from '@balsa/raft'
-import { FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
+import { BalsaError, ByteWriter, type MemberId, messageOf, retryCall } from '@balsa/raft'
+import { AWAITED_BY, FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
 import { writeRecord } from './entries.js'
 import { type MemberContext, unknownOutcome } from './member-context.js'
 import type { CommandResult } from './results.js'
@@ -22,6 +22,8 @@ export interface Request {
   readonly call: SessionCommand
   /** The encoding of `call`. */
   readonly bytes: Uint8Array
+  /** The member of the caller. */
+  readonly origin: MemberId
   /** Runs on this member even if it does not lead. */
   isPinned?: boolean
   /** It was in a batch that may have been applied. */
@@ -148,7 +150,13 @@ export class Executor {
     const runMs = clock.now() - startMs
     let applied: number | null
     try {
-      applied = await context.append('batch', version, newStreamId(random), [payload])
+      applied = await context.append(
+        'batch',
+        version,
+        newStreamId(random),
+        [payload],
+        requests.map(({ origin }) => origin),
+      )
     } catch (error) {
       for (const request of requests) refuse(request, error)
       return context.sleep(POLL_MS)
@@ -216,7 +224,8 @@ export class Executor {
 
 /** Appends the call itself, for every member to run. */
 export function proposeCall({ replica }: MemberContext, request: Request): void {
-  replica.propose(request.bytes, { forward: true }).then(
+  const options = { forward: true, [AWAITED_BY]: [request.origin] }
+  replica.propose(request.bytes, options).then(
     ({ result }) => request.done(result === null ? new BalsaError('SUPERSEDED', 'the cluster has switched to replicating changes') : null),
     (error: unknown) => refuse(request, error),
   )

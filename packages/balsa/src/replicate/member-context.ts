@@ -1,6 +1,6 @@
 /** What the parts of one member share: its replica and state machine, its ports, and the ways to wait and to append. */
-import { BalsaError, type Clock, type Random, type Replica, retryCall } from '@balsa/raft'
-import { hasRule, isLeaderChange } from '@balsa/raft/internal'
+import { BalsaError, type Clock, type MemberId, type Random, type Replica, retryCall } from '@balsa/raft'
+import { AWAITED_BY, hasRule, isLeaderChange } from '@balsa/raft/internal'
 import type { Logger } from '@balsa/server'
 import type { CommandMachine, EntryResult } from './command-machine.js'
 import type { LogEntry, Part } from './entries.js'
@@ -84,27 +84,34 @@ export class MemberContext {
    * Appends a payload in parts, through whichever member leads, and returns the last part's result. Retries are safe because of `base`.
    * @throws A refusal only if the payload can never take effect.
    */
-  async append(type: 'batch' | 'adopt', base: number, id: Part[0], payload: readonly Uint8Array[]): Promise<EntryResult> {
+  async append(
+    type: 'batch' | 'adopt',
+    base: number,
+    id: Part[0],
+    payload: readonly Uint8Array[],
+    awaitedBy?: readonly MemberId[],
+  ): Promise<EntryResult> {
     const parts = payload.flatMap((bytes) => [...split(bytes, this.partBytes)])
     if (parts.length === 0) parts.push(new Uint8Array(0))
     let result: EntryResult = null
     for (const [position, bytes] of parts.entries()) {
-      result = await this.propose([type, base, id, position, parts.length, bytes])
+      result = await this.propose([type, base, id, position, parts.length, bytes], awaitedBy)
       if (result === null) break
     }
     return result
   }
 
   /** Retries across leader changes, so the entry may be applied more than once. */
-  async propose(entry: LogEntry): Promise<EntryResult> {
+  async propose(entry: LogEntry, awaitedBy?: readonly MemberId[]): Promise<EntryResult> {
     const bytes = encodeValue(entry)
+    const options = { forward: true, [AWAITED_BY]: awaitedBy }
     let mayBeApplied = false
     const shouldRetry = (error: BalsaError): boolean => {
       mayBeApplied ||= error.family === 'unknown'
       return error.family === 'unknown' || isLeaderChange(error)
     }
     try {
-      return (await retryCall(this.ports.clock, {}, () => this.replica.propose(bytes, { forward: true }), shouldRetry)).result
+      return (await retryCall(this.ports.clock, {}, () => this.replica.propose(bytes, options), shouldRetry)).result
     } catch (cause) {
       throw mayBeApplied ? unknownOutcome('a retry was refused', cause) : cause
     }

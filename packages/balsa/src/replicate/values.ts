@@ -149,6 +149,7 @@ const IDS_PER_MAP = 2 ** 17
 /** Short ASCII text that JSON does not escape. */
 const SIMPLE_TEXT = /^[ !#-[\]-~]{0,48}$/
 const QUOTE = 0x22
+const MAX_INTERNED_JSON = 12
 
 export class Encoder {
   isDone = false
@@ -314,8 +315,11 @@ export class Decoder {
         return Number(reader.string(tag))
       case 'bigint':
         return BigInt(reader.string(tag))
-      case 'string':
-        return JSON.parse(reader.string(tag))
+      case 'string': {
+        const json = reader.string(tag)
+        // JSON.parse interns short strings, and growing V8's string table blocks the event loop.
+        return json.length <= MAX_INTERNED_JSON && !json.includes('\\') ? json.slice(1, -1) : JSON.parse(json)
+      }
       case 'reference':
         return this.#objects[reader.varint(tag)] ?? reader.fail(tag, 'no such object')
       case 'shared':

@@ -12,6 +12,8 @@ export interface Proposal {
   readonly payload: Uint8Array
   /** The member that forwarded the command. It answers its client from its own apply. */
   readonly origin?: MemberId | null
+  /** Other members whose callers wait for this entry. Like the origin, they get it and its commit without delay. */
+  readonly awaitedBy?: readonly MemberId[] | undefined
 }
 
 /** Every event that the core handles. */

@@ -149,9 +149,10 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   }
   if (accepted.length === 0) return
   let index: number = append(state, leadership, accepted)
-  for (const { ref, origin = null } of accepted) {
+  for (const { ref, origin = null, awaitedBy } of accepted) {
     const forwarder = origin === null ? undefined : leadership.progress.get(origin)
     if (forwarder !== undefined) forwarder.pacing.neededIndex = index
+    if (awaitedBy !== undefined) for (const peer of leadership.peers) if (awaitedBy.includes(peer.id)) peer.pacing.neededIndex = index
     state.proposalOutcome({ ref, index: asIndex(index++), term: state.term })
   }
   broadcast(state, leadership, false)

@@ -23,6 +23,9 @@ export interface Started {
   readonly isLeader: boolean
 }
 
+/** An internal option of `propose`: see `Proposal.awaitedBy`. */
+export const AWAITED_BY: unique symbol = Symbol('awaitedBy')
+
 export interface ProposalLimits {
   /** Bytes of one command. */
   readonly maxCommandBytes: number
@@ -52,6 +55,7 @@ class PendingProposal<Result> implements Proposal, Cancellable {
   guard: Guard | null = null
   forwarded: Forwarded | null = null
   origin: MemberId | null = null
+  awaitedBy: Proposal['awaitedBy']
   readonly #table: ProposalTable<Result>
   readonly resolve: (proposed: Proposed<Result>) => void
   readonly reject: (error: unknown) => void
@@ -178,7 +182,8 @@ export class ProposalTable<Result> {
     return options === null ? null : this.#guards.refusal(options)
   }
 
-  #enqueue(proposal: PendingProposal<Result>, options: CallOptions): void {
+  #enqueue(proposal: PendingProposal<Result>, options: CallOptions & { readonly [AWAITED_BY]?: readonly MemberId[] }): void {
+    proposal.awaitedBy = options[AWAITED_BY]
     proposal.guard = this.#guards.guard(proposal, options)
     this.#queue.push(proposal)
     this.#queued++
