@@ -1,7 +1,8 @@
 // @ts-check
 /**
- * Expiring keys and locks as a share of the rate of plain puts, with `connect` and embedded: three members, one application with 64
- * callers. The calls alternate in short turns. `--keys 1000000` spreads the writes over a million keys of each kind.
+ * Expiring keys and locks as a share of the rate of plain puts, from one application with 64 callers: with `connect` to three members,
+ * embedded with three members, and on a single node. The calls alternate in short turns. `--keys 1000000` spreads the writes over a
+ * million keys of each kind.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -106,8 +107,18 @@ async function embedded(directory) {
   }
 }
 
+/** @param {string} dataDir */
+async function single(dataDir) {
+  const store = await openStore({ dataDir })
+  try {
+    await measure('single', store)
+  } finally {
+    await store.close()
+  }
+}
+
 console.log(`expiry: ${keys} plain and ${keys} expiring keys, 256-byte values, median of ${rounds} turns of ${turnMs} ms`)
-for (const [name, run] of Object.entries({ connect: connected, embedded })) {
+for (const [name, run] of Object.entries({ connect: connected, embedded, single })) {
   if ((values.only ?? name) !== name) continue
   // On a real disk: the temporary folder may be in memory, where fsync costs nothing.
   const directory = await mkdtemp(join(root, '.bench-'))
