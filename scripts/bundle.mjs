@@ -103,7 +103,14 @@ async function writeLibraries() {
   ]
   for (const { entries, output } of builds) {
     const input = Object.fromEntries(entries.map(({ name, file }) => [name, file]))
-    const library = await rolldown({ input, platform: 'node', external: isExternal, plugins, treeshake: { moduleSideEffects: false } })
+    const library = await rolldown({
+      cwd: root,
+      input,
+      platform: 'node',
+      external: isExternal,
+      plugins,
+      treeshake: { moduleSideEffects: false },
+    })
     await library.write({ ...output, dir: BUNDLE })
     await library.close()
   }

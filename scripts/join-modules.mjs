@@ -1,5 +1,6 @@
 // @ts-check
 import { rolldown } from 'rolldown'
+import { root } from './processes.mjs'
 
 /** A name in the registry, other than of a package of ours: neither a path nor `node:fs`. */
 export const FOREIGN = /^(?!@balsa\/)[@a-z][^:]*$/i
@@ -33,7 +34,7 @@ export const STATIC_IMPORTS = {
  * @param {{ lazy?: boolean }} [options] lazy: evaluate dynamic imports on first use, so the program starts sooner but runs slower
  */
 export async function joinModules(entry, file, { lazy = false } = {}) {
-  const bundle = await rolldown({ input: entry, platform: 'node', external: FOREIGN, plugins: lazy ? [] : [STATIC_IMPORTS] })
+  const bundle = await rolldown({ cwd: root, input: entry, platform: 'node', external: FOREIGN, plugins: lazy ? [] : [STATIC_IMPORTS] })
   await bundle.write({ ...OUTPUT, file, codeSplitting: false })
   await bundle.close()
 }
