@@ -97,7 +97,7 @@ describe('reads on a follower', () => {
             reads.addForwarded(refs)
           } else if (step.kind === 'ask') {
             nowMs += step.afterMs
-            const request = reads.nextQuestion(nowMs, retryAfterMs)
+            const request = reads.nextRequest(nowMs, retryAfterMs)
             if (request !== null) {
               expect(asked.every((earlier) => earlier.request < request)).toBe(true)
               asked.push({ request, arrived: refs })
@@ -125,12 +125,12 @@ describe('reads on a follower', () => {
   it('are answered where every answer takes longer than the time after which the leader is asked anew', () => {
     const reads = new Reads(1)
     reads.addForwarded(1)
-    const first = reads.nextQuestion(0, 100) ?? 0
+    const first = reads.nextRequest(0, 100) ?? 0
     reads.addForwarded(2)
-    const second = reads.nextQuestion(100, 100) ?? 0
-    const third = reads.nextQuestion(200, 100) ?? 0
-    expect(reads.answered(first)).toEqual({ refs: [1], askedMs: 0 })
-    expect(reads.answered(second)).toEqual({ refs: [2], askedMs: 100 })
+    const second = reads.nextRequest(100, 100) ?? 0
+    const third = reads.nextRequest(200, 100) ?? 0
+    expect(reads.answered(first)).toEqual({ refs: [1], sentMs: 0 })
+    expect(reads.answered(second)).toEqual({ refs: [2], sentMs: 100 })
     expect(reads.answered(third), 'nobody waits for it').toBeNull()
     expect(reads.retryAtMs(100)).toBe(Infinity)
   })
@@ -138,11 +138,11 @@ describe('reads on a follower', () => {
   // Found by the lab (OnePartition4B, seed 1): the difference of two times was rounded, and the core ticked for ever at its own deadline.
   it('asks anew exactly at the time that it names', () => {
     const retryAfterMs = 300
-    for (let askedMs = 0; askedMs < 1000; askedMs += 0.0826811891052) {
+    for (let sentMs = 0; sentMs < 1000; sentMs += 0.0826811891052) {
       const reads = new Reads(1)
       reads.addForwarded(1)
-      reads.nextQuestion(askedMs, retryAfterMs)
-      expect(reads.nextQuestion(reads.retryAtMs(retryAfterMs), retryAfterMs), `asked at ${askedMs}`).not.toBeNull()
+      reads.nextRequest(sentMs, retryAfterMs)
+      expect(reads.nextRequest(reads.retryAtMs(retryAfterMs), retryAfterMs), `asked at ${sentMs}`).not.toBeNull()
     }
   })
 })
