@@ -99,6 +99,7 @@ export function firstResponse(...args) {
   const attempt = () =>
     request(...args).catch((error) => {
       if (error.cause?.code !== 'ECONNREFUSED') throw error
+      return null
     })
   return until(attempt, { what: `port ${args[0]}`, timeoutMs: 120_000, intervalMs: 100 })
 }

@@ -32,7 +32,7 @@ async function startWorker(port: MessagePort): Promise<Worker | null> {
   if (code === null) return null
   const options = { eval: typeof code === 'string', workerData: port, transferList: [port], ...withoutPreloads(), name: 'balsa' }
   // For `new Worker(variable)`, Turbopack compiles every file in this folder as a possible worker.
-  return Reflect.construct(Worker, [code, options])
+  return Reflect.construct(Worker, [code, options]) as Worker
 }
 
 /** The application's side of a cluster member that runs in a worker thread, so that heartbeats do not depend on the application. */
