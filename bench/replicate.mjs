@@ -15,7 +15,7 @@ import { releasedBuild } from '../tests/release/released-build.mjs'
 import { median } from './load/median.mjs'
 
 const { values } = parseArgs({
-  options: { only: { type: 'string' }, megabytes: { type: 'string', default: '100' }, rounds: { type: 'string', default: '5' } },
+  options: { only: { type: 'string' }, megabytes: { type: 'string', default: '100' }, rounds: { type: 'string', default: '9' } },
 })
 const TURN_MS = 400
 const IDS = ['a', 'b', 'c']

@@ -138,10 +138,13 @@ export class Dispatcher {
   #schedule(): void {
     if (this.#isScheduled || this.#queue.length === 0) return
     this.#isScheduled = true
-    this.#context.ports.clock.defer(() => {
+    const flush = (): void => {
       this.#isScheduled = false
       this.#flush()
-    })
+    }
+    // A follower collects the calls of one iteration into a message. On the leader, the executor does the batching.
+    if (this.#context.isLeader) void Promise.resolve().then(flush)
+    else this.#context.ports.clock.defer(flush)
   }
 
   #flush(): void {

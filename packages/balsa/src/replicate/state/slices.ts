@@ -7,6 +7,8 @@ export type Pause = () => Promise<void>
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
 const SLICE_BYTES = 64 * 1024
+/** Smaller, because decoding allocates, and the garbage collector's work comes on top. */
+const DECODE_SLICE_BYTES = 16 * 1024
 
 /** Point-in-time encodings of a state that keeps changing. An object is copied, shallowly, before its first change. */
 export class Captures {
@@ -71,7 +73,7 @@ export async function decodeInSlices(parts: readonly Uint8Array[], pause: Pause)
     offset += part.length
   }
   const decoder = new Decoder(bytes)
-  while (decoder.next(SLICE_BYTES)) await pause()
+  while (decoder.next(DECODE_SLICE_BYTES)) await pause()
   return decoder.root
 }
 
