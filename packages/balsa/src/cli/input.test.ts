@@ -2,6 +2,7 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MAX_REQUEST_BYTES } from '@balsa/kv'
+import { isKeyLease } from '@balsa/kv/internal'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from '../connect.js'
 import { LocalCluster, temporaryDirectory } from '../local-cluster.test-support.js'
@@ -73,6 +74,7 @@ it('export and import keep bytes, the largest value, TTLs and shared leases', as
   expect((await contents()) === before).toBe(true)
   const lease = await store.leaseInfo((await store.get('a'))?.lease ?? 0n, { keys: true })
   expect([lease?.keys.length, Math.round((lease?.ttlMs ?? 0) / 3_600_000)]).toEqual([2, 24])
+  expect(isKeyLease((await store.get('a'))?.lease ?? 0n)).toBe(true)
   expect((await ctl('export --prefix n/29')).out.trimEnd().split('\n')).toHaveLength(11)
 })
 

@@ -1,6 +1,7 @@
+import { randomInt } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { DEFAULT_TXN_OPERATIONS, keyToString, type KeyValueStore, MAX_REQUEST_BYTES } from '@balsa/kv'
-import { isKeyLease } from '@balsa/kv/internal'
+import { isKeyLease, keyLeaseId } from '@balsa/kv/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { type ImportRecord, parseRecord } from '../import-record.js'
 import { inputLines, sourceName } from '../input.js'
@@ -127,11 +128,21 @@ class BatchWriter {
 
   async #expiry({ ttlMs, lease }: ImportRecord): Promise<{ readonly lease?: bigint; readonly ttlMs?: number }> {
     if (ttlMs === null) return { lease: 0n }
-    // An expiring key stays one, so that downtime still counts for it.
-    if (lease === null || (/^[0-9a-f]{16}$/.test(lease) && isKeyLease(BigInt(`0x${lease}`)))) return { ttlMs }
-    const granted = this.#leases.get(lease) ?? this.#store.grantLease(ttlMs).then(({ id }) => id)
+    if (lease === null) return { ttlMs }
+    const granted = this.#leases.get(lease) ?? this.#grant(lease, ttlMs)
     if (this.#leases.size >= MAX_REMEMBERED_LEASES) this.#leases.clear()
     this.#leases.set(lease, granted)
     return { lease: await granted }
+  }
+
+  /** A key lease stays one, so that downtime still counts for it. It is granted here because other keys may share it. */
+  async #grant(exported: string, ttlMs: number): Promise<bigint> {
+    const isOfKey = /^[0-9a-f]{16}$/.test(exported) && isKeyLease(BigInt(`0x${exported}`))
+    try {
+      return (await this.#store.grantLease(ttlMs, isOfKey ? { id: keyLeaseId(randomInt(2 ** 40)) } : {})).id
+    } catch (error) {
+      if (error instanceof BalsaError && error.code === 'LEASE_EXISTS') return this.#grant(exported, ttlMs)
+      throw error
+    }
   }
 }
