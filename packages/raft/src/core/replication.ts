@@ -5,7 +5,7 @@ import { transferIfFull } from './full-disk.js'
 import { startRoundIfDue } from './lease.js'
 import type { Progress } from './progress.js'
 import { confirmRound } from './read-index.js'
-import { advanceCommit, notifyCommit } from './leader.js'
+import { advanceCommit, lacksCommit, notifyCommit } from './leader.js'
 import { recordResponse, startRetryTimer } from './retry.js'
 import { beginSnapshot, continueSnapshot } from './snapshot-sending.js'
 import { transferIfStalled } from './stalled-disk.js'
@@ -206,7 +206,7 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
   if (hasAdvanced) replicateToWitnesses(state, leadership)
   replicate(state, progress, false)
   if (!hasAdvanced) return
-  if (progress.pacing.sentCommit < Math.min(progress.matchIndex, state.commitIndex)) notifyCommit(state, leadership)
+  if (lacksCommit(state, progress)) notifyCommit(state, leadership)
   transferIfStalled(state, leadership, progress)
   advanceTransfer(state, leadership)
 }

@@ -61,10 +61,7 @@ export async function findNewestSnapshot(
   { fileSystem, directory, identity, crc32 }: SnapshotStoreOptions,
   names: readonly string[],
 ): Promise<{ readonly meta: SnapshotMeta; readonly path: string } | null> {
-  const name = names
-    .filter((candidate) => INSTALLED_NAME.test(candidate))
-    .sort()
-    .at(-1)
+  const name = names.filter(isInstalledName).sort().at(-1)
   if (name === undefined) return null
   const path = `${directory}/${name}`
   const handle = await fileSystem.open(path, 'read')
@@ -84,7 +81,7 @@ export async function findNewestSnapshot(
 export const isInstalledName = (name: string): boolean => INSTALLED_NAME.test(name)
 
 /** Whether this is the name of a complete or partial snapshot. */
-export const isSnapshotName = (name: string): boolean => name === LOCAL_NAME || INSTALLED_NAME.test(name) || PART_NAME.test(name)
+export const isSnapshotName = (name: string): boolean => name === LOCAL_NAME || isInstalledName(name) || PART_NAME.test(name)
 
 export class FileSnapshotStore implements SnapshotStore {
   readonly #options: SnapshotStoreOptions
@@ -109,7 +106,7 @@ export class FileSnapshotStore implements SnapshotStore {
   static async open(options: SnapshotStoreOptions, names: readonly string[]): Promise<FileSnapshotStore> {
     const store = new FileSnapshotStore(options)
     const found = await findNewestSnapshot(options, names)
-    const installed = names.filter((name) => INSTALLED_NAME.test(name)).sort()
+    const installed = names.filter(isInstalledName).sort()
     const newest = installed.at(-1)
     if (found !== null) store.#installed.push({ ...found, readers: 0, inTransfer: false, begun: false, verified: null })
     if (newest?.endsWith('.snapshot') === true) store.#extension = 'snapshot'
