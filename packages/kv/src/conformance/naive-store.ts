@@ -61,7 +61,7 @@ export class NaiveStore {
   compacted = 0
   timeMs = 0
   restartedAtMs: number = Infinity
-  /** The epoch of the next command. Whoever sets it selects the expiry rules of cluster version 3. */
+  /** The epoch of the next command. Setting it selects the expiry rules of cluster version 3. */
   epoch: Epoch | null = null
   #keyClock: KeyClock | undefined
   #drawn = 0

@@ -17,10 +17,10 @@ describe('GroupCommit', () => {
     expect([batching.shouldDelay(3, 0, 10.2), batching.untilMs]).toEqual([false, Infinity])
   })
 
-  it('makes one round of two that are under way in turns', () => {
+  it('merges two alternating batches into one', () => {
     const batching = new GroupCommit(1)
     expect(batching.shouldDelay(5, 0, 0)).toBe(false)
-    // Others come while those are under way: patience for those who are not expected would be in vain.
+    // More callers arrive while that batch is in flight. No further ones are expected, so a delay would gain nothing.
     expect(batching.shouldDelay(5, 5, 0.1)).toBe(false)
     // The first five are back, the others not yet.
     expect(batching.shouldDelay(5, 5, 0.5)).toBe(true)
