@@ -35,7 +35,7 @@ const alarms = fc.array(
 
 export const membershipRole = fc.constantFrom('voter' as const, 'learner' as const, 'witness' as const)
 
-const row = fc.record({
+const progress = fc.record({
   id: natural,
   name: text,
   address: text,
@@ -49,6 +49,11 @@ const row = fc.record({
   heardMsAgo: natural,
   sending: fc.constantFrom('self' as const, 'probe' as const, 'replicate' as const, 'snapshot' as const),
 })
+/** A leader calls a member that it has just heard unhealthy only if that member's disk is stalled. */
+const row = fc.oneof(
+  progress.filter(({ healthy, heardMsAgo, sending }) => healthy || heardMsAgo > 0 || sending === 'probe'),
+  progress.filter(({ sending }) => sending !== 'probe').map((each) => ({ ...each, healthy: false, heardMsAgo: 0, stalled: true as const })),
+)
 const view = fc.record({
   clusterId: natural,
   leaderId: natural,
