@@ -24,6 +24,6 @@ export default defineConfig({
     // Files share their worker's modules: to load and compile them anew for each took a quarter of the time. So no `vi.mock`.
     isolate: false,
     testTimeout: 120_000,
-    setupFiles: ['tests/equal-bytes.ts'],
+    setupFiles: ['tests/equal-bytes.ts', 'tests/property-seed.ts'],
   },
 })

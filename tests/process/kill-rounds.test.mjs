@@ -17,7 +17,7 @@ import { generator } from './generator.mjs'
 /** @typedef {import('../../scripts/local-cluster.mjs').LocalMember} LocalMember */
 
 const ROUNDS = Number(process.env.BALSA_ROUNDS ?? 30)
-const SEED = Number(process.env.BALSA_SEED ?? (Math.random() * 2 ** 31) | 0)
+const SEED = Number(process.env.BALSA_SEED ?? 1)
 
 const random = generator(SEED)
 
