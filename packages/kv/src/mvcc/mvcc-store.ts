@@ -29,7 +29,7 @@ import { type Counters, readCounters, writeCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
 import { HistoryEnd } from './history.js'
-import { keysOfLease, LeaseClock, livingLease } from './leases.js'
+import { hasKeyLeases, keysOfLease, LeaseClock, livingLease, overdueLeases } from './leases.js'
 import { VersionReader } from './reader.js'
 import type { StoredHead, StoredRecord } from './record.js'
 import { VersionWriter, type Written } from './writer.js'
@@ -120,7 +120,8 @@ export class MvccStore {
   isOverdue(timeMs: number, id?: bigint): boolean {
     const { cluster } = this.#counters
     if (!hasRule(cluster.version, 'keyExpiry') || !this.#leases.mayHaveEnded(timeMs)) return false
-    return id === undefined || (isKeyLease(id) && livingLease(this.backend, id, timeMs, cluster) === undefined)
+    if (id === undefined) return hasKeyLeases(this.backend) && overdueLeases(this.backend, timeMs, 1, downtimeOf(cluster)).length > 0
+    return isKeyLease(id) && livingLease(this.backend, id, timeMs, cluster) === undefined
   }
 
   get(key: Uint8Array): StoredRecord | undefined {

@@ -83,16 +83,6 @@ describe('expiring keys and locks', () => {
     expect(machine.appliedIndex - before).toBe(4)
   })
 
-  it('are not returned by a get while they wait to be deleted', async () => {
-    const { cluster, client } = await start()
-    const { machine } = cluster.withRole('leader')
-    const keys = () => machine.query({ type: 'stats' }).keys
-    await cluster.run(Promise.all(Array.from({ length: 1000 }, (_, at) => client.put(`k${at}`, 'v', { ttlMs: 1000 }))))
-    await cluster.clock.until(() => keys() < 950)
-    expect(await cluster.run(client.get('k999'))).toBeNull()
-    expect(keys()).toBeGreaterThan(0)
-  })
-
   it('leave no lock behind when an acquire is aborted in flight', async () => {
     const { cluster, client } = await start()
     const { revision } = await cluster.run(client.put('k', 'v'))

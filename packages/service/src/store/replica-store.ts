@@ -14,6 +14,7 @@ import { type AgedAnswer, BalsaError, type Clock, diskFullRefusal, invariant, ty
 import type { DowntimeCounter } from '../background/downtime.js'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
+import { ExpiredKeys } from './expired-keys.js'
 import { type LaggingReplica, LagWatch } from './lag-watch.js'
 import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
 import { overloaded, type WriteAdmission } from './write-admission.js'
@@ -52,6 +53,7 @@ export class ReplicaStore implements MemberStore {
   readonly watches: WatchHub
   readonly #options: ReplicaStoreOptions
   readonly #lag: LagWatch
+  readonly #expired: ExpiredKeys
   #largeRelayed = 0
   #hasReplayedLog = false
 
@@ -61,6 +63,7 @@ export class ReplicaStore implements MemberStore {
     this.memberId = options.replica.id
     this.watches = options.machine.watches
     this.#lag = new LagWatch(options.replica, options.clock, options.electionTimeoutMs)
+    this.#expired = new ExpiredKeys(this, options.machine, options.clock)
   }
 
   term(): number {
@@ -97,10 +100,13 @@ export class ReplicaStore implements MemberStore {
   }
 
   #read<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
-    const held = options.consistency === 'stale' || query.type === 'stats' ? null : this.#holdRead(options)
+    if (options.consistency === 'stale' || query.type === 'stats') return this.#readReplica(query, options)
+    const held = this.#holdRead(options)
     if (held !== null) return held.then(() => this.#read(query, options))
-    if (query.type === 'get' && options.consistency !== 'stale' && this.#options.machine.isOverdue?.() === true)
-      return this.#getUnexpired(query, options) as Promise<AgedAnswer<AnswerOf<Q>>>
+    return this.#expired.mayExist ? this.#readUnexpired(query, options) : this.#readReplica(query, options)
+  }
+
+  #readReplica<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
     const isQuick = query.type !== 'range' || isSmall(query.request)
     const answer = isQuick ? this.#options.replica.readWithAge(query, options) : this.#scan(query, options)
     return answer as Promise<AgedAnswer<AnswerOf<Q>>>
@@ -115,15 +121,11 @@ export class ReplicaStore implements MemberStore {
     return replica.readWithAge({ type: 'stats' }, options).then(() => (this.#hasReplayedLog = true))
   }
 
-  /** While many expired keys wait to be deleted, a get has its key deleted first. Hiding it instead would contradict ranges and watches. */
-  async #getUnexpired(query: KvQuery, options: ReadOptions): Promise<AgedAnswer<KvAnswer>> {
-    const { replica, machine } = this.#options
-    const aged = await replica.readWithAge(query, options)
-    const lease = aged.answer.type === 'get' ? (aged.answer.record?.lease ?? 0n) : 0n
-    if (machine.isOverdue?.(lease) !== true) return aged
-    // An overdue lease ends before any command that names it. A cluster that cannot write still serves the read.
-    await this.execute({ type: 'leaseKeepAlive', stamp: null, lease, user: '' }, { untilMs: options.untilMs }).catch(() => undefined)
-    return replica.readWithAge(query, options)
+  async #readUnexpired<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
+    // Without a leader this is refused at once, whereas the deletion would wait for one.
+    await this.#options.replica.readWithAge({ type: 'stats' }, options)
+    await this.#expired.deleteFor(query, options.untilMs)
+    return this.#readReplica(query, options)
   }
 
   async #scan(query: RangeQuery, options: ReadOptions): Promise<AgedAnswer<KvAnswer>> {
