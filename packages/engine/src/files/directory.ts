@@ -64,7 +64,7 @@ export async function removeLeftovers(context: Context, current: Manifest): Prom
 /** Renames the files of a closed engine to `*.damaged`, so that it opens empty. It can be repeated after a crash. */
 export async function quarantineFiles({ fileSystem, directory }: EngineFiles): Promise<void> {
   if (!(await fileSystem.exists(directory))) return
-  // The manifest goes first, so that the caller can recognize an interrupted quarantine.
-  await quarantine(fileSystem, directory, (name) => name === MANIFEST)
   await quarantine(fileSystem, directory, (name) => GENERATION_FILE.test(name))
+  // Last, because segments without a manifest would hide how old the state is.
+  await quarantine(fileSystem, directory, (name) => name === MANIFEST)
 }

@@ -110,12 +110,12 @@ it('an older or damaged LMDB file never replaces the state of the engine', async
   }
 })
 
-it('damage to obsolete engine files does not stop a second upgrade', async () => {
+it('damage to obsolete engine files does not stop a second upgrade, after a crash at every file call', async () => {
   const disk = await oldDisk(first.bytes)
   await digestAfterStart(disk)
   for (const name of await disk.list(directory)) if (name.endsWith('.seg')) disk.cut(`${directory}/${name}`, 1)
   await plant(disk, directory, third.bytes)
-  expect(await digestAfterStart(disk)).toBe(third.digest)
+  for (const crashed of await crashesDuring(disk, () => digestAfterStart(disk))) expect(await digestAfterStart(crashed)).toBe(third.digest)
 })
 
 it('a repair sets the files of both formats aside', async () => {
@@ -126,13 +126,29 @@ it('a repair sets the files of both formats aside', async () => {
   expect((await start(disk)).appliedIndex).toBe(0)
 })
 
-it('a repair that is repeated after a crash keeps all files of the engine', async () => {
-  const disk = await oldDisk(third.bytes)
+it.each<[string, (disk: MemoryFileSystem) => Promise<unknown>]>([
+  ['both formats', () => Promise.resolve()],
+  ['a staged LMDB file', async (disk) => receive(await start(disk), 3, third.bytes)],
+  [
+    'segments without a manifest',
+    async (disk) => {
+      await new LmdbDirectory({ fileSystem: disk, directory }).lockOutOlderReleases()
+      await disk.remove(`${directory}/MANIFEST`)
+      await disk.syncDirectory(directory)
+    },
+  ],
+])('a second repair keeps a whole copy of %s, after a crash at every file call', async (_, prepare) => {
+  const disk = await oldDisk(first.bytes)
   await digestAfterStart(disk)
-  const kept = (await disk.list(directory)).filter((name) => /\.seg$|^MANIFEST$/.test(name)).map((name) => `${name}.damaged`)
+  await quarantineTables('/data', disk)
+  await plant(disk, directory, second.bytes)
+  await digestAfterStart(disk)
+  await prepare(disk)
+  const names = (await disk.list(directory)).filter((name) => /\.seg$|[1-9]\.mdb$|^MANIFEST$/.test(name))
+  const contents = names.map((name) => disk.contents(`${directory}/${name}`))
   for (const crashed of await crashesDuring(disk, () => quarantineTables('/data', disk))) {
     await quarantineTables('/data', crashed)
-    expect(await crashed.list(directory)).toEqual(expect.arrayContaining(kept))
+    expect(names.map((name) => crashed.contents(`${directory}/${name}.damaged`))).toEqual(contents)
   }
 })
 

@@ -76,9 +76,13 @@ export async function quarantineTables(dataDir: string, fileSystem: FileSystem):
   const files = tablesIn(dataDir, fileSystem)
   if (!(await fileSystem.exists(files.directory))) return
   const names = await fileSystem.list(files.directory)
-  const has = (pattern: RegExp): boolean => names.some((name) => pattern.test(name))
-  // Segments without a manifest are the rest of an interrupted quarantine, whose first part must stay.
-  if (has(/[1-9]\d*\.mdb$/) || (has(/\.seg$/) && has(/^MANIFEST$/))) await removeQuarantined(fileSystem, files.directory)
+  const hasData = names.some((name) => /(?:[1-9]\d*\.mdb|\.seg)$/.test(name))
+  // The first part of an interrupted quarantine must stay. It never includes the manifest, nor a name that is still in use.
+  const hasEarlierCopy = ['MANIFEST', ...names].some((name) => names.includes(`${name}.damaged`))
+  if (hasData && hasEarlierCopy) {
+    await removeQuarantined(fileSystem, files.directory)
+    await fileSystem.syncDirectory(files.directory)
+  }
   // The LMDB file goes first, because a start without the engine's files would convert it.
   await new LmdbDirectory(files).quarantine()
   await quarantineFiles(files)
