@@ -1,9 +1,9 @@
 import { keyFromString, TABLES, type TableReader } from '@balsa/kv'
-import { MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { ByteWriter, MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { describe, expect, test } from 'vitest'
 import { hasCode } from './context.js'
 import { ALL, dump, filesOf, fill, forSeeds, idle, open, pathsOf, randomKey, send, textOf } from './engine.test-support.js'
-import { EnginePatcher } from './maintenance/patcher.js'
+import { EnginePatcher, writeName } from './maintenance/patcher.js'
 import { StoredState } from './maintenance/stored-state.js'
 
 async function closedStore(options = {}) {
@@ -151,6 +151,24 @@ test('a sender notices damage that arises during a transfer', async () => {
   const shared = await engine.transfer.share()
   fileSystem.flipBit((await pathsOf(fileSystem))[0] ?? '', 0, 0)
   await expect(shared.read(0, shared.sizeBytes)).rejects.toMatchObject({ code: 'CORRUPT' })
+})
+
+test('a peer with an unreadable file sends every value that it can still read', async () => {
+  const { fileSystem: original } = await closedStore()
+  const request = new ByteWriter()
+  for (const key of (await open(original.fork())).keys('current', ALL, 1e6)) writeName(request, 'current', key)
+  const asked = request.take()
+  for (const path of await pathsOf(original)) {
+    if (!path.endsWith('.seg')) continue
+    const [fileSystem, readable] = [original.fork(), new ByteWriter()]
+    fileSystem.failNext({ operation: 'read', code: 'EIO', times: Infinity, pathContains: path })
+    for (const scanned of (await StoredState.open(filesOf(fileSystem)))?.scan('current') ?? []) {
+      if ('lost' in scanned) continue
+      writeName(readable, 'current', scanned.key)
+      readable.bytes(scanned.value)
+    }
+    expect(await new EnginePatcher(filesOf(fileSystem)).copiesFor(asked)).toEqual(readable.take())
+  }
 })
 
 describe.each([

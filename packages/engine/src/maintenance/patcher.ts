@@ -125,7 +125,7 @@ function unlessDamaged<Result>(read: () => Result): Result | undefined {
   try {
     return read()
   } catch (error) {
-    if (hasCode(error, 'CORRUPT', 'MALFORMED')) return undefined
+    if (hasCode(error, 'CORRUPT', 'MALFORMED', 'IO_ERROR')) return undefined
     throw error
   }
 }
