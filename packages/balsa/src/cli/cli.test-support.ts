@@ -10,7 +10,7 @@ export interface Ran {
 
 export interface RunOptions {
   readonly environment?: Readonly<Record<string, string>>
-  readonly stdin?: string | Uint8Array
+  readonly stdin?: string | Uint8Array | Readable
   readonly stdinIsTerminal?: boolean
   readonly terminal?: boolean
 }
@@ -19,9 +19,10 @@ export interface RunOptions {
 export async function run(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
   const out: Buffer[] = []
   let err = ''
+  const { stdin = '' } = options
   const code = await main(args, {
     environment: options.environment ?? {},
-    stdin: Object.assign(Readable.from([Buffer.from(options.stdin ?? '')]), { isTTY: options.stdinIsTerminal }),
+    stdin: Object.assign(stdin instanceof Readable ? stdin : Readable.from([Buffer.from(stdin)]), { isTTY: options.stdinIsTerminal }),
     stdoutIsTerminal: options.terminal ?? false,
     hasReader: () => true,
     out: async (bytes) => void out.push(Buffer.from(bytes)),

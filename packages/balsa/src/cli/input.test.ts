@@ -1,9 +1,10 @@
 /** The commands that read files and standard input, against a real member. */
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { MAX_REQUEST_BYTES } from '@balsa/kv'
 import { isKeyLease } from '@balsa/kv/internal'
-import { afterAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { connect } from '../connect.js'
 import { LocalCluster, temporaryDirectory } from '../local-cluster.test-support.js'
 import { run, type RunOptions } from './cli.test-support.js'
@@ -76,6 +77,19 @@ it('export and import keep bytes, the largest value, TTLs and shared leases', as
   expect([lease?.keys.length, Math.round((lease?.ttlMs ?? 0) / 3_600_000)]).toEqual([2, 24])
   expect(isKeyLease((await store.get('a'))?.lease ?? 0n)).toBe(true)
   expect((await ctl('export --prefix n/29')).out.trimEnd().split('\n')).toHaveLength(11)
+})
+
+it('import keeps a shared lease when another lease of the batch has ended', async () => {
+  const line = (key: string, lease: string) => Buffer.from(`${JSON.stringify({ key, value: '', lease, ttlMs: 3_600_000 })}\n`)
+  const leaseOf = async (key: string) => (await store.get(key))?.lease
+  async function* lines() {
+    // The repeated key ends the first batch.
+    yield Buffer.concat([line('a', 'kept'), line('b', 'ended'), line('b', 'ended')])
+    await store.revokeLease(await vi.waitUntil(() => leaseOf('b'), 60_000))
+    yield line('c', 'kept')
+  }
+  expect(await ctl('import', Readable.from(lines()))).toMatchObject({ code: 0 })
+  expect([await count(), await leaseOf('c')]).toEqual([3, await leaseOf('a')])
 })
 
 it('import of a bad file writes nothing; from a pipe it reports how far it got', async () => {

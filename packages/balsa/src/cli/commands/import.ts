@@ -1,8 +1,7 @@
-import { randomInt } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { DEFAULT_TXN_OPERATIONS, keyToString, type KeyValueStore, MAX_REQUEST_BYTES } from '@balsa/kv'
-import { isKeyLease, keyLeaseId } from '@balsa/kv/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
+import { ImportLeases } from '../import-leases.js'
 import { type ImportRecord, parseRecord } from '../import-record.js'
 import { inputLines, sourceName } from '../input.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
@@ -15,8 +14,6 @@ import { UsageError } from '../text.js'
 /** Enough for the largest value with every byte escaped. */
 const MAX_LINE_LENGTH = 64 * 1024 * 1024
 const BATCH_BYTES = 512 * 1024
-/** Beyond this many, keys that shared a lease may get separate ones. That keeps memory bounded. */
-const MAX_REMEMBERED_LEASES = 100_000
 
 /** Streams JSON Lines into the store, in their order. */
 export async function importKeys(file: string, flags: CommonFlags, io: Io): Promise<ExitCode> {
@@ -98,16 +95,17 @@ class BatchWriter {
   written = 0
   readonly #store: KeyValueStore
   readonly #options: CommonOptions
-  readonly #leases = new Map<string | null, Promise<bigint>>()
+  readonly #leases: ImportLeases
 
   constructor(store: KeyValueStore, options: CommonOptions) {
     this.#options = options
     this.#store = store
+    this.#leases = new ImportLeases(store)
   }
 
   async write(records: readonly ImportRecord[]): Promise<void> {
     const putOf = async (record: ImportRecord) =>
-      ({ type: 'put', key: record.key, value: record.value, ...(await this.#expiry(record)) }) as const
+      ({ type: 'put', key: record.key, value: record.value, ...(await this.#leases.expiryOf(record)) }) as const
     const success = await Promise.all(records.map(putOf))
     const only = success.length === 1 ? success[0] : undefined
     try {
@@ -119,30 +117,12 @@ class BatchWriter {
     } catch (error) {
       const code = error instanceof BalsaError ? error.code : null
       // A lease may expire before its last key is imported, and a server may have lower limits than the default.
-      if (code === 'LEASE_NOT_FOUND') for (const { lease } of records) this.#leases.delete(lease)
-      else if (only !== undefined || (code !== 'TOO_MANY_OPERATIONS' && code !== 'TOO_LARGE')) throw error
+      const mayFitInHalves = only === undefined && (code === 'TOO_MANY_OPERATIONS' || code === 'TOO_LARGE')
+      if (code !== 'LEASE_NOT_FOUND' && !mayFitInHalves) throw error
+      // Halving finds the expired lease. The other leases of the batch are live, and their keys must stay together.
+      if (only !== undefined) this.#leases.forget(records[0] as ImportRecord)
       const half = Math.ceil(records.length / 2)
       for (const part of [records.slice(0, half), records.slice(half)]) if (part.length > 0) await this.write(part)
-    }
-  }
-
-  async #expiry({ ttlMs, lease }: ImportRecord): Promise<{ readonly lease?: bigint; readonly ttlMs?: number }> {
-    if (ttlMs === null) return { lease: 0n }
-    if (lease === null) return { ttlMs }
-    const granted = this.#leases.get(lease) ?? this.#grant(lease, ttlMs)
-    if (this.#leases.size >= MAX_REMEMBERED_LEASES) this.#leases.clear()
-    this.#leases.set(lease, granted)
-    return { lease: await granted }
-  }
-
-  /** A key lease stays one, so that downtime still counts for it. It is granted here because other keys may share it. */
-  async #grant(exported: string, ttlMs: number): Promise<bigint> {
-    const isOfKey = /^[0-9a-f]{16}$/.test(exported) && isKeyLease(BigInt(`0x${exported}`))
-    try {
-      return (await this.#store.grantLease(ttlMs, isOfKey ? { id: keyLeaseId(randomInt(2 ** 40)) } : {})).id
-    } catch (error) {
-      if (error instanceof BalsaError && error.code === 'LEASE_EXISTS') return this.#grant(exported, ttlMs)
-      throw error
     }
   }
 }

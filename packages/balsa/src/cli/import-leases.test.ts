@@ -1,0 +1,12 @@
+import { keyLeaseId } from '@balsa/kv/internal'
+import { expect, it } from 'vitest'
+import { ImportLeases } from './import-leases.js'
+
+it('remembers a shared lease across any number of expiring keys', async () => {
+  let granted = 0n
+  const leases = new ImportLeases({ grantLease: (ttlMs) => Promise.resolve({ id: ++granted, ttlMs }) as never })
+  const shared = { lease: '0000000000000007', ttlMs: 60_000 }
+  const first = await leases.expiryOf(shared)
+  for (let key = 0; key <= 100_000; key++) await leases.expiryOf({ lease: keyLeaseId(key).toString(16), ttlMs: 60_000 })
+  expect(await leases.expiryOf(shared)).toEqual(first)
+})

@@ -1,0 +1,50 @@
+import { randomInt } from 'node:crypto'
+import type { KeyValueStore } from '@balsa/kv'
+import { isKeyLease, keyLeaseId } from '@balsa/kv/internal'
+import { BalsaError } from '@balsa/raft'
+import type { ImportRecord } from './import-record.js'
+
+/** Beyond this many, keys that shared a lease may get separate ones. That keeps memory bounded. */
+const MAX_REMEMBERED_LEASES = 100_000
+
+const namesKeyLease = (exported: string): boolean => /^[0-9a-f]{16}$/.test(exported) && isKeyLease(BigInt(`0x${exported}`))
+
+/** Grants one lease for each exported one, so that keys that shared a lease still expire together. */
+export class ImportLeases {
+  readonly #store: Pick<KeyValueStore, 'grantLease'>
+  readonly #leases = new Map<string, Promise<bigint>>()
+  /** Apart from the others, which they would push out: there is one for every expiring key. */
+  readonly #keyLeases = new Map<string, Promise<bigint>>()
+
+  constructor(store: Pick<KeyValueStore, 'grantLease'>) {
+    this.#store = store
+  }
+
+  async expiryOf({ ttlMs, lease }: Pick<ImportRecord, 'ttlMs' | 'lease'>): Promise<{ readonly lease?: bigint; readonly ttlMs?: number }> {
+    if (ttlMs === null) return { lease: 0n }
+    if (lease === null) return { ttlMs }
+    const remembered = this.#mapFor(lease)
+    const granted = remembered.get(lease) ?? this.#grant(lease, ttlMs)
+    if (remembered.size >= MAX_REMEMBERED_LEASES) remembered.clear()
+    remembered.set(lease, granted)
+    return { lease: await granted }
+  }
+
+  forget({ lease }: Pick<ImportRecord, 'lease'>): void {
+    if (lease !== null) this.#mapFor(lease).delete(lease)
+  }
+
+  #mapFor(exported: string): Map<string, Promise<bigint>> {
+    return namesKeyLease(exported) ? this.#keyLeases : this.#leases
+  }
+
+  /** A key lease stays one, so that downtime still counts for it. */
+  async #grant(exported: string, ttlMs: number): Promise<bigint> {
+    try {
+      return (await this.#store.grantLease(ttlMs, namesKeyLease(exported) ? { id: keyLeaseId(randomInt(2 ** 40)) } : {})).id
+    } catch (error) {
+      if (error instanceof BalsaError && error.code === 'LEASE_EXISTS') return this.#grant(exported, ttlMs)
+      throw error
+    }
+  }
+}
