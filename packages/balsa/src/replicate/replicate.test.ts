@@ -29,8 +29,12 @@ type State = { n: number }
 const add = (state: State, by: number) => (state.n += by)
 const double = (state: State) => (state.n *= 2)
 
-async function open<Defined extends Commands<State>>(place: Place, commands: Defined) {
-  const counter = await replicate({ ...place, secret: 's'.repeat(32), initial: { n: 0 }, commands })
+async function open<Defined extends Commands<State>>(
+  place: Place,
+  commands: Defined,
+  migrations: Record<string, (state: State) => unknown> = {},
+) {
+  const counter = await replicate({ ...place, secret: 's'.repeat(32), initial: { n: 0 }, commands, migrations })
   onTestFinished(() => counter.close())
   return counter
 }
@@ -67,6 +71,17 @@ describe('replicate', { timeout: 60_000 }, () => {
     await expect(old.read(({ n }) => n)).rejects.toMatchObject({ code: 'STOPPED', message: expect.stringContaining('command "double"') })
     expect(await old.closed).toMatchObject({ code: 'STATE_MACHINE_FAILED' })
     expect(await (await open(crashed, { add, double })).read(({ n }) => n)).toBe(6)
+  })
+
+  it('stops an instance whose migration throws, and runs the corrected migration on the unchanged state', async () => {
+    const place = (await placesFor('a'))('a')
+    const first = await open(place, { add })
+    await first.commands.add(3)
+    await first.close()
+    const broken = await open(place, { add }, { scale: (state) => [double(state), JSON.parse('!')] })
+    await expect(broken.commands.add(1)).rejects.toMatchObject({ code: 'STOPPED' })
+    expect(await broken.closed).toMatchObject({ code: 'STATE_MACHINE_FAILED', message: expect.stringContaining('migration "scale"') })
+    expect(await (await open(place, { add }, { scale: double })).read(({ n }) => n)).toBe(6)
   })
 
   it('refuses unknown events, and a lower cluster version than the data has', async () => {
