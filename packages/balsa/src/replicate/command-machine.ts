@@ -308,7 +308,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
       // The other members have run it. Stopping is the only alternative to diverging.
       if (code === null) throw new Error(`the cluster has run command "${name}", which this instance lacks: deploy a version that has it`)
       try {
-        const value = transact(this.#data.state as never, 'write', code, slowCommandReporter(name, index), this.#captures.beforeChange)
+        const value = transact(this.#data.state as never, code, slowCommandReporter(name, index), this.#captures.beforeChange)
         return { index, term, result: { ok: true, value } }
       } catch (error) {
         return { index, term, result: failure(error, false) }

@@ -42,8 +42,8 @@ describe('transact', () => {
     for (let round = 0; round < 400; round++) {
       const steps = Array.from({ length: 5 }, () => [STEPS[random.int(STEPS.length)], random.int(5)] as const)
       const run = (target: State) => steps.map(([step, n]) => step?.(target, n))
-      if (random.next() < 0.5) expect(transact(state, 'write', run).join()).toBe(encodeValue(run(model)).join())
-      else expect(() => transact(state, 'write', (view) => [run(view), JSON.parse('!')])).toThrow(SyntaxError)
+      if (random.next() < 0.5) expect(transact(state, run).join()).toBe(encodeValue(run(model)).join())
+      else expect(() => transact(state, (view) => [run(view), JSON.parse('!')])).toThrow(SyntaxError)
       expect(encodeValue(state).join(), `round ${round}`).toBe(encodeValue(model).join())
     }
   })
@@ -56,20 +56,16 @@ describe('transact', () => {
     async (state) => (state['n'] = await Promise.resolve(2)),
   ])('rolls back what could not be replicated (%#)', async (run) => {
     const state = { n: 0 }
-    expect(() => transact(state, 'write', (view) => run(Object.assign(view, { n: 1 })))).toThrow(
-      expect.objectContaining({ code: 'INVALID' }),
-    )
+    expect(() => transact(state, (view) => run(Object.assign(view, { n: 1 })))).toThrow(expect.objectContaining({ code: 'INVALID' }))
     await Promise.resolve()
     expect(state).toEqual({ n: 0 })
   })
 
-  it('shares nothing with the application, and lets no read change the state', () => {
+  it('shares nothing with the application, and cannot reach a prototype', () => {
     const [state, item] = [fresh(), { n: 1 }]
-    transact(state, 'write', ({ list }) => list.push(item))
+    transact(state, ({ list }) => list.push(item))
     item.n = 2
-    expect(() => transact(state, 'read', ({ list }) => list.pop())).toThrow(/only be changed inside a command/)
-    transact(state, 'read', ({ bytes }) => bytes.fill(1))
     expect(state).toEqual({ ...fresh(), list: [{ n: 1 }] })
-    expect(decodeValue(transact(state, 'read', ({ byName }) => byName['__proto__']))).toBeUndefined()
+    expect(decodeValue(transact(state, ({ byName }) => byName['__proto__']))).toBeUndefined()
   })
 })

@@ -17,12 +17,11 @@ const READS_PER_REPORT = 4096
  */
 export function transact<State extends object>(
   state: State,
-  mode: 'read' | 'write',
   run: (state: State) => unknown,
   onBusy?: () => void,
   onReach?: (object: object) => void,
 ): Uint8Array {
-  return new Transaction(mode === 'write', onBusy, onReach).run(state, run)
+  return new Transaction(onBusy, onReach).run(state, run)
 }
 
 function unsupported(): never {
@@ -42,12 +41,11 @@ class Transaction {
   readonly #onBusy: (() => void) | undefined
   readonly #onReach: ((object: object) => void) | undefined
   #reads = 0
-  #writable: boolean
+  #writable = true
 
-  constructor(writable: boolean, onBusy?: () => void, onReach?: (object: object) => void) {
+  constructor(onBusy?: () => void, onReach?: (object: object) => void) {
     this.#onReach = onReach
     this.#onBusy = onBusy
-    this.#writable = writable
   }
 
   run<State>(state: State, run: (state: State) => unknown): Uint8Array {
@@ -61,7 +59,7 @@ class Transaction {
       }
       const encoded = encodeValue(result, this.#unwrap)
       if (this.#foreignSlots.length > 0) this.#copyForeign()
-      committed = this.#writable
+      committed = true
       return encoded
     } finally {
       this.#writable = false
