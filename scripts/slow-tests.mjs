@@ -5,6 +5,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/cli/guarded-process.test.ts',
   'packages/balsa/src/cli/tls.test.ts',
   'packages/balsa/src/daily-calls.test.ts',
+  'packages/balsa/src/embedded/corruption.test.ts',
   'packages/balsa/src/etcd-store.test.ts',
   'packages/balsa/src/failed-storage.test.ts',
   'packages/balsa/src/migration.test.ts',
