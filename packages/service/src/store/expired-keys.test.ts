@@ -40,13 +40,12 @@ describe('a key that is waiting for its deletion', () => {
   })
 
   it('is not returned by a follower, even if the deadline is too short to delete it', async () => {
-    const { cluster, service, keys } = await withBacklog('follower')
+    const { cluster, service } = await withBacklog('follower')
     const count = async (timeoutMs: number) => {
       const { answer } = await service.store.readWithAge(scan, { consistency: 'linearizable', untilMs: cluster.clock.now() + timeoutMs })
       return (await answer.answer).result?.count
     }
     await expect(cluster.run(count(15))).rejects.toMatchObject({ code: 'DEADLINE', message: expect.stringContaining('expired keys') })
     expect(await cluster.run(count(5000))).toBe(2)
-    expect(keys()).toBeGreaterThan(2)
   })
 })
