@@ -2,6 +2,7 @@
 /** The mutants, each a small patch of built code. A to H follow known bugs of Raft systems; the other sections are specific to Balsa. */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { applications } from './catalogue/applications.mjs'
 import { clients } from './catalogue/clients.mjs'
 import { durability } from './catalogue/durability.mjs'
 import { elections } from './catalogue/elections.mjs'
@@ -48,6 +49,7 @@ export const catalogue = [
   ...repair,
   ...progress,
   ...service,
+  ...applications,
 ]
 
 /** Entries in the list: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */

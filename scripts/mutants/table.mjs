@@ -22,6 +22,7 @@ const SECTIONS = {
   P: "Hung disks, slow links and etcd's watch stream",
   S: 'Forwarding, authorization, versions and history',
   T: 'Storage engine',
+  U: 'Lifecycle, conversion, key expiry and replicate()',
 }
 
 /** A test is named by its file: the record has its whole title. @param {Recorded | undefined} result */

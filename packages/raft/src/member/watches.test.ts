@@ -9,9 +9,25 @@ import {
   ManualClock,
   type ReplicaEventType,
 } from '../index.js'
-import { watchRemoval } from './watches.js'
+import { watchDirectory, watchRemoval } from './watches.js'
 
 const id = asMemberId(0xabc)
+
+describe('watchDirectory', () => {
+  it('reports a removed directory once although nothing is written, and does not take a read error for that', async () => {
+    const clock = new ManualClock()
+    let exists = () => Promise.resolve(true)
+    let reports = 0
+    watchDirectory({ exists: () => exists() }, '/data', clock, () => reports++)
+    await clock.advanceAsync(3000)
+    exists = () => Promise.reject(new Error('EIO'))
+    await clock.advanceAsync(3000)
+    expect(reports).toBe(0)
+    exists = () => Promise.resolve(false)
+    await clock.advanceAsync(3000)
+    expect(reports).toBe(1)
+  })
+})
 
 describe('watchRemoval', () => {
   it('reports a removal once it is committed, and not one that is truncated', () => {
