@@ -27,7 +27,7 @@ it('corruptions under a running store give the right answer or an error', { time
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
   const [original, dataDir] = [join(directory, 'original'), join(directory, 'copy')]
   const filled = await openStore({ dataDir: original })
-  await Promise.all(KEYS.map((key, at) => filled.put(key, VALUES[at] as string)))
+  await Promise.all(KEYS.map((key, at) => filled.put(key, VALUES[at])))
   await filled.close()
   const noticed = new Set<number>()
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
