@@ -3,7 +3,7 @@ import { cp, mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { crc32, NodeClock, NodeFileSystem } from '@balsa/host'
-import { type AppliedCommand, asMemberId, BalsaError, type FileSystem, type ReplicaStatus } from '@balsa/raft'
+import { type AppliedCommand, asMemberId, BalsaError, type FileSystem, type ReplicaStatus, retryCall } from '@balsa/raft'
 import { type Logger, Member, parseConfig, peerPortOf } from '@balsa/server'
 import { connect, openStore, Replica, replicate } from 'balsa'
 import { freePorts } from 'test-ports'
@@ -200,7 +200,7 @@ export const ENTRY_POINTS = {
     return {
       add: () => replica.waitFor('caught-up').then(async () => (await replica.propose(Uint8Array.of(1))).result),
       view: () => viewOf(replica.status()),
-      addLearner: (address) => replica.changeMembership(learnerAt(address)),
+      addLearner: (address) => retryCall(new NodeClock(), { timeoutMs: TIMEOUT_MS }, () => replica.changeMembership(learnerAt(address))),
       replace: (name) => replica.replaceMember(name, { deadlineMs: TIMEOUT_MS }),
       metrics: () => replica.metrics(),
       stopped: replica.closed,
