@@ -16,14 +16,17 @@ import { BalsaError, type Clock, retryCall } from '@balsa/raft'
 import type { MemberStore } from './member-store.js'
 
 const PAGE_KEYS = DEFAULT_TXN_OPERATIONS
+/** The search of a range ends here, so that a page or a count of a huge range stays cheap. */
+const MAX_LIVE_KEYS = 10_000
 const SINGLE_KEY = new Uint8Array(0)
 
+type ReadRange = KeyRange & { readonly descending?: boolean }
 type Machine = Partial<Pick<KvStateMachine, 'isOverdue'>>
 
 /** An older revision keeps its keys. */
-const ifCurrent = (request: RangeRequest): KeyRange[] => (request.revision === 0 ? [request] : [])
+const ifCurrent = (request: RangeRequest): ReadRange[] => (request.revision === 0 ? [request] : [])
 
-const rangesIn = ({ compares, success, failure }: Txn): KeyRange[] => [
+const rangesIn = ({ compares, success, failure }: Txn): ReadRange[] => [
   ...compares,
   ...[...success, ...failure].flatMap((operation) => {
     if (operation.type === 'txn') return rangesIn(operation.txn)
@@ -31,7 +34,7 @@ const rangesIn = ({ compares, success, failure }: Txn): KeyRange[] => [
   }),
 ]
 
-function rangesOf(query: KvQuery): KeyRange[] {
+function rangesOf(query: KvQuery): ReadRange[] {
   if (query.type === 'get') return [{ key: query.key, rangeEnd: SINGLE_KEY }]
   if (query.type === 'txn') return rangesIn(query.txn)
   return query.type === 'range' || query.type === 'scan' ? ifCurrent(query.request) : []
@@ -59,7 +62,7 @@ export class ExpiredKeys {
 
   /**
    * Ignores the limit of a range, because its further pages are read at the revision of the first.
-   * @throws DEADLINE. The keys deleted so far stay deleted, so a retry gets further.
+   * @throws DEADLINE or OVERLOADED. The keys deleted so far stay deleted.
    */
   async deleteFor(query: KvQuery, untilMs: number): Promise<void> {
     try {
@@ -71,20 +74,29 @@ export class ExpiredKeys {
       }
       if (keys.length > 0) await this.#delete(keys, untilMs)
     } catch (cause) {
-      // A cluster that refuses writes still serves reads.
-      if (this.#clock.now() < untilMs) return
-      throw new BalsaError('DEADLINE', 'the expired keys that this read covers are still being deleted', { hint: 'Try again.', cause })
+      if (!(cause instanceof BalsaError) || cause.code === 'OVERLOADED') throw cause
+      // Any other refusal is ignored: a cluster that cannot write still serves reads.
+      this.#requireTime(untilMs)
     }
   }
 
-  async *#expiredIn({ key: first, rangeEnd }: KeyRange, untilMs: number): AsyncGenerator<Uint8Array, void> {
-    for (let key = first; this.mayExist; ) {
-      const request = { ...PLAIN_RANGE, key, rangeEnd, limit: PAGE_KEYS, keysOnly: true, counted: false }
+  #requireTime(untilMs: number): void {
+    if (this.#clock.now() < untilMs) return
+    throw new BalsaError('DEADLINE', 'the expired keys that this read covers are still being deleted', { hint: 'Try again.' })
+  }
+
+  async *#expiredIn({ key, rangeEnd, descending = false }: ReadRange, untilMs: number): AsyncGenerator<Uint8Array, void> {
+    let request = { ...PLAIN_RANGE, key, rangeEnd, descending, limit: PAGE_KEYS, keysOnly: true, counted: false }
+    for (let live = 0; live < MAX_LIVE_KEYS && this.mayExist; ) {
+      this.#requireTime(untilMs)
       const { answer } = await this.#store.readWithAge({ type: 'scan', request, maxBytes: Infinity }, { consistency: 'stale', untilMs })
       const { entries = [], more = false } = (await answer.answer).result ?? {}
-      for (const entry of entries) if (this.#machine.isOverdue?.(entry.lease) === true) yield keyFromString(entry.key)
-      if (!more) return
-      key = keyFromString(`${entries.at(-1)?.key}\0`)
+      const expired = entries.filter(({ lease }) => this.#machine.isOverdue?.(lease) === true)
+      yield* expired.map((entry) => keyFromString(entry.key))
+      const last = entries.at(-1)
+      if (!more || last === undefined) return
+      live += entries.length - expired.length
+      request = descending ? { ...request, rangeEnd: keyFromString(last.key) } : { ...request, key: keyFromString(`${last.key}\0`) }
       await new Promise<void>((resolve) => this.#clock.defer(resolve))
     }
   }
