@@ -7,9 +7,9 @@ const HEARTBEAT_MS = 50
 const NOTIFY_MS = 5
 
 /** Leads term 1; its log of one entry is held by `quickest`, and nobody else has answered. */
-function leading(members: readonly number[], quickest: readonly number[], spareDelayMs = 0): LoneCore {
+function leading(members: readonly number[], quickest: readonly number[], spareDelayMs = 0, limits = {}): LoneCore {
   const times = { heartbeatIntervalMs: HEARTBEAT_MS, commitNotifyMs: NOTIFY_MS, spareDelayMs }
-  const lone = new LoneCore({ configuration: configurationOf(members), ...times })
+  const lone = new LoneCore({ configuration: configurationOf(members), ...times, ...limits })
   lone.lead()
   for (const id of quickest) lone.receive(ackFrom(id, 1, 1))
   expect(lone.core.commitIndex).toBe(1)
@@ -213,4 +213,21 @@ describe('with a delay for peers that nobody needs', () => {
     lone.outbox()
     expect(commitBy(lone, [2])).toEqual({ 2: 1, 3: 1 })
   })
+})
+
+it.each([{ maxInflightMessages: 1 }, { appendIntervalMs: 1 }])('a spare follower keeps up although %j splits its batches', (limits) => {
+  const lone = leading([1, 2, 3], [2], 20, { maxEntriesPerMessage: 1, ...limits })
+  let received = 1
+  for (let ms = 0; ms < 300; ms++) {
+    if (ms % 3 === 0) lone.propose('x')
+    lone.tick(1)
+    for (const message of lone.outbox()) {
+      if (message.type !== 'appendEntries') continue
+      const index = message.prevLogIndex + message.entries.length
+      lone.receive(ackFrom(message.to, 1, index))
+      if (message.to === 3) received = index
+    }
+  }
+  expect(lone.core.commitIndex).toBe(101)
+  expect(received).toBeGreaterThan(90)
 })

@@ -51,9 +51,9 @@ function delayIfSpare(state: CoreState, progress: Progress): boolean {
   return true
 }
 
-/** A follower is spare if it is outside the commit quorum and no client waits for it to apply entries. */
+/** A follower is spare if it is outside the commit quorum, it is not catching up, and no client waits for it to apply entries. */
 const isSpare = ({ nowMs }: CoreState, { pacing }: Progress): boolean =>
-  !pacing.isAwaited && nowMs >= pacing.readsUntilMs && pacing.sentCommit >= pacing.neededIndex
+  !pacing.isAwaited && !pacing.isBehind && nowMs >= pacing.readsUntilMs && pacing.sentCommit >= pacing.neededIndex
 
 /** How long the leader may delay sending a new commit index to this follower. */
 export const commitDelayMs = (state: CoreState, progress: Progress): number =>
@@ -140,6 +140,7 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
   // An append replaces a heartbeat only if no earlier one is in flight: it might queue behind those on a slow link.
   if (progress.inflight.count === 0) progress.pacing.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
   progress.pacing.lastAppendMs = state.nowMs
+  progress.pacing.isBehind = lastSent < lastIndexFor(state, progress)
   progress.catchUp.startRound(state.log.lastIndex, state.nowMs)
   progress.pacing.appendAtMs = Infinity
   progress.pacing.notifyAtMs = Infinity
