@@ -212,6 +212,9 @@ export class SimMember {
   /** Another member has told this life why it does not listen to it: a process stops then. */
   #refused(life: Life, why: Refusal): void {
     const { world } = this
+    // A member under repair has no core. As over TCP, its transport reports the refusal.
+    if (life.alive && life.core === null && why === 'DISK_REPLACED')
+      world.network.station(this.id)?.handlers?.onExpelled?.(new BalsaError(why, 'a peer has refused this member'))
     if (!life.alive || life.replica === null || life.refused) return
     world.coverage.hit(`refused by a peer ${why}`)
     this.noteRefusal(life, why)
