@@ -84,8 +84,12 @@ test('restore and recover bump the revision and mark it compacted', async () => 
 
 test('asking for the TTL of a lease adds nothing to the log', async () => {
   const { ID } = await call('lease/grant', { TTL: 600 })
+  const ttl = async () => Number((await call('lease/timetolive', { ID })).TTL)
+  const countDown = (/** @type {number} */ below) => until(async () => (await ttl()) < below, { what: 'the TTL to count down' })
+  // By then the new leader has logged its clock.
+  await countDown(597)
   const { raftIndex } = await call('maintenance/status', {})
-  await until(async () => Number((await call('lease/timetolive', { ID })).TTL) < 599, { what: 'the TTL to count down' })
+  await countDown(await ttl())
   assert.equal((await call('maintenance/status', {})).raftIndex, raftIndex)
 })
 
