@@ -9,7 +9,7 @@ import { temporaryDirectory } from '../local-cluster.test-support.js'
 const FIRST_SEED = Number(process.env['BALSA_SEED'] ?? 1)
 const SEEDS = Number(process.env['BALSA_SEEDS'] ?? 10)
 const KEYS = Array.from({ length: 400 }, (_, at) => `key/${1000 + at}`)
-const VALUES = KEYS.map((key, at) => key.repeat(at % 20 === 0 ? 300 : 5))
+const valueOf = (key: string, at: number) => key.repeat(at % 20 === 0 ? 300 : 5)
 
 /** Flips a bit, or replaces a sector by zeros or by another sector. */
 async function corrupt(directory: string, random: SeededRandom) {
@@ -27,7 +27,7 @@ it('corruptions under a running store give the right answer or an error', { time
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
   const [original, dataDir] = [join(directory, 'original'), join(directory, 'copy')]
   const filled = await openStore({ dataDir: original })
-  await Promise.all(KEYS.map((key, at) => filled.put(key, VALUES[at])))
+  await Promise.all(KEYS.map((key, at) => filled.put(key, valueOf(key, at))))
   await filled.close()
   const noticed = new Set<number>()
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
@@ -46,7 +46,7 @@ it('corruptions under a running store give the right answer or an error', { time
     try {
       await corrupt(join(dataDir, 'tables'), random)
       await Promise.all(Array.from({ length: 5 }, () => check(create(random.pick(KEYS)), false)))
-      for (const read of random.bool() ? [getAll, list] : [list, getAll]) await check(read(), VALUES)
+      for (const read of random.bool() ? [getAll, list] : [list, getAll]) await check(read(), KEYS.map(valueOf))
     } finally {
       await store.close()
     }
