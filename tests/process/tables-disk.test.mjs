@@ -80,6 +80,8 @@ const SCENARIOS = {
     await first.close()
     const store = await openStore({ dataDir })
     await store.get('another')
+    // An expiring put waits for the leader's clock entry, which must not be the first to meet the fault.
+    await store.put('another', '', { ttlMs: 600_000 })
     writeFileSync(`${dataDir}.fail-read`, '')
     await assert.rejects(store.get('key'), { message: /EIO/ })
     assert.equal((await store.stopped)?.code, 'IO_ERROR')

@@ -42,6 +42,9 @@ const http = async (member: Member, path: string) => {
   return { code: response.status, text: await response.text() }
 }
 
+/** A new cluster writes a no-op, its epoch and, shortly after it is ready, its clock. */
+const untilIdle = (member: Member) => eventually(() => member.status().appliedIndex >= 3)
+
 afterEach(async () => {
   for (const made of clients.splice(0)) made.destroy()
   await cluster?.close()
@@ -190,6 +193,7 @@ describe('one member', () => {
     await cluster?.ready()
     const [member] = members
     if (member === undefined) throw new Error('no member')
+    await untilIdle(member)
     const answer = await ask(await client(member), { type: 'status', id: 1 })
     const status = member.status()
     expect(answer).toEqual({ type: 'status', id: 1, status })
@@ -285,6 +289,7 @@ describe('a disk that fails', () => {
     const [member] = members
     if (member === undefined) throw new Error('no member')
     const made = await client(member)
+    await untilIdle(member)
     expect(await ask(made, put(1, 'a'))).toMatchObject({ type: 'result' })
     broken = true
     expect(await ask(made, put(2, 'a'))).toMatchObject({ type: 'error', error: { code: 'OUTCOME_UNKNOWN', family: 'unknown' } })
