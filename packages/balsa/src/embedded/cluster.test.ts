@@ -35,6 +35,9 @@ async function single(name: string, more: Partial<OpenStoreOptions> = {}): Promi
 const open = (id: string, more: Partial<OpenStoreOptions> = {}) =>
   single(id, { id, members, secret, worker: false, electionTimeoutMs: 1000, ...more })
 const openAll = (more: Partial<OpenStoreOptions> = {}) => Promise.all([open('a', more), open('b', more), open('c', more)])
+/** The instance with the data goes first: the others wait only a few seconds for it before they bootstrap. */
+const grow = async (more: Partial<OpenStoreOptions> = {}) =>
+  [await open('a', more), ...(await Promise.all([open('b', more), open('c', more)]))] as const
 const textAt = async (store: Pick<ManagedStore, 'get'>, key: string) => (await store.get(key))?.text()
 const roles = async (store: ManagedStore) => (await store.members()).map(({ name, role }) => `${name} ${role}`).sort()
 
@@ -70,7 +73,7 @@ it('reads, writes, watches, locks and leads on every instance, and serves client
 
 it('grows a single node with its data, and then names the missing peers instead of hanging', async () => {
   await seed('a')
-  const [a, b, c] = await openAll({ secret: undefined, tls: { ca: pem('ca.pem'), cert: pem('server.pem'), key: pem('server.key') } })
+  const [a, b, c] = await grow({ secret: undefined, tls: { ca: pem('ca.pem'), cert: pem('server.pem'), key: pem('server.key') } })
   expect(await roles(c)).toEqual(['a voter', 'b voter', 'c voter'])
   await a.close()
   await b.append('from', '!')
@@ -137,7 +140,7 @@ it('writes a private backup from which a single node and then a cluster start ag
   expect(await run(['--endpoints', spare, 'get', 'k'])).toMatchObject({ code: 0, out: expect.stringContaining('v') })
   await expect(restored.addMember('b', members.b)).rejects.toMatchObject({ code: 'INVALID' })
   await restored.close()
-  expect(await textAt((await openAll())[2], 'k')).toBe('v')
+  expect(await textAt((await grow())[2], 'k')).toBe('v')
 })
 
 it.each([
