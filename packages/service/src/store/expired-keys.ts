@@ -10,6 +10,7 @@ import {
   type KvStateMachine,
   PLAIN_RANGE,
   type RangeRequest,
+  restOf,
   type Txn,
 } from '@balsa/kv'
 import { BalsaError, type Clock, retryCall } from '@balsa/raft'
@@ -94,9 +95,10 @@ export class ExpiredKeys {
       const expired = entries.filter(({ lease }) => this.#machine.isOverdue?.(lease) === true)
       yield* expired.map((entry) => keyFromString(entry.key))
       const last = entries.at(-1)
-      if (!more || last === undefined) return
+      const rest = more && last !== undefined ? restOf(request, keyFromString(last.key), descending) : null
+      if (rest === null) return
       live += entries.length - expired.length
-      request = descending ? { ...request, rangeEnd: keyFromString(last.key) } : { ...request, key: keyFromString(`${last.key}\0`) }
+      request = { ...request, ...rest }
       await new Promise<void>((resolve) => this.#clock.defer(resolve))
     }
   }
