@@ -178,6 +178,8 @@ describe('one member', () => {
     const [member] = members
     if (member === undefined) throw new Error('no member')
     const made = await client(member)
+    await untilIdle(member)
+    const before = member.status().lastIndex
     expect(await ask(made, put(1, 'k', 'x'.repeat(1999)))).toMatchObject({ type: 'result' })
     expect(await ask(made, put(2, 'k', 'x'.repeat(2000)))).toMatchObject({ type: 'error', error: { code: 'TOO_LARGE', family: 'refused' } })
     expect(await ask(made, put(3, ''))).toMatchObject({ type: 'error', error: { code: 'INVALID' } })
@@ -185,7 +187,7 @@ describe('one member', () => {
     expect(await ask(made, get(5, ''))).toMatchObject({ type: 'error', error: { code: 'INVALID' } })
     expect(await ask(made, get(6, 'k'.repeat(8193)))).toMatchObject({ type: 'error', error: { code: 'TOO_LARGE' } })
     expect(await ask(made, get(7, 'k'.repeat(8192)))).toMatchObject({ type: 'value', record: null })
-    expect(sampleOf((await http(member, '/metrics')).text, 'balsa_proposals_total', { outcome: 'ok' })).toBe(1)
+    expect(member.status().lastIndex).toBe(before + 1)
   })
 
   it('tells its status in both protocols alike', async () => {
