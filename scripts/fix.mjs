@@ -8,6 +8,7 @@ const commands = [
   [tool('oxlint'), '--type-aware', '--fix', '--quiet', ...sources],
   [tool('biome'), 'format', '--write', ...sources, ...configuration],
   [process.execPath, 'scripts/docs-errors.mjs'],
+  [process.execPath, 'scripts/version.mjs'],
 ]
 
 // The linter fails when something is left that only a person can mend; the format is written all the same.

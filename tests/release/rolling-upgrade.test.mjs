@@ -26,7 +26,7 @@ for (const name of RELEASES) {
     await lead(a)
 
     for (const member of cluster.members) await restart(member, BALSAD)
-    for (const member of cluster.members) await until(async () => (await version(member)) === 3, { what: 'cluster version 3' })
+    for (const member of cluster.members) await until(async () => (await version(member)) === 4, { what: 'cluster version 4' })
     await writes()
     await verify()
   })

@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { run } from './cli/cli.test-support.js'
 import { EXIT_MEANINGS } from './cli/io.js'
-import { VERSION } from './cli/version.js'
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
@@ -50,8 +49,4 @@ describe('docs/cli.md', () => {
     for (const [option] of out.matchAll(/--[a-z][a-z0-9-]+(?= [<a-z]| {2}|$)/gm))
       if (option !== '--help') expect(text, option).toContain(`\`${option}`)
   })
-})
-
-describe('VERSION', () => {
-  it('is that of the package', () => expect((JSON.parse(read('packages/balsa/package.json')) as { version: string }).version).toBe(VERSION))
 })

@@ -3,7 +3,7 @@
  * A rule of the peer link is checked against the version that a peer announces, any other against the replicated cluster version.
  */
 export const RULE_VERSIONS = {
-  // Version 1 is release 0.1.0. Version 2 is release 0.2.0.
+  // Versions 1 to 4 are releases 0.1.0 to 0.4.0.
 
   /** Peer link: forwarded proposals and calls between members. */
   peerCalls: 2,
@@ -52,11 +52,16 @@ export const RULE_VERSIONS = {
   keyExpiry: 3,
   /** The `acquire` command. */
   lockCommand: 3,
+
+  /** Log segments have an extension that clean-up jobs do not match. */
+  logExtension: 4,
+  /** `replicate` runs a call only on a member whose program fits both the state and the caller. */
+  guardedCommands: 4,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS
 
 /** The highest cluster version that this release supports. */
-export const LATEST_VERSION = 3
+export const LATEST_VERSION = 4
 
 export const hasRule = (version: number, rule: VersionRule): boolean => version >= RULE_VERSIONS[rule]

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { describeFlags } from './config/flags.js'
-import { VERSION } from './base/version.js'
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
@@ -14,9 +13,4 @@ describe('docs/flags.md', () => {
         .filter((line) => line.startsWith('| `--')),
     ).toEqual(rows)
   })
-})
-
-describe('VERSION', () => {
-  it('is that of the package', () =>
-    expect((JSON.parse(read('packages/server/package.json')) as { version: string }).version).toBe(VERSION))
 })

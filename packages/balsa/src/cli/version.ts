@@ -1,2 +1,2 @@
-/** Version of the software; a test holds it equal to package.json. Not imported from the server: `--help` must not load it. */
-export const VERSION = '0.2.0'
+/** The release, copied from package.json by `npm run fix`. Not imported from the server, which `--help` must not load. */
+export const VERSION = '0.4.0'

@@ -67,7 +67,7 @@ it('reads, writes, watches, locks and leads on every instance, and serves client
     await client.close()
     expect(await textAt(stores[2], 'via')).toBe(protocol)
   }
-  expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: 3 })
+  expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: 4 })
   expect(await run(['--endpoints', spare, 'member', 'list'])).toMatchObject({ code: 0, out: expect.stringContaining(members.c) })
 })
 

@@ -48,8 +48,8 @@ it('stores the version in the tables and the state stream, and leaves no trace o
 })
 
 it.each([
-  ['machine', 5],
-  ['cluster', 4],
+  ['machine', 6],
+  ['cluster', 5],
 ])('reports a newer %s record as newer, although the counters are unreadable', (key, format) => {
   const backend = new MemoryBackend({ persistent: true })
   backend.write(1, (batch) => {
@@ -60,7 +60,7 @@ it.each([
 })
 
 it('stops at a version or a transaction operation that it does not support', () => {
-  expect(() => machineAfter(epoch(1, { clusterVersion: 4 }))).toThrow(NEWER)
+  expect(() => machineAfter(epoch(1, { clusterVersion: 5 }))).toThrow(NEWER)
   expect(() => new DrivenMachine({ maxClusterVersion: 1 }).run(epoch(1))).toThrow(NEWER)
   const unknown = encodeCommand(put('a')).slice()
   unknown[7] = 99

@@ -5,7 +5,7 @@ async function withStoppedFollower() {
   const cluster = await TestReplicas.open(3)
   const { replica: leader } = await cluster.leader()
   const follower = cluster.member((leader.id % 3) + 1)
-  expect(leader.supportedClusterVersion()).toBe(3)
+  expect(leader.supportedClusterVersion()).toBe(4)
   await cluster.crash(follower)
   return { cluster, leader, follower }
 }
@@ -24,7 +24,7 @@ describe('cluster versions', () => {
     await cluster.restart(follower)
     cluster.network.addFilter(({ from }) => from !== follower.id)
     await cluster.clock.advanceAsync(3000)
-    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([3, null])
+    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([4, null])
   })
 
   it('shuts out a member below the minimum, which never falls', async () => {
@@ -36,7 +36,7 @@ describe('cluster versions', () => {
     expect(() => follower.replica.setMinClusterVersion(2)).toThrow(/at most version 1/)
   })
 
-  it.each([0, 1.5, 4])('refuses maxClusterVersion %d', async (maxClusterVersion) => {
+  it.each([0, 1.5, 5])('refuses maxClusterVersion %d', async (maxClusterVersion) => {
     await expect(TestReplicas.open(1, { maxClusterVersion })).rejects.toMatchObject({ code: 'CONFIG' })
   })
 })

@@ -53,8 +53,8 @@ describe('peer handshake', () => {
   })
 
   it('lets a newer version say more', () => {
-    const newer = encodeHello({ ...hello, protocol: { min: 1, max: 4 } })
-    expect(decodePeerHandshake(Uint8Array.of(...newer, 1, 2, 3))).toMatchObject({ type: 'hello', hello: { protocol: { max: 4 } } })
+    const newer = encodeHello({ ...hello, protocol: { min: 1, max: 5 } })
+    expect(decodePeerHandshake(Uint8Array.of(...newer, 1, 2, 3))).toMatchObject({ type: 'hello', hello: { protocol: { max: 5 } } })
     expect(() => decodePeerHandshake(Uint8Array.of(...encodeHello(hello), 1))).toThrowError(malformed)
   })
 

@@ -1,2 +1,2 @@
-/** Version of the software; a test holds it equal to package.json. */
-export const VERSION = '0.2.0'
+/** The release of Balsa, as in package.json. */
+export const VERSION = '0.4.0'

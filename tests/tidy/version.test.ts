@@ -1,0 +1,28 @@
+/** A build says which release it is. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { LATEST_VERSION } from '@balsa/raft/internal'
+import { expect, it } from 'vitest'
+import { copiedVersions, VERSION } from '../../scripts/version.mjs'
+import { clusterVersionOf, RELEASES } from '../release/released-build.mjs'
+import { repositoryRoot } from './source.js'
+
+const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8')
+
+it.each(copiedVersions())('$path names the version of package.json, as `npm run fix` writes it', ({ versions }) => {
+  expect(versions).toEqual([VERSION])
+})
+
+it('the changelog has this version first, and then each release that tests/release builds', () => {
+  const headings = [...read('CHANGELOG.md').matchAll(/^## (\S+)/gm)].map(([, version]) => version)
+  expect(headings).toEqual([VERSION, ...RELEASES.toReversed()])
+})
+
+it('docs/upgrading.md gives each cluster version to the first release that has it', () => {
+  const rows = [...read('docs/upgrading.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)].map(([, version, release]) => [
+    version,
+    release,
+  ])
+  const firstRelease = (version: number) => RELEASES.find((release) => clusterVersionOf(release) === version) ?? VERSION
+  expect(rows).toEqual(Array.from({ length: LATEST_VERSION }, (_, at) => [String(at + 1), firstRelease(at + 1)]))
+})
