@@ -23,7 +23,11 @@ async function setUp(t) {
   t.after(() => store.close())
   const on = (Adapter) => (Keyv, namespace, options) => new Keyv({ store: new Adapter(store), namespace, throwOnErrors: true, ...options })
   const keys = async () => (await store.range({ prefix: '' })).entries.map((entry) => entry.keyText())
-  return { store, keys, open: on(KeyvBalsa), old: on(Released) }
+  const share = (Adapter, Keyv, namespaces) => {
+    const adapter = new Adapter(store)
+    return namespaces.map((namespace) => new Keyv({ store: adapter, namespace, throwOnErrors: true }))
+  }
+  return { store, keys, share, open: on(KeyvBalsa), old: on(Released) }
 }
 
 async function list(keyv) {
@@ -63,21 +67,76 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
     }
   })
 
-  test(`${name}: a second instance on one adapter is refused, and one instance may change its namespace`, async (t) => {
-    const { store } = await setUp(t)
-    for (const [first, second] of [
-      ['a', 'b'],
-      ['a', undefined],
-      [undefined, 'b'],
-    ]) {
-      const adapter = new KeyvBalsa(store)
-      const keyv = new Keyv({ store: adapter, namespace: 'before' })
-      keyv.namespace = first
-      await keyv.set('k', 1)
-      assert.throws(() => new Keyv({ store: adapter, namespace: second }), { code: 'INVALID' })
-      assert.equal(await keyv.get('k'), 1)
-    }
+  test(`${name}: an instance may change its namespace, also after the application has added a listener`, async (t) => {
+    const { store, open } = await setUp(t)
+    const adapter = new KeyvBalsa(store)
+    const keyv = new Keyv({ store: adapter, namespace: 'before', throwOnErrors: true })
+    adapter.on('error', assert.ifError)
+    await open(Keyv, 'before').set('k', 1)
+    keyv.namespace = 'tenant'
+    await keyv.set('k', 2)
+    assert.deepEqual(await list(open(Keyv, 'tenant')), ['k=2'])
+    await keyv.clear()
+    assert.deepEqual([await keyv.get('k'), await open(Keyv, 'before').get('k')], [undefined, 1])
   })
+
+  test(`${name}: two instances with one namespace share an adapter and their entries`, async (t) => {
+    const { store, keys, share } = await setUp(t)
+    const [one, other] = share(KeyvBalsa, Keyv, ['s', 's'])
+    await one.set('fe80::1', 1)
+    await other.setMany([{ key: 'b', value: 2, ttl: HOUR_MS }])
+    for (const keyv of [one, other]) assert.deepEqual([await list(keyv), await keyv.has('b')], [['b=2', 'fe80::1=1'], true])
+    await store.clock.advance(HOUR_MS / 2)
+    assert.equal((await keys()).length, 2)
+    await store.clock.advance(HOUR_MS)
+    assert.deepEqual(await keys(), ['keyv/s/s:fe80::1'])
+    await other.clear()
+    assert.deepEqual(await keys(), [])
+  })
+
+  for (const namespaces of [
+    ['users', 'cache'],
+    ['users', undefined],
+    [undefined, 'users', 'cache'],
+  ]) {
+    test(`${name}: instances on one adapter keep their entries of 0.2.0 apart: ${namespaces.map(String).join()}`, async (t) => {
+      const { share } = await setUp(t)
+      for (const [at, keyv] of share(Released, Keyv, namespaces).entries()) for (const key of 'abc') await keyv.set(key, at)
+      const all = share(KeyvBalsa, Keyv, namespaces)
+      for (const [at, keyv] of all.entries()) {
+        await keyv.set('b', at + 10)
+        assert.equal(await keyv.delete('c'), true)
+      }
+      for (const [at, keyv] of all.entries()) assert.deepEqual(await keyv.getMany([...'abc']), [at, at + 10, undefined])
+      if (Keyv === Keyv5) {
+        await assert.rejects(all[0].clear(), { code: 'INVALID' })
+        for (const [at, keyv] of share(Released, Keyv, namespaces).entries()) assert.equal(await keyv.get('b'), at + 10)
+        return
+      }
+      for (const [at, keyv] of all.entries()) {
+        assert.deepEqual(await list(keyv), [`a=${at}`, `b=${at + 10}`])
+        await keyv.clear()
+        assert.deepEqual(await list(keyv), [])
+      }
+    })
+  }
+
+  for (const first of ['read', 'clear']) {
+    test(`${name} with its own adapter finds what Keyv 5 stored through a shared one: ${first} first`, async (t) => {
+      const { store, keys, open, share } = await setUp(t)
+      const [users, cache] = share(Released, Keyv5, ['users', 'cache'])
+      await open(Keyv, 'users').set('stale', 0)
+      for (const keyv of [users, cache]) for (const key of ['k', 'stale']) await keyv.set(key, keyv.namespace)
+      await users.set('brief', 1, HOUR_MS)
+      await users.set('newer', 'old')
+      await store.put('keyv/users/users:newer', '{"value":"new"}')
+      if (first === 'clear') await open(Keyv, 'cache').clear()
+      assert.deepEqual(await list(open(Keyv, 'users')), ['brief=1', 'k=users', 'newer=new', 'stale=users'])
+      await open(Keyv, 'cache').clear()
+      await store.clock.advance(2 * HOUR_MS)
+      assert.deepEqual(await keys(), ['keyv/users/users:k', 'keyv/users/users:newer', 'keyv/users/users:stale'])
+    })
+  }
 
   test(`${name} without a namespace finds its entries of 0.2.0, and leaves the others alone`, async (t) => {
     const { open, old } = await setUp(t)
@@ -89,6 +148,32 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
     assert.deepEqual([await open(Keyv).get('k'), await open(Keyv6, 'sessions').get('ann')], [undefined, 1])
   })
 }
+
+test('Keyv 5 keeps its entries when a second instance attaches later', async (t) => {
+  const adapter = new KeyvBalsa((await setUp(t)).store)
+  const users = new Keyv5({ store: adapter, namespace: 'users' })
+  await users.set('k', 1)
+  const cache = new Keyv5({ store: adapter, namespace: 'cache' })
+  assert.deepEqual([await users.get('k'), await cache.get('k')], [1, undefined])
+})
+
+test('a key that only looks like that of another namespace stays where it is', async (t) => {
+  const { open } = await setUp(t)
+  const owners = [open(Keyv5, 'app', { useKeyPrefix: false }), open(Keyv5), open(Keyv5, 'users:eu')]
+  for (const keyv of owners) await keyv.set('users:1', 1)
+  assert.deepEqual(await list(open(Keyv5, 'users')), [])
+  for (const keyv of owners) assert.equal(await keyv.get('users:1'), 1)
+})
+
+test('Keyv 6 may join the adapter of Keyv 5, but not the reverse', async (t) => {
+  const { store } = await setUp(t)
+  const on = (adapter) => [new Keyv5({ store: adapter, namespace: 'a' }), new Keyv6({ store: adapter, namespace: 'b' })]
+  for (const [at, keyv] of on(new Released(store)).entries()) await keyv.set('k', at)
+  for (const [at, keyv] of on(new KeyvBalsa(store)).entries()) assert.equal(await keyv.get('k'), at)
+  const { store: adapter } = new Keyv6({ store: new KeyvBalsa(store), namespace: 'c' })
+  assert.throws(() => new Keyv5({ store: adapter }), { code: 'INVALID' })
+  assert.equal(adapter.namespace, 'c')
+})
 
 const UPGRADES = {
   '5 to 5': [Keyv5, Keyv5],

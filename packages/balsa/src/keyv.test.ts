@@ -15,17 +15,10 @@ afterAll(async () => {
   await rm(dataDir, { recursive: true })
 })
 
-/** One iterator test shares an adapter between namespaces. Ours refuses that, because it could not tell which one `clear()` means. */
-class WithOwnAdapter extends Keyv {
-  constructor(options: object) {
-    super({ ...options, store: new KeyvBalsa(store) })
-  }
-}
-
 // Some of its cases expect a write and a read to finish within a TTL of 100 ms, which a busy machine can miss.
 describe("Keyv's published suite", { retry: 5 }, () => {
   keyvTestSuite(vitest, Keyv, () => new KeyvBalsa(store))
-  keyvIteratorTests(vitest, WithOwnAdapter, () => new KeyvBalsa(store))
+  keyvIteratorTests(vitest, Keyv, () => new KeyvBalsa(store))
 })
 
 it('a TTL becomes a lease, and clear leaves other namespaces alone', async () => {

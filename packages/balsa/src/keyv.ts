@@ -1,18 +1,18 @@
 import { EventEmitter } from 'node:events'
 import type { Namespace } from '@balsa/kv'
 import { BalsaError, checkOptions } from '@balsa/raft'
+import { classUnderConstruction, isCalledBy } from './keyv/call-stack.js'
 import { Entries, inBatches } from './keyv/entries.js'
-import { areasOf } from './keyv/layout.js'
+import { areasOf, sharedAreasOf, splitBridged } from './keyv/layout.js'
+import { collectMisplaced, evictMisplaced } from './keyv/misplaced.js'
 
+/** Options of {@link KeyvBalsa}. */
 export interface KeyvBalsaOptions {
   /** Keys are stored as `PREFIX + NAMESPACE/KEY`. Default `keyv/`. */
   readonly prefix?: string
 }
 
-const alreadyInUse = (): BalsaError =>
-  new BalsaError('INVALID', 'KeyvBalsa: another Keyv instance already uses this adapter', {
-    hint: 'Give each Keyv instance its own `new KeyvBalsa(store)`. The adapters can share the store.',
-  })
+const OWN_ADAPTER = 'Give each Keyv instance its own `new KeyvBalsa(store)`. The adapters can share the store.'
 
 /**
  * A storage adapter for Keyv 5 and 6. Give each Keyv instance its own adapter; they can all share one store.
@@ -26,14 +26,21 @@ const alreadyInUse = (): BalsaError =>
  * await cache.set('ann', { admin: true }, 60_000)
  */
 export class KeyvBalsa extends EventEmitter {
-  /** Keyv 5 offers `iterator()` only for the dialects that it knows. */
-  readonly opts: { readonly dialect: string; readonly url: string } = { dialect: 'etcd', url: '' }
   readonly #root: Namespace
+  #opts = { dialect: 'etcd', url: '' }
   #namespace: string | undefined = undefined
-  #major: 5 | 6 = 5
-  #mayBeKeyv6 = false
-  /** Each Keyv instance subscribes to `error` before it sets the namespace. This is the listener count with the first instance. */
-  #ownerListeners = 0
+  /** The version of the first Keyv instance. */
+  #major: 5 | 6 | null = null
+  /**
+   * What has happened in the current synchronous run. Keyv 6 attaches by reading `capabilities` and subscribing to `error`. Keyv 5
+   * subscribes, sets `namespace` and reads `opts`. An application's own listener matches neither.
+   */
+  #attaching: { step: 'probed' | 'subscribed' | 'named'; readonly namespace: string | undefined } | null = null
+  /** The namespaces of Keyv 5 instances, once there are several. */
+  readonly #shared = new Set<string>()
+  /** The class through which every Keyv 6 instance but the first calls the adapter. */
+  #bridge: string | null = null
+  readonly #collected = new Map<string, Promise<void>>()
 
   constructor(store: Namespace, options: KeyvBalsaOptions = {}) {
     super()
@@ -44,77 +51,168 @@ export class KeyvBalsa extends EventEmitter {
       })
     this.#root = store.namespace(options.prefix ?? 'keyv/')
     this.on('newListener', (event) => {
-      if (event === 'error' && this.#mayBeKeyv6) this.#attachKeyv6()
+      if (event !== 'error') return
+      if (this.#attaching?.step === 'probed') this.#attachKeyv6()
+      else this.#note('subscribed')
     })
   }
 
-  /** Set by Keyv. A second instance that would change it is refused with INVALID. */
+  /** The namespace of the entries. Keyv sets it. */
   get namespace(): string | undefined {
     return this.#namespace
   }
 
   set namespace(namespace: string | undefined) {
-    const listeners = this.listenerCount('error')
-    this.#ownerListeners ||= listeners
-    if (listeners > this.#ownerListeners && namespace !== this.#namespace) throw alreadyInUse()
+    if (this.#attaching?.step === 'subscribed') this.#attaching.step = 'named'
     this.#namespace = namespace
   }
 
-  /** Keyv 6 reads this and at once subscribes to `error`. Keyv 5 never reads it, which tells the two apart. */
-  get capabilities(): { readonly expires: true } {
-    this.#mayBeKeyv6 = true
-    void Promise.resolve().then(() => (this.#mayBeKeyv6 = false))
-    return { expires: true }
+  /** Read by Keyv 5, which offers `iterator()` only for the dialects that it knows. */
+  get opts(): { readonly dialect: string; readonly url: string } {
+    if (this.#attaching?.step === 'named') this.#attachKeyv5(this.#attaching.namespace)
+    return this.#opts
   }
 
-  /** Keyv 6 requires these methods. Keyv 5 must not see them: it would trust `has` instead of checking the exact expiry time. */
+  set opts(opts: { readonly dialect: string; readonly url: string }) {
+    this.#opts = opts
+  }
+
+  /** Read by Keyv 6. It is false for every instance but the first, so that those add their namespace to each key. */
+  get capabilities(): { readonly expires: boolean } {
+    this.#note('probed')
+    return { expires: this.#major === null }
+  }
+
+  #note(step: 'probed' | 'subscribed'): void {
+    this.#attaching = { step, namespace: this.#namespace }
+    void Promise.resolve().then(() => (this.#attaching = null))
+  }
+
+  #attachKeyv5(earlier: string | undefined): void {
+    this.#attaching = null
+    if (this.#major === 6) {
+      this.#namespace = earlier
+      throw new BalsaError('INVALID', 'KeyvBalsa: Keyv 5 cannot use an adapter that Keyv 6 already uses', { hint: OWN_ADAPTER })
+    }
+    if (this.#major === 5 && earlier !== this.#namespace) {
+      if (this.#shared.size === 0)
+        process.emitWarning(`KeyvBalsa: clear() and iterator() cannot tell apart the users of one adapter. ${OWN_ADAPTER}`, 'BalsaWarning')
+      this.#shared.add(earlier ?? '').add(this.#namespace ?? '')
+    }
+    this.#major = 5
+  }
+
   #attachKeyv6(): void {
-    this.#mayBeKeyv6 = false
-    // A second instance without a namespace would silently take on that of the first.
-    if (this.#ownerListeners > 0) throw alreadyInUse()
-    this.#ownerListeners = this.listenerCount('error') + 1
+    this.#attaching = null
+    if (this.#major === 6) this.#bridge ??= classUnderConstruction()
+    if (this.#major !== null) return
     this.#major = 6
-    Object.assign(this, {
+    const methods = {
       has: async (key: string) => (await this.get(key)) !== undefined,
       hasMany: async (keys: string[]) => (await this.getMany(keys)).map((value) => value !== undefined),
       setMany: async (entries: { key: string; value: string; expires?: number }[]) =>
         inBatches(entries, ({ key, value, expires }) => this.set(key, value, expires)),
       deleteMany: async (keys: string[]) => inBatches(keys, (key) => this.delete(key)),
-    })
+    }
+    // Keyv 6 requires these methods. Keyv 5 must not see them, or it would trust `has` instead of checking the exact expiry time. Nor
+    // must a bridge, which would leave the namespace to the adapter.
+    for (const [name, method] of Object.entries(methods))
+      Object.defineProperty(this, name, {
+        configurable: true,
+        get: () => (this.#attaching?.step === 'probed' ? undefined : method),
+        set: (value: unknown) => {
+          Object.defineProperty(this, name, { value, writable: true })
+        },
+      })
   }
 
-  get #entries(): Entries {
-    return new Entries(this.#root, areasOf(this.namespace ?? '', this.#major))
+  /** Must be called before the first `await`. */
+  #isBridged(): boolean {
+    return this.#bridge !== null && isCalledBy(this.#bridge)
   }
 
+  #locate(key: string, isBridged: boolean): { readonly namespace: string; readonly key: string } {
+    const namespace = this.#namespace ?? ''
+    return isBridged ? splitBridged(String(key), namespace) : { namespace, key }
+  }
+
+  async #entries(namespace: string): Promise<Entries> {
+    if (this.#shared.size > 0) return new Entries(this.#root, sharedAreasOf(namespace, this.#shared))
+    if (namespace !== '') {
+      const collecting = this.#collected.get(namespace) ?? collectMisplaced(this.#root, namespace)
+      this.#collected.set(namespace, collecting)
+      await collecting.catch((error: unknown) => {
+        this.#collected.delete(namespace)
+        throw error
+      })
+    }
+    return new Entries(this.#root, areasOf(namespace, this.#major ?? 5))
+  }
+
+  /** Returns the serialized value, or undefined if there is none. */
   async get<Value = string>(key: string): Promise<Value | undefined> {
     return (await this.getMany<Value>([key]))[0]
   }
 
+  /** Returns the serialized value of each key, or undefined for a key that has none. */
   async getMany<Value = string>(keys: string[]): Promise<(Value | undefined)[]> {
-    return (await this.#entries.get(keys)).map((entry) => entry?.text() as Value | undefined)
+    const isBridged = this.#isBridged()
+    const places = keys.map((key) => this.#locate(key, isBridged))
+    const read = async (namespace: string, names: string[]) => (await this.#entries(namespace)).get(names)
+    const found = isBridged
+      ? (await inBatches(places, ({ namespace, key }) => read(namespace, [key]))).flat()
+      : await read(this.#namespace ?? '', keys)
+    return found.map((entry) => entry?.text() as Value | undefined)
   }
 
   /**
-   * `expiry` is a duration in ms from Keyv 5, and a Unix time in ms from Keyv 6. Keyv also stores the exact time in the value and checks it
-   * on every read. The key's TTL, which is at least a second, frees the space.
+   * Stores a serialized value. `expiry` is a duration in ms from Keyv 5, and a Unix time in ms from Keyv 6. Keyv also stores the exact time
+   * in the value and checks it on every read. The key's TTL, which is at least a second, frees the space.
    */
   async set(key: string, value: string, expiry: number = 0): Promise<boolean> {
-    const ttlMs = Math.max(1, Math.ceil(this.#major === 6 ? expiry - Date.now() : expiry))
-    await this.#entries.put(key, value, expiry === 0 || !Number.isFinite(expiry) ? {} : { ttlMs })
+    const isBridged = this.#isBridged()
+    const place = this.#locate(key, isBridged)
+    const entries = await this.#entries(place.namespace)
+    const ttlMs = Math.max(1, Math.ceil(this.#major === 6 && !isBridged ? expiry - Date.now() : expiry))
+    await entries.put(place.key, value, expiry === 0 || !Number.isFinite(expiry) ? {} : { ttlMs })
     return true
   }
 
+  /** Deletes an entry, and returns whether it existed. */
   async delete(key: string): Promise<boolean> {
-    return this.#entries.delete(key)
+    const place = this.#locate(key, this.#isBridged())
+    return (await this.#entries(place.namespace)).delete(place.key)
   }
 
-  /** Deletes the keys of this adapter's namespace, and no others. */
+  /**
+   * Deletes the keys of this adapter's namespace, and no others.
+   * @throws INVALID if Keyv 5 instances with different namespaces share the adapter, because Keyv does not say which one is meant.
+   */
   async clear(): Promise<void> {
-    await this.#entries.clear()
+    if (this.#shared.size > 0)
+      throw new BalsaError('INVALID', 'KeyvBalsa: clear() cannot tell which of the Keyv instances on this adapter called it', {
+        hint: OWN_ADAPTER,
+      })
+    // A bridge calls this only if it has no namespace.
+    const namespace = this.#isBridged() ? '' : (this.#namespace ?? '')
+    const entries = await this.#entries(namespace)
+    if (namespace !== '') await evictMisplaced(this.#root, namespace)
+    await entries.clear()
   }
 
-  async *iterator(): AsyncGenerator<[string, string], void> {
-    yield* this.#entries.list()
+  /** Lists the keys and serialized values of this adapter's namespace. Keyv passes the argument. */
+  iterator(namespace?: string): AsyncGenerator<[string, string], void> {
+    if (!this.#isBridged()) return this.#list(this.#namespace ?? '', '')
+    return namespace ? this.#listBridged(namespace) : this.#list('', '')
+  }
+
+  /** Splits the namespace as its keys are split. The bridge skips what does not start with the whole namespace. */
+  #listBridged(whole: string): AsyncGenerator<[string, string], void> {
+    const { namespace } = this.#locate(`${whole}::`, true)
+    return this.#list(namespace, `${namespace}::`)
+  }
+
+  async *#list(namespace: string, prefix: string): AsyncGenerator<[string, string], void> {
+    for await (const [key, value] of (await this.#entries(namespace)).list()) yield [prefix + key, value]
   }
 }

@@ -3,6 +3,7 @@
  *
  *     NS/NS:KEY   with a namespace. The first NS is URI-encoded, so that clearing "a" leaves "a/b" alone.
  *     NS/KEY      Keyv 5 with `useKeyPrefix: false`
+ *     LAST/NS:KEY Keyv 5 instances that share an adapter. LAST is the namespace of the last one.
  *     /KEY        without a namespace
  *     /NS::KEY    Keyv 6 on release 0.2.0; read and deleted, but never written
  *     %/KEY       without a namespace, if KEY could be mistaken for the line above. No encoded namespace is "%".
@@ -25,14 +26,28 @@ const WITHOUT_NAMESPACE: readonly Area[] = [
   { prefix: '/', accepts: looksNamespaced, isAmbiguous: true },
 ]
 
+export const folderOf = (namespace: string): string => `${encodeURIComponent(namespace)}/`
+
 /** A key is written to the first area that accepts it. Keyv 5 adds `NS:` to its keys itself. */
 export function areasOf(namespace: string, major: 5 | 6): readonly Area[] {
   if (namespace === '') return WITHOUT_NAMESPACE
-  const folder = `${encodeURIComponent(namespace)}/`
+  const folder = folderOf(namespace)
   if (major === 5) return [{ prefix: folder }]
   return [
     { prefix: `${folder}${namespace}:` },
     { prefix: folder, accepts: (key) => !key.startsWith(`${namespace}:`) },
     { prefix: `/${namespace}::` },
   ]
+}
+
+/** For Keyv 5 instances that share an adapter. Each of their namespaces may have been the last one when an entry was written. */
+export const sharedAreasOf = (last: string, all: Iterable<string>): readonly Area[] => [
+  ...areasOf(last, 5),
+  ...[...all].filter((other) => other !== last).flatMap((other) => areasOf(other, 5).map((area) => ({ ...area, isAmbiguous: true }))),
+]
+
+/** Splits a key from Keyv 6's bridge, `NS::KEY` or `KEY`. `likely` is a namespace that is known to be in use, and may contain "::". */
+export function splitBridged(text: string, likely: string): { readonly namespace: string; readonly key: string } {
+  const end = likely !== '' && text.startsWith(`${likely}::`) ? likely.length : text.indexOf('::', 1)
+  return end < 0 ? { namespace: '', key: text } : { namespace: text.slice(0, end), key: text.slice(end + 2) }
 }
