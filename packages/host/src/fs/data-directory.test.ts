@@ -47,7 +47,17 @@ const killed = (child: ChildProcess): Promise<void> =>
   })
 
 describe('openDataDirectory', () => {
-  it('says that the disk is full when there is no room for the lock', async () => {
+  it('releases the lock only once', async () => {
+    const first = await openDataDirectory(root)
+    await first.close()
+    const second = await openDataDirectory(root)
+    await first.close()
+    await expect(openDataDirectory(root, noPause)).rejects.toMatchObject({ code: 'LOCKED' })
+    await second.close()
+  })
+
+  it('says that the disk is full when there is no room for the lock', async ({ skip }) => {
+    skip(process.platform === 'darwin', 'on macOS the lock needs no socket')
     const listen = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server) {
       this.emit('error', Object.assign(new Error('listen ENOSPC'), { code: 'ENOSPC' }))
       return this
@@ -60,13 +70,14 @@ describe('openDataDirectory', () => {
     const path = join(root, 'new/data')
     const directory = await openDataDirectory(path)
     expect(directory.path).toBe(path)
-    expect(fs.statSync(path).mode & 0o777).toBe(0o700)
+    if (process.platform !== 'win32') expect(fs.statSync(path).mode & 0o777).toBe(0o700)
     await directory.close()
     expect(fs.readdirSync(path)).toEqual([])
     await (await openDataDirectory(path)).close()
   })
 
-  it('locks a long path without /proc, as on macOS', async () => {
+  it('locks a long path without /proc, as on macOS', async ({ skip }) => {
+    skip(process.platform === 'win32', 'needs Unix sockets')
     pretendPlatform('darwin')
     const path = join(root, 'x'.repeat(150))
     const directory = await openDataDirectory(path)
@@ -75,7 +86,8 @@ describe('openDataDirectory', () => {
     expect(fs.readdirSync(path)).toEqual([])
   })
 
-  it('locks with a named pipe and ignores modes, as on Windows', async () => {
+  it('locks with a named pipe and ignores modes, as on Windows', async ({ skip }) => {
+    skip(process.platform !== 'linux', 'imitates Windows on Linux')
     pretendPlatform('win32')
     const listen = Reflect.get(Server.prototype, 'listen') as (options: object, done: unknown) => Server
     // A socket file stands in for the pipe: both refuse a second listener.
@@ -92,7 +104,8 @@ describe('openDataDirectory', () => {
     await (await openDataDirectory(root)).close()
   })
 
-  it('refuses a second use in the same process', async () => {
+  it('refuses a second use in the same process', async ({ skip }) => {
+    skip(process.platform === 'win32', 'on Windows the lock names no process')
     const directory = await openDataDirectory(join(root, 'data'))
     await expect(openDataDirectory(join(root, 'data'), noPause)).rejects.toMatchObject({
       code: 'LOCKED',
@@ -102,7 +115,8 @@ describe('openDataDirectory', () => {
     await directory.close()
   })
 
-  it('refuses a second process, naming the first, also while that one is stopped; a killed one frees it', async () => {
+  it('refuses a second process, naming the first, also while that one is stopped; a killed one frees it', async ({ skip }) => {
+    skip(process.platform === 'win32', 'Windows has no SIGSTOP, and its lock names no process')
     const path = join(root, 'data')
     const { child, answer } = await startHolder(path)
     expect(answer).toBe('locked')
@@ -113,8 +127,6 @@ describe('openDataDirectory', () => {
     child.kill('SIGSTOP')
     await expect(openDataDirectory(path, noPause)).rejects.toMatchObject({ code: 'LOCKED' })
     await killed(child)
-    // The dead process left its claim behind.
-    expect(fs.readdirSync(path).length).toBe(1)
     const directory = await openDataDirectory(path)
     expect(fs.readdirSync(path)).toEqual([expect.stringContaining(`lock-${process.pid}-`)])
     expect((await startHolder(path)).answer).toMatch(new RegExp(`^LOCKED .*process ${process.pid}`))

@@ -7,6 +7,7 @@ import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { BalsaError, messageOf, shellWord } from '@balsa/raft'
 import { codeOf } from '../runtime/code-of.js'
+import { isClaim } from './lock-claim.js'
 import { NodeFileSystem } from './node-file-system.js'
 
 const OPEN_TO_OTHERS = 0o077
@@ -69,7 +70,11 @@ export async function restrictAccess(directory: string): Promise<string[]> {
         `unless the volume is private to this member, use a directory with owner ${user} and mode 0700`,
     )
   }
-  const exposed = await restrictEntries(directory, own, user)
+  const exposed = await restrictEntries(
+    directory,
+    own.filter((name) => !isClaim(name)),
+    user,
+  )
   if (exposed.length > 0 && (stats.mode & OPEN_TO_OTHERS) !== 0) {
     warnings.push(`cannot make ${exposed.length} data file(s) private, for example ${exposed[0]}; make user ${user} their owner`)
   }

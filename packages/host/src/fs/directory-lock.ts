@@ -1,0 +1,115 @@
+/**
+ * Keeps a second process out of a data directory. The owner holds two locks:
+ *
+ * 1. The operating system's (`system-lock.ts`), where it can be had.
+ * 2. The one that releases up to 0.3 use: a claim (`lock-claim.ts`), or on Windows a pipe named after the directory.
+ *
+ * Claims alone also exclude each other. A process makes its own claim, then lists the others, and gives up if one is alive. Of two
+ * processes, the one that lists later sees the other's claim (Dekker's argument). Dead claims are deleted; no name is ever reused. A claim
+ * that is still being made can look dead, but its owner lists afterwards, and gives up when it finds the deleter's claim or misses its own.
+ * Two that start at once may both give up, so each retries after a random pause.
+ *
+ * Not covered: two machines that share a directory over a network.
+ */
+import { createHash } from 'node:crypto'
+import { realpath } from 'node:fs/promises'
+import { BalsaError } from '@balsa/raft'
+import { codeOf } from '../runtime/code-of.js'
+import { Claims, listen, newClaimName, pidOf } from './lock-claim.js'
+import { fileError } from './node-file-system.js'
+import { lockOnUnix, lockOnWindows, type Release, type SystemLock } from './system-lock.js'
+
+const ATTEMPTS = 4
+const LONGEST_PAUSE_MS = 40
+
+/** @throws LOCKED, DATA_DIRECTORY or DISK_FULL. */
+export async function lockDirectory(directory: string, pause: (ms: number) => Promise<void>): Promise<Release> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      const release = await (process.platform === 'win32' ? tryOnWindows(directory) : tryOnUnix(directory))
+      let released: Promise<void> | undefined
+      // A descriptor must not be closed twice: its number may belong to another file by then.
+      return () => (released ??= release())
+    } catch (error) {
+      if (!(error instanceof BalsaError)) throw lockFailure(directory, error)
+      if (error.code !== 'LOCKED' || attempt === ATTEMPTS) throw error
+    }
+    await pause(Math.random() * LONGEST_PAUSE_MS)
+  }
+}
+
+/** Runs `next` with `release`'s resource held. Returns a function that frees both, in reverse order. */
+async function holding(release: Release, next: () => Promise<Release>): Promise<Release> {
+  try {
+    const releaseNext = await next()
+    return () => releaseNext().finally(release)
+  } catch (error) {
+    await release()
+    throw error
+  }
+}
+
+async function tryOnWindows(directory: string): Promise<Release> {
+  const lock = await lockOnWindows(directory)
+  return holding(lock.release, async () => {
+    if (lock.state === 'busy') throw locked(directory)
+    const canonical = (await realpath(directory)).toLowerCase()
+    return listen(`\\\\.\\pipe\\balsa-${createHash('sha256').update(canonical).digest('hex')}`).catch((error: unknown) => {
+      throw codeOf(error) === 'EADDRINUSE' ? locked(directory) : error
+    })
+  })
+}
+
+async function tryOnUnix(directory: string): Promise<Release> {
+  const claims = await Claims.in(directory)
+  return holding(claims.close, async () => {
+    // Saves a process that waits for the directory from starting a helper at every attempt.
+    for (const other of await claims.list()) if (await claims.accepts(other)) throw locked(directory, other)
+    const own = newClaimName()
+    const lock = await lockOnUnix(directory, claims.pathOf(own))
+    return holding(lock.release, async () => {
+      if (lock.state === 'busy') throw locked(directory, (await claims.list())[0])
+      const release = await claims.make(own, lock)
+      await requireOnlyClaim(directory, claims, own, lock).catch(async (error: unknown) => {
+        await release()
+        throw error
+      })
+      return release
+    })
+  })
+}
+
+async function requireOnlyClaim(directory: string, claims: Claims, own: string, lock: SystemLock): Promise<void> {
+  const names = await claims.list()
+  if (!names.includes(own)) throw locked(directory)
+  for (const other of names.filter((name) => name !== own)) {
+    const liveness = await claims.livenessOf(other, lock)
+    if (liveness === 'alive') throw locked(directory, other)
+    if (liveness === 'unknown') {
+      throw new BalsaError('LOCKED', `${directory} may be in use by process ${pidOf(other)} of another container`, {
+        hint: `If that process has ended, delete ${claims.pathOf(other)}. With the flock program in both containers, Balsa can tell.`,
+      })
+    }
+    await claims.remove(other)
+  }
+}
+
+function locked(directory: string, claim?: string): BalsaError {
+  const owner = claim === undefined ? null : pidOf(claim)
+  return new BalsaError('LOCKED', `${directory} is in use${owner === null ? '' : ` by process ${owner}`}`, {
+    hint:
+      owner === process.pid
+        ? 'It is already open in this process: reuse that instance, or close it first. For hot reloading, see docs/recipes/nextjs.md.'
+        : 'One process per data directory: stop the other process, or use a different directory. ' +
+          'If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). See docs/recipes/pm2.md and docs/recipes/nextjs.md.',
+  })
+}
+
+function lockFailure(directory: string, cause: unknown): BalsaError {
+  const error = fileError('lock', directory, cause)
+  if (error.code !== 'IO_ERROR') return error
+  return new BalsaError('DATA_DIRECTORY', `${directory} cannot be locked: ${String(cause)}`, {
+    cause,
+    hint: 'The directory must be writable and on a local file system.',
+  })
+}

@@ -1,0 +1,250 @@
+/**
+ * A claim is an entry `lock-<pid>-<random>.sock` in the data directory, by which other processes can tell whether its owner lives. It is
+ * the only lock that releases up to 0.3 know: they connect to every claim, and delete those that give ECONNREFUSED. It also excludes
+ * processes that cannot take the system's lock.
+ *
+ * A claim is a Unix socket on which its owner listens. That works across containers, and while the owner is paused. Two cases use a
+ * regular file instead:
+ *
+ * - macOS refuses connections once the queue of a paused listener is full, so an earlier release would delete its socket. Connecting
+ *   to a regular file gives ENOTSOCK there, which those releases take for a living owner.
+ * - The file system has no sockets, so no earlier release can run on it. On Linux the owner then listens on an abstract socket, and the
+ *   file holds a `ClaimRecord` in JSON.
+ */
+import { execFile } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { rmSync, type Stats } from 'node:fs'
+import * as fs from 'node:fs/promises'
+import { connect, createServer } from 'node:net'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { codeOf } from '../runtime/code-of.js'
+import type { Release, SystemLock } from './system-lock.js'
+
+const CLAIM_NAME = /^lock-(\d+)-[0-9a-f]{16}\.sock$/
+/** What fits into sockaddr_un on every system that Node runs on (macOS 104, Linux 108, with the final zero). */
+const MAX_SOCKET_PATH_BYTES = 103
+const MAX_PID_DIGITS = 10
+const NO_SOCKETS = new Set(['ENOTSUP', 'EOPNOTSUPP', 'EAFNOSUPPORT', 'ENOSYS', 'EPERM', 'EACCES', 'EINVAL', 'EIO'])
+
+/** `unknown`: the owner ran in another container, and the two processes have no kind of lock in common. */
+export type Liveness = 'alive' | 'dead' | 'unknown'
+
+interface ClaimRecord {
+  readonly hasSystemLock: boolean
+  readonly bootId: string | null
+  /** The network namespace in which the abstract socket can be reached. Null without that socket. */
+  readonly network: string | null
+}
+
+export const newClaimName = (): string => `lock-${process.pid}-${randomBytes(8).toString('hex')}.sock`
+export const isClaim = (name: string): boolean => CLAIM_NAME.test(name)
+export const pidOf = (claim: string): number => Number(CLAIM_NAME.exec(claim)?.[1])
+
+/** Listens on a Unix socket or a named pipe, and drops every connection. */
+export function listen(path: string, writableAll = false): Promise<Release> {
+  // A lock must not keep the process alive.
+  const server = createServer((socket) => socket.destroy()).unref()
+  return new Promise((listening, failed) => {
+    server.on('error', failed)
+    // In a worker of `node:cluster` the socket would be the primary's otherwise, and closed when the worker is told to disconnect.
+    server.listen({ path, exclusive: true, writableAll }, () => listening(() => new Promise((closed) => server.close(() => closed()))))
+  })
+}
+
+/** The claims in one directory. */
+export class Claims {
+  readonly #directory: string
+  /** A path to the directory that is short enough for a socket address. */
+  readonly #alias: string
+  /** Frees the alias. */
+  readonly close: Release
+
+  private constructor(directory: string, alias: string, close: Release) {
+    this.#directory = directory
+    this.#alias = alias
+    this.close = close
+  }
+
+  static async in(directory: string): Promise<Claims> {
+    // The claims of others must be reached too, and their process ids may be longer: a truncated path looks like a dead owner.
+    if (Buffer.byteLength(join(directory, newClaimName())) + MAX_PID_DIGITS <= MAX_SOCKET_PATH_BYTES)
+      return new Claims(directory, directory, async () => undefined)
+    if (process.platform === 'linux') {
+      const handle = await fs.open(directory, 'r')
+      return new Claims(directory, `/proc/self/fd/${handle.fd}`, () => handle.close())
+    }
+    // Not os.tmpdir(): on macOS that alone takes half of a socket address.
+    const alias = `/tmp/balsa-${randomBytes(12).toString('hex')}`
+    await fs.symlink(directory, alias)
+    return new Claims(directory, alias, () => fs.unlink(alias).catch(() => undefined))
+  }
+
+  async list(): Promise<string[]> {
+    return (await fs.readdir(this.#directory)).filter(isClaim)
+  }
+
+  pathOf(name: string): string {
+    return join(this.#directory, name)
+  }
+
+  /** The claim lasts until it is released or the process exits. */
+  async make(name: string, lock: SystemLock): Promise<Release> {
+    const path = this.pathOf(name)
+    const stopListening = await this.#create(name, lock).catch(async (error: unknown) => {
+      await this.remove(name)
+      throw error
+    })
+    removeAtExit(path)
+    return async () => {
+      await stopListening?.()
+      await this.remove(name)
+      keepAtExit(path)
+    }
+  }
+
+  /** A sticky directory protects another user's dead claim, which does no harm. */
+  remove(name: string): Promise<void> {
+    return fs.unlink(this.pathOf(name)).catch(() => undefined)
+  }
+
+  async accepts(name: string): Promise<boolean> {
+    return (await tryConnect(join(this.#alias, name))) === 'connected'
+  }
+
+  async livenessOf(name: string, lock: SystemLock): Promise<Liveness> {
+    const stats = await this.#stat(name)
+    if (stats === null) return 'dead'
+    if (stats.isFile()) {
+      if (process.platform === 'linux') return this.#livenessByRecord(name, lock)
+      return lock.state !== 'held' && (await hasRunSince(pidOf(name), stats.mtimeMs)) ? 'alive' : 'dead'
+    }
+    const outcome = await tryConnect(join(this.#alias, name))
+    // ENOENT alone proves nothing: the alias may be broken.
+    if (outcome !== 'ECONNREFUSED') return (await this.#stat(name)) === null ? 'dead' : 'alive'
+    // A refusal may also mean that the queue of a paused owner is full.
+    const isAlive = process.platform === 'linux' ? await isBound(name) : await hasRunSince(pidOf(name), stats.mtimeMs)
+    return isAlive ? 'alive' : 'dead'
+  }
+
+  #stat(name: string): Promise<Stats | null> {
+    return fs.lstat(this.pathOf(name)).catch((error: unknown) => {
+      if (codeOf(error) === 'ENOENT') return null
+      throw error
+    })
+  }
+
+  async #create(name: string, lock: SystemLock): Promise<Release | null> {
+    // Without the helper, a file would keep earlier releases out after every crash.
+    if (process.platform !== 'linux' && lock.state === 'held' && lock.removesClaim) {
+      await this.#write(name, '')
+      if ((await tryConnect(join(this.#alias, name))) === 'ENOTSOCK') return null
+      await this.remove(name)
+    }
+    try {
+      // After a crash, the next user of a shared volume needs write permission on the socket to find out that it is dead.
+      const isShared = (await fs.stat(this.#directory)).uid !== process.geteuid?.()
+      return await listen(join(this.#alias, name), isShared)
+    } catch (error) {
+      if (!NO_SOCKETS.has(String(codeOf(error)))) throw error
+      // Some file systems create an entry before they fail.
+      await this.remove(name)
+      return this.#createWithoutSocket(name, lock)
+    }
+  }
+
+  async #createWithoutSocket(name: string, lock: SystemLock): Promise<Release | null> {
+    if (process.platform !== 'linux') return this.#write(name, '').then(() => null)
+    const stopListening = await listen(abstractAddress(name)).catch(() => null)
+    const here = await whereAmI()
+    const record: ClaimRecord = { ...here, hasSystemLock: lock.state === 'held', network: stopListening === null ? null : here.network }
+    await this.#write(name, JSON.stringify(record)).catch(async (error: unknown) => {
+      await stopListening?.()
+      throw error
+    })
+    return stopListening
+  }
+
+  /** Readable by all, like a socket's name: the next user of a shared volume must be able to judge it. */
+  #write(name: string, content: string): Promise<void> {
+    return fs.writeFile(this.pathOf(name), content, { flag: 'wx', mode: 0o644 })
+  }
+
+  async #livenessByRecord(name: string, lock: SystemLock): Promise<Liveness> {
+    let record: Partial<ClaimRecord>
+    try {
+      record = { ...(JSON.parse(await fs.readFile(this.pathOf(name), 'utf8')) as object) }
+    } catch (error) {
+      // An owner writes its record before it lists the claims, so one without a record does not hold the directory.
+      return error instanceof SyntaxError || codeOf(error) === 'ENOENT' ? 'dead' : 'unknown'
+    }
+    if (record.hasSystemLock === true && lock.state === 'held') return 'dead'
+    const { bootId, network } = await whereAmI()
+    if (bootId !== null && typeof record.bootId === 'string' && record.bootId !== bootId) return 'dead'
+    const outcome = await tryConnect(abstractAddress(name))
+    if (outcome === 'connected' || outcome === 'EAGAIN') return 'alive'
+    return outcome === 'ECONNREFUSED' && network !== null && record.network === network ? 'dead' : 'unknown'
+  }
+}
+
+/** Fills the whole address, because some versions of Node.js pad a shorter one with zeros and others do not. */
+const abstractAddress = (claim: string): string => `\0balsa-${claim}`.padEnd(108, '-')
+
+const whereAmI = async (): Promise<Omit<ClaimRecord, 'hasSystemLock'>> => ({
+  bootId: await fs.readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => null),
+  network: await fs.readlink('/proc/self/ns/net').catch(() => null),
+})
+
+/** Resolves to `connected` or the error's code. */
+function tryConnect(path: string): Promise<string> {
+  return new Promise((resolve) => {
+    const socket = connect(path)
+    socket.once('error', (error) => resolve(String(codeOf(error))))
+    socket.once('connect', () => {
+      socket.destroy()
+      resolve('connected')
+    })
+  })
+}
+
+/** Whether the kernel lists a socket with this claim's name. */
+const isBound = async (claim: string): Promise<boolean> =>
+  (await fs.readFile('/proc/net/unix', 'latin1').catch(() => '')).includes(`/${claim}\n`)
+
+/** Whether the process that had this id at `timeMs` still runs. When in doubt, it does. */
+async function hasRunSince(pid: number, timeMs: number): Promise<boolean> {
+  try {
+    process.kill(pid, 0)
+  } catch (error) {
+    if (codeOf(error) !== 'EPERM') return false
+  }
+  try {
+    const env = { LC_ALL: 'C', TZ: 'UTC' }
+    const { stdout } = await promisify(execFile)('/bin/ps', ['-o', 'state=', '-o', 'lstart=', '-p', String(pid)], { env })
+    const [state = '', ...start] = stdout.trim().split(/\s+/)
+    // Some file systems round times down to two seconds.
+    return !state.startsWith('Z') && !(Date.parse(`${start.join(' ')} UTC`) > timeMs + 2000)
+  } catch {
+    return true
+  }
+}
+
+const claimsAtExit = new Set<string>()
+
+function removeClaims(): void {
+  for (const path of claimsAtExit) {
+    try {
+      rmSync(path, { force: true })
+    } catch {
+      // The next owner removes it.
+    }
+  }
+}
+
+function removeAtExit(path: string): void {
+  if (claimsAtExit.add(path).size === 1) process.on('exit', removeClaims)
+}
+
+function keepAtExit(path: string): void {
+  if (claimsAtExit.delete(path) && claimsAtExit.size === 0) process.off('exit', removeClaims)
+}

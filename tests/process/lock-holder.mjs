@@ -1,0 +1,65 @@
+// @ts-check
+/** Processes that lock a data directory, on Linux or in the surroundings that lock-shim.c imitates. */
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { after } from 'node:test'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { root } from '../../scripts/processes.mjs'
+
+export const skip = process.platform !== 'linux' || spawnSync('cc', ['--version']).status !== 0 ? 'needs Linux and a C compiler' : false
+
+const scratch = mkdtempSync(join(tmpdir(), 'balsa-lock-'))
+const shim = join(scratch, 'shim.so')
+if (!skip) execFileSync('cc', ['-shared', '-fPIC', '-o', shim, fileURLToPath(new URL('lock-shim.c', import.meta.url))])
+after(() => rmSync(scratch, { recursive: true, force: true }))
+
+export const newDirectory = () => mkdtempSync(join(scratch, 'd'))
+
+/**
+ * @typedef {object} Surroundings
+ * @property {string} [imitate] see lock-shim.c
+ * @property {boolean} [noShell] as in a distroless image
+ * @property {boolean} [container] in its own network and process namespaces
+ * @property {string} [checkout] the build to run; default: this one
+ */
+
+/** 0.1.0 has no `fs` folder. @param {string} checkout */
+function lockModuleOf(checkout) {
+  const dist = join(checkout, 'packages/host/dist')
+  return pathToFileURL(join(dist, existsSync(join(dist, 'fs')) ? 'fs' : '', 'data-directory.js')).href
+}
+
+/** Exits at the first line of input. @param {string} directory @param {Surroundings} surroundings */
+const program = (directory, { imitate = '', noShell = false, checkout = root }) => `
+  import childProcess from 'node:child_process'
+  import { syncBuiltinESMExports } from 'node:module'
+  const { spawn } = childProcess
+  if (${noShell}) childProcess.spawn = (_, ...rest) => spawn('/missing', ...rest)
+  syncBuiltinESMExports()
+  const { openDataDirectory } = await import(${JSON.stringify(lockModuleOf(checkout))})
+  if (${imitate.includes('darwin')}) Object.defineProperty(process, 'platform', { value: 'darwin' })
+  await openDataDirectory(${JSON.stringify(directory)}).then(
+    () => console.log('held'),
+    (error) => console.log(error.code, error.message, error.hint),
+  )
+  process.stdin.once('data', () => process.exit())`
+
+/**
+ * Starts a process that tries to lock `directory`. `outcome` is `held`, or the error's code, message and hint.
+ * @param {import('node:test').TestContext} context @param {string} directory @param {Surroundings} surroundings
+ */
+export async function contend(context, directory, surroundings = {}) {
+  const node = [process.execPath, '--input-type=module', '-e', program(directory, surroundings)]
+  const [command = '', ...args] = surroundings.container ? ['unshare', '--net', '--pid', '--mount-proc', '--kill-child', ...node] : node
+  const env = { ...process.env, LD_PRELOAD: shim, LOCK_SHIM: surroundings.imitate ?? '', UV_USE_IO_URING: '0' }
+  const child = spawn(command, args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
+  const closed = once(child, 'close')
+  const kill = async () => void (child.kill('SIGKILL'), await closed)
+  context.after(kill)
+  const [outcome] = await Promise.race([once(createInterface(child.stdout), 'line'), closed])
+  return { outcome: String(outcome), child, kill, exit: async () => void (child.stdin.write('\n'), await closed) }
+}
