@@ -17,7 +17,7 @@ import { BalsaError } from '@balsa/raft'
 import { codeOf } from '../runtime/code-of.js'
 import { Claims, listen, newClaimName, pidOf } from './lock-claim.js'
 import { fileError } from './node-file-system.js'
-import { lockOnUnix, lockOnWindows, type Release, type SystemLock } from './system-lock.js'
+import { inTurn, lockOnUnix, lockOnWindows, type Release, type SystemLock } from './system-lock.js'
 
 const ATTEMPTS = 4
 const LONGEST_PAUSE_MS = 40
@@ -41,8 +41,7 @@ export async function lockDirectory(directory: string, pause: (ms: number) => Pr
 /** Runs `next` with `release`'s resource held. Returns a function that frees both, in reverse order. */
 async function holding(release: Release, next: () => Promise<Release>): Promise<Release> {
   try {
-    const releaseNext = await next()
-    return () => releaseNext().finally(release)
+    return inTurn(await next(), release)
   } catch (error) {
     await release()
     throw error
