@@ -299,6 +299,25 @@ export class LocalCluster {
     return best
   }
 
+  /**
+   * Waits until all running members follow one leader and have applied the entries that it writes when it takes office, the last of which
+   * is its clock. Until a client writes or an election starts, the log then stays as it is. Needs members of this checkout.
+   */
+  settledLeader() {
+    const settled = async () => {
+      const running = this.members.filter(({ child, paused }) => child !== null && !paused)
+      const pages = await Promise.all(running.map(({ endpoint }) => this.#page(endpoint, '/metrics', 5_000)))
+      if (!pages.every((page) => /^balsa_downtime_counted 1$/m.test(page ?? ''))) return null
+      const statuses = await Promise.all(running.map((member) => this.status(member)))
+      const at = statuses.findIndex((status) => status?.role === 'leader')
+      const { term, lastIndex } = statuses[at] ?? {}
+      const follows = (/** @type {number} */ index) =>
+        statuses[index]?.appliedIndex === lastIndex && pages[index]?.includes(`\nbalsa_term ${term}\n`)
+      return running.every((_, index) => follows(index)) ? running[at] : null
+    }
+    return until(settled, { what: 'a settled leader', timeoutMs: 60_000, intervalMs: 50 })
+  }
+
   /** kill -9: no time to say good-bye. @param {LocalMember} member */
   async kill(member) {
     member.child?.kill('SIGKILL')

@@ -85,11 +85,10 @@ test('restore and recover bump the revision and mark it compacted', async () => 
 test('asking for the TTL of a lease adds nothing to the log', async () => {
   const { ID } = await call('lease/grant', { TTL: 600 })
   const ttl = async () => Number((await call('lease/timetolive', { ID })).TTL)
-  const countDown = (/** @type {number} */ below) => until(async () => (await ttl()) < below, { what: 'the TTL to count down' })
-  // By then the new leader has logged its clock.
-  await countDown(597)
+  await cluster.settledLeader()
   const { raftIndex } = await call('maintenance/status', {})
-  await countDown(await ttl())
+  const first = await ttl()
+  await until(async () => (await ttl()) < first, { what: 'the TTL to count down' })
   assert.equal((await call('maintenance/status', {})).raftIndex, raftIndex)
 })
 

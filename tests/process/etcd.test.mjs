@@ -86,7 +86,7 @@ test('every member reads what any other wrote, at once', async () => {
 
 test('a transaction that only reads is linearizable on every member, and writes nothing into the log', async () => {
   const indexes = async () => Promise.all(cluster.members.map(async (member) => (await cluster.status(member))?.lastIndex))
-  let appended = 0
+  await cluster.settledLeader()
   for (const { name } of cluster.members) {
     await persistently(() => call(name, KVService.methods.Put, { key: b('read'), value: b(name) }))
     for (const { name: other } of cluster.members) {
@@ -101,11 +101,9 @@ test('a transaction that only reads is linearizable on every member, and writes 
       assert.ok(succeeded && response?.case === 'responseRange')
       assert.equal(t(response.value.kvs[0]?.value), name)
       // What a member learns late is not new: nobody has more than the one that had most.
-      appended += Math.max(...(await indexes())) - Math.max(...before)
+      assert.equal(Math.max(...(await indexes())), Math.max(...before))
     }
   }
-  // A new leader logs its clock once.
-  assert.ok(appended <= 1, `nine transactions appended ${appended} entries`)
 })
 
 test('a member has applied what it has answered', async () => {

@@ -170,6 +170,7 @@ export class ClientEndpoint {
       snapshotBytes: () => storage.snapshots.latest?.sizeBytes ?? 0,
       bufferedChanges: () => machine.disk.bufferedChanges ?? 0,
       diverged: () => this.#service.divergence?.members.length ?? 0,
+      isDowntimeCounted: () => machine.hasCountedDowntime(replica.term),
     })
   }
 

@@ -42,8 +42,9 @@ const http = async (member: Member, path: string) => {
   return { code: response.status, text: await response.text() }
 }
 
-/** A new cluster writes a no-op, its epoch and, shortly after it is ready, its clock. */
-const untilIdle = (member: Member) => eventually(() => member.status().appliedIndex >= 3)
+/** The last entry that a new leader writes by itself is its clock. */
+const untilIdle = (member: Member) =>
+  eventually(async () => sampleOf((await http(member, '/metrics')).text, 'balsa_downtime_counted') === 1)
 
 afterEach(async () => {
   for (const made of clients.splice(0)) made.destroy()

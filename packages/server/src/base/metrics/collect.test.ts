@@ -50,6 +50,7 @@ const SOURCES: CollectSources = {
   snapshotBytes: () => 17,
   diskFreeBytes: () => 18,
   bufferedChanges: () => 19,
+  isDowntimeCounted: () => true,
   diverged: () => 0,
 }
 

@@ -18,6 +18,8 @@ export interface CollectSources {
   diskFreeBytes(): number | null
   /** Members whose state differs from this one's. */
   diverged(): number
+  /** Whether the current leader has logged its wall clock. */
+  isDowntimeCounted(): boolean
 }
 
 /** Each sample wakes the process. At Node's default of 10 ms, that is most of what an idle member does. */
@@ -37,6 +39,7 @@ export function collectMetrics(metrics: MemberMetrics, sources: CollectSources):
     metrics.bufferedChanges.set({}, sources.bufferedChanges())
     metrics.diskFree.set({}, sources.diskFreeBytes() ?? Number.NaN)
     metrics.diverged.set({}, sources.diverged())
+    metrics.downtimeCounted.set({}, sources.isDowntimeCounted() ? 1 : 0)
     metrics.inFlight.set({}, sources.inFlight())
     for (const protocol of CONNECTION_PROTOCOLS) metrics.connectionsOpen.set({ protocol }, sources.connections(protocol))
     collectProcess(metrics)

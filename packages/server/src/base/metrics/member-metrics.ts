@@ -117,6 +117,7 @@ function storageMetrics(r: Registry) {
     dataBytes: r.gauge('balsa_data_bytes', 'Bytes of all keys and values.'),
     bufferedChanges: r.gauge('balsa_buffered_changes', 'Always 0. Releases up to 0.2.0 had a change buffer.'),
     noSpace: r.gauge('balsa_no_space', '1 while writes that add are refused because the quota is used up.'),
+    downtimeCounted: r.gauge('balsa_downtime_counted', '1 once the current leader has logged a wall time on which a majority agrees.'),
     revision: r.gauge('balsa_revision', 'Revision of the store.'),
     sessions: r.gauge('balsa_sessions', 'Open client sessions.'),
     sessionResults: r.gauge('balsa_session_results', 'Results kept for retried requests.'),
