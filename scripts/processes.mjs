@@ -1,11 +1,17 @@
 // @ts-check
 /** How the scripts start other programs: own process group, a deadline, output kept or shown, nothing left behind. */
 import { spawn } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { setPriority } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
 
 export const root = fileURLToPath(new URL('..', import.meta.url))
+const MODULES = join(root, 'node_modules')
+
+/** Windows has no process groups. There, Node.js ends the children that are not detached together with their parent. */
+const HAS_GROUPS = process.platform !== 'win32'
 
 /** Some tools take FORCE_COLOR=0 for yes, some colour whenever they find a CI, whatever NO_COLOR says. A captured log stays plain. */
 const onTerminal = process.stdout.isTTY === true
@@ -20,10 +26,11 @@ const running = new Set()
 /** @param {number} group @param {NodeJS.Signals} signal */
 export function signalGroup(group, signal) {
   try {
-    process.kill(-group, signal)
+    process.kill(HAS_GROUPS ? -group : group, signal)
   } catch (error) {
-    // The group has ended meanwhile, which is what was wanted.
-    if (/** @type {NodeJS.ErrnoException} */ (error).code !== 'ESRCH') throw error
+    // The group has ended meanwhile, which is what was wanted. macOS reports EPERM for a group of zombies.
+    const { code } = /** @type {NodeJS.ErrnoException} */ (error)
+    if (code !== 'ESRCH' && (code !== 'EPERM' || process.platform === 'linux')) throw error
   }
 }
 
@@ -51,15 +58,16 @@ function ended(group) {
   if (running.size === 0) for (const [signal, end] of INTERRUPTIONS) process.off(signal, end)
 }
 
-const LOWEST_PRIORITY = '19'
+const LOWEST_PRIORITY = 19
 
 /**
  * Linux may share the cores between sessions first, and each program here has its own: `nice` alone changes nothing then.
  * @param {number} pid
  */
-function lowerSession(pid) {
+function lowerPriority(pid) {
   try {
-    writeFileSync(`/proc/${pid}/autogroup`, LOWEST_PRIORITY)
+    setPriority(pid, LOWEST_PRIORITY)
+    writeFileSync(`/proc/${pid}/autogroup`, String(LOWEST_PRIORITY))
   } catch {
     // A system without that.
   }
@@ -82,17 +90,18 @@ function lowerSession(pid) {
 export function run(command, options = {}) {
   const { show = false, background = false, deadlineMs = 600_000, env = {}, onStart } = options
   const started = performance.now()
-  const [program = '', ...rest] = background ? ['nice', '-n', LOWEST_PRIORITY, ...command] : command
+  const [program = '', ...rest] =
+    command[0]?.startsWith(MODULES) && command[0] !== process.execPath ? [process.execPath, ...command] : command
   const child = spawn(program, rest, {
     cwd: root,
-    detached: true,
+    detached: HAS_GROUPS,
     stdio: ['ignore', show ? 'inherit' : 'pipe', show ? 'inherit' : 'pipe'],
     env: { ...environment, ...env },
   })
   const { pid } = child
   if (pid !== undefined) {
     begun(pid)
-    if (background) lowerSession(pid)
+    if (background) lowerPriority(pid)
     onStart?.(pid)
   }
   /** @type {Buffer[]} */
@@ -116,7 +125,7 @@ export function run(command, options = {}) {
     child.once('error', (error) => finish(127, `${program}: ${error.message}\n`))
     // 'exit' comes before 'close': a grandchild that holds the pipe open would otherwise keep us waiting for ever.
     child.once('exit', () => {
-      if (pid !== undefined) signalGroup(pid, 'SIGKILL')
+      if (pid !== undefined && HAS_GROUPS) signalGroup(pid, 'SIGKILL')
     })
     child.once('close', (code, signal) => {
       if (late) finish(124, `\nstopped after ${deadlineMs / 1000} s without an end\n`)
@@ -133,8 +142,21 @@ export async function build(command) {
   process.exit(exitCode)
 }
 
-/** A program of an installed development dependency. @param {string} name */
-export const tool = (name) => `${root}node_modules/.bin/${name}`
+/** @param {string} folder */
+const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+
+/**
+ * The script of a development dependency's program. `run` starts it through Node.js, because Windows cannot execute node_modules/.bin.
+ * @param {string} name
+ */
+export function tool(name) {
+  for (const dependency of Object.keys(manifestOf(root).devDependencies)) {
+    const { bin } = manifestOf(join(MODULES, dependency))
+    const script = typeof bin === 'string' && dependency === name ? bin : bin?.[name]
+    if (script !== undefined) return join(MODULES, dependency, script)
+  }
+  throw new Error(`no development dependency has a program named ${name}`)
+}
 
 /** @param {number} elapsedMs */
 export const seconds = (elapsedMs) => `${(elapsedMs / 1000).toFixed(1)} s`

@@ -1,0 +1,46 @@
+// @ts-check
+/** Tells whether a build is current, so that the commands that each begin with one do not repeat it, or rewrite files under running tests. */
+import { createHash } from 'node:crypto'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+
+/** Relative to the checkout. `npm ci` removes it, because the tools may have changed. */
+const STAMP = 'node_modules/.cache/balsa-build'
+
+/** @param {string} folder @returns {string[]} */
+function filesIn(folder) {
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(folder, entry.name)
+    if (entry.name === 'node_modules') return []
+    return entry.isDirectory() ? filesIn(path) : [path]
+  })
+}
+
+/** A digest of the names, sizes and modification times of the build's inputs or outputs. @param {string} root @param {boolean} ofOutputs */
+function digest(root, ofOutputs) {
+  const manifests = readdirSync(root).filter((name) => name.endsWith('.json'))
+  const files = [...manifests.map((name) => join(root, name)), ...filesIn(join(root, 'packages')), ...filesIn(join(root, 'scripts'))]
+  const hash = createHash('sha256')
+  for (const path of files.sort()) {
+    const name = path.slice(root.length)
+    if (/[\\/]dist[\\/]/.test(name) !== ofOutputs) continue
+    const { size, mtimeMs } = statSync(path)
+    hash.update(`${name} ${size} ${mtimeMs}\n`)
+  }
+  return hash.digest('hex')
+}
+
+/**
+ * Runs `build` unless no input and no output has changed since it last succeeded.
+ * @param {string} root @param {() => Promise<boolean>} build resolves to whether it succeeded
+ */
+export async function buildIfChanged(root, build) {
+  const stamp = join(root, STAMP)
+  // Taken first, so that an edit during the build causes another.
+  const inputs = digest(root, false)
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === `${inputs} ${digest(root, true)}`) return true
+  if (!(await build())) return false
+  mkdirSync(dirname(stamp), { recursive: true })
+  writeFileSync(stamp, `${inputs} ${digest(root, true)}`)
+  return true
+}
