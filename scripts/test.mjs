@@ -1,23 +1,30 @@
 #!/usr/bin/env node
 // @ts-check
 /**
- * `npm test [-- suite ...]`: the quick suites of suites.mjs, or the named ones; with `--full`, the others. The output of a suite is
- * shown when something in it failed, or with `--verbose`. The last line is always `N passed, N failed`.
+ * `npm test [-- suite ...]`: the quick suites of suites.mjs, or the named ones. The last line is always `N passed, N failed`.
+ *
+ *   --full      the suites of `npm run test:full`
+ *   --soak      the suites of `npm run soak`
+ *   --times     prints how long each test file took
+ *   --verbose   prints all output, not only that of failures
  */
 import { seconds } from './processes.mjs'
-import { fullSuites, quickSuites } from './suites.mjs'
+import { fullSuites, quickSuites, soakSuites } from './suites.mjs'
 
+const FLAGS = ['--full', '--soak', '--times', '--verbose']
 const words = process.argv.slice(2)
-const verbose = words.includes('--verbose')
-const wanted = words.filter((word) => word !== '--verbose' && word !== '--full')
-const suites = wanted.length > 0 ? [...new Set([...quickSuites, ...fullSuites])] : words.includes('--full') ? fullSuites : quickSuites
-const unknown = wanted.filter((name) => !suites.some((suite) => suite.name === name))
+const [full, soak, showsTimes, verbose] = FLAGS.map((flag) => words.includes(flag))
+const wanted = words.filter((word) => !FLAGS.includes(word))
+const all = [...new Set([...quickSuites, ...fullSuites, ...soakSuites])]
+const unknown = wanted.filter((name) => !all.some((suite) => suite.name === name))
 if (unknown.length > 0) {
-  console.error(`test: no suite named ${unknown.join(', ')}. Suites: ${suites.map((suite) => suite.name).join(', ')}`)
+  console.error(`test: no suite named ${unknown.join(', ')}. Suites: ${all.map((suite) => suite.name).join(', ')}`)
   process.exit(2)
 }
+const tier = soak ? soakSuites : full ? fullSuites : quickSuites
+const suites = wanted.length > 0 ? all.filter((suite) => wanted.includes(suite.name)) : tier
 
-/** @param {import('./suites.mjs').Suite} suite */
+/** @param {import('./suites.mjs').Suite} suite @returns {Promise<import('./suite-runners.mjs').Counts>} */
 async function runSuite(suite) {
   try {
     return await suite.run()
@@ -26,41 +33,51 @@ async function runSuite(suite) {
   }
 }
 
-/** The longest suites take minutes, and say nothing by themselves. */
-const SIGN_OF_LIFE_MS = 60_000
+/** The longest suites take minutes, and print nothing meanwhile. */
+const PROGRESS_MS = 60_000
 
 let passed = 0
 let failed = 0
+/** @type {Set<string>} */
+const running = new Set()
+/** @type {{ file: string, elapsedMs: number }[]} */
+const times = []
+/** Printed last, where a log that is cut still has it. */
+let failures = ''
 
 /** @param {import('./suites.mjs').Suite} suite */
-async function runAndTell(suite) {
+async function runAndReport(suite) {
   const started = performance.now()
-  const tellOfLife = () => console.log(`      ${suite.name.padEnd(12)} running for ${seconds(performance.now() - started)}`)
-  const signs = suite.background === true ? undefined : setInterval(tellOfLife, SIGN_OF_LIFE_MS)
-  const counts = await runSuite(suite)
-  clearInterval(signs)
-  if (verbose || counts.failed > 0) console.log(`\n${(verbose ? counts.output : (counts.failures ?? counts.output)).trimEnd()}\n`)
+  running.add(suite.name)
+  const { skipped = [], ...counts } = await runSuite(suite)
+  running.delete(suite.name)
+  if (verbose) console.log(`\n${counts.output.trimEnd()}\n`)
+  else if (counts.failed > 0) failures += `\nFailures of ${suite.name}:\n${(counts.failures ?? counts.output).trimEnd()}\n`
   const verdict = counts.failed > 0 ? 'FAIL' : counts.passed === 0 ? 'none' : 'ok  '
   const elapsed = seconds(performance.now() - started)
   console.log(
     `${verdict}  ${suite.name.padEnd(12)} ${String(counts.passed).padStart(5)} passed ${String(counts.failed).padStart(4)} failed  ${elapsed.padStart(8)}` +
-      (counts.skipped ? `  ${counts.skipped} skipped on this machine` : '') +
-      (suite.background === true ? '  in the background' : ''),
+      (skipped.length > 0 ? `  ${skipped.length} skipped on this machine` : ''),
   )
-  for (const [, name, reason] of counts.output.matchAll(/^ *ok \d+ - (.*) # SKIP(.*)$/gm)) console.log(`      skipped: ${name}:${reason}`)
+  for (const name of skipped) console.log(`      skipped: ${name}`)
+  times.push(...(counts.times ?? []))
   passed += counts.passed
   failed += counts.failed
 }
 
+const progress = setInterval(() => console.log(`      after ${seconds(performance.now())}: ${[...running].join(', ')}`), PROGRESS_MS)
 const begun = []
 for (const suite of suites) {
-  if (wanted.length > 0 && !wanted.includes(suite.name)) continue
-  const told = runAndTell(suite)
-  begun.push(told)
-  if (suite.background !== true) await told
+  const reported = runAndReport(suite)
+  begun.push(reported)
+  if (suite.overlaps !== true) await reported
 }
 await Promise.all(begun)
+clearInterval(progress)
 
+if (showsTimes)
+  for (const { file, elapsedMs } of times.sort((a, b) => b.elapsedMs - a.elapsedMs))
+    console.log(`${seconds(elapsedMs).padStart(9)}  ${file}`)
 // Not process.exit: what is still on its way to a pipe must arrive.
 process.exitCode = failed > 0 || passed === 0 ? 1 : 0
-console.log(`\n${passed} passed, ${failed} failed`)
+console.log(`${failures}\n${passed} passed, ${failed} failed`)

@@ -1,9 +1,14 @@
 /** What `npm test` counts: a suite that crashed, or tested nothing, has failed. */
-import { getPriority } from 'node:os'
 import { describe, expect, it } from 'vitest'
-import { countTap, countVitest, nodeTest, program } from '../../scripts/suites.mjs'
+import { countTap, countVitest, nodeTest, program } from '../../scripts/suite-runners.mjs'
 
-const file = (status: string, ...tests: readonly string[]) => ({ status, assertionResults: tests.map((test) => ({ status: test })) })
+const file = (status: string, ...tests: readonly string[]) => ({
+  name: 'a.test.ts',
+  status,
+  startTime: 5,
+  endTime: 25,
+  assertionResults: tests.map((test) => ({ status: test, fullName: `a ${test} test` })),
+})
 const vitest = (exitCode: number, ...files: readonly ReturnType<typeof file>[]) => {
   const { passed, failed } = countVitest({ testResults: files }, exitCode, '', false)
   return { passed, failed }
@@ -16,7 +21,11 @@ describe('vitest report', () => {
   it('counts a file that could not be loaded', () =>
     expect(vitest(1, file('failed'), file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
   it('counts what was skipped by itself', () =>
-    expect(countVitest({ testResults: [file('passed', 'passed', 'skipped')] }, 0, '', false)).toMatchObject({ passed: 1, skipped: 1 }))
+    expect(countVitest({ testResults: [file('passed', 'passed', 'skipped')] }, 0, '', false)).toMatchObject({
+      passed: 1,
+      skipped: ['a.test.ts: a skipped test'],
+      times: [{ file: 'a.test.ts', elapsedMs: 20 }],
+    }))
   it('counts an unhandled error', () => expect(vitest(1, file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
   it('counts a crash', () => expect(countVitest(null, 0, '', true)).toMatchObject({ passed: 0, failed: 1 }))
   it('counts nothing as failed unless that is allowed', () => {
@@ -30,8 +39,9 @@ describe('node:test output', () => {
 
   it('counts tests', () => expect(countTap(tap(3, 0, 0), 0)).toMatchObject({ passed: 3, failed: 0 }))
   it('counts what was skipped by itself', () =>
-    expect(countTap(`${tap(3, 0, 0)}# skipped 2\n`, 0)).toMatchObject({ passed: 3, skipped: 2 }))
+    expect(countTap(`ok 4 - mounts # SKIP needs root\n${tap(3, 0, 0)}`, 0)).toMatchObject({ passed: 3, skipped: ['mounts: needs root'] }))
   it('counts what was cancelled as failed', () => expect(countTap(tap(3, 1, 2), 1)).toMatchObject({ passed: 3, failed: 3 }))
+  it('counts a file without tests as failed', () => expect(countTap(tap(0, 0, 0), 0)).toMatchObject({ failed: 1 }))
   it('counts a crash', () => expect(countTap('', 134)).toMatchObject({ passed: 0, failed: 1 }))
   it('counts a bad end after good tests', () => expect(countTap(tap(3, 0, 0), 1)).toMatchObject({ passed: 3, failed: 1 }))
   it('leaves out of the failures the tests that passed, and nothing else', () => {
@@ -51,8 +61,8 @@ describe('suites', () => {
     expect(await program(script('console.log("why"); process.exit(3)'))()).toMatchObject({ failed: 1, output: 'why\n' })
   })
   it('a program in the background has a low priority, and fails as any other', async () => {
-    const result = await program(script('console.log(os.getPriority()); process.exit(3)'), { background: true })()
-    expect(result).toEqual({ passed: 0, failed: 1, output: `${Math.min(19, getPriority() + 19)}\n` })
+    const result = await program(script('while (os.getPriority() !== 19); console.log("low"); process.exit(3)'), { background: true })()
+    expect(result).toEqual({ passed: 0, failed: 1, output: 'low\n' })
   })
   it('a program that cannot be started has failed', async () => {
     expect(await program(['./no-such-program'])()).toMatchObject({ passed: 0, failed: 1 })
