@@ -51,12 +51,12 @@ async function main() {
   } catch (error) {
     view.end()
     await cluster.close()
-    process.stderr.write(
-      `The demo failed: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}\nLogs and data: ${directory}\n`,
-    )
+    const cause = error instanceof Error ? (error.stack ?? error.message) : String(error)
+    // The writers would retry forever.
+    process.stderr.write(`The demo failed: ${cause}\nLogs and data: ${directory}\n`, () => process.exit(1))
     return 1
   }
 }
 
-// The exit is explicit only after everything was closed: a demo that leaves something running must be seen to hang, except with --keep.
+// No process.exit: a successful demo that leaves something running must be seen to hang.
 process.exitCode = await main()

@@ -12,6 +12,7 @@ import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage
 /** How long the writers go on undisturbed between two faults. */
 const CALM_MS = 2_500
 const PAUSE_MS = 3_000
+const CAN_PAUSE = process.platform !== 'win32'
 
 /**
  * @param {{ cluster: LocalCluster, view: DemoView, writers: number, directory: string }} options
@@ -41,15 +42,8 @@ export async function playDemo({ cluster, view, writers, directory }) {
   )
   await bringBack(cluster, view, follower)
 
-  const paused = await currentLeader(cluster)
-  faults.push(
-    await fault({ cluster, view, journal }, `pause (SIGSTOP) of the leader ${paused.name} for ${PAUSE_MS / 1000} s`, async () => {
-      cluster.pause(paused)
-      await sleep(PAUSE_MS)
-      cluster.resume(paused)
-    }),
-  )
-  await caughtUp(cluster, paused)
+  if (CAN_PAUSE) faults.push(await pauseLeader({ cluster, view, journal }))
+  else view.say('- skipped: the pause of the leader, because Windows has no SIGSTOP')
   await sleep(500)
   await journal.stop()
   await agreement(cluster)
@@ -78,6 +72,19 @@ async function fault({ view, journal }, what, happen) {
   const gapMs = journal.longestGapMs(from)
   view.say(`  writes went on; longest interruption ${gapMs.toFixed(0)} ms`)
   return { what, gapMs }
+}
+
+/** @param {Parameters<typeof fault>[0]} stage */
+async function pauseLeader(stage) {
+  const { cluster } = stage
+  const leader = await currentLeader(cluster)
+  const result = await fault(stage, `pause (SIGSTOP) of the leader ${leader.name} for ${PAUSE_MS / 1000} s`, async () => {
+    cluster.pause(leader)
+    await sleep(PAUSE_MS)
+    cluster.resume(leader)
+  })
+  await caughtUp(cluster, leader)
+  return result
 }
 
 /** @param {LocalCluster} cluster */

@@ -72,10 +72,11 @@ describe('openStore', () => {
     await (await openStore({ dataDir })).close()
   })
 
-  it('holds no file when one of them is damaged', async () => {
+  it('holds no file when one of them is damaged', async ({ skip }) => {
     await (await openStore({ dataDir })).close()
     await writeFile(join(dataDir, 'peers'), 'none')
     await expect(openStore({ dataDir })).rejects.toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('peers') })
+    skip(process.platform !== 'linux', 'only Linux lists the open files')
     const open = await readdir('/proc/self/fd')
     const paths = await Promise.all(open.map((name) => readlink(`/proc/self/fd/${name}`).catch(() => '')))
     expect(paths.filter((path) => path.startsWith(dataDir))).toEqual([])
