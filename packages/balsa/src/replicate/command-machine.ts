@@ -5,18 +5,28 @@
  *
  * In `calls` it runs each command, as release 0.2.0 does. In the other modes no application code affects the state.
  *
- *   snapshot  session header (raft/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, otherwise 2
+ *   snapshot  session header (raft/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, 3 with a schema, else 2
  */
 import { type AppliedCommand, BalsaError, type SessionOutcome, type StateMachine } from '@balsa/raft'
 import {
   decodeSessionCommand,
   REPLICATE_TAG as TAG,
+  RULE_VERSIONS,
   type SessionCommand,
   SessionTable,
   snapshotHeader,
   splitSnapshot,
 } from '@balsa/raft/internal'
-import { type Announcement, type CallEntry, type KnownMember, type LogEntry, type Part, readRecords, type SharedState } from './entries.js'
+import {
+  type Announcement,
+  type CallEntry,
+  type KnownMember,
+  type LogEntry,
+  type Part,
+  readRecords,
+  type Schema,
+  type SharedState,
+} from './entries.js'
 import { transact } from './legacy/transaction.js'
 import type { Program } from './program.js'
 import { type CommandResult, failure } from './results.js'
@@ -25,7 +35,7 @@ import { applyChanges, type Changes, NO_CHANGES } from './state/changes.js'
 import { Draft } from './state/draft.js'
 import { DIRECT } from './state/editor.js'
 import { Captures, collect, decodeInSlices, hashOf, type Pause } from './state/slices.js'
-import { type Code, runCommand, runReader } from './state/transaction.js'
+import { type Code, type InspectingCode, runCommand, runReader } from './state/transaction.js'
 import { decodeValue, valueCodec } from './values.js'
 
 interface Replicated extends SharedState {
@@ -39,6 +49,8 @@ interface Replicated extends SharedState {
   staged: { readonly id: Part[0]; readonly parts: readonly Uint8Array[] } | null
   /** The hash of the last adopted state. */
   adopted: string
+  /** Present from cluster version 4. */
+  schema?: Schema
 }
 
 const empty = (): Replicated => ({
@@ -97,6 +109,11 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return this.#data
   }
 
+  get clusterVersion(): number {
+    const { mode, schema } = this.#data
+    return RULE_VERSIONS[mode === 'calls' ? 'peerCalls' : schema === undefined ? 'replicatedChanges' : 'guardedCommands']
+  }
+
   isNew(call: SessionCommand): boolean {
     return this.#sessions.isNew(call)
   }
@@ -118,7 +135,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
 
   query(reader: Code): Uint8Array {
     if (this.#isDrafting) throw new BalsaError('INVALID', 'a command cannot call read() or subscribe(): use its state argument')
-    return runReader(this.#data.state ?? this.initial, reader, this.initial)
+    return runReader(this.#data.state ?? this.initial, reader)
   }
 
   /** Whatever `use` changes through the draft is undone before this returns. */
@@ -138,15 +155,16 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     try {
       const [, name, args] = decodeValue(command) as CallEntry
       const code = this.#codeOf(name, args) ?? unavailable(name, 'the leader')
-      const { result, changes } = runCommand(this.#data.state as object, code, {
-        draft,
-        initial: this.initial,
-        onBusy: slowCommandReporter(name),
-      })
+      const { result, changes } = this.runCode(name, code, draft)
       return { result: { ok: true, value: result }, changes }
     } catch (error) {
       return { result: failure(error), changes: NO_CHANGES }
     }
+  }
+
+  /** Throws what `code` throws. */
+  runCode(name: string, code: InspectingCode, draft: Draft): { result: Uint8Array; changes: Changes } {
+    return runCommand(this.#data.state as object, code, { draft, onBusy: slowCommandReporter(name) })
   }
 
   isWatched(): boolean {
@@ -165,8 +183,11 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
 
   /** A snapshot from which a new cluster starts with the current state. */
   backup(): AsyncIterable<Uint8Array> {
-    const { state, migrated, mode } = this.#data
-    return this.#encode({ ...empty(), state, migrated, mode: mode === 'calls' ? mode : 'changes' }, new SessionTable())
+    const { state, migrated, mode, schema } = this.#data
+    return this.#encode(
+      { ...empty(), state, migrated, ...(schema && { schema }), mode: mode === 'calls' ? mode : 'changes' },
+      new SessionTable(),
+    )
   }
 
   /** What members compare, and the payload of `adopt`. */
@@ -178,7 +199,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     const { table, rest } = await splitSnapshot(TAG, chunks[Symbol.asyncIterator]())
     const decoded = (await decodeInSlices(await collect(rest), this.#hooks.pause)) as Partial<Replicated> | undefined
     const { format, ...data } = { format: 1, ...empty(), ...decoded }
-    if (format > 2) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
+    if (format > 3) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
     // The snapshot takes the place of an `adopt` entry.
     if (this.#data.mode === 'frozen') await this.#keepUnless(data.mode === 'frozen' ? await hashOf(this.encodeShared(data)) : data.adopted)
     this.#sessions = table === null ? new SessionTable() : SessionTable.decode(table, valueCodec())
@@ -187,7 +208,8 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   }
 
   #encode(data: Replicated, sessions: SessionTable<CommandResult>): AsyncIterable<Uint8Array> {
-    return this.#captures.encode({ format: data.mode === 'calls' ? 1 : 2, ...data }, snapshotHeader(TAG, sessions.encode(valueCodec())))
+    const format = data.mode === 'calls' ? 1 : data.schema === undefined ? 2 : 3
+    return this.#captures.encode({ format, ...data }, snapshotHeader(TAG, sessions.encode(valueCodec())))
   }
 
   #applyOne(applied: AppliedCommand): EntryResult | Promise<EntryResult> {
@@ -245,7 +267,8 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
       // An earlier record has evicted or advanced the session. The later ones depend on this one, so all of them run again.
       if ('call' in record && this.#sessions.isNew(record.call) !== (record.result !== null)) break
       applyChanges(data.state as object, record.changes, DIRECT, this.#captures.beforeChange)
-      if ('migration' in record) data.migrated = [...data.migrated, record.migration]
+      if ('schema' in record) data.schema = record.schema
+      else if ('migration' in record) data.migrated = [...data.migrated, record.migration]
       else this.#conclude(record.call, entry, () => ({ index, term, result: record.result as CommandResult }))
       count++
     }

@@ -16,13 +16,15 @@
  * and takes effect with the last one. The payload of a batch is a series of records:
  *
  *   record  u8 kind | subject | bytes result | bytes paths | bytes operations (state/changes.ts)
- *   kind    0 a command returned, 1 it threw, 2 it did not run because the session table knows it, 3 a migration
- *   subject varints session, sequence, floor and sinceIndex; or the string name of the migration
+ *   kind    0 a command returned, 1 it threw, 2 it did not run because the session table knows it, 3 a migration,
+ *           4 the result is the state's next `Schema`, which raises the cluster to version 4 (migrator.ts)
+ *   subject varints session, sequence, floor and sinceIndex; or the string name of the migration; or nothing
  */
 import { ByteReader, type ByteWriter } from '@balsa/raft'
 import type { SessionCommand } from '@balsa/raft/internal'
 import type { CommandResult } from './results.js'
 import type { Changes } from './state/changes.js'
+import { decodeValue, encodeValue } from './values.js'
 
 export interface KnownMember {
   readonly name: string
@@ -58,15 +60,27 @@ export interface SharedState {
   migrated: readonly string[]
 }
 
+/** What the state knows about the programs that have run on it. */
+export interface Schema {
+  /** The migrations that a program must have to run commands. */
+  readonly required: readonly string[]
+  /** The ids of the fields that `initial` has had (fields.ts). Null until they are first recorded. */
+  readonly fields: readonly string[] | null
+}
+
 export type BatchRecord =
+  | { readonly schema: Schema; readonly changes: Changes }
   | { readonly call: SessionCommand; readonly result: CommandResult | null; readonly changes: Changes }
   | { readonly migration: string; readonly changes: Changes }
 
-const KIND = { returned: 0, threw: 1, known: 2, migration: 3 }
+const KIND = { returned: 0, threw: 1, known: 2, migration: 3, schema: 4 }
 const NO_BYTES = new Uint8Array(0)
 
 export function writeRecord(writer: ByteWriter, record: BatchRecord): void {
-  if ('migration' in record) {
+  if ('schema' in record) {
+    writer.u8(KIND.schema)
+    writer.bytes(encodeValue(record.schema))
+  } else if ('migration' in record) {
     writer.u8(KIND.migration)
     writer.string(record.migration)
     writer.bytes(NO_BYTES)
@@ -91,12 +105,13 @@ export function* readRecords(payload: Uint8Array): Generator<BatchRecord> {
   })
   while (reader.remaining > 0) {
     const kind = reader.u8('kind')
-    if (kind > KIND.migration) reader.fail('kind', 'unknown')
-    const subject = kind === KIND.migration ? reader.string('migration') : readCall()
+    if (kind > KIND.schema) reader.fail('kind', 'unknown')
+    const subject = kind === KIND.schema ? null : kind === KIND.migration ? reader.string('migration') : readCall()
     // A copy, because the session table outlives the payload.
     const value = new Uint8Array(reader.bytes('result'))
     const changes = { paths: reader.bytes('paths'), operations: reader.bytes('operations') }
-    if (typeof subject === 'string') yield { migration: subject, changes }
+    if (subject === null) yield { schema: decodeValue(value) as Schema, changes }
+    else if (typeof subject === 'string') yield { migration: subject, changes }
     else yield { call: subject, result: kind === KIND.known ? null : { ok: kind === KIND.returned, value }, changes }
   }
 }

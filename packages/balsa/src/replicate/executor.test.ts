@@ -95,13 +95,4 @@ describe('a new field', () => {
     await cluster.until(() => instance(1).machine.data.mode === 'frozen')
     expect(await call(1, 'visit')).toBe(13)
   })
-
-  it('is reported without a migration, and does not become NaN', async () => {
-    let initial: State = { n: 0 }
-    const { call, restart, errors } = await simulate<State>(() => ({ initial, commands }), { size: 1 })
-    initial = { n: 0, visits: 0 }
-    await restart(1)
-    expect(errors).toEqual([expect.stringContaining('state.visits')])
-    await expect(call(1, 'visit')).rejects.toThrow('NaN after reading state.visits')
-  })
 })

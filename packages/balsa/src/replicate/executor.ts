@@ -13,10 +13,9 @@ import { BalsaError, ByteWriter, type MemberId, messageOf, retryCall } from '@ba
 import { AWAITED_BY, FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
 import { writeRecord } from './entries.js'
 import { type MemberContext, unknownOutcome } from './member-context.js'
+import type { Migrator, Step } from './migrator.js'
 import type { CommandResult } from './results.js'
-import { slowCommandReporter } from './slow-command.js'
 import { applyChanges, NO_CHANGES } from './state/changes.js'
-import { runCommand } from './state/transaction.js'
 
 export interface Request {
   readonly call: SessionCommand
@@ -47,6 +46,7 @@ const keyOf = ({ session, sequence }: SessionCommand): string => `${session}/${s
 
 export class Executor {
   readonly #context: MemberContext
+  readonly #migrator: Migrator
   readonly #writer = new ByteWriter()
   #queue: Request[] = []
   #isRunning = false
@@ -56,15 +56,9 @@ export class Executor {
   /** The last reservation seen, and when this member stops respecting it. */
   #reservation = { version: 0, untilMs: 0 }
 
-  constructor(context: MemberContext) {
+  constructor(context: MemberContext, migrator: Migrator) {
     this.#context = context
-  }
-
-  /** The first migration that the state has not had. */
-  get nextMigration(): string | undefined {
-    const { migrated } = this.#context.machine().data
-    for (const name of this.#context.program.migrations.keys()) if (!migrated.includes(name)) return name
-    return undefined
+    this.#migrator = migrator
   }
 
   submit(requests: readonly Request[]): void {
@@ -81,7 +75,7 @@ export class Executor {
   }
 
   get #isMigrationDue(): boolean {
-    return this.#mayMigrate && this.#context.machine().data.mode === 'changes' && this.nextMigration !== undefined
+    return this.#mayMigrate && this.#context.machine().data.mode === 'changes' && this.#migrator.hasStep
   }
 
   #dropAbandoned(): void {
@@ -143,9 +137,9 @@ export class Executor {
     const { clock, random } = context.ports
     const { version } = context.machine().data
     const startMs = clock.now()
-    const migration = this.nextMigration
     this.#writer.reset()
-    const requests = migration === undefined ? this.#runCommands(startMs + MAX_BATCH_MS) : this.#runMigration(migration)
+    const step = this.#migrator.hasStep ? this.#runStep() : null
+    const requests = step === null ? this.#runCommands(startMs + MAX_BATCH_MS) : []
     const payload = this.#writer.detach()
     const runMs = clock.now() - startMs
     let applied: number | null
@@ -161,7 +155,7 @@ export class Executor {
       for (const request of requests) refuse(request, error)
       return context.sleep(POLL_MS)
     }
-    if (migration !== undefined && applied !== null) context.ports.logger.info({ migration }, 'migration applied')
+    if (applied !== null) step?.report()
     const parts = Math.floor(payload.length / context.partBytes)
     // The time for appending is estimated, because the measured one may include a partition. Each further loss adds to the estimate.
     this.#lostMs = applied === null && (runMs >= SLOW_MS || parts > 0) ? this.#lostMs + runMs + parts * SLOW_MS : 0
@@ -200,23 +194,14 @@ export class Executor {
   }
 
   /** A member whose migration fails stops, because its commands expect the new state. */
-  #runMigration(migration: string): Request[] {
-    const { program, replica, machine } = this.#context
-    const code = (state: never): unknown => {
-      const returned = program.migrations.get(migration)?.(state)
-      return returned instanceof Promise ? returned : undefined
-    }
+  #runStep(): Step {
     try {
-      const { changes } = machine().withDraft((draft, state) =>
-        runCommand(state, code, { draft, initial: machine().initial, onBusy: slowCommandReporter(migration) }),
-      )
-      writeRecord(this.#writer, { migration, changes })
-      return []
-    } catch (cause) {
-      const hint = 'The migration changed nothing. Fix it and start this member again.'
-      const error = new BalsaError('STATE_MACHINE_FAILED', `migration "${migration}" failed: ${messageOf(cause)}`, { cause, hint })
+      const step = this.#migrator.nextStep()
+      for (const record of step.records) writeRecord(this.#writer, record)
+      return step
+    } catch (error) {
       this.#mayMigrate = false
-      replica[FAIL](error)
+      this.#context.replica[FAIL](error as BalsaError)
       throw error
     }
   }

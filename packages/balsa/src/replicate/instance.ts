@@ -11,14 +11,15 @@ import {
   retryCall,
   SessionProposer,
 } from '@balsa/raft'
-import { FAIL, hasRule, REPLICATE_TAG as TAG, RULE_VERSIONS } from '@balsa/raft/internal'
+import { FAIL, REPLICATE_TAG as TAG, RULE_VERSIONS } from '@balsa/raft/internal'
 import { Auditor } from './auditor.js'
 import { CommandMachine, type MachineHooks } from './command-machine.js'
 import { Dispatcher } from './dispatcher.js'
 import type { LogEntry } from './entries.js'
 import { Executor } from './executor.js'
 import { type InstancePorts, type InstanceReplica, MemberContext } from './member-context.js'
-import { missingFields, type Program } from './program.js'
+import { Migrator } from './migrator.js'
+import type { Program } from './program.js'
 import { type CommandResult, settle } from './results.js'
 import type { Code } from './state/transaction.js'
 import { Subscriptions } from './subscriptions.js'
@@ -71,13 +72,15 @@ export class Instance {
   readonly #context: MemberContext
   readonly #replica: InstanceReplica
   readonly #clock: Clock
+  readonly #migrator: Migrator
   readonly #executor: Executor
   readonly #auditor: Auditor
   readonly #proposer: SessionProposer<CommandResult>
   /** Calls that wait for the announcement and the migrations, oldest first; null afterwards. */
   #waiting: Set<() => void> | null = new Set()
   #isAnnounced = false
-  #hasSwitched = false
+  /** The cluster version that peers must support. */
+  #requiredVersion: number = RULE_VERSIONS.peerCalls
   #isDraining = false
 
   constructor(context: MemberContext) {
@@ -85,7 +88,8 @@ export class Instance {
     this.#context = context
     this.#replica = replica
     this.#clock = ports.clock
-    this.#executor = new Executor(context)
+    this.#migrator = new Migrator(context)
+    this.#executor = new Executor(context, this.#migrator)
     this.#auditor = new Auditor(context)
     this.dispatcher = new Dispatcher(context, this.#executor)
     this.subscriptions = new Subscriptions(context)
@@ -134,17 +138,16 @@ export class Instance {
   /** The reactions run after the apply loop has returned, and before the callers of the applied commands continue. */
   onApplied(): void {
     void Promise.resolve().then(() => {
-      const { mode } = this.machine.data
-      if (mode !== 'calls' && !this.#hasSwitched) this.#requireVersion()
+      const { clusterVersion } = this.machine
+      if (clusterVersion > this.#requiredVersion) this.#requireVersion(clusterVersion)
       if (this.#isAnnounced) this.#executor.migrate()
       if (this.isReady) this.subscriptions.notify()
     })
   }
 
-  #requireVersion(): void {
-    const version = RULE_VERSIONS.replicatedChanges
-    this.#hasSwitched = true
-    if (hasRule(this.#context.ownVersion, 'replicatedChanges')) return this.#replica.setMinClusterVersion(version)
+  #requireVersion(version: number): void {
+    this.#requiredVersion = version
+    if (this.#context.ownVersion >= version) return this.#replica.setMinClusterVersion(version)
     const hint = 'The cluster version cannot be lowered. Remove maxClusterVersion. The data is intact.'
     this.#replica[FAIL](new BalsaError('VERSION_MISMATCH', `the cluster is at version ${version}, above maxClusterVersion`, { hint }))
   }
@@ -156,11 +159,8 @@ export class Instance {
     this.onApplied()
     void this.#auditor.tick()
     // Migrations wait for the switch. Waiting with them would stall a rolling upgrade.
-    while (!context.isClosed && !context.isHeldBack && this.#executor.nextMigration !== undefined) await context.sleep(POLL_MS)
-    const fields = missingFields(this.machine.initial, this.machine.data.state)
-    if (fields.length > 0 && this.#replica.status().state === 'running') {
-      context.ports.logger.error({ fields }, 'initial has fields that the stored state lacks; add them with a migration')
-    }
+    while (!context.isClosed && !context.isHeldBack && this.#migrator.hasStep) await context.sleep(POLL_MS)
+    if (this.machine.data.schema === undefined && this.#replica.status().state === 'running') this.#migrator.warnOfMissingFields()
     // Once the replica has stopped, the waiting calls go on and get its error.
     const waiting = this.#waiting ?? []
     this.#waiting = null

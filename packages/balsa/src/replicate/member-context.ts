@@ -45,7 +45,7 @@ export class MemberContext {
 
   /** The highest cluster version that this member supports. */
   get ownVersion(): number {
-    return this.replica.peerVersion(this.replica.id) ?? 1
+    return Math.min(this.program.maxClusterVersion, this.replica.peerVersion(this.replica.id) ?? 1)
   }
 
   /** A failed replica keeps its last role. */
@@ -53,18 +53,19 @@ export class MemberContext {
     return !this.isClosed && this.replica.role === 'leader'
   }
 
-  /**
-   * Whether a member that may not support change replication holds the cluster in the mode `calls`. A cluster in which no such member has
-   * announced itself does not wait for absent ones.
-   */
+  /** Whether a member that may not support change replication holds the cluster in the mode `calls`. */
   get isHeldBack(): boolean {
-    const { replica } = this
-    const { mode, members } = this.machine().data
-    if (mode !== 'calls') return false
-    const supports = (version: number | null | undefined): boolean => hasRule(version ?? 1, 'replicatedChanges')
-    if (supports(replica.supportedClusterVersion())) return false
-    const connected = replica.status().configuration.members.map(({ id }) => replica.peerVersion(id) ?? this.ownVersion)
-    return !connected.every(supports) || ![...members.values()].every(({ version }) => supports(version))
+    return this.machine().data.mode === 'calls' && !this.allMembersHave('replicatedChanges')
+  }
+
+  /** An absent member counts as it last announced itself. A new cluster therefore does not wait for members that never started. */
+  allMembersHave(rule: 'replicatedChanges' | 'guardedCommands'): boolean {
+    const { replica, ownVersion } = this
+    const supports = (version: number | null | undefined): boolean => hasRule(version ?? 1, rule)
+    if (!supports(ownVersion)) return false
+    if (supports(replica.supportedClusterVersion())) return true
+    if (![...this.machine().data.members.values()].every(({ version }) => supports(version))) return false
+    return replica.status().configuration.members.every(({ id }) => supports(replica.peerVersion(id) ?? ownVersion))
   }
 
   /** Ends early when the member stops, so that no timer keeps the process alive. */

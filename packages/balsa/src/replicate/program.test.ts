@@ -7,6 +7,9 @@ it.each([
   [{ initial: [new Uint8Array(1024 * 1024)] }, /maxCommandBytes is 1048576/],
   [{ migrations: [] as never }, /migrations must be an object/],
   [{ migrations: { load: async () => 1 } }, /migrations.load must be a synchronous/],
+  [{ migrations: { load: { run: () => 1, compatibel: true } } }, /migrations.load must be a function, or/],
+  [{ migrations: { load: { compatible: true } as never } }, /migrations.load.run must be a synchronous/],
+  [{ maxClusterVersion: 1 }, /at least 2/],
   [{ commands: {} }, /commands is missing or empty/],
   [{ commands: { load: async () => 1 } }, /commands.load must be a synchronous function/],
 ])('readProgram refuses an invalid definition (%#)', (wrong, message) => {

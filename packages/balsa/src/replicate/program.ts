@@ -1,48 +1,69 @@
 /** What the application passes to `replicate`, and its validation. */
 import { BalsaError, messageOf } from '@balsa/raft'
+import { LATEST_VERSION, RULE_VERSIONS } from '@balsa/raft/internal'
 import { configError } from '../cluster-options.js'
 import { encodeValue, isObject, kindOf } from './values.js'
 
 /** Synchronous functions that change the state in place. */
 export type Commands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>
 
+type Migrate<State> = (state: State) => unknown
+
 export interface Definition<State, Defined> {
-  /** The state of a new cluster: a plain object, array, Map or Set. Ignored once the cluster has a state. */
+  /** The state of a new cluster: a plain object, array, Map or Set. A field that is added later is copied to the state once. */
   readonly initial: State
   /** Synchronous functions that change the state. One member runs a command, and the others get its changes. */
   readonly commands: Defined
   /**
    * Functions that bring an older state up to date, in place and in order. Each name runs once for the cluster, when the first member that
-   * has it starts. A new cluster starts from `initial` and skips them.
+   * has it starts. A new cluster starts from `initial` and skips them. Members that lack a migration stop running commands, unless it is
+   * given as `{ run, compatible: true }`.
    */
-  readonly migrations?: Readonly<Record<string, (state: State) => unknown>> | undefined
+  readonly migrations?:
+    | Readonly<Record<string, Migrate<State> | { readonly run: Migrate<State>; readonly compatible?: boolean }>>
+    | undefined
+  /**
+   * Keeps a rollback possible: 3 to release 0.3.0, and 2 to release 0.2.0. At 2 every member runs every command, which must be
+   * deterministic.
+   */
+  readonly maxClusterVersion?: number | undefined
 }
 
 type Unchecked = Omit<Definition<never, Commands<never>>, 'initial'> & { readonly initial: unknown }
+
+interface Migration {
+  readonly run: Migrate<never>
+  readonly compatible: boolean
+}
 
 /** A checked definition. */
 export interface Program {
   readonly initial: Uint8Array
   readonly commands: Commands<never>
-  readonly migrations: ReadonlyMap<string, (state: never) => unknown>
+  readonly migrations: ReadonlyMap<string, Migration>
+  readonly maxClusterVersion: number
   readonly maxEntryBytes: number
 }
 
+/** The cluster version of release 0.2.0, the first with `replicate`. */
+const FIRST_VERSION = RULE_VERSIONS.peerCalls
 const DEFAULT_MAX_COMMAND_BYTES = 1024 * 1024
 /** For the member's name, the removed members and the session header. */
 const ANNOUNCEMENT_OVERHEAD_BYTES = 4096
 
 /** Throws CONFIG (fatal). */
 export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MAX_COMMAND_BYTES): Program {
-  const { initial, commands, migrations = {} } = definition
+  const { initial, commands, migrations = {}, maxClusterVersion = LATEST_VERSION } = definition
+  if (!Number.isInteger(maxClusterVersion) || maxClusterVersion < FIRST_VERSION) {
+    throw configError(`maxClusterVersion must be an integer of at least ${FIRST_VERSION}, not ${maxClusterVersion}`)
+  }
   if (!isObject(commands) || Object.keys(commands).length === 0) {
     throw configError('commands is missing or empty', 'For example: commands: { add: (state, by) => (state.n += by) }.')
   }
   if (!isObject(migrations) || Array.isArray(migrations)) {
     throw configError('migrations must be an object of named functions', 'For example: { addVisits: (state) => { state.visits = 0 } }.')
   }
-  requireFunctions('commands', commands)
-  requireFunctions('migrations', migrations)
+  for (const [name, command] of Object.entries(commands)) requireFunction(`commands.${name}`, command)
   let encoded: Uint8Array
   try {
     encoded = encodeValue(initial)
@@ -59,28 +80,24 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
       'Load large data with commands.',
     )
   }
-  return { initial: encoded, commands: { ...commands }, migrations: new Map(Object.entries(migrations)), maxEntryBytes: maxBytes }
-}
-
-function requireFunctions(option: string, functions: object): void {
-  for (const [name, value] of Object.entries(functions)) {
-    if (Object.prototype.toString.call(value) !== '[object Function]') throw configError(`${option}.${name} must be a synchronous function`)
+  return {
+    initial: encoded,
+    commands: { ...commands },
+    migrations: new Map(Object.entries(migrations).map(([name, given]) => [name, readMigration(`migrations.${name}`, given)])),
+    maxClusterVersion: Math.min(maxClusterVersion, LATEST_VERSION),
+    maxEntryBytes: maxBytes,
   }
 }
 
-const isRecord = (value: unknown): value is Record<string, unknown> => isObject(value) && ['object', 'bareObject'].includes(kindOf(value))
-
-/** The paths of the properties that `initial` has and `state` lacks. It looks only into plain objects. */
-export function missingFields(initial: unknown, state: unknown): string[] {
-  const missing: string[] = []
-  // The map grows during the loop, and holds each object once.
-  const pending = new Map([[initial, { stored: state, path: 'state' }]])
-  for (const [expected, { stored, path }] of pending) {
-    if (!isRecord(expected) || !isRecord(stored)) continue
-    for (const [key, value] of Object.entries(expected)) {
-      if (Object.hasOwn(stored, key)) pending.set(value, { stored: stored[key], path: `${path}.${key}` })
-      else if (value !== undefined) missing.push(`${path}.${key}`)
-    }
+function readMigration(option: string, given: unknown): Migration {
+  const { run, compatible = false, ...rest } = (isObject(given) ? given : { run: given }) as Partial<Migration>
+  if (typeof compatible !== 'boolean' || Object.keys(rest).length > 0) {
+    throw configError(`${option} must be a function, or { run, compatible: true }`)
   }
-  return missing
+  requireFunction(isObject(given) ? `${option}.run` : option, run)
+  return { run: run as Migration['run'], compatible }
+}
+
+function requireFunction(option: string, value: unknown): void {
+  if (Object.prototype.toString.call(value) !== '[object Function]') throw configError(`${option} must be a synchronous function`)
 }

@@ -10,7 +10,6 @@ import {
   type ReplicaEventType,
   type ReplicaStatus,
 } from '@balsa/raft'
-import { LATEST_VERSION, RULE_VERSIONS } from '@balsa/raft/internal'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
 import type { BackupInfo, ManagementOptions } from '../embedded/managed-store.js'
 import { type BackupRequest, backupRequest, type MembershipCalls } from '../embedded/membership-calls.js'
@@ -26,8 +25,6 @@ import type { Unsubscribe } from './subscriptions.js'
 export interface ReplicateOptions<State, Defined> extends ClusterOptions, OperatingOptions, Definition<State, Defined> {
   /** How long a command or read may take, retries included. Default 30,000; Infinity for no limit. */
   readonly timeoutMs?: number
-  /** 2 keeps a rollback to release 0.2.0 possible: every member then runs every command, which must be deterministic. */
-  readonly maxClusterVersion?: number
 }
 
 /** Without `id` and `members`, the member is a single node that opens no port. */
@@ -93,9 +90,6 @@ const EVENTS: Record<ReplicaEventType, true> = {
   overflow: true,
 }
 
-/** The cluster version of release 0.2.0, the first with `replicate`. */
-const FIRST_VERSION = RULE_VERSIONS.peerCalls
-
 const DEFAULT_TIMEOUT_MS = 30_000
 /** Changes are small, and a restart applies all of them since the last snapshot again. */
 const MAX_LOG_BYTES = 8 * 1024 * 1024
@@ -114,12 +108,10 @@ export async function replicate<State extends object, Defined extends Commands<S
   options: SingleOrClustered<State, Defined>,
 ): Promise<Replicated<State, Defined>> {
   checkOptions('replicate', options, OPTIONS, 'CONFIG')
-  const { dataDir, timeoutMs = DEFAULT_TIMEOUT_MS, maxClusterVersion: wanted = LATEST_VERSION, core = {}, limits = {} } = options
+  const { dataDir, timeoutMs = DEFAULT_TIMEOUT_MS, core = {}, limits = {} } = options
   if (timeoutMs <= 0) throw configError(`timeoutMs must be greater than 0, not ${timeoutMs}`)
-  if (!Number.isInteger(wanted) || wanted < FIRST_VERSION)
-    throw configError(`maxClusterVersion must be an integer of at least ${FIRST_VERSION}, not ${wanted}`)
-  const maxClusterVersion = Math.min(wanted, LATEST_VERSION)
   const program = readProgram(options, options.limits?.maxCommandBytes)
+  const { maxClusterVersion } = program
   const cluster = clusterOrSingle(options)
   checkOperatingOptions('replicate', options)
   const snapshots = { maxLogBytes: MAX_LOG_BYTES, ...options.snapshots }
@@ -157,10 +149,7 @@ export async function replicate<State extends object, Defined extends Commands<S
     read: <Value>(reader: (state: State) => Value, call?: ReadOptions) => instance.read(reader, { timeoutMs, ...call }) as Promise<Value>,
     closed: replica.closed,
     subscribe: (select, listener) => instance.subscriptions.add(select, listener),
-    status: () => ({
-      ...replica.status(),
-      clusterVersion: instance.machine.data.mode === 'calls' ? FIRST_VERSION : RULE_VERSIONS.replicatedChanges,
-    }),
+    status: () => ({ ...replica.status(), clusterVersion: instance.machine.clusterVersion }),
     on: (type, listener) => {
       if (Object.hasOwn(EVENTS, type)) return replica.on(type, listener)
       const hint = `Use subscribe(select, listener) for changes of the state. The events are: ${Object.keys(EVENTS).join(', ')}.`

@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
 import { BalsaError, type CallOptions } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
 import { type Assembly, assemble, type CommandCalls, commandCalls, type Instance } from './instance.js'
+import { watchCommands } from './legacy/determinism.js'
 import type { InstanceReplica } from './member-context.js'
 import { type Commands, type Definition, readProgram } from './program.js'
 import type { Code } from './state/transaction.js'
@@ -57,10 +59,14 @@ async function openReplicated({
   initial,
   commands,
   migrations,
+  maxClusterVersion,
   ...rest
 }: ReplicatedTestOptions<object, Commands<object>>): Promise<unknown> {
   if ('machine' in rest) throw new BalsaError('INVALID', 'testCluster: pass either machine, or initial and commands')
-  const program = readProgram({ initial, commands, migrations }, rest.limits?.maxCommandBytes)
+  const given = readProgram({ initial, commands, migrations, maxClusterVersion }, rest.limits?.maxCommandBytes)
+  let offence: string | undefined
+  const runsOnce = hasRule(given.maxClusterVersion, 'replicatedChanges')
+  const program = runsOnce ? given : { ...given, commands: watchCommands(given.commands, (message) => (offence ??= message)) }
   const assemblies = new Map<number, Assembly>()
   const instances = new Map<number, Instance | undefined>()
   const logger = { info: ignore, error: ignore }
@@ -71,20 +77,26 @@ async function openReplicated({
       assemblies.set(member, assembly)
       return assembly.newMachine()
     },
-    fingerprint: (machine) =>
-      createHash('sha256')
+    fingerprint: (machine) => {
+      // This runs after each entry. A throw inside the command would only reject that call.
+      if (offence !== undefined) throw new Error(offence)
+      return createHash('sha256')
         .update(machine.query((state: unknown) => state) as Uint8Array)
-        .digest('hex'),
+        .digest('hex')
+    },
     opened: (replica, ports) =>
       instances.set(replica.id, assemblies.get(replica.id)?.start(replica as InstanceReplica, { ...ports, logger })),
   })
-  const isServing = (instance?: Instance): boolean => instance?.isReady === true && instance.machine.data.mode === 'changes'
+  const isServing = (instance?: Instance): boolean =>
+    instance?.isReady === true && instance.machine.data.mode === (runsOnce ? 'changes' : 'calls')
   await cluster.until(() => cluster.members.every((id) => isServing(instances.get(id))))
   const query = cluster.query.bind(cluster)
   const commandsWith = (options: AtMember) =>
-    commandCalls(program, (name, args) =>
-      cluster.call(options, 'OUTCOME_UNKNOWN', async ({ id }, call) => instances.get(id)?.call(name, args, call)),
-    )
+    commandCalls(program, async (name, args) => {
+      const result = await cluster.call(options, 'OUTCOME_UNKNOWN', async ({ id }, call) => instances.get(id)?.call(name, args, call))
+      if (offence !== undefined) throw new Error(offence)
+      return result
+    })
   return Object.assign(cluster, {
     commands: commandsWith({}),
     commandsWith,

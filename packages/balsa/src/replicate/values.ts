@@ -66,6 +66,13 @@ export function kindOf(value: object): Kind {
   return kind
 }
 
+/** Whether the value is a plain object. */
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  if (!isObject(value)) return false
+  const prototype = Object.getPrototypeOf(value) as object | null
+  return prototype === null || Object.getPrototypeOf(prototype) === null
+}
+
 export function requirePrimitiveKey(key: unknown): void {
   if (isObject(key) || typeof key === 'function' || typeof key === 'symbol') throw unserializable(`a key of type ${typeof key}`)
 }
@@ -82,7 +89,6 @@ interface EncoderHooks {
   readonly share?: (target: object) => number
   /** Returns the object that holds the contents of `container`. */
   readonly contentsOf?: (container: object) => object
-  readonly onNaN?: () => void
 }
 
 /** Creating a writer costs more than encoding a small value. Null while in use, because a getter may encode another value. */
@@ -230,7 +236,6 @@ export class Encoder {
   }
 
   #number(value: number): void {
-    if (Number.isNaN(value)) this.#hooks.onNaN?.()
     if (Object.is(value, -0)) this.#tag('number').string('-0')
     else if (Number.isSafeInteger(value) && value >= 0) this.#tag('integer').varint(value)
     else this.#tag('number').string(String(value))

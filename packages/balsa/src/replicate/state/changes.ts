@@ -31,15 +31,10 @@ export interface Reached {
 const MAX_SEARCHES = 64
 
 /** The command must be rolled back already. `reachedBy` takes an object of the state or its view. */
-export function encodeChanges(
-  operations: readonly unknown[],
-  reachedBy: (object: object) => Reached | undefined,
-  onNaN: () => void,
-): Changes {
+export function encodeChanges(operations: readonly unknown[], reachedBy: (object: object) => Reached | undefined): Changes {
   if (operations.length === 0) return NO_CHANGES
   const paths = new Paths()
   const hooks = {
-    onNaN,
     unwrap: (view: object) => reachedBy(view)?.target,
     share: (target: object) => paths.numberOf(reachedBy(target) as Reached),
   }

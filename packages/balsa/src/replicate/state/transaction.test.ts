@@ -84,12 +84,9 @@ it('a reader can print the state, but not change it', () => {
   expect(state.bytes).toEqual(fresh().bytes)
 })
 
-it.each<(state: { total: unknown; rates: { fee: number } }) => unknown>([
-  (state) => void (state.total = 1 + state.rates.fee),
-  (state) => void (state.total = [{ fee: 2 * state.rates.fee }]),
-  (state) => 2 * state.rates.fee,
-])('NaN is refused after reading a field that only initial has (%#)', (command) => {
-  const run = (rates: object) => () => runCommand({ total: 0, rates }, command, { draft: new Draft(), initial: { rates: { fee: 1 } } })
-  expect(run({})).toThrow('NaN after reading state.rates.fee')
-  expect(run({ fee: NaN })).not.toThrow()
+it('the methods of a Map or Set work without their receiver', () => {
+  const state = { tags: new Set([1]), users: new Map([[1, 'ann']]) }
+  commit(state, ({ tags }) => [2, 3].forEach(tags.add))
+  const read = ({ tags, users: { get } }: typeof state) => [[3, 4].filter(tags.has), [1].map(get)]
+  expect(decodeValue(runReader(state, read))).toEqual([[3], ['ann']])
 })

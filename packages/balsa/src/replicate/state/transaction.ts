@@ -6,32 +6,32 @@ import { BalsaError } from '@balsa/raft'
 import { encodeWith, isObject, requirePrimitiveKey, unserializable } from '../values.js'
 import { type Changes, encodeChanges, OPERATION, type Reached } from './changes.js'
 import { Draft } from './draft.js'
-import { DIRECT, isCollection } from './editor.js'
+import { isCollection } from './editor.js'
 import { collectionView, type Handle, isLength, objectView, unsupported, wasBypassed } from './views.js'
 
 const READS_PER_REPORT = 4096
 
 export type Code = (state: never) => unknown
+/** `isInState` tells whether an object is part of the state, as the code has left it so far. */
+export type InspectingCode = (state: never, isInState: (object: object) => boolean) => unknown
 
 interface Context {
   /** Holds the changes of earlier commands in the batch. */
   readonly draft: Draft
-  /** The program's `initial`, to recognize a field that needs a migration. */
-  readonly initial?: object | undefined
   /** Called now and then while the code keeps reading the state. */
   readonly onBusy?: () => void
 }
 
 /** Throws what `command` throws, and INVALID if it stores or returns something unserializable. */
-export function runCommand(state: object, command: Code, context: Context): { result: Uint8Array; changes: Changes } {
+export function runCommand(state: object, command: InspectingCode, context: Context): { result: Uint8Array; changes: Changes } {
   const transaction = new Transaction(context, true)
   const result = transaction.run(state, command)
-  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodes.get(object), transaction.onNaN) }
+  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodes.get(object)) }
 }
 
 /** Returns the encoded result. */
-export const runReader = (state: object, reader: Code, initial?: object): Uint8Array =>
-  new Transaction({ draft: new Draft(), initial }, false).run(state, reader)
+export const runReader = (state: object, reader: Code): Uint8Array =>
+  new Transaction({ draft: new Draft() }, false).run(state, (view) => reader(view))
 
 class Transaction {
   readonly context: Context
@@ -41,8 +41,6 @@ class Transaction {
   readonly nodes = new Map<object, Node>()
   /** Nodes whose views are not proxies, and can change unobserved. */
   readonly unobserved: Node[] = []
-  /** The path of a field that the code has read, which is in `initial` but not in the state. */
-  missingField: string | undefined
   /** The application's own objects that it has stored. */
   #foreign: Set<object> | undefined
   #isWritable: boolean
@@ -53,18 +51,18 @@ class Transaction {
     this.#isWritable = isWritable
   }
 
-  run(state: object, code: Code): Uint8Array {
+  run(state: object, code: InspectingCode): Uint8Array {
     const { draft } = this.context
     const { savepoint, contentsOf } = draft
     try {
-      const result = code(this.viewOf(state, null, null) as never)
+      const result = code(this.viewOf(state, null, null) as never, (object) => this.#holds(object))
       if (result instanceof Promise) {
         // The rest of the function fails at its next write. The caller gets the error below instead.
         result.catch(() => undefined)
         throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
       }
       for (const node of this.unobserved) node.compareView()
-      return encodeWith(result, { unwrap: (view) => this.nodes.get(view)?.target, contentsOf, onNaN: this.onNaN })
+      return encodeWith(result, { unwrap: (view) => this.nodes.get(view)?.target, contentsOf })
     } finally {
       this.#isWritable = false
       draft.rollBack(savepoint)
@@ -90,12 +88,9 @@ class Transaction {
     return node?.target ?? value
   }
 
-  /** Catches `state.visits++` after `visits` was added to `initial` without a migration. */
-  readonly onNaN = (): void => {
-    if (this.missingField === undefined) return
-    throw new BalsaError('INVALID', `a value became NaN after reading state.${this.missingField}, which only initial has`, {
-      hint: 'initial applies only to a new cluster. Add the field with a migration.',
-    })
+  /** Whether the object is a view, or the code has stored it. */
+  #holds(object: object): boolean {
+    return this.nodes.has(object) || this.#foreign?.has(object) === true
   }
 
   requireWritable(): void {
@@ -114,8 +109,6 @@ class Node implements Handle, Reached {
   readonly draft: Draft
   readonly view: object
   readonly #transaction: Transaction
-  /** What `initial` has at the same path. */
-  readonly #initial: unknown
   /** Where `operations` holds the value of each key that was set, so that only the last one is logged. */
   #assignments: Map<unknown, number> | undefined
 
@@ -124,7 +117,6 @@ class Node implements Handle, Reached {
     this.target = target
     this.parent = parent
     this.key = key
-    this.#initial = parent === null ? transaction.context.initial : parent.#initialAt(key)
     this.draft = transaction.context.draft
     const copy = target instanceof Date ? new Date(target) : target instanceof Uint8Array ? target.slice() : null
     const unobserved = copy ?? (isCollection(target) ? collectionView(this) : null)
@@ -133,15 +125,7 @@ class Node implements Handle, Reached {
   }
 
   get(key: unknown): unknown {
-    const value = this.draft.get(this.target, key)
-    if (value === undefined && this.#initialAt(key) !== undefined && !this.draft.has(this.target, key)) {
-      this.#transaction.missingField = pathTo(this, key).join('.')
-    }
-    return this.#transaction.viewOf(value, this, key)
-  }
-
-  #initialAt(key: unknown): unknown {
-    return isObject(this.#initial) ? DIRECT.get(this.#initial, key) : undefined
+    return this.#transaction.viewOf(this.draft.get(this.target, key), this, key)
   }
 
   set(key: unknown, value: unknown): void {
@@ -207,10 +191,4 @@ class Node implements Handle, Reached {
   #record(code: number, a: unknown, b?: unknown): number {
     return this.#transaction.operations.push(code, this.view, a, b) - 1
   }
-}
-
-function pathTo(container: Reached, key: unknown): unknown[] {
-  const path = [key]
-  for (let step = container; step.parent !== null; step = step.parent) path.push(step.key)
-  return path.reverse()
 }

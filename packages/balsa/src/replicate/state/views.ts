@@ -144,14 +144,19 @@ const COLLECTION_METHODS: Record<string, (handle: Handle, view: View, a: unknown
   },
 }
 
-/** Overrides every method that this runtime has. Those that are not listed above, such as `union`, only read: they run on a copy. */
+/**
+ * Overrides every method that this runtime has. Those that are not listed above, such as `union`, only read: they run on a copy. Methods
+ * are bound, because programs for release 0.2.0 rely on that: `ids.filter(state.tags.has)`.
+ */
 function overridesOf(prototype: object, iterator: string): [PropertyKey, PropertyDescriptor][] {
-  const override = (name: string): PropertyDescriptor => ({
-    value(this: View, a: unknown, b: unknown): unknown {
-      const method = COLLECTION_METHODS[name]
-      return method === undefined ? (Reflect.get(prototype, name) as Method).call(copyOf(this), a, b) : method(this[HANDLE], this, a, b)
-    },
-  })
+  const override = (name: string): PropertyDescriptor => {
+    const method = COLLECTION_METHODS[name] ?? ((_handle, view, a, b) => (Reflect.get(prototype, name) as Method).call(copyOf(view), a, b))
+    return {
+      get(this: View): Method {
+        return (a, b) => method(this[HANDLE], this, a, b)
+      },
+    }
+  }
   function size(this: View): number {
     return this[HANDLE].draft.size(this[HANDLE].target as Collection)
   }

@@ -1,0 +1,74 @@
+import { describe, expect, it } from 'vitest'
+import { simulate } from './cluster.test-support.js'
+import type { Commands, Definition } from './program.js'
+
+type State = Record<string, unknown>
+type Release = Partial<Definition<State, Commands<State>>>
+
+const commands = { drop: (state: State, key: string) => delete state[key], mean: (state: State) => [state['apple'] ?? 0, 0 / 0] }
+
+async function deployed(first: Release, size = 1) {
+  let release = first
+  const simulation = await simulate<State>(() => ({ initial: {}, commands, ...release }), { size, snapshots: { maxLogBytes: 100 } })
+  const deploy = async (next: Release) => {
+    release = next
+    for (const member of simulation.cluster.members) await simulation.restart(member)
+    return (await simulation.states())[0]
+  }
+  return { ...simulation, deploy }
+}
+
+describe('a new field of initial', () => {
+  it('is added once for the cluster, and a deleted key stays deleted', async () => {
+    const { call, deploy, errors } = await deployed({ initial: { apple: 3, stats: { n: 1 }, gone: { a: 1 }, map: new Map() } }, 3)
+    for (const key of ['apple', 'gone']) await call(1, 'drop', key)
+    const initial = {
+      apple: 3,
+      stats: { n: 0, log: '', max: { at: new Date(5) } },
+      gone: { a: 1, b: 2 },
+      map: new Map([[1, 1]]),
+      visits: 0,
+    }
+    const kept = { stats: { ...initial.stats, n: 1 }, map: new Map() }
+    expect(await deploy({ initial })).toEqual({ ...kept, visits: 0 })
+    await call(2, 'drop', 'visits')
+    for (const next of [{ initial: {} }, { initial }]) expect(await deploy(next)).toEqual(kept)
+    expect([await call(3, 'mean'), errors]).toEqual([[0, NaN], []])
+  })
+
+  it('yields to a migration, and may reuse a name that an incompatible migration removed', async () => {
+    const { deploy } = await deployed({ initial: { first: 'ann' } })
+    const migrations = { rename: (state: State) => (state['name'] = state['first']) && delete state['first'] }
+    expect(await deploy({ initial: { name: '' }, migrations })).toEqual({ name: 'ann' })
+    expect(await deploy({ initial: { name: '', first: true }, migrations })).toEqual({ name: 'ann', first: true })
+  })
+
+  it('is only reported, once, for a state from before cluster version 4', async () => {
+    const { deploy, errors } = await deployed({ initial: { n: 0 }, maxClusterVersion: 3 })
+    for (let starts = 0; starts < 2; starts++) expect(await deploy({ initial: { n: 0, visits: 0 } })).toEqual({ n: 0 })
+    expect(errors).toEqual([expect.stringContaining('state.visits')])
+    expect(await deploy({ initial: { n: 0, visits: 0, max: 3 } })).toEqual({ n: 0, max: 3 })
+  })
+})
+
+describe('a migration', () => {
+  it.each<(state: State) => unknown>([({ first }) => ({ name: first }), (state) => delete state['first'] && { ...state, name: 'ann' }])(
+    'that returns a new state fails, and is not recorded (%#)',
+    async (rename) => {
+      const { deploy, instance } = await deployed({ initial: { first: 'ann', list: [] } })
+      await expect(deploy({ migrations: { rename } })).rejects.toThrow('migration "rename" failed: it returned a new state')
+      expect(instance(1).machine.data).toMatchObject({ migrated: [], state: { first: 'ann' } })
+    },
+  )
+
+  it('may return what its last expression happens to give', async () => {
+    const { deploy } = await deployed({ initial: { list: [] } })
+    const migrations = {
+      stored: (state: State) => (state['nested'] = { list: 1 }),
+      existing: (state: State) => (state['nested'] ??= {}),
+      mapped: (state: State) => (state['list'] as State[]).map((item) => delete item['old']),
+      whole: (state: State) => Object.assign(state, { n: 1 }),
+    }
+    expect(await deploy({ migrations })).toEqual({ list: [], nested: { list: 1 }, n: 1 })
+  })
+})

@@ -1,0 +1,148 @@
+/**
+ * Brings the state up to this member's program: first its migrations, then the new fields of its `initial`. Each step is one batch.
+ *
+ * From cluster version 4 the state has a `Schema`, and writing the first one raises the cluster to that version. A step computes the whole
+ * next schema. Like any batch, it takes effect only on the state version that it was computed on, so a field is added once.
+ */
+import { BalsaError, messageOf } from '@balsa/raft'
+import type { BatchRecord, Schema } from './entries.js'
+import { addFields, type Field, fieldsOf, missingFields } from './fields.js'
+import type { MemberContext } from './member-context.js'
+import { type Changes, NO_CHANGES } from './state/changes.js'
+import type { InspectingCode } from './state/transaction.js'
+import { decodeValue, isObject, isRecord } from './values.js'
+
+export interface Step {
+  readonly records: readonly BatchRecord[]
+  /** Logs what the step did, once it has taken effect. */
+  report(): void
+}
+
+const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])]
+
+export class Migrator {
+  readonly #context: MemberContext
+  readonly #fields: readonly Field[]
+  /** The last schema that was found to cover this program. */
+  #covering: Schema | undefined
+
+  constructor(context: MemberContext) {
+    this.#context = context
+    this.#fields = fieldsOf(context.machine().initial)
+  }
+
+  /** A migration that the state requires and this program lacks. The member then runs neither commands nor migrations. */
+  get lacking(): string | undefined {
+    const { machine, program } = this.#context
+    return machine().data.schema?.required.find((name) => !program.migrations.has(name))
+  }
+
+  get hasStep(): boolean {
+    return this.lacking === undefined && (this.#nextMigration !== undefined || this.#isSchemaOutdated)
+  }
+
+  get #nextMigration(): string | undefined {
+    const { migrated } = this.#context.machine().data
+    for (const name of this.#context.program.migrations.keys()) if (!migrated.includes(name)) return name
+    return undefined
+  }
+
+  get #isSchemaOutdated(): boolean {
+    const { schema, migrated } = this.#context.machine().data
+    if (schema === undefined) return this.#context.allMembersHave('guardedCommands')
+    if (schema === this.#covering) return false
+    const isCovered = this.#required(migrated).length === schema.required.length && schema.fields !== null && this.#newFields.length === 0
+    if (isCovered) this.#covering = schema
+    return !isCovered
+  }
+
+  get #newFields(): Field[] {
+    const known = new Set(this.#context.machine().data.schema?.fields)
+    return this.#fields.filter(({ id }) => !known.has(id))
+  }
+
+  #required(migrated: readonly string[]): string[] {
+    const { program, machine } = this.#context
+    const incompatible = migrated.filter((name) => program.migrations.get(name)?.compatible === false)
+    return union(machine().data.schema?.required ?? [], incompatible)
+  }
+
+  /** Computes the next step. Throws STATE_MACHINE_FAILED if a migration fails. */
+  nextStep(): Step {
+    const migration = this.#nextMigration
+    return migration === undefined ? this.#fieldStep() : this.#migrationStep(migration)
+  }
+
+  /** Without a record of the fields, a new one cannot be told from a key that a command has deleted. */
+  warnOfMissingFields(): void {
+    const { machine, ports } = this.#context
+    const fields = missingFields(this.#fields, machine().data.state)
+    if (fields.length === 0) return
+    ports.logger.error(
+      { fields },
+      'initial has fields that the stored state lacks; unless commands deleted them, add them with a migration',
+    )
+  }
+
+  #fieldStep(): Step {
+    const { machine, program, ports } = this.#context
+    const { schema, migrated, state } = machine().data
+    const known = schema?.fields ?? null
+    const fresh = this.#newFields
+    const ids = fresh.map(({ id }) => id)
+    const next = { required: this.#required(migrated), fields: union(known ?? [], ids) }
+    if (known === null) return { records: [{ schema: next, changes: NO_CHANGES }], report: () => this.warnOfMissingFields() }
+    const fields = missingFields(fresh, state)
+    const changes = this.#run('initial', (view) => addFields(fresh, decodeValue(program.initial), view))
+    const report = (): void => {
+      if (fields.length > 0) ports.logger.info({ fields }, 'fields added from initial')
+    }
+    return { records: [{ schema: next, changes }], report }
+  }
+
+  #migrationStep(migration: string): Step {
+    const context = this.#context
+    const { schema, migrated } = context.machine().data
+    const records: BatchRecord[] = [{ migration, changes: this.#runMigration(migration) }]
+    if (schema !== undefined || context.allMembersHave('guardedCommands')) {
+      const own = new Set(this.#fields.map(({ id }) => id))
+      // Earlier programs can no longer add their fields, so a later one may use those names anew.
+      const isKept = (id: string): boolean => own.has(id) || context.program.migrations.get(migration)?.compatible === true
+      const next = { required: this.#required([...migrated, migration]), fields: schema?.fields?.filter(isKept) ?? null }
+      records.push({ schema: next, changes: NO_CHANGES })
+    }
+    return { records, report: () => context.ports.logger.info({ migration }, 'migration applied') }
+  }
+
+  #runMigration(name: string): Changes {
+    const { program, machine } = this.#context
+    try {
+      let detached: object | undefined
+      const changes = this.#run(name, (view, isInState) => {
+        const returned = program.migrations.get(name)?.run(view)
+        if (returned instanceof Promise) return returned
+        if (isObject(returned) && !isInState(returned)) detached = returned
+        return undefined
+      })
+      if (detached !== undefined && isNewState(detached, machine().data.state as object, changes.operations.length > 0)) {
+        throw new Error('it returned a new state. Change its argument in place instead, for example with Object.assign(state, next)')
+      }
+      return changes
+    } catch (cause) {
+      const hint = 'The migration changed nothing. Fix it and start this member again.'
+      throw new BalsaError('STATE_MACHINE_FAILED', `migration "${name}" failed: ${messageOf(cause)}`, { cause, hint })
+    }
+  }
+
+  #run(name: string, code: InspectingCode): Changes {
+    const machine = this.#context.machine()
+    return machine.withDraft((draft) => machine.runCode(name, code, draft)).changes
+  }
+}
+
+/** An arrow function may return an object by accident: `(state) => state.items.map(...)`, or the items that `splice` removed. */
+function isNewState(returned: object, state: object, hasChanged: boolean): boolean {
+  if (isRecord(state)) return isRecord(returned) && (!hasChanged || Object.keys(returned).some((key) => Object.hasOwn(state, key)))
+  const isEmpty = (container: object): boolean => (container as unknown[])[Symbol.iterator]().next().done === true
+  return !hasChanged && (isRecord(returned) || (Symbol.iterator in returned && !(isEmpty(state) && isEmpty(returned))))
+}
