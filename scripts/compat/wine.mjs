@@ -1,0 +1,63 @@
+// @ts-check
+/** Windows' Node.js, from conda-forge, under Debian's Wine. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
+import { execute, installed, succeed } from './checks.mjs'
+
+/** Node.js 24 does not start under Wine 8. */
+const NODE = 'nodejs=22'
+
+/** Programs written in Rust, such as the bundler, need this library of Windows 10. Wine 8 has the function under its older name. */
+const BCRYPT_PRIMITIVES = 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n'
+
+export class Wine {
+  #directory
+  #environment
+  #started = 0
+
+  /** @param {string} directory */
+  constructor(directory) {
+    this.#directory = directory
+    this.#environment = { WINEPREFIX: join(directory, 'wine'), WINEDEBUG: '-all', WINEDLLOVERRIDES: 'mscoree=;mshtml=' }
+  }
+
+  async install() {
+    const cwd = this.#directory
+    await installed('wine', ['wine', 'wine64'])
+    await installed('x86_64-w64-mingw32-ld', ['binutils-mingw-w64-x86-64'])
+    await succeed(['micromamba', 'create', '-qy', '-p', join(cwd, 'node'), '--platform', 'win-64', '-c', 'conda-forge', NODE])
+    await succeed(['wine', 'winecfg', '-v', 'win10'], { env: this.#environment })
+    writeFileSync(join(cwd, 'bcrypt.def'), BCRYPT_PRIMITIVES)
+    const library = 'wine/drive_c/windows/system32/bcryptprimitives.dll'
+    await succeed(['x86_64-w64-mingw32-ld', '--shared', '-e', '0', '-o', library, 'bcrypt.def'], { cwd })
+  }
+
+  /** Starts Node.js. Its output goes to a file, because it cannot open a pipe of Linux. @param {string[]} args @param {string} cwd */
+  node(args, cwd, timeoutMs = 300_000) {
+    const file = join(this.#directory, `output-${++this.#started}.txt`)
+    const descriptor = openSync(file, 'a')
+    const child = spawn('wine', [join(this.#directory, 'node/node.exe'), ...args], {
+      cwd,
+      env: { ...process.env, ...this.#environment, NODE_EXTRA_CA_CERTS: '' },
+      stdio: ['ignore', descriptor, descriptor],
+      timeout: timeoutMs,
+    })
+    closeSync(descriptor)
+    const output = () => stripVTControlCharacters(readFileSync(file, 'utf8'))
+    const exited = once(child, 'exit')
+    const succeeds = async () => {
+      const [code, signal] = await exited
+      if (code !== 0) throw new Error(`node ${args.join(' ')} ended with ${code ?? signal}:\n${output()}`)
+      return output()
+    }
+    return { output, succeeds }
+  }
+
+  /** Ends every Windows process that was started here. */
+  async stop() {
+    for (const flag of ['--kill', '--wait']) await execute('wineserver', [flag], { env: this.#environment })
+  }
+}
