@@ -114,19 +114,7 @@ class RecreationWorkload {
   async #write(write: SessionWriter): Promise<void> {
     const key = `r/${++this.#writes}`
     await write(key)
-    if ((await this.#get(key)) !== key) violate(this.#world, 'own-result', `${key} was acknowledged, but is not stored`)
-  }
-
-  /** The surviving clients reconnect together, and their reads can fill a member's limit for a moment. */
-  async #get(key: string): Promise<string | null> {
-    for (;;) {
-      try {
-        return await this.#direct.get(key, DEADLINE_MS)
-      } catch (error) {
-        if (!(error instanceof BalsaError) || error.code !== 'OVERLOADED') throw error
-      }
-      await sleep(this.#world, 20)
-    }
+    if ((await this.#direct.get(key, DEADLINE_MS)) !== key) violate(this.#world, 'own-result', `${key} was acknowledged, but is not stored`)
   }
 }
 
