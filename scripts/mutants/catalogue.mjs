@@ -7,6 +7,7 @@ import { clients } from './catalogue/clients.mjs'
 import { durability } from './catalogue/durability.mjs'
 import { elections } from './catalogue/elections.mjs'
 import { engine } from './catalogue/engine.mjs'
+import { lifecycle } from './catalogue/lifecycle.mjs'
 import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
 import { progress } from './catalogue/progress.mjs'
@@ -45,6 +46,7 @@ export const catalogue = [
   ...engine,
   ...clients,
   ...safety,
+  ...lifecycle,
   ...liveness,
   ...repair,
   ...progress,

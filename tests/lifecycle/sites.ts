@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { crc32, NodeClock, NodeFileSystem } from '@balsa/host'
 import { type AppliedCommand, asMemberId, BalsaError, type FileSystem, type ReplicaStatus, retryCall } from '@balsa/raft'
-import { type Logger, Member, parseConfig, peerPortOf } from '@balsa/server'
+import { type Logger, Member, parseConfig } from '@balsa/server'
 import { connect, openStore, Replica, replicate } from 'balsa'
 import { freePorts } from 'test-ports'
 import { onTestFinished, vi } from 'vitest'
-import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
+import { discoveryOf, peerProbes, startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 
 export interface Node {
   /** Adds one, and returns the sum. */
@@ -28,6 +28,9 @@ export interface Start {
   readonly givesUp?: boolean
   readonly single?: boolean
   readonly join?: boolean
+  readonly waitForAllMembersMs?: number
+  readonly waitForDataDirMs?: number
+  readonly openTimeoutMs?: number
 }
 
 export interface Site {
@@ -98,16 +101,23 @@ interface Options extends Start {
 const TIMEOUT_MS = 60_000
 const core = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 }
 const scrape = async (address: string) => (await fetch(`http://${address}/metrics`)).text()
-const clusterOf = ({ id, members, join = false }: Options) => ({ id, members, join })
+const clusterOf = ({ id, members, join = false, waitForDataDirMs = 0, waitForAllMembersMs }: Options) => ({
+  id,
+  members,
+  join,
+  waitForDataDirMs,
+  ...(waitForAllMembersMs === undefined ? {} : { waitForAllMembersMs }),
+})
 
 export const ENTRY_POINTS = {
   /** What the program runs, without its signals and output. */
-  async balsad({ id, dataDir, members, clientAddress, logger, join }: Options): Promise<Node> {
+  async balsad({ id, dataDir, members, clientAddress, logger, join, waitForAllMembersMs: waitMs }: Options): Promise<Node> {
     const flags = {
       name: id,
       'data-dir': dataDir,
       'initial-cluster': Object.entries(members).map(([name, address]) => `${name}=http://${address}`),
       'initial-cluster-state': join === true ? 'existing' : 'new',
+      ...(waitMs === undefined ? {} : { 'wait-for-all-members': waitMs === Infinity ? 'forever' : `${waitMs}ms` }),
       'listen-peer-urls': `http://${members[id]}`,
       'listen-client-urls': `http://${clientAddress}`,
     }
@@ -115,8 +125,8 @@ export const ENTRY_POINTS = {
       Object.entries(flags).map(([flag, value]) => `--${flag}=${String(value)}`),
       {},
     )
-    const port = peerPortOf(config, new NodeClock())
-    const start = await startingPoint(config, { logger, getMembers: (address, timeoutMs) => port.getMembers(address, timeoutMs) })
+    const search = { logger, ...peerProbes(config) }
+    const start = { ...(await startingPoint(config, search)), discovery: discoveryOf(config, search) }
     const member = await Member.start({ ...config, ...start, ...core, logger, waitForSpace: true })
     const change = (changes: Parameters<typeof member.replica.changeMembership>[0]) =>
       member.service.admin({ type: 'change', changes, force: false }, { untilMs: performance.now() + TIMEOUT_MS })
@@ -145,7 +155,7 @@ export const ENTRY_POINTS = {
   async openStore(options: Options): Promise<Node> {
     const { dataDir, clientAddress, logger, givesUp, single } = options
     const cluster = single === true ? {} : { ...clusterOf(options), worker: false, electionTimeoutMs: core.electionTimeoutMs }
-    const openTimeoutMs = givesUp === true ? 200 : TIMEOUT_MS
+    const { openTimeoutMs = givesUp === true ? 200 : TIMEOUT_MS } = options
     const store = await openStore({
       ...cluster,
       dataDir,
@@ -176,7 +186,7 @@ export const ENTRY_POINTS = {
       dataDir,
       logger,
       core,
-      openTimeoutMs: givesUp === true && options.join === true ? 200 : TIMEOUT_MS,
+      openTimeoutMs: options.openTimeoutMs ?? (givesUp === true && options.join === true ? 200 : TIMEOUT_MS),
       timeoutMs: TIMEOUT_MS,
       initial: { n: 0 },
       commands: { add: (state) => ++state.n },
@@ -194,7 +204,7 @@ export const ENTRY_POINTS = {
 
   async Replica(options: Options): Promise<Node> {
     const { dataDir, logger, givesUp } = options
-    const openTimeoutMs = givesUp === true && options.join === true ? 200 : TIMEOUT_MS
+    const { openTimeoutMs = givesUp === true && options.join === true ? 200 : TIMEOUT_MS } = options
     const stateMachine = () => new Counter()
     const replica = await Replica.open({ ...clusterOf(options), dataDir, logger, core, openTimeoutMs, stateMachine, exactlyOnce: true })
     return {
@@ -227,6 +237,7 @@ export async function nodeSite(usual: EntryPoint) {
   })
   return {
     spare,
+    members: { m1, m2, m3 },
     path,
     erase,
     async start(id: string, start: Start & { readonly alone?: boolean } = {}, entryPoint = usual) {

@@ -105,6 +105,6 @@ test('the order book keeps every acknowledged order through a deploy, kill -9, a
   IDS.forEach(erase)
   const restore = site.start([join(root, 'packages/balsa/bin/balsactl.js'), 'snapshot', 'restore', path, '--data-dir', 'data/a'])
   assert.equal(await restore.exited, 0, restore.output())
-  await underLoad(() => start('a').then(() => Promise.all([start('b'), start('c')])))
+  await underLoad(() => Promise.all(IDS.map((id) => start(id))))
   for (const { output } of site.apps) assert.doesNotMatch(output(), /diverged/)
 })

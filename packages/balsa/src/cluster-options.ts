@@ -58,6 +58,12 @@ export interface ClusterOptions {
   readonly insecure?: boolean
   /** Gives different ids to clusters whose members have the same names. */
   readonly clusterToken?: string
+  /**
+   * How long members with empty directories wait for the rest of `members` before they bootstrap a cluster without them, in ms. A missing
+   * member may be a single node that brings data. With Infinity they never bootstrap without all, and `openTimeoutMs` ends the wait.
+   * Default: 20,000, but no longer than two thirds of `openTimeoutMs`.
+   */
+  readonly waitForAllMembersMs?: number
 }
 
 export const CLUSTER_OPTIONS: OptionKinds<ClusterOptions> = {
@@ -71,6 +77,7 @@ export const CLUSTER_OPTIONS: OptionKinds<ClusterOptions> = {
   tlsFiles: 'object',
   insecure: 'boolean',
   clusterToken: 'string',
+  waitForAllMembersMs: 'number',
 }
 
 /** Validated options. Plain data, so that it can be passed to a worker thread. */
@@ -81,6 +88,7 @@ export interface Cluster {
   readonly own: Member
   /** This member is not among the initial ones. */
   readonly joins: boolean
+  readonly waitForAllMembersMs?: number | undefined
   readonly listen: HostPort
   readonly secret: string | Uint8Array | undefined
   readonly previousSecret?: string | Uint8Array | undefined
@@ -94,7 +102,7 @@ export const configError = (message: string, hint?: string): BalsaError => new B
 
 /** Throws CONFIG (fatal). */
 export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
-  const { id, members, joinAs, secret, previousSecret, tls, clusterToken: token = DEFAULT_IDENTITY.token } = options
+  const { id, members, joinAs, secret, previousSecret, tls, waitForAllMembersMs, clusterToken: token = DEFAULT_IDENTITY.token } = options
   if (id === undefined) throw configError('id is missing: the name of this member')
   if (members === undefined)
     throw configError('members is missing', "List the initial members, for example members: { a: '127.0.0.1:7001' }.")
@@ -106,6 +114,7 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
   if (joins && Object.hasOwn(members, id))
     throw configError(`joinAs: ${JSON.stringify(id)} is one of members`, 'Omit joinAs on an initial member.')
   if (founding.length === 0) throw configError('joinAs: members must list the initial members of the cluster')
+  if (!((waitForAllMembersMs ?? 0) >= 0)) throw configError(`waitForAllMembersMs must be at least 0, not ${waitForAllMembersMs}`)
   const listen = readAddress('listen', options.listen ?? own.address)
   const tlsFiles = readTlsPaths('tls', tls, options.tlsFiles)
   if (previousSecret !== undefined && secret === undefined) throw configError('previousSecret needs secret')
@@ -118,7 +127,7 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
     const hint = 'Set secret or tls, listen on 127.0.0.1, or set insecure on a private network.'
     throw configError(`listen: ${formatAddress(listen)} is not loopback, and peers are not authenticated`, hint)
   }
-  return { token, founding, own, joins, listen, secret, previousSecret, tls, tlsFiles }
+  return { token, founding, own, joins, waitForAllMembersMs, listen, secret, previousSecret, tls, tlsFiles }
 }
 
 /** Without a CA of its own, a port would accept every publicly signed certificate. Throws CONFIG. */

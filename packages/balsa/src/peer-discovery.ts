@@ -1,22 +1,37 @@
 /** Turns the cluster options of `openStore`, `replicate` and `Replica.open` into the lifecycle's bootstrap decision. */
 import { NodeClock, PeerPort } from '@balsa/host'
-import { answerProbes, nodePorts, probePeer, sameAddress } from '@balsa/host/internal'
-import { formatId } from '@balsa/raft'
-import { type BootstrapOptions, findStartingPoint, type Growth, type PeerState, type StartingPoint } from '@balsa/raft/internal'
+import { answerProbes, emptyJson, nodePorts, OPENING_JSON, probePeer, sameAddress, tryAnsweringProbes } from '@balsa/host/internal'
+import {
+  type BootstrapOptions,
+  type Discovery,
+  findStartingPoint,
+  type Growth,
+  isSingleNodeDirectory,
+  type PeerState,
+  type StartingPoint,
+} from '@balsa/raft/internal'
 import { clusterIdOf, DEFAULT_IDENTITY, type Logger, SILENT_LOGGER, soleMember } from '@balsa/server'
 import { type Cluster, peerSocketsOf } from './cluster-options.js'
 import type { Opening } from './embedded/opening.js'
 
 const PROBE_TIMEOUT_MS = 2000
+const WAIT_FOR_ALL_MS = 20_000
+/** The rest of `openTimeoutMs` is left for the first election. */
+const WAIT_SHARE = 2 / 3
+/** By then a member of a cluster that holds the directory also holds the port. */
+const LOCKED_FOR_MS = 1000
 
 export interface Search extends Pick<BootstrapOptions, 'kind' | 'directory' | 'aloneAfterMs' | 'warn'> {
   readonly opening: Opening
   readonly logger: Logger | undefined
+  /** Whether the caller can reopen the member with another cluster id. */
+  readonly mayRejoin?: boolean
 }
 
 export interface Place extends StartingPoint {
   readonly name: string
   readonly growth?: Growth | undefined
+  readonly discovery?: Discovery
 }
 
 /** `members` supplies the response to a probe. */
@@ -25,8 +40,39 @@ export function peerPortFor(cluster: Cluster, members: () => object | null): Pee
   return new PeerPort({ listeners: [cluster.listen], secure, insecure: false, clock: new NodeClock(), members })
 }
 
+const announceData = (cluster: Cluster): Promise<() => Promise<void>> =>
+  tryAnsweringProbes(
+    peerPortFor(cluster, () => OPENING_JSON),
+    [cluster.listen],
+  )
+
+/** Answers probes for a single node that is to grow while its previous process still holds the directory, until `lock` has it or ends. */
+export async function announceWhileLocked<Result>(
+  cluster: Cluster | null,
+  directory: string,
+  lock: (onLocked: () => Promise<void>) => Promise<Result>,
+): Promise<Result> {
+  let answering: Promise<(() => Promise<void>) | null> | null = null
+  const announce = async () => (cluster !== null && (await isSingleNodeDirectory(nodePorts(directory))) ? announceData(cluster) : null)
+  const timer = setTimeout(() => (answering = announce().catch(() => null)), LOCKED_FOR_MS)
+  const stop = async (): Promise<void> => {
+    clearTimeout(timer)
+    const pending = answering
+    answering = null
+    await (await pending)?.()
+  }
+  return lock(stop).finally(stop)
+}
+
+/** A minority that starts alone could meet another one, so a wait that the user has set holds for it too. */
+function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs, opening }: Search) {
+  if (given === undefined || joins) return { waitForAllMs: WAIT_FOR_ALL_MS, hurryAfterMs: WAIT_SHARE * opening.timeoutMs }
+  return { waitForAllMs: given, aloneAfterMs: Math.max(aloneAfterMs, given) }
+}
+
 /** The caller holds the directory's lock. A single node (null) has the name and identity of a `balsad` with default flags. */
-export async function findPlace(cluster: Cluster | null, { opening, logger = SILENT_LOGGER, ...search }: Search): Promise<Place> {
+export async function findPlace(cluster: Cluster | null, given: Search): Promise<Place> {
+  const { opening, logger = SILENT_LOGGER, mayRejoin = false, ...search } = given
   const common = { ...nodePorts(search.directory), ...search, logger }
   if (cluster === null) {
     const { name } = DEFAULT_IDENTITY
@@ -36,24 +82,27 @@ export async function findPlace(cluster: Cluster | null, { opening, logger = SIL
   const { token, founding, own, joins } = cluster
   const clusterId = clusterIdOf(token, founding)
   const peers = founding.filter(({ id }) => id !== own.id)
-  // An instance that may only join must not count towards another one's bootstrap.
-  const port = peerPortFor(cluster, () => (joins ? null : { clusterId: formatId(clusterId), members: [], undecided: true }))
-  const probe = (address: string): Promise<PeerState> => probePeer(port.getMembers(address, PROBE_TIMEOUT_MS))
-  const start = await findStartingPoint({
-    ...common,
-    name: own.name,
+  const port = peerPortFor(cluster, () => emptyJson(clusterId, joins))
+  const discovery: Discovery = {
+    peers,
     addresses: [own.address],
     sameAddress,
+    probe: (address) => probePeer(port.getMembers(address, PROBE_TIMEOUT_MS)),
+    announceData: () => announceData(cluster),
+  }
+  const plan: BootstrapOptions = {
+    ...common,
+    ...discovery,
+    ...waitsOf(cluster, given),
+    name: own.name,
     initial: { clusterId, memberId: own.id, members: peers.length < founding.length ? founding : [] },
     joins,
-    peers,
-    probe,
     answerProbes: () => answerProbes(port, cluster.listen),
-    onWaiting: (reason) => opening.check(reason),
-  })
-  const runningPeers: Growth['runningPeers'] = async () => {
-    const states = await Promise.all(peers.map(({ address }) => probe(address)))
-    return peers.filter((_, at) => states[at]?.type === 'running')
   }
-  return { ...start, name: own.name, growth: { formerName: DEFAULT_IDENTITY.name, runningPeers } }
+  return {
+    ...(await findStartingPoint({ ...plan, onWaiting: (reason) => opening.check(reason) })),
+    name: own.name,
+    growth: { formerName: DEFAULT_IDENTITY.name, listedClusterId: clusterId },
+    discovery: { ...discovery, findAgain: mayRejoin ? () => findStartingPoint(plan) : undefined },
+  }
 }

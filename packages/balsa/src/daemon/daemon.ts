@@ -12,7 +12,6 @@ import {
   type MemberTls,
   openMemberTls,
   parseConfig,
-  peerPortOf,
   type ServerConfig,
   VERSION,
 } from '@balsa/server'
@@ -20,7 +19,7 @@ import { BalsaError, messageOf } from '@balsa/raft'
 import { NodeClock } from '@balsa/host'
 import { daemonHelp, daemonVersion } from './help.js'
 import { openLogTargets } from './log-output.js'
-import { startingPoint } from './starting-point.js'
+import { discoveryOf, peerProbes, startingPoint } from './starting-point.js'
 import { notifyReady } from './systemd.js'
 
 /** Exit codes of balsad. */
@@ -118,12 +117,12 @@ async function runMember(config: ServerConfig, logger: Logger): Promise<void> {
 
 async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Promise<void> {
   const certificates = tls.clientTls?.source.current
-  const peerPort = peerPortOf({ ...config, ...tls }, new NodeClock())
-  const start = await startingPoint(config, {
+  const search = {
     logger,
     tls: certificates === undefined ? null : { ...certificates, ...certificates.outgoing },
-    getMembers: (address, timeoutMs) => peerPort.getMembers(address, timeoutMs),
-  })
+    ...peerProbes({ ...config, ...tls }),
+  }
+  const start = { ...(await startingPoint(config, search)), discovery: discoveryOf(config, search) }
   const member = await Member.start({ ...config, ...start, ...tls, logger, waitForSpace: true, allowRename: true })
   logger.info(
     {

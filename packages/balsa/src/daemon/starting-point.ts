@@ -2,10 +2,17 @@
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32, formatAddress, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
-import { probePeer, sameAddress, whenUnlocked } from '@balsa/host/internal'
+import { emptyJson, OPENING_JSON, probePeer, sameAddress, tryAnsweringProbes, whenUnlocked } from '@balsa/host/internal'
 import { BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
-import { type BootstrapOptions, findStartingPoint, ownEntry, type PeerState, type StartingPoint } from '@balsa/raft/internal'
-import { formatId, type Logger, type ServerConfig } from '@balsa/server'
+import {
+  type BootstrapOptions,
+  type Discovery,
+  findStartingPoint,
+  ownEntry,
+  type PeerState,
+  type StartingPoint,
+} from '@balsa/raft/internal'
+import { formatId, type Logger, type MemberTls, peerPortOf, type ServerConfig } from '@balsa/server'
 import { type HttpAnswer, httpGet } from '../http-get.js'
 
 export interface StartingPointOptions {
@@ -16,6 +23,8 @@ export interface StartingPointOptions {
   readonly get?: typeof httpGet
   /** Gets the member list from a peer port. */
   readonly getMembers?: (address: string, timeoutMs: number) => Promise<HttpAnswer>
+  /** Serves `body` to probes on the peer listeners, until the returned function is called. */
+  readonly answerProbes?: (body: object) => Promise<() => Promise<void>>
   readonly pause?: (ms: number) => Promise<void>
   readonly clock?: Clock
   readonly fileSystem?: FileSystem
@@ -27,6 +36,36 @@ const DNS_ATTEMPTS = 30
 const PROBE_TIMEOUT_MS = 2000
 /** A membership change takes a moment to reach every member. */
 const JOIN_TIMEOUT_MS = 6000
+const WAIT_LOG_MS = 5000
+
+/** Probes and their responses, on the member's peer listeners and with its TLS settings. */
+export function peerProbes(config: ServerConfig & Partial<MemberTls>): Required<Pick<StartingPointOptions, 'getMembers' | 'answerProbes'>> {
+  const clock = new NodeClock()
+  const port = peerPortOf(config, clock)
+  return {
+    getMembers: (address, timeoutMs) => port.getMembers(address, timeoutMs),
+    answerProbes: (body) =>
+      tryAnsweringProbes(
+        peerPortOf(config, clock, () => body),
+        [config.listenPeer, ...(config.morePeerListeners ?? [])],
+      ),
+  }
+}
+
+/** How the running member looks for a second cluster among --initial-cluster. --join names no peer ports. */
+export function discoveryOf(config: ServerConfig, options: StartingPointOptions): Discovery {
+  const { peers, addresses } = planOf(config, options)
+  return {
+    peers: config.join.length > 0 ? [] : peers,
+    addresses,
+    sameAddress,
+    probe: (address) => askPeerPort(address, false, options),
+    announceData: () => answer(OPENING_JSON, options),
+  }
+}
+
+const answer = async (body: object, { answerProbes }: StartingPointOptions): Promise<() => Promise<void>> =>
+  answerProbes?.(body) ?? (() => Promise.resolve())
 
 /**
  * @throws CONFIG (nowhere to join, not listed, no member reached), DATA_DIRECTORY, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH (the
@@ -48,7 +87,7 @@ export async function startingPoint(config: ServerConfig, options: StartingPoint
 
 function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapOptions {
   const { logger, clock = new NodeClock(), fileSystem = new NodeFileSystem() } = options
-  const { name, dataDir, clusterId, memberId, members, join, peerAddresses } = config
+  const { name, dataDir, clusterId, memberId, members, join, peerAddresses, waitForAllMembersMs = 0 } = config
   const joins = config.state === 'existing'
   const listed = members
     .filter((member) => member.name !== name)
@@ -56,6 +95,7 @@ function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapO
   const peers = join.length > 0 ? join.map((address) => ({ name: '', address })) : listed
   const urls = [config.advertisePeer, ...(peerAddresses?.get(memberId) ?? []), ...(config.advertisePeerUrls ?? [])]
   const untilMs = clock.now() + JOIN_TIMEOUT_MS
+  let loggedMs = clock.now()
   return {
     kind: 'store',
     directory: dataDir,
@@ -70,7 +110,10 @@ function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapO
     sameAddress,
     initial: { clusterId, memberId, members },
     // As in etcd, the first member of a new cluster listens without waiting for the others.
-    aloneAfterMs: joins ? Infinity : 0,
+    aloneAfterMs: joins ? Infinity : waitForAllMembersMs,
+    waitForAllMs: waitForAllMembersMs,
+    answerProbes: () => answer(emptyJson(clusterId, joins), options),
+    announceData: () => answer(OPENING_JSON, options),
     probe: (address) => (join.length > 0 ? askClientPort(address, options) : askPeerPort(address, joins, options)),
     lock: () =>
       whenUnlocked(
@@ -84,6 +127,9 @@ function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapO
           hint: 'Set --initial-cluster or --join. To bootstrap a cluster, set --initial-cluster-state new.',
         })
       if (joins && clock.now() >= untilMs) throw cannotJoin(config, reason)
+      if (joins || clock.now() - loggedMs < WAIT_LOG_MS) return
+      loggedMs = clock.now()
+      logger.warn({ reason }, 'waiting for the other members')
     },
   }
 }

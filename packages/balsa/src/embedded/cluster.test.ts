@@ -35,9 +35,6 @@ async function single(name: string, more: Partial<OpenStoreOptions> = {}): Promi
 const open = (id: string, more: Partial<OpenStoreOptions> = {}) =>
   single(id, { id, members, secret, worker: false, electionTimeoutMs: 1000, ...more })
 const openAll = (more: Partial<OpenStoreOptions> = {}) => Promise.all([open('a', more), open('b', more), open('c', more)])
-/** The instance with the data goes first: the others wait only a few seconds for it before they bootstrap. */
-const grow = async (more: Partial<OpenStoreOptions> = {}) =>
-  [await open('a', more), ...(await Promise.all([open('b', more), open('c', more)]))] as const
 const textAt = async (store: Pick<ManagedStore, 'get'>, key: string) => (await store.get(key))?.text()
 const roles = async (store: ManagedStore) => (await store.members()).map(({ name, role }) => `${name} ${role}`).sort()
 
@@ -73,7 +70,7 @@ it('reads, writes, watches, locks and leads on every instance, and serves client
 
 it('grows a single node with its data, and then names the missing peers instead of hanging', async () => {
   await seed('a')
-  const [a, b, c] = await grow({ secret: undefined, tls: { ca: pem('ca.pem'), cert: pem('server.pem'), key: pem('server.key') } })
+  const [a, b, c] = await openAll({ secret: undefined, tls: { ca: pem('ca.pem'), cert: pem('server.pem'), key: pem('server.key') } })
   expect(await roles(c)).toEqual(['a voter', 'b voter', 'c voter'])
   await a.close()
   await b.append('from', '!')
@@ -82,7 +79,11 @@ it('grows a single node with its data, and then names the missing peers instead 
   const message = expect.stringContaining(`b (${members.b}), c (${members.c})`)
   await expect(single('a')).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH', message })
   await expect(open('a', { openTimeoutMs: 100 })).rejects.toMatchObject({ code: 'DEADLINE', message })
-  await expect(open('a', { signal: AbortSignal.timeout(1000) })).rejects.toMatchObject({ code: 'ABORTED', message })
+  const waiting = new AbortController()
+  const ignore = () => undefined
+  const warn = (_: object, text: string) => void (text.includes('is waiting') && waiting.abort())
+  const logger = { debug: ignore, info: ignore, warn, error: ignore }
+  await expect(open('a', { signal: waiting.signal, logger })).rejects.toMatchObject({ code: 'ABORTED', message })
   await expect(open('b', { dataDir: join(directory, 'a') })).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH' })
 })
 
@@ -140,7 +141,7 @@ it('writes a private backup from which a single node and then a cluster start ag
   expect(await run(['--endpoints', spare, 'get', 'k'])).toMatchObject({ code: 0, out: expect.stringContaining('v') })
   await expect(restored.addMember('b', members.b)).rejects.toMatchObject({ code: 'INVALID' })
   await restored.close()
-  expect(await textAt((await grow())[2], 'k')).toBe('v')
+  expect(await textAt((await openAll())[2], 'k')).toBe('v')
 })
 
 it.each([

@@ -34,14 +34,14 @@ const HINT =
 export class Opening {
   readonly #call: string
   readonly #context: OpenContext
-  readonly #timeoutMs: number
+  readonly timeoutMs: number
   #blockedSinceMs: number | null = null
   #warned = false
 
   constructor(call: string, context: OpenContext, timeoutMs: number) {
     this.#call = call
     this.#context = context
-    this.#timeoutMs = timeoutMs
+    this.timeoutMs = timeoutMs
   }
 
   /** Waits a moment for other members. Throws as `check`. */
@@ -55,8 +55,8 @@ export class Opening {
     this.#throwIfAborted(reason)
     this.#blockedSinceMs ??= performance.now()
     const waitedMs = performance.now() - this.#blockedSinceMs
-    if (waitedMs >= this.#timeoutMs)
-      throw new BalsaError('DEADLINE', `${this.#call} timed out after ${this.#timeoutMs} ms: ${reason}`, { hint: HINT })
+    if (waitedMs >= this.timeoutMs)
+      throw new BalsaError('DEADLINE', `${this.#call} timed out after ${this.timeoutMs} ms: ${reason}`, { hint: HINT })
     if (waitedMs >= WARN_AFTER_MS && !this.#warned) {
       this.#warned = true
       this.#context.warn(`${this.#call} is waiting: ${reason}`)

@@ -6,7 +6,7 @@ import { describePeer } from '@balsa/raft/internal'
 import { Member, type MemberOptions } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
 import { withCredentials } from '../credentials.js'
-import { findPlace, type Place } from '../peer-discovery.js'
+import { announceWhileLocked, findPlace, type Place } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening, repairsAsWarnings } from './opening.js'
 import type { StoreSettings } from './store-options.js'
 
@@ -16,10 +16,17 @@ const UNUSED = { host: '127.0.0.1', port: 0 }
 
 export const startMember = (settings: StoreSettings, context: OpenContext): Promise<Member> =>
   withCredentials(settings, context, (cluster, client) =>
-    whenUnlocked({ ...settings, ...context }, context.warn, () => start({ ...settings, cluster }, client, context)),
+    announceWhileLocked(cluster, settings.dataDir, (onLocked) =>
+      whenUnlocked({ ...settings, ...context }, context.warn, () => start({ ...settings, cluster }, client, context, onLocked)),
+    ),
   )
 
-async function start(settings: StoreSettings, source: TlsSource | undefined, context: OpenContext): Promise<Member> {
+async function start(
+  settings: StoreSettings,
+  source: TlsSource | undefined,
+  context: OpenContext,
+  onLocked: () => Promise<void>,
+): Promise<Member> {
   const { logger, warn } = context
   const opening = new Opening('openStore', context, settings.openTimeoutMs)
   // Locked first, so that an unusable directory is reported before any wait for peers. With a logger, the member repeats the warnings.
@@ -27,6 +34,7 @@ async function start(settings: StoreSettings, source: TlsSource | undefined, con
   const search = { kind: 'store', directory: lock.path, aloneAfterMs: Infinity, opening, logger, warn } as const
   let place: Place
   try {
+    await onLocked()
     place = await findPlace(settings.cluster, search)
   } finally {
     await lock.close()

@@ -23,7 +23,7 @@ import { ReplicaMetrics, transportLog } from '@balsa/server/internal'
 import type { Cluster } from '../cluster-options.js'
 import { withCredentials } from '../credentials.js'
 import { DEFAULT_OPEN_TIMEOUT_MS, errorsAsWarnings, Opening } from '../embedded/opening.js'
-import { findPlace, type Place, peerPortFor } from '../peer-discovery.js'
+import { announceWhileLocked, findPlace, type Place, peerPortFor } from '../peer-discovery.js'
 import type { OperatingOptions } from './operating-options.js'
 import { ReplicaFront } from './replica-front.js'
 import { SupervisedReplica } from './supervised-replica.js'
@@ -49,24 +49,26 @@ export async function openNodeMember<Result, Query, Answer>(options: NodeMemberO
   const { call, dataDir, logger } = options
   const warn = (text: string): void =>
     logger === undefined ? process.emitWarning(`${call}: ${dataDir}: ${text}`, 'BalsaWarning') : logger.warn({}, text)
-  const lock = await whenUnlocked(options, warn, () => openDataDirectory(dataDir, { onWarning: warn }))
-  if (options.cluster !== null) await withFreePorts(lock, options.cluster.listen)
-  try {
-    const { member } = await withCredentials(options, { logger, warn }, async (cluster) =>
-      start({ ...options, cluster }, lock, await placeOf({ ...options, cluster }, lock.path, warn), warn),
+  const { member } = await withCredentials(options, { logger, warn }, async (cluster) => {
+    const lock = await announceWhileLocked(cluster, dataDir, () =>
+      whenUnlocked(options, warn, () => openDataDirectory(dataDir, { onWarning: warn })),
     )
-    return member
-  } catch (error) {
-    await lock.close()
-    throw error
-  }
+    if (cluster !== null) await withFreePorts(lock, cluster.listen)
+    try {
+      return await start({ ...options, cluster }, lock, await placeOf({ ...options, cluster }, lock.path, warn), warn)
+    } catch (error) {
+      await lock.close()
+      throw error
+    }
+  })
+  return member
 }
 
 async function placeOf(options: AnyOptions, directory: string, warn: (text: string) => void): Promise<Place> {
   const { call, kind, cluster, logger, join = false, signal = new AbortController().signal } = options
   const opening = new Opening(call, { signal, logger, warn }, options.openTimeoutMs ?? DEFAULT_OPEN_TIMEOUT_MS)
   // The first member of every new cluster bootstraps alone, which deserves no process warning.
-  const search = { kind, directory, opening, logger, warn: logger && warn, aloneAfterMs: join ? Infinity : ALONE_AFTER_MS }
+  const search = { kind, directory, opening, logger, warn: logger && warn, aloneAfterMs: join ? Infinity : ALONE_AFTER_MS, mayRejoin: true }
   const place = await findPlace(cluster && { ...cluster, joins: cluster.joins || join }, search)
   // After `balsactl recover`, `members` still lists the lost members. Programs add their successors themselves.
   const stored = await findIdentity(nodePorts(directory).fileSystem, directory, crc32)
@@ -135,11 +137,11 @@ function networkOf(
   return {
     advertise: mayBeStale ? undefined : { peer: own.address },
     aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, own.address),
-    createTransport: ({ incarnation, peers, view }) =>
+    createTransport: ({ peers, view, ...parts }) =>
       new TcpTransport({
         ...ports,
+        ...parts,
         crc32,
-        incarnation,
         listen,
         memory: peers,
         peerAddress: () => own.address,

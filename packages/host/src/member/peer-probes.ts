@@ -1,11 +1,12 @@
 /**
  * How a starting member asks its peers: `GET /members` on a peer port, or `GET /status` on a client port. Ids are hexadecimal.
  *
- *   running    200 { clusterId, kind, established, members: [{ id, name, address, clientAddress, role, met }] }
+ *   running    200 { clusterId, kind, established, yields, members: [{ id, name, address, clientAddress, role, met }] }
  *   undecided  200 { clusterId, members: [], undecided: true }
- *   starting   503
+ *   starting   503 { starting: true, hasData }
  *
- * `/status` and release 0.2.0 omit `kind`, `established` and `met`. Only stores respond there.
+ * `/status` and release 0.2.0 omit `kind`, `established` and `met`. Only stores respond there. Releases up to 0.3.0 omit
+ * `yields`, and the fields of a 503.
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'
@@ -16,14 +17,22 @@ import { listenAt } from '../net/sockets.js'
 
 const MAX_CONNECTIONS = 256
 
-export const viewJson = (view: ClusterView | null): object | null =>
-  view && { ...view, clusterId: formatId(view.clusterId), members: view.members.map((member) => ({ ...member, id: formatId(member.id) })) }
+export const OPENING_JSON = { starting: true, hasData: true } as const
+
+/** The response of a member with an empty directory. One that may only join must not count towards a bootstrap. */
+export const emptyJson = (clusterId: number, joins: boolean): object =>
+  joins ? { starting: true, hasData: false } : { clusterId: formatId(clusterId), members: [], undecided: true }
+
+export const viewJson = (view: ClusterView | null): object =>
+  view === null
+    ? OPENING_JSON
+    : { ...view, clusterId: formatId(view.clusterId), members: view.members.map((member) => ({ ...member, id: formatId(member.id) })) }
 
 /** Never rejects. */
 export async function probePeer(response: Promise<{ readonly code: number; readonly body: string }>): Promise<PeerState> {
   try {
     const { code, body } = await response
-    if (code === 503) return { type: 'starting' }
+    if (code === 503) return readStarting(body)
     return code === 200 ? readState(body) : { type: 'unreachable', reason: `HTTP status ${code}` }
   } catch (error) {
     return { type: 'unreachable', reason: messageOf(error) }
@@ -32,13 +41,23 @@ export async function probePeer(response: Promise<{ readonly code: number; reado
 
 type Fields = Readonly<Record<string, unknown>>
 
+function readStarting(body: string): PeerState {
+  try {
+    const { hasData } = JSON.parse(body) as Fields
+    return typeof hasData === 'boolean' ? { type: 'starting', hasData } : { type: 'starting' }
+  } catch {
+    return { type: 'starting' }
+  }
+}
+
 function readState(body: string): PeerState {
   try {
-    const { clusterId: id, undecided, kind = 'store', established, members } = JSON.parse(body) as Fields
+    const { clusterId: id, undecided, kind = 'store', established, yields, members } = JSON.parse(body) as Fields
     const clusterId = readId(id)
     if (undecided === true) return { type: 'undecided', clusterId }
     const listed = (members as readonly Fields[]).map(readMember)
-    return { type: 'running', clusterId, kind: readString(kind), established: established !== false, members: listed }
+    const view = { clusterId, kind: readString(kind), established: established !== false, members: listed }
+    return { type: 'running', ...view, ...(yields === true ? { yields } : {}) }
   } catch {
     return { type: 'unreachable', reason: 'the response is not from a Balsa member' }
   }
@@ -62,6 +81,14 @@ function readId(value: unknown): number {
   const id = Number(fromPublicId(BigInt(`0x${readString(value)}`)))
   if (!Number.isSafeInteger(id) || id <= 0) throw new RangeError('not an id')
   return id
+}
+
+/** As `answerProbes`, on each listener that is free. The transport reports an unusable one. Never rejects. */
+export async function tryAnsweringProbes(port: PeerPort, listeners: readonly Listener[]): Promise<() => Promise<void>> {
+  const stops = await Promise.all(listeners.map((listen) => answerProbes(port, listen).catch(() => null)))
+  return async () => {
+    for (const stop of stops) await stop?.()
+  }
 }
 
 /** Serves only probes at `listen`, until the returned function is called. */

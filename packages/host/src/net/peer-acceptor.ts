@@ -159,6 +159,7 @@ export class PeerAcceptor {
     if (frame.type !== 'hello') throw new BalsaError('MALFORMED', `malformed handshake: a ${frame.type} before the hello`)
     const { hello } = frame
     const refusal = this.#refusalOf(hello)
+    if (refusal?.code === 'CLUSTER_MISMATCH') this.#context.onForeignHello?.(hello)
     if (refusal !== null) return this.#refuse(refusal, hello.memberId)
     const known = this.#context.memory.meet(hello.memberId, hello.incarnation)
     if (typeof known === 'number') return this.#judge(hello, known)

@@ -101,6 +101,7 @@ export interface PeerContext {
   readonly resolver: Resolver
   readonly statistics: TransportStatistics
   readonly onRoundTrip: ((peer: MemberId, ms: number) => void) | undefined
+  readonly onForeignHello?: ((caller: Identity) => void) | undefined
   report(event: TransportEvent): void
   /** Sockets that close() must wait for. */
   track(socket: Socket): void

@@ -24,7 +24,7 @@ export interface PeerPortOptions {
   /** Allows the fallback to plain TCP beyond loopback. */
   readonly insecure: boolean
   readonly clock: Clock
-  /** The body of `GET /members`. Null while the member is starting. */
+  /** The body of `GET /members`. Null, or one with the field `starting`, is sent with status 503. */
   readonly members?: () => object | null
 }
 
@@ -38,7 +38,7 @@ export class PeerPort {
   readonly #withoutTls = new Set<string>()
   readonly #http = createHttpServer(({ url }, response) => {
     const members = url === '/members' ? this.#options.members?.() : undefined
-    const status = members === undefined ? 404 : members === null ? 503 : 200
+    const status = members === undefined ? 404 : members === null || 'starting' in members ? 503 : 200
     response.writeHead(status, { 'Content-Type': 'application/json', Connection: 'close' }).end(JSON.stringify(members ?? {}))
   })
 

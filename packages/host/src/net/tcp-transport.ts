@@ -63,6 +63,10 @@ export interface TcpTransportOptions {
   readonly resolver?: Resolver
   /** The time from a ping to its pong on the control lane, at most once a second for each peer. Must not throw. */
   readonly onRoundTrip?: (peer: MemberId, ms: number) => void
+  /** Awaited by `start`, so that whatever has the port until then can release it. */
+  readonly beforeListen?: () => Promise<void>
+  /** Called when a member of another cluster is refused. Must not throw. */
+  readonly onForeignHello?: (caller: Identity) => void
   /** For logs and metrics. Must not throw. */
   readonly onEvent?: (event: TransportEvent) => void
 }
@@ -93,6 +97,7 @@ const LARGEST_INCARNATION = 2 ** 48
 export class TcpTransport implements Transport {
   readonly #context: PeerContext
   readonly #listeners: readonly Listener[]
+  readonly #beforeListen: TcpTransportOptions['beforeListen']
   readonly #statistics: TransportStatistics = { sent: 0, sentBytes: 0, received: 0, receivedBytes: 0, dropped: 0, writes: 0 }
   readonly #peers = new Map<MemberId, Peer>()
   readonly #accepted = new Set<PeerAcceptor>()
@@ -111,6 +116,7 @@ export class TcpTransport implements Transport {
     const { identity, clock, random, crc32, onEvent } = options
     const { sockets = PLAIN_SOCKETS, alsoListen = [] } = options
     this.#listeners = [{ at: { host: '127.0.0.1', port: 0, ...options.listen }, sockets }, ...alsoListen]
+    this.#beforeListen = options.beforeListen
     this.#hints = options.addressHints ?? new Map()
     this.#context = {
       identity,
@@ -125,6 +131,7 @@ export class TcpTransport implements Transport {
       limits: { ...DEFAULT_LIMITS, ...options.limits },
       sockets,
       onRoundTrip: options.onRoundTrip,
+      onForeignHello: options.onForeignHello,
       resolver: options.resolver ?? new Resolver(clock),
       statistics: this.#statistics,
       report: (event) => {
@@ -168,6 +175,7 @@ export class TcpTransport implements Transport {
     if (this.#servers.length > 0) throw new BalsaError('INVALID', 'this transport was started already')
     this.#handlers = handlers
     try {
+      if (this.#beforeListen !== undefined) await this.#beforeListen()
       for (const listener of this.#listeners) if (this.#closing === null) await this.#listen(listener)
     } catch (error) {
       for (const server of this.#servers.splice(0)) server.close()

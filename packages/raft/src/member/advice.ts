@@ -42,6 +42,19 @@ export function diskReplaced(subject: Subject, hasEntries: boolean, cause?: Bals
   })
 }
 
+/** The member has started a cluster that never held an election, and the cluster at `peer` lists it. */
+export class InvitedError extends BalsaError {
+  /** Whether that cluster expects it under the member id that it has. */
+  readonly keepsId: boolean
+
+  constructor({ name, directory }: Subject, peer: string, keepsId: boolean) {
+    super('IDENTITY_MISMATCH', `${directory} was created for a new cluster, but the cluster of ${peer} waits for ${name} to join`, {
+      hint: 'Start this member again: it has no data yet, and will join that cluster.',
+    })
+    this.keepsId = keepsId
+  }
+}
+
 export function directoryGone(subject: Subject): BalsaError {
   const hint = `If it was moved, start the member with the new path. If it is lost: ${replaceCall(subject)}, or restore a backup.`
   return new BalsaError('DATA_DIRECTORY', `${subject.directory} was removed, emptied or moved while the member ran`, { hint })

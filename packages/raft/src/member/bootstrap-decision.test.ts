@@ -32,6 +32,22 @@ it('bootstraps at once with all members, and with a majority only after waiting 
   expect(decision(DOWN, DOWN)).toMatchObject(waits('no quorum; missing b (b:1): refused; c (c:1): refused'))
 })
 
+it('prefers to wait for a silent member, also when another one has started alone, and never passes one that is opening', () => {
+  const patient = { waitForAllMs: 20_000 }
+  const alone = running({ established: false })
+  expect(decision(EMPTY, DOWN, patient)).toMatchObject({ afterMs: SETTLE_MS, preferredMs: 20_000 })
+  expect(decision(alone, DOWN, { ...patient, aloneAfterMs: 1000 })).toMatchObject({ preferredMs: 20_000, unheard: [{ name: 'c' }] })
+  expect(decision(alone, DOWN, { waitForAllMs: Infinity })).toMatchObject({ preferredMs: Infinity })
+  for (const ready of [decision(EMPTY, alone, patient), decision(alone, DOWN, patient), decision(running(), DOWN, patient)])
+    expect([ready.afterMs, ready.preferredMs]).toEqual([0, undefined])
+  expect(decision(EMPTY, { type: 'starting', hasData: true }, { aloneAfterMs: 0 })).toMatchObject(waits('c (c:1) is opening'))
+})
+
+it('does not complete a bootstrap beside a single node that is about to grow', () => {
+  const single = running({ clusterId: 5, members: voters(false).slice(2) })
+  expect(decision(running({ established: false }), single)).toMatchObject(waits('has no member a yet'))
+})
+
 it('starts alone where that is allowed, but not before every probe has ended', () => {
   expect(decision(DOWN, DOWN, { aloneAfterMs: 0 })).toMatchObject({ outcome: initial, afterMs: 0 })
   expect(decision(running(), null, { aloneAfterMs: 0 })).toMatchObject(waits('no response yet'))

@@ -27,6 +27,8 @@ export interface StartPlan {
    * elects no leader, and the next start decides again for a directory that has seen no election.
    */
   readonly aloneAfterMs: number
+  /** How long a majority waits for the remaining members before it bootstraps, in case one brings data. May be Infinity. Default 0. */
+  readonly waitForAllMs?: number
 }
 
 export interface Peer extends Pick<Member, 'name' | 'address'> {
@@ -38,6 +40,8 @@ export interface Peer extends Pick<Member, 'name' | 'address'> {
 export interface Decision {
   readonly outcome: StartingPoint | BalsaError
   readonly afterMs: number
+  /** How long it should hold, if the caller has the time. */
+  readonly preferredMs?: number
   /** What the member is waiting for until then. */
   readonly reason: string
   /** The members that a new cluster would be bootstrapped without. */
@@ -56,10 +60,29 @@ export function decide(plan: StartPlan, peers: readonly Peer[]): Decision {
     const reason = `${describePeer(foreign)} runs ${describeKind(foreign.state.kind)}, not ${describeKind(plan.kind)}`
     return { outcome: new BalsaError('CONFIG', reason, { hint: 'Give each of them peer ports of its own.' }), afterMs: 0, reason }
   }
-  const informed = running.filter(
-    ({ state }) => state.members.length > 0 && (state.established || state.clusterId === plan.initial.clusterId),
-  )
-  return informed[0] === undefined ? withoutCluster(plan, peers) : (asListed(plan, informed) ?? asUnlisted(plan, informed[0]))
+  const configured = running.filter(({ state }) => state.members.length > 0)
+  const established = configured.filter(({ state }) => state.established)
+  // A bootstrap that has begun gives way to a cluster with a history.
+  const informed = established.length > 0 ? established : configured.filter(({ state }) => state.clusterId === plan.initial.clusterId)
+  const decision = informed[0] === undefined ? withoutCluster(plan, peers) : (asListed(plan, informed) ?? asUnlisted(plan, informed[0]))
+  const bootstraps = !plan.joins && decision.outcome === plan.initial && established.length === 0
+  return bootstraps ? waitingForAll(plan, peers, decision) : decision
+}
+
+/** Delays a bootstrap without all members. Peers that run but have held no election are still part of that bootstrap. */
+function waitingForAll({ initial, aloneAfterMs, waitForAllMs = 0 }: StartPlan, peers: readonly Peer[], decision: Decision): Decision {
+  const agreeing = peers.filter(({ state }) => state !== null && 'clusterId' in state && state.clusterId === initial.clusterId)
+  // A member may be listed with several addresses.
+  const present = new Set(agreeing.map(({ name }) => name))
+  const unheard = peers.filter(({ name }) => !present.has(name))
+  const opening = unheard.find(({ state }) => state?.type === 'starting' && state.hasData === true)
+  if (opening !== undefined) return { ...decision, afterMs: Infinity, reason: `${describePeer(opening)} is opening its data directory` }
+  const isMajority = present.size + 1 > new Set(unheard.map(({ name }) => name)).size
+  // Where no member starts alone, one that runs has already waited, and its own time to find a quorum is running out.
+  const hasPeerWaited = aloneAfterMs === Infinity && waitForAllMs !== Infinity && agreeing.some(({ state }) => state?.type === 'running')
+  if (unheard.length === 0 || !isMajority || hasPeerWaited || waitForAllMs === 0) return decision
+  const reason = `a new cluster waits for all members, in case one of them brings data; missing ${listMissing(unheard, false)}`
+  return { ...decision, preferredMs: waitForAllMs, reason, unheard }
 }
 
 const isOwnAddress = ({ addresses, sameAddress = Object.is }: StartPlan, address: string): boolean =>
@@ -116,18 +139,21 @@ function asUnlisted(plan: StartPlan, peer: Running): Decision {
   return { outcome, afterMs: Math.max(SETTLE_MS, aloneAfterMs), reason: `${reason}; call ${call} there` }
 }
 
-function withoutCluster({ initial: outcome, joins, aloneAfterMs }: StartPlan, peers: readonly Peer[]): Decision {
-  const missing = peers.filter(({ state }) => joins || state?.type !== 'undecided' || state.clusterId !== outcome.clusterId)
+function listMissing(missing: readonly Peer[], joins: boolean): string {
   const why = (state: PeerState | null): string => {
     if (state === null || state.type === 'unreachable') return state?.reason ?? 'no response yet'
     return state.type === 'starting' || joins ? 'it is not part of a cluster yet' : 'it has other members or another clusterToken'
   }
-  const list = missing.map((peer) => `${describePeer(peer)}: ${why(peer.state)}`).join('; ')
-  const reason = `${joins ? 'no running cluster to join' : 'no quorum'}; missing ${list}`
+  return missing.map((peer) => `${describePeer(peer)}: ${why(peer.state)}`).join('; ')
+}
+
+function withoutCluster({ initial: outcome, joins, aloneAfterMs }: StartPlan, peers: readonly Peer[]): Decision {
+  const missing = peers.filter(({ state }) => joins || state?.type !== 'undecided' || state.clusterId !== outcome.clusterId)
+  const reason = `${joins ? 'no running cluster to join' : 'no quorum'}; missing ${listMissing(missing, joins)}`
   if (joins) return { outcome, afterMs: aloneAfterMs, reason }
   if (missing.length === 0) return { outcome, afterMs: 0, reason }
-  // A bare majority waits for the rest, in case one of them brings data.
   const isMajority = 2 * missing.length <= peers.length && missing.every(({ state }) => state?.type === 'unreachable')
   const isAnyStarting = missing.some(({ state }) => state?.type === 'starting')
-  return { outcome, afterMs: isMajority ? SETTLE_MS : Math.max(aloneAfterMs, isAnyStarting ? SETTLE_MS : 0), reason, unheard: missing }
+  const afterMs = isMajority && aloneAfterMs > 0 ? SETTLE_MS : Math.max(aloneAfterMs, isAnyStarting ? SETTLE_MS : 0)
+  return { outcome, afterMs, reason, unheard: missing }
 }

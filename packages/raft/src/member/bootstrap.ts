@@ -14,8 +14,9 @@ import { type Configuration, formatId, foundingConfiguration, type Member } from
 import { type Decision, decide, type Peer, type StartingPoint, type StartPlan } from './bootstrap-decision.js'
 import { describePeer, type PeerState } from './cluster-view.js'
 import { requireKind } from './directory-kind.js'
-import type { MemberLogger } from './options.js'
+import type { Discovery, MemberLogger } from './options.js'
 import { refuseForeignData } from './ownership.js'
+import { forgetRivals, hasLeftRival, recordedRivals, rivalError } from './rival-record.js'
 
 export interface BootstrapOptions extends StartPlan, StoreOptions {
   readonly clock: Clock
@@ -26,6 +27,9 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
   probe(address: string): Promise<PeerState>
   /** Tells peers that this member is undecided, until the returned function is called. */
   answerProbes?(): Promise<() => Promise<void>>
+  readonly announceData?: Discovery['announceData']
+  /** After this long the wait for all members ends early, so that a bootstrap still fits into the caller's deadline. Default: never. */
+  readonly hurryAfterMs?: number
   /** Called repeatedly while there is no decision. Throws to give up. */
   onWaiting?(reason: string): void
   /** Reports a bootstrap without all members. Default: the log. */
@@ -36,19 +40,53 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
 
 const PROBE_INTERVAL_MS = 100
 const POLL_MS = 50
+/** How long a member that has met another cluster waits for members that start with it to show that they have left that cluster. */
+const RIVAL_WAIT_MS = 10_000
 
-/** @throws DATA_DIRECTORY, CONFIG, DISK_REPLACED, REMOVED, CORRUPT (the identity file), or what `onWaiting` throws. */
+/** @throws DATA_DIRECTORY, CONFIG, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH, CORRUPT (the identity file), or what `onWaiting` throws. */
 export async function findStartingPoint(options: BootstrapOptions): Promise<StartingPoint> {
+  const { initial, peers } = options
+  // Without the lock, the port may be needed by the process that has it.
+  const stopAnnouncing = peers.length > 0 && options.lock === undefined ? await options.announceData?.() : undefined
+  const found = await fromDirectory(options).finally(stopAnnouncing)
+  if (found !== null) return found
+  await refuseForeignData(options)
+  return peers.length === 0 && !options.joins ? initial : discover(options)
+}
+
+/** Null for an empty directory. */
+async function fromDirectory(options: BootstrapOptions): Promise<StartingPoint | null> {
   const { fileSystem, directory, crc32, kind, initial, peers } = options
   const stored = await findIdentity(fileSystem, directory, crc32)
-  if (stored === null) {
-    await refuseForeignData(options)
-    return peers.length === 0 && !options.joins ? initial : discover(options)
-  }
+  if (stored === null) return null
+  await requireRivalsGone(options, stored)
   const unused = peers.length === 0 ? null : await unusedConfiguration(options, stored)
   if (unused !== null) await requireKind(options, stored, kind)
   const corrected = unused === null ? null : await reconsider(options, stored, unused)
   return corrected ?? { clusterId: stored.clusterId, memberId: stored.memberId, members: initial.members }
+}
+
+async function requireRivalsGone(options: BootstrapOptions, stored: StoredIdentity): Promise<void> {
+  const { clock, name, directory } = options
+  let rivals = await recordedRivals(options, stored, options.peers)
+  if (rivals.length === 0) return
+  const stopAnswering = options.lock === undefined ? undefined : await options.announceData?.()
+  try {
+    for (const untilMs = clock.now() + RIVAL_WAIT_MS; ; ) {
+      const asked = await Promise.all(rivals.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
+      const remaining = asked.filter(({ state }) => !hasLeftRival(stored, name, state))
+      if (remaining.length === 0) return await forgetRivals(options)
+      if (remaining.some(({ state }) => state.type === 'running')) throw rivalError(directory, remaining)
+      if (clock.now() >= untilMs) throw rivalError(directory, remaining, 'ran')
+      rivals = remaining
+      options.onWaiting?.(`another cluster ran at ${rivals.map(describePeer).join(', ')}`)
+      await new Promise<void>((resolve) => clock.setTimer(PROBE_INTERVAL_MS, resolve))
+    }
+  } catch (error) {
+    throw error instanceof BalsaError && error.code === 'DEADLINE' ? rivalError(directory, rivals, 'ran') : error
+  } finally {
+    await stopAnswering?.()
+  }
 }
 
 async function discover(options: BootstrapOptions): Promise<StartingPoint> {
@@ -72,7 +110,8 @@ async function discover(options: BootstrapOptions): Promise<StartingPoint> {
 }
 
 async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
-  const { clock } = options
+  const { clock, hurryAfterMs = Infinity } = options
+  const hurryAtMs = clock.now() + hurryAfterMs
   const peers = options.peers.map((peer) => ({ ...peer, state: null as Peer['state'], dueMs: -Infinity }))
   let wake = (): void => undefined
   const refresh = async (peer: (typeof peers)[number]): Promise<void> => {
@@ -81,10 +120,12 @@ async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
     peer.dueMs = clock.now() + PROBE_INTERVAL_MS
     wake()
   }
-  for (let held = { afterMs: Infinity, sinceMs: 0 }; ; ) {
+  for (let held = { afterMs: Infinity, preferredMs: 0, sinceMs: 0 }; ; ) {
     const decision = decide(options, peers)
-    if (decision.afterMs !== held.afterMs) held = { afterMs: decision.afterMs, sinceMs: clock.now() }
-    if (clock.now() - held.sinceMs >= held.afterMs) return decision
+    const { afterMs, preferredMs = 0 } = decision
+    const nowMs = clock.now()
+    if (afterMs !== held.afterMs || preferredMs !== held.preferredMs) held = { afterMs, preferredMs, sinceMs: nowMs }
+    if (nowMs - held.sinceMs >= Math.max(afterMs, nowMs >= hurryAtMs ? 0 : preferredMs)) return decision
     options.onWaiting?.(decision.reason)
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(POLL_MS, resolve)

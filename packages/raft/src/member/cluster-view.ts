@@ -17,12 +17,14 @@ export interface ClusterView {
   /** False before the responder's first election. Until then its member list may be a mistake that is about to be corrected. */
   readonly established: boolean
   readonly members: readonly ListedMember[]
+  /** Whether the responder stops if it finds another cluster for its member list. Releases up to 0.3.0 do not. */
+  readonly yields?: boolean
 }
 
 export type PeerState =
   | { readonly type: 'unreachable'; readonly reason: string }
-  /** It is opening or repairing its directory, or waiting to join. */
-  | { readonly type: 'starting' }
+  /** It is opening a directory (`hasData` true), waiting to join (false), or under repair. Releases up to 0.3.0 do not say which. */
+  | { readonly type: 'starting'; readonly hasData?: boolean }
   /** Its directory is empty, and it would bootstrap this cluster. */
   | { readonly type: 'undecided'; readonly clusterId: number }
   | ({ readonly type: 'running' } & ClusterView)

@@ -8,7 +8,7 @@
  */
 import { BalsaError } from '../errors.js'
 import { dumpLog } from '../log/dump-log.js'
-import { homeOf, type StoredIdentity } from '../log/identity-file.js'
+import { findIdentity, homeOf, type StoredIdentity } from '../log/identity-file.js'
 import { readFile, replaceFile } from '../log/replace-file.js'
 import { readSnapshotState } from '../log/snapshot-file.js'
 import { findNewestSnapshot } from '../log/snapshot-store.js'
@@ -61,6 +61,12 @@ async function readLabel({ fileSystem, directory, crc32 }: StoreOptions, { incar
   if (line === '' || sum !== String(crc32(new TextEncoder().encode(line)))) return null
   const label = JSON.parse(line) as Label
   return label.incarnation === incarnation ? label : null
+}
+
+/** Whether the directory was last opened without a peer port. Needs no lock. */
+export async function isSingleNodeDirectory(store: StoreOptions): Promise<boolean> {
+  const stored = await findIdentity(store.fileSystem, store.directory, store.crc32)
+  return stored !== null && (await readLabel(store, stored))?.owner.endsWith(' single') === true
 }
 
 /**

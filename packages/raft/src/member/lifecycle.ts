@@ -16,7 +16,8 @@ import { SelfRepair } from '../repair/self-repair.js'
 import { waitingForDescriptors } from '../repair/waiting-file-system.js'
 import type { CloseOptions } from '../replica/replica.js'
 import { AddressKeeper, type AddressKeeperOptions } from './address-keeper.js'
-import { growthChanges, refuseRivals } from './growth.js'
+import { InvitedError } from './advice.js'
+import { growthChanges } from './growth.js'
 import type { LifecycleOptions, MemberFront } from './options.js'
 import { claimDirectory, type LabelStep } from './ownership.js'
 import { Run } from './run.js'
@@ -52,10 +53,12 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   readonly stopped: Promise<BalsaError | null>
   /** Resolves when `front` has been replaced or the member has stopped. */
   superseded: Promise<unknown> = Promise.resolve()
-  readonly #options: LifecycleOptions<Parts, Front>
+  #options: LifecycleOptions<Parts, Front>
   readonly #repair: SelfRepair
   readonly #stop = new StopSignal()
   #label: LabelStep = () => Promise.resolve()
+  /** Ends the responses to probes that precede the first transport. */
+  #stopAnnouncing: (() => Promise<void>) | undefined
   #onStopped: (error: BalsaError | null) => void = ignore
   #serving: { readonly run: Run; readonly front: Front } | null = null
   #closing: Promise<void> | null = null
@@ -76,12 +79,27 @@ export class Lifecycle<Parts, Front extends MemberFront> {
       random,
       segmentBytes: options.storage?.segmentBytes,
       expectsPeers: options.members.length !== 1,
-      createTransport: network && (({ incarnation }, peers) => network.createTransport({ incarnation, peers, view: () => null })),
+      createTransport:
+        network &&
+        (({ incarnation }, peers) =>
+          network.createTransport({
+            identity: this.#options.identity,
+            incarnation,
+            peers,
+            view: () => null,
+            beforeListen: this.#freePort,
+          })),
       onEvent: (event) => {
         health.record(event)
         repair?.onEvent?.(event)
       },
     })
+  }
+
+  readonly #freePort = async (): Promise<void> => {
+    const stop = this.#stopAnnouncing
+    this.#stopAnnouncing = undefined
+    await stop?.()
   }
 
   /** Of the newest run. It is closed while the member repairs itself. */
@@ -96,20 +114,24 @@ export class Lifecycle<Parts, Front extends MemberFront> {
 
   /** Whether the member will open again after a run has ended with this error. */
   reopensAfter(error: unknown): boolean {
-    return this.#options.reopens !== false && !this.#stop.aborted && (isDamage(error) || isOutOfDescriptors(error))
+    const { reopens, discovery } = this.#options
+    const rejoins = error instanceof InvitedError && error.keepsId && discovery?.findAgain !== undefined
+    return reopens !== false && !this.#stop.aborted && (isDamage(error) || isOutOfDescriptors(error) || rejoins)
   }
 
   /** Resolves when the member takes part in consensus. Nothing stays open if it fails. */
   async start(): Promise<void> {
-    const { signal, waitsAtStart = false } = this.#options
+    const { signal, discovery, waitsAtStart = false } = this.#options
     if (signal?.aborted === true) this.#stop.abort()
     signal?.addEventListener('abort', this.#stop.abort)
     try {
+      if (discovery !== undefined && discovery.peers.length > 0) this.#stopAnnouncing = await discovery.announceData()
       this.#label = await claimDirectory(this.#options)
       await this.#open(undefined, waitsAtStart)
       await this.#grow()
       if (this.#stop.aborted) throw new BalsaError('ABORTED', 'the start of the member was aborted', { cause: signal?.reason })
     } catch (error) {
+      await this.#freePort()
       await this.#serving?.run.close().catch(ignore)
       throw (await this.#serving?.run.ended()) ?? error
     } finally {
@@ -157,10 +179,11 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   }
 
   async #openOnce(waits: boolean): Promise<{ readonly run: Run; readonly parts: Parts }> {
-    const run = new Run(this.#options, this.health, this.#repair, this.#label)
+    const run = new Run(this.#options, { health: this.health, repair: this.#repair, label: this.#label, beforeListen: this.#freePort })
     if (waits && !this.#stop.aborted) this.health.startWaiting()
     try {
       const parts = await this.#options.open(run)
+      await run.refuseRivals()
       if (this.#options.hidesPartialState === true) await this.#catchUp(run)
       return { run, parts }
     } catch (error) {
@@ -191,9 +214,15 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     const changes = growthChanges(this.#options, configuration)
     if (changes.length === 0) return
     await replica.waitFor('caught-up', { signal: this.#stop })
-    // This member already answers probes, so of two single nodes that start together at least one sees the other.
-    await refuseRivals(this.#options, configuration)
     await front.changeMembership(changes, GROW_TIMEOUT_MS)
+  }
+
+  /** Moves a directory that has seen no election to the cluster that waits for it. */
+  async #rejoin(): Promise<void> {
+    const found = await this.#options.discovery?.findAgain?.()
+    if (found === undefined) return
+    const { members, ...identity } = found
+    this.#options = { ...this.#options, identity, members }
   }
 
   async #announceAddress(): Promise<void> {
@@ -248,6 +277,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
       if (this.#stop.aborted) return error
       try {
         this.health.descriptors.start()
+        if (error instanceof InvitedError) await this.#rejoin()
         await this.#open(damage, true)
         if (this.#closing !== null) await this.#current.run.close()
         return 'reopened'

@@ -14,7 +14,8 @@ import type { SelfRepairOptions } from '../repair/self-repair.js'
 import type { ReplicaOptions } from '../replica/options.js'
 import type { Replica } from '../replica/replica.js'
 import type { Configuration, Identity, Member, MemberId } from '../types.js'
-import type { ClusterView } from './cluster-view.js'
+import type { StartingPoint, StartPlan } from './bootstrap-decision.js'
+import type { ClusterView, PeerState } from './cluster-view.js'
 import type { KindOptions, StateKind } from './directory-kind.js'
 
 export type MemberLogger = Readonly<Record<'info' | 'warn' | 'error', (fields: object, message: string) => void>>
@@ -25,10 +26,15 @@ export interface PeerTransport extends Transport {
 }
 
 export interface TransportParts {
+  readonly identity: Identity
   readonly incarnation: number
   readonly peers: IncarnationTable
   /** What to tell a starting member that asks. Null while no replica is open. */
   readonly view: () => ClusterView | null
+  /** The transport must await this before it listens, because the peer port answers probes until then. */
+  readonly beforeListen: () => Promise<void>
+  /** To be called when the transport refuses a member of another cluster. */
+  readonly onForeignHello?: (caller: Identity) => void
 }
 
 export interface MemberNetwork {
@@ -45,8 +51,21 @@ export interface MemberNetwork {
 export interface Growth {
   /** The name that a single node has until it grows. */
   readonly formerName: string
-  /** The listed peers that already run as members of some cluster. */
-  runningPeers(): Promise<readonly Pick<Member, 'name' | 'address'>[]>
+  /** The id of the cluster that empty members with the same member list would bootstrap. */
+  readonly listedClusterId: number
+}
+
+export type ListedPeer = Pick<Member, 'name' | 'address'>
+
+/** How a member and the others in its configured member list find out about each other, without being in one cluster. */
+export interface Discovery extends Pick<StartPlan, 'addresses' | 'sameAddress'> {
+  readonly peers: readonly ListedPeer[]
+  /** Has a timeout of its own, and never rejects. */
+  probe(address: string): Promise<PeerState>
+  /** Tells peers that this member is opening a directory, until the returned function is called. Never rejects. */
+  announceData(): Promise<() => Promise<void>>
+  /** Repeats `findStartingPoint`. Only for an entry point that can reopen with another cluster id. */
+  readonly findAgain?: (() => Promise<StartingPoint>) | undefined
 }
 
 export type ReplicaSettings<Result, Query, Answer> = Omit<
@@ -102,6 +121,8 @@ export interface MemberPorts extends KindOptions {
   readonly network: MemberNetwork | null
   /** Lets a node that has always been alone grow into `members`. */
   readonly growth?: Growth | undefined
+  /** Without it, the member does not notice a second cluster for its member list. */
+  readonly discovery?: Discovery | undefined
   readonly storage?: Pick<DurableStorageOptions, 'walDirectory' | 'segmentBytes' | 'cacheBytes'>
   readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>>
   /** Peers below this cluster version take no part in rollback detection. */

@@ -8,8 +8,8 @@ import { isDamage } from '../repair/files.js'
 import type { Configuration } from '../types.js'
 import { describePeer } from './cluster-view.js'
 import { requireKind, writeLabel } from './directory-kind.js'
-import { refuseRivals } from './growth.js'
 import type { MemberPorts } from './options.js'
+import { refuseRivals } from './rival-watch.js'
 
 /** For a directory without an identity. A user who expects data there must not be given an empty store. */
 export async function refuseForeignData({ fileSystem, directory }: StoreOptions): Promise<void> {
@@ -49,7 +49,7 @@ export function checkOwner(
 export type LabelStep = (incarnation: number) => Promise<void>
 
 /**
- * Changes nothing. Returns the step that labels the directory once the log is open, before the first entry.
+ * Changes no data. Returns the step that labels the directory once the log is open, before the first entry.
  * @throws DATA_DIRECTORY, IDENTITY_MISMATCH, NEWER_VERSION, or CORRUPT for the identity file.
  */
 export async function claimDirectory(ports: MemberPorts): Promise<LabelStep> {

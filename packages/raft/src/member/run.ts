@@ -13,10 +13,13 @@ import { waitingFileSystem } from '../repair/waiting-file-system.js'
 import { FAIL } from '../replica/fail.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../types.js'
-import { directoryGone, diskReplaced, removed, type Subject } from './advice.js'
-import { viewOf } from './cluster-view.js'
+import { directoryGone, diskReplaced, InvitedError, removed, type Subject } from './advice.js'
+import { type ClusterView, describePeer, viewOf } from './cluster-view.js'
 import type { MemberPorts, Meters, PeerTransport, RunContext } from './options.js'
 import { checkOwner, type LabelStep } from './ownership.js'
+import { recordRivals, rivalError } from './rival-record.js'
+import { RivalWatch } from './rival-watch.js'
+import type { Verdict } from './rivals.js'
 import type { StorageHealth } from './storage-health.js'
 import { isGone, watchDirectory, watchRemoval } from './watches.js'
 
@@ -24,7 +27,16 @@ interface Consensus {
   readonly replica: Replica
   readonly storage: DurableStorage
   readonly transport: PeerTransport
+  readonly peers: IncarnationTable
   readonly electionTimeoutMs: number
+}
+
+/** What the runs of one member share. */
+export interface RunParts {
+  readonly health: StorageHealth
+  readonly repair: SelfRepair
+  readonly label: LabelStep
+  readonly beforeListen: () => Promise<void>
 }
 
 const NO_NETWORK: Transport = {
@@ -46,15 +58,20 @@ export class Run implements RunContext {
   readonly #health: StorageHealth
   readonly #repair: SelfRepair
   readonly #label: LabelStep
+  readonly #beforeListen: () => Promise<void>
   readonly #subject: Subject
   readonly #steps: (() => unknown)[] = []
   #consensus: Consensus | null = null
+  #rivals: RivalWatch | null = null
+  /** The write that makes a restart remember another cluster. */
+  #recording: Promise<void> | null = null
   /** A failure that came before the replica existed. */
   #earlyFailure: BalsaError | null = null
   #closeOptions: CloseOptions = {}
   #closing: Promise<void> | null = null
 
-  constructor(ports: MemberPorts, health: StorageHealth, repair: SelfRepair, label: LabelStep) {
+  constructor(ports: MemberPorts, { health, repair, label, beforeListen }: RunParts) {
+    this.#beforeListen = beforeListen
     this.#label = label
     this.#ports = ports
     this.#health = health
@@ -79,10 +96,17 @@ export class Run implements RunContext {
   }
 
   readonly startReplica: RunContext['startReplica'] = async (options, meters = {}) => {
-    const { identity, kind, clock, random, network, logger, minGuardedVersion } = this.#ports
+    const { identity, clock, random, network, logger, minGuardedVersion } = this.#ports
     const { storage, peers } = await this.#openLog(meters)
-    const view = () => (this.#consensus === null ? null : viewOf(identity.clusterId, kind, this.#consensus.replica.status(), peers))
-    const transport = network?.createTransport({ incarnation: storage.incarnation, peers, view }) ?? NO_NETWORK
+    const transport =
+      network?.createTransport({
+        identity,
+        incarnation: storage.incarnation,
+        peers,
+        view: () => this.#view(),
+        beforeListen: this.#beforeListen,
+        onForeignHello: (caller) => this.#rivals?.onForeignHello(caller),
+      }) ?? NO_NETWORK
     const guarded = await this.#repair.attach(transport, storage, this.space, minGuardedVersion)
     const core = { aloneAfterMs: network?.aloneAfterMs(storage, peers) ?? 0, ...options.core, disk: this.space }
     if (core.aloneAfterMs > 0) {
@@ -92,9 +116,50 @@ export class Run implements RunContext {
     const ports = { clock, random, storage, transport: meters.transport?.(guarded) ?? guarded }
     const replica = await Replica.open({ ...options, ...ports, id: identity.memberId, identity, core })
     const { electionTimeoutMs = DEFAULT_ELECTION_TIMEOUT_MS } = core
-    this.#consensus = { replica, storage, transport, electionTimeoutMs }
+    this.#consensus = { replica, storage, transport, peers, electionTimeoutMs }
     this.#watch(this.#consensus)
+    this.#watchRivals(this.#consensus)
     return { replica, storage }
+  }
+
+  #view(): ClusterView | null {
+    if (this.#consensus === null) return null
+    const { identity, kind } = this.#ports
+    const { replica, peers } = this.#consensus
+    return { ...viewOf(identity.clusterId, kind, replica.status(), peers), yields: this.#rivals?.yields ?? false }
+  }
+
+  #watchRivals({ replica, peers }: Consensus): void {
+    const { discovery } = this.#ports
+    if (discovery === undefined || discovery.peers.length === 0) return
+    const rivals = new RivalWatch({ ...this.#ports, discovery }, () => {
+      const { configuration, term } = replica.status()
+      return { configuration, established: term > 0, hasMet: (id) => peers.known(id) !== null }
+    })
+    this.#rivals = rivals
+    rivals.start((verdict) => this.fail(this.#errorFor(verdict)))
+    void replica.closed.then(rivals.stop)
+    this.onClose(() => {
+      rivals.stop()
+      return this.#recording
+    })
+  }
+
+  #errorFor(verdict: Verdict): BalsaError {
+    const ports = this.#ports
+    if (verdict.type === 'invited')
+      return new InvitedError(this.#subject, describePeer(verdict.peer), verdict.id === ports.identity.memberId)
+    this.#recording ??= recordRivals(ports, verdict.peers)
+    return rivalError(ports.directory, verdict.peers)
+  }
+
+  /**
+   * Throws IDENTITY_MISMATCH if this member has to stop for another cluster. It already answers probes, so of two single nodes that start
+   * together at least one sees the other.
+   */
+  async refuseRivals(): Promise<void> {
+    const verdict = this.#rivals?.yields === true ? await this.#rivals.check() : null
+    if (verdict?.type === 'rival') throw this.#errorFor(verdict)
   }
 
   async #openLog(meters: Meters): Promise<{ readonly storage: DurableStorage; readonly peers: IncarnationTable }> {
@@ -138,6 +203,7 @@ export class Run implements RunContext {
   async ended(): Promise<BalsaError | null> {
     const { replica } = this.consensus
     const reason = await replica.closed
+    if (this.#recording !== null) await this.#recording
     // Closing ends the wait for a shortage. Nothing was acknowledged that depends on the abandoned write.
     if (reason === null || (this.#closing !== null && isShortage(reason))) return null
     const { fileSystem, directory } = this.#ports

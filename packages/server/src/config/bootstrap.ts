@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import { formatAddress, parseAddress, preferredAddresses } from '@balsa/host'
 import type { Member, MemberId } from '@balsa/raft'
 import { clusterIdOf, type FoundingMember, memberIdOf } from '../base/ids.js'
+import { parseDuration } from './duration.js'
 import { configError, quoted, type Settings } from './settings.js'
 import { formatUrl, isSameAddress, isWildcard, parseUrl, readUrls, type Url } from './urls.js'
 
@@ -24,6 +25,8 @@ export interface Bootstrap extends ClusterIdentity {
   readonly state: 'new' | 'existing'
   /** Client addresses of the cluster to join. */
   readonly join: readonly string[]
+  /** How long an empty data directory waits for all initial members before it bootstraps. May be Infinity. Default 0. */
+  readonly waitForAllMembersMs?: number
 }
 
 interface Context {
@@ -89,7 +92,15 @@ export function readBootstrap(settings: Settings, context: Context): Bootstrap {
     peerAddresses: new Map([...cluster].map(([member, urls]) => [memberIdOf(token, member), addressesOf(urls)])),
     state,
     join,
+    ...(settings.has('wait-for-all-members') ? { waitForAllMembersMs: readWaitForAll(settings) } : {}),
   }
+}
+
+function readWaitForAll(settings: Settings): number {
+  const text = settings.text('wait-for-all-members') ?? ''
+  const ms = text === 'forever' ? Infinity : parseDuration(text)
+  if (ms === null) throw settings.invalid('wait-for-all-members', "a duration such as 30s, or 'forever'")
+  return ms
 }
 
 const addressesOf = (urls: readonly Url[]): readonly string[] =>

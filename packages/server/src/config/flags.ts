@@ -51,6 +51,12 @@ const MEMBER = {
   name: text('name', 'Name of this member.', 'default'),
   'data-dir': text('directory', 'Directory for the data file, log and snapshots. Default: NAME.balsa'),
   'wal-dir': text('directory', 'Separate directory for the write-ahead log. Default: the data directory.'),
+  'wait-for-all-members': own(
+    text(
+      'duration',
+      "How long a member with an empty data directory waits for all of --initial-cluster before it bootstraps, or 'forever'. Default: no wait.",
+    ),
+  ),
   'wait-for-data-dir': own(
     integer(
       'duration',

@@ -36,8 +36,8 @@ import { mayRename } from './rename.js'
 import { RunningMember } from './running-member.js'
 import { type StartOptions, withProbes } from './slow-start.js'
 
-/** What `openStore` passes to `Member.start` besides its public options. */
-export type EmbeddingOptions = Pick<MemberPorts, 'growth'>
+/** What `openStore` and `balsad` pass to `Member.start` besides their public options. */
+export type EmbeddingOptions = Pick<MemberPorts, 'growth' | 'discovery'>
 
 /** What lasts as long as the member, even when its parts are reopened after corruption. */
 interface MemberHost {
@@ -99,6 +99,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
       members: options.members,
       network: hasPeerPort(options) ? networkOf(host, newest) : null,
       growth: given.growth,
+      discovery: given.discovery,
       storage: { walDirectory: walDir === undefined ? undefined : resolve(walDir) },
       repair: { maxClusterVersion, ...tableRepairs(waitingForDescriptors(fileSystem, health.descriptors), lock.path) },
       hidesPartialState: true,
@@ -180,17 +181,16 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
 }
 
 function networkOf({ options, clock, random }: MemberHost, newest: Newest): MemberNetwork {
-  const { clusterId, memberId, advertisePeer } = options
+  const { advertisePeer } = options
   const clientAddress = hasClientPort(options) ? advertisedClientAddress(options) : ''
   return {
     // A listen address is no proof that the log is wrong.
     advertise: advertisePeer === undefined ? undefined : { peer: advertisePeer, client: clientAddress },
     mayRename: (configuration) => options.allowRename === true && mayRename(configuration, options),
     aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, advertisedPeerAddress(options)),
-    createTransport: ({ incarnation, peers, view }) =>
+    createTransport: ({ peers, view, ...parts }) =>
       (newest.transport = new TcpTransport({
-        identity: { clusterId, memberId },
-        incarnation,
+        ...parts,
         memory: peers,
         ...peerNetwork(options, clock, view, newest.metrics?.peers),
         clientAddress: () => clientAddress,

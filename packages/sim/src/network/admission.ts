@@ -8,6 +8,10 @@ export type Refusal = 'REMOVED' | 'DISK_REPLACED'
  */
 export interface Admission {
   readonly incarnation: number
+  /** Messages between different clusters are refused. */
+  readonly clusterId?: number
+  /** This life has refused a member of another cluster. */
+  foreign?(from: number, clusterId: number): void
   readonly meetings: IncarnationTable
   /** This life listens to a member with this disk from now on. */
   accepted(from: number, incarnation: number): void

@@ -66,6 +66,8 @@ export const MESSAGE_TYPES: readonly (MessageType | null)[] = [
 export interface Link {
   readonly from: number
   readonly to: number
+  /** The cluster of the process that last sent on it. */
+  clusterId?: number | undefined
   /** Why it is cut; open when empty. */
   readonly cuts: Set<string>
   /** Added to the delay of every message. */
@@ -300,6 +302,8 @@ export class SimNetwork {
     }
     // A message dies with its connection, so it never reaches a process that was started with an older release since.
     if (station.versions.max === 1 && (message[0] ?? 0) >= MESSAGE_TYPES.length) return
+    const { clusterId = link.clusterId } = station.admission ?? {}
+    if (link.clusterId !== undefined && link.clusterId !== clusterId) return station.admission?.foreign?.(link.from, link.clusterId)
     if (!station.admits(link.from, incarnation, parcel)) return
     // The caller judges whom it has reached, too.
     const caller = this.#stations.get(link.from)
@@ -364,7 +368,9 @@ class SimTransport implements Transport {
   send(to: MemberId, lane: Lane, message: Uint8Array, version = 1): void {
     if ((commonVersion(this.versions, this.#network.station(to)?.versions ?? this.versions) ?? 0) < version) return
     const known = this.#peers.includes(to) || (this.#callers.has(to) && !this.#removed.has(to))
-    if (this.owner.alive && known) this.#network.send(this.id, to, lane, message, this.admission?.incarnation ?? 0)
+    if (!this.owner.alive || !known) return
+    this.#network.link(this.id, to).clusterId = this.admission?.clusterId
+    this.#network.send(this.id, to, lane, message, this.admission?.incarnation ?? 0)
   }
 
   /**

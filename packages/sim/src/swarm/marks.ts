@@ -24,6 +24,10 @@ const INPUTS = Object.keys({
 
 /** Rare states and moments that a batch of seeds should reach: the reachable part of the list that the simulator is specified by. */
 const STATES: readonly string[] = [
+  'single node grown',
+  'growth with a slow opening',
+  'two clusters before contact',
+  'growing node stays stopped',
   'elections won',
   'vote split',
   'two candidates in one term',

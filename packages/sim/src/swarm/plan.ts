@@ -30,6 +30,7 @@ export const PROFILES = [
   'access',
   'upgrade',
   'recreated',
+  'growth',
   'calm',
   'drills',
   'load',
@@ -235,7 +236,9 @@ const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profil
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
   const random = new SeededRandom(seed)
-  const profile = wanted === 'swarm' ? random.pick(SWARM) : wanted
+  const drawn = wanted === 'swarm' ? random.pick(SWARM) : wanted
+  // Not a share, so that the other seeds stay what they were.
+  const profile = wanted === 'swarm' && seed % 20 === 13 ? 'growth' : drawn
   return withFocus(withServiceLoad(drawProfile(random, seed, profile), random), NO_FAULTS)
 }
 
@@ -254,8 +257,7 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   if (profile === 'churn') return churned(plan, random)
   if (profile === 'leases') return leased(plan, random)
   if (profile === 'drills') return { ...plan, chaosMs: 3000 }
-  // No member may be lost for good before the cluster is re-created.
-  if (profile === 'recreated') return { ...plan, chaosMs: 3000, rates: { ...NO_FAULTS, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
+  if (profile === 'recreated') return recreated(plan)
   // Few faults, so that permissions change often; these make members lag behind the changes.
   if (profile === 'access')
     return { ...plan, crashPerCall: 0, rates: { ...NO_FAULTS, clog: 0.5, partition: 0.1, crash: 0.2, transfer: 0.2 } }
@@ -264,6 +266,16 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   if (profile === 'late') return late(plan, random)
   if (profile === 'sessions') return shortSessions(plan, random)
   return profile === 'deposed' ? deposed(plan, random) : plan
+}
+
+/**
+ * No member may be lost for good before the cluster is re-created. Then each surviving client checks the history with a linearizable read,
+ * all at once, so the read limits must have room for them.
+ */
+function recreated(plan: Plan): Plan {
+  const core = { ...plan.core, maxPendingReads: Math.max(100, plan.core.maxPendingReads ?? 0) }
+  const limits = { ...plan.limits, maxPendingReads: Math.max(50, plan.limits.maxPendingReads) }
+  return { ...plan, core, limits, chaosMs: 3000, rates: { ...NO_FAULTS, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
 }
 
 /** In two seeds of three slow leaders leave within a few election time-outs, or no run would be long enough to see it. */

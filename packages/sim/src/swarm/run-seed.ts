@@ -32,6 +32,7 @@ import { Violation } from '../world/violation.js'
 import { outcomeWithin } from '../world/waiting.js'
 import { type Settle, World } from '../world/world.js'
 import { checkConverged, converged } from './convergence.js'
+import { GrowthRun } from './growth-run.js'
 import { drawPlan, type Plan, type Profile } from './plan.js'
 import { Scenes } from './scenes.js'
 import { type Globals, trapGlobals } from './trapped-globals.js'
@@ -154,7 +155,6 @@ class Run {
       maxInstantEvents: MAX_INSTANT_EVENTS,
       ...(settle === undefined ? {} : { settle }),
     })
-    if (options.onTrace !== undefined) this.world.trace.sink = options.onTrace
     const { scheduler, coverage } = this.world
     this.streams = new SimStreams(scheduler, this.world.random.fork(), coverage)
     this.streams.conditions = { ...plan.streams }
@@ -359,7 +359,7 @@ class Run {
   }
 }
 
-async function violationOf(run: Run, globals: Globals | undefined): Promise<SeedReport['violation']> {
+async function violationOf(run: Run | GrowthRun, globals: Globals | undefined): Promise<SeedReport['violation']> {
   let thrown: unknown = null
   const rejection = await unhandledRejectionOf(globals ?? {}, async () => {
     const restore = globals === undefined ? null : trapGlobals(globals, (found) => run.world.fail(found))
@@ -380,20 +380,21 @@ async function violationOf(run: Run, globals: Globals | undefined): Promise<Seed
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const drawn = drawPlan(seed, options.profile ?? 'swarm')
   const plan = options.adjust?.(drawn) ?? drawn
-  const run = new Run(plan, options)
+  const run = plan.profile === 'growth' ? new GrowthRun(plan, options.settle ?? exactSettle(options.globals ?? {})) : new Run(plan, options)
+  if (options.onTrace !== undefined) run.world.trace.sink = options.onTrace
   const violation = await violationOf(run, options.globals)
-  const { world, workload } = run
+  const { world } = run
   world.tables.addTo(world.coverage)
   return {
     seed,
     profile: plan.profile,
-    size: plan.size,
+    size: world.options.size,
     calm: plan.calm,
     violation,
     virtualMs: world.nowMs,
     events: world.scheduler.executed,
     traceHash: world.trace.hash,
-    operations: { ...workload.history.counts },
+    operations: { ...(run instanceof GrowthRun ? run.counts : run.workload.history.counts) },
     coverage: world.coverage.toRecord(),
   }
 }

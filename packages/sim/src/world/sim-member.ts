@@ -13,7 +13,7 @@ import {
   type StateMachine,
   type Transport,
 } from '@balsa/raft'
-import { FAIL, type StateKind } from '@balsa/raft/internal'
+import { FAIL, type StateKind, type TransportParts } from '@balsa/raft/internal'
 import { type DiskConditions, type DiskHooks, type DiskOperation, DiskPort } from '../disk/disk-port.js'
 import { SimDisk } from '../disk/sim-disk.js'
 import { SimRepair } from '../disk/sim-repair.js'
@@ -124,6 +124,8 @@ export class SimMember {
   readonly initialConfiguration: Configuration
   /** What its next process is started with. */
   flags: { readonly clusterId: number; readonly members: readonly Member[]; readonly address: string }
+  /** The members that its probes do not reach, although their messages reach it. */
+  readonly deafTo = new Set<number>()
   process: SimProcess | null = null
   life: Life | null = null
   lives = 0
@@ -272,12 +274,14 @@ export class SimMember {
     return life
   }
 
-  connect(life: Life, incarnation: number, meetings: IncarnationTable): Transport {
+  connect(life: Life, { identity, incarnation, peers: meetings, onForeignHello }: TransportParts): Transport {
     if (life.alive) this.incarnation = incarnation
     life.meetings = meetings
     return this.world.network.transport(this.id, life, {
       incarnation,
       meetings,
+      clusterId: identity.clusterId,
+      foreign: (from, clusterId) => onForeignHello?.({ clusterId, memberId: asMemberId(from) }),
       accepted: (from, given) => this.#accepted(from, given),
       refused: (why) => this.#refused(life, why),
     })

@@ -2,14 +2,16 @@
  * One process of a simulated member: the production lifecycle on simulated ports, from the bootstrap decision to the stop. The invariants
  * follow one state machine per `Life`, so each repair and each reopening within the process begins a new life.
  */
-import { BalsaError, type Clock, crc32, type FileSystem, isDamage, RaftCore, type RepairEvent } from '@balsa/raft'
+import { BalsaError, type Clock, crc32, type FileSystem, isDamage, RaftCore, type RepairEvent, type TransportHandlers } from '@balsa/raft'
 import {
+  type BootstrapOptions,
   type ClusterView,
   changesAtLeader,
   findStartingPoint,
   Lifecycle,
   type MemberFront,
   type MemberNetwork,
+  type MemberPorts,
   type PeerState,
   type RunContext,
 } from '@balsa/raft/internal'
@@ -18,11 +20,16 @@ import { ObservedMachine } from './observed-machine.js'
 import type { AnyReplica, Life, SimMember } from './sim-member.js'
 
 const PROBE_MS = 1
+const OPENING: PeerState = { type: 'starting', hasData: true }
 /** So that the handshake, too, has to refuse a member that has lost its disk. */
 const PROBE_LOSS = 0.5
 
 /** Coverage points, by the beginning of the lifecycle's log message. */
 const NOTES = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
+
+/** The operator who renames a member also changes its flags. */
+const toState = (view: ClusterView | null): PeerState | null =>
+  view && { type: 'running', ...view, members: view.members.map((listed) => ({ ...listed, name: `m${listed.id}` })) }
 
 export class SimProcess {
   /** What the process tells a peer that is starting. */
@@ -33,6 +40,8 @@ export class SimProcess {
   #life: Life
   /** Null until it has started. */
   #lifecycle: Lifecycle<AnyReplica, MemberFront> | null = null
+  /** Its response to probes while it has no view. */
+  #announced: PeerState | null = null
   #hasOpened = false
   #isStopping = false
 
@@ -87,7 +96,7 @@ export class SimProcess {
     }
     const logger = { info: log, warn: log, error: log }
     const ports = { fileSystem: this.#fileSystem, clock: this.#clock, directory: disk.home, crc32, kind, logger, name: `m${id}` }
-    const { members, ...identity } = await findStartingPoint({
+    const usual: BootstrapOptions = {
       ...ports,
       addresses: [flags.address],
       initial: { clusterId: flags.clusterId, memberId: id, members: flags.members },
@@ -95,9 +104,12 @@ export class SimProcess {
       aloneAfterMs: 0,
       peers: world.founding.members.filter((peer) => peer.id !== id),
       probe: (address) => this.#probe(Number(address.slice(1))),
-    })
+    }
+    const { plan, ...discovering } = this.#withDiscovery(usual)
+    const { members, ...identity } = await findStartingPoint(plan)
     const lifecycle = new Lifecycle<AnyReplica, MemberFront>({
       ...ports,
+      ...discovering,
       identity,
       members,
       // A fault renames members.
@@ -114,16 +126,38 @@ export class SimProcess {
     return (await lifecycle.stopped) ?? lifecycle.close().then(() => null)
   }
 
+  #withDiscovery(usual: BootstrapOptions): { readonly plan: BootstrapOptions } & Pick<MemberPorts, 'growth' | 'discovery'> {
+    const { world, flags, id } = this.#member
+    if (world.options.discovery === undefined) return { plan: usual }
+    const announce = (state: PeerState) => async () => {
+      this.#announced = state
+      return async () => void (this.#announced = null)
+    }
+    const plan = {
+      ...usual,
+      ...world.options.discovery,
+      peers: flags.members.filter((peer) => peer.id !== id),
+      answerProbes: announce({ type: 'undecided', clusterId: flags.clusterId }),
+      announceData: announce(OPENING),
+    }
+    const growth = { formerName: usual.name, listedClusterId: flags.clusterId }
+    return { plan, growth, discovery: { ...plan, findAgain: () => findStartingPoint(plan) } }
+  }
+
   async #probe(to: number): Promise<PeerState> {
-    const { world, id, random } = this.#member
+    const { world, id, random, deafTo } = this.#member
     await new Promise<void>((resolve) => this.#clock.setTimer(PROBE_MS, resolve))
     const peer = world.member(to)
-    const isCut = world.network.link(id, to).cuts.size + world.network.link(to, id).cuts.size > 0
+    const isCut = world.network.link(id, to).cuts.size + world.network.link(to, id).cuts.size > 0 || deafTo.has(to)
+    if (world.options.discovery !== undefined && !isCut && peer.life !== null && peer.process !== null) {
+      const early = peer.process.#announced
+      if (early !== null) return early
+      // The transport listens, and the replica may not serve yet.
+      if (world.network.station(to) !== undefined) return toState(peer.process.view()) ?? OPENING
+    }
     const responds = peer.running && peer.life?.paused === false && !isCut && !random.bool(world.options.probeLoss ?? PROBE_LOSS)
     const view = responds ? (peer.process?.view() ?? null) : null
-    if (view === null) return { type: 'unreachable', reason: 'no response' }
-    // The operator who renames a member also changes its flags.
-    return { type: 'running', ...view, members: view.members.map((listed) => ({ ...listed, name: `m${listed.id}` })) }
+    return toState(view) ?? { type: 'unreachable', reason: 'no response' }
   }
 
   #network(): MemberNetwork {
@@ -131,9 +165,12 @@ export class SimProcess {
     return {
       advertise: { peer: member.flags.address },
       aloneAfterMs: () => 0,
-      createTransport: ({ incarnation, peers, view }) => {
-        this.view = view
-        return member.connect(this.#life, incarnation, peers)
+      createTransport: (parts) => {
+        this.view = parts.view
+        const transport = member.connect(this.#life, parts)
+        if (this.#announced === null) return transport
+        const start = transport.start.bind(transport)
+        return Object.assign(transport, { start: (handlers: TransportHandlers) => parts.beforeListen().then(() => start(handlers)) })
       },
     }
   }

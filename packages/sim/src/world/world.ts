@@ -46,6 +46,8 @@ export interface WorldOptions {
   readonly observers: readonly Observer[]
   /** Share of a starting member's questions to its peers that get no response. Default 0.5. */
   readonly probeLoss?: number
+  /** Members treat their flags as `openStore` does its options: they wait for each other, grow, and look for a second cluster. */
+  readonly discovery?: { readonly waitForAllMs: number; readonly aloneAfterMs: number }
   /** Receives the lifecycle's log messages. */
   readonly log?: (message: string, member: number) => void
   readonly settle?: Settle
@@ -285,6 +287,7 @@ export class World {
 function excused(life: Life, error: BalsaError): boolean {
   const fault = EXCUSABLE[error.code]
   if (fault !== undefined && life.excuses.has(fault)) return true
+  if (error.code === 'IDENTITY_MISMATCH') return life.member.world.options.discovery !== undefined
   if (error.code === 'DATA_DIRECTORY') return life.member.wiped
   const isDamage = error.code === 'CORRUPT' || error.code === 'MISSING_SEGMENT'
   return life.member.damaged && isDamage

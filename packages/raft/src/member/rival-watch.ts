@@ -1,0 +1,99 @@
+/** Asks the listed peers that may be in another cluster, once a second. rivals.ts judges their responses. */
+import type { Timer } from '../ports/clock.js'
+import type { Configuration, Identity } from '../types.js'
+import type { Peer } from './bootstrap-decision.js'
+import { growthChanges } from './growth.js'
+import type { Discovery, MemberPorts } from './options.js'
+import { recordRivals, rivalError } from './rival-record.js'
+import { isProvisional, judge, peersToAsk, type Standing, type Verdict } from './rivals.js'
+
+const INTERVAL_MS = 1000
+/** A peer that has just called may be reopening its port. */
+const SILENT_PROBES = 2
+
+type Ports = MemberPorts & { readonly discovery: Discovery }
+
+export class RivalWatch {
+  readonly #ports: Ports
+  readonly #standing: () => Standing
+  /** By name: the peers that called as members of the other cluster, and how many probes they have left unanswered since. */
+  readonly #callers = new Map<string, { silences: number }>()
+  #timer: Timer | null = null
+  #onVerdict: ((verdict: Verdict) => void) | null = null
+
+  constructor(ports: Ports, standing: () => Standing) {
+    this.#ports = ports
+    this.#standing = standing
+  }
+
+  /** Whether this member stops if it finds another cluster. */
+  get yields(): boolean {
+    return isProvisional(this.#ports, this.#standing().configuration)
+  }
+
+  /** Calls `onVerdict` at most once. */
+  start(onVerdict: (verdict: Verdict) => void): void {
+    this.#onVerdict = onVerdict
+    this.#schedule(INTERVAL_MS)
+  }
+
+  readonly stop = (): void => {
+    this.#onVerdict = null
+    this.#timer?.cancel()
+    this.#timer = null
+  }
+
+  /**
+   * The transport has refused a member of another cluster. That is the only evidence if probes do not get through: behind a firewall that
+   * is open in one direction, or from release 0.1.0. It counts only for the cluster that this very member list bootstraps.
+   */
+  onForeignHello({ clusterId, memberId }: Identity): void {
+    const { growth, members } = this.#ports
+    const name = members.find(({ id }) => id === memberId)?.name
+    if (clusterId !== growth?.listedClusterId || name === undefined || this.#callers.has(name) || !this.yields) return
+    this.#callers.set(name, { silences: 0 })
+    if (this.#timer !== null) this.#schedule(0)
+  }
+
+  async check(): Promise<Verdict | null> {
+    const ports = this.#ports
+    const callers = new Map(this.#callers)
+    const peers = await ask(ports, this.#standing())
+    const verdict = judge(ports, this.#standing(), peers)
+    for (const { name, state } of peers) {
+      const caller = callers.get(name)
+      if (caller === undefined) continue
+      if (state?.type === 'unreachable') caller.silences++
+      else this.#callers.delete(name)
+    }
+    const silent = ports.discovery.peers.filter(({ name }) => (this.#callers.get(name)?.silences ?? 0) >= SILENT_PROBES)
+    return verdict ?? (silent.length > 0 && this.yields ? { type: 'rival', peers: silent } : null)
+  }
+
+  #schedule(delayMs: number): void {
+    this.#timer?.cancel()
+    this.#timer = this.#ports.clock.setTimer(delayMs, () => {
+      this.#timer = null
+      void this.check().then((verdict) => this.#checked(verdict))
+    })
+  }
+
+  #checked(verdict: Verdict | null): void {
+    if (this.#onVerdict === null) return
+    if (verdict === null) this.#schedule(INTERVAL_MS)
+    else this.#onVerdict(verdict)
+  }
+}
+
+const ask = (ports: Ports, standing: Standing): Promise<readonly Peer[]> =>
+  Promise.all(peersToAsk(ports, standing).map(async (peer) => ({ ...peer, state: await ports.discovery.probe(peer.address) })))
+
+/** Throws IDENTITY_MISMATCH if the stopped member is to grow and a listed peer already belongs to a cluster. */
+export async function refuseRivals({ discovery, ...rest }: MemberPorts, configuration: Configuration): Promise<void> {
+  if (discovery === undefined || growthChanges(rest, configuration).length === 0) return
+  const ports = { ...rest, discovery }
+  const verdict = await new RivalWatch(ports, () => ({ configuration, established: true, hasMet: () => false })).check()
+  if (verdict?.type !== 'rival') return
+  await recordRivals(ports, verdict.peers)
+  throw rivalError(ports.directory, verdict.peers)
+}

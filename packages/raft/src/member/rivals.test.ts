@@ -1,0 +1,85 @@
+import { expect, it } from 'vitest'
+import { asMemberId, type Configuration, foundingConfiguration } from '../types.js'
+import type { ClusterView, ListedMember } from './cluster-view.js'
+import { judge, peersToAsk, type RivalPorts, type Standing } from './rivals.js'
+
+const [SINGLE, LISTED] = [1, 2]
+const member = (name: string, id: number) => ({ id: asMemberId(id), name, address: `${name}:1`, clientAddress: '' })
+const [a, b, c] = [member('a', 1), member('b', 2), member('c', 3)]
+/** The single node keeps its id when it grows. */
+const grown = member('a', 9)
+const listed = (role: string, met: boolean | undefined, ...members: (typeof a)[]): ListedMember[] =>
+  members.map((each) => ({ ...each, role, met }))
+
+const portsOf = (own: typeof a, clusterId: number): RivalPorts => ({
+  identity: { clusterId, memberId: own.id },
+  name: own.name,
+  members: [a, b, c],
+  growth: { formerName: 'default', listedClusterId: LISTED },
+  discovery: { peers: [a, b, c].filter(({ name }) => name !== own.name), addresses: [own.address] },
+})
+const standing = (voters: (typeof a)[], learners: (typeof a)[] = [], more: Partial<Configuration> = {}): Standing => ({
+  configuration: { ...foundingConfiguration(voters), members: [...voters, ...learners], learners: learners.map(({ id }) => id), ...more },
+  established: true,
+  hasMet: () => false,
+})
+const at = (peer: typeof a, view: Partial<ClusterView>) => ({
+  ...peer,
+  state: { type: 'running', clusterId: LISTED, kind: 'store', established: true, members: [], ...view } as const,
+})
+
+const growing = standing([grown], [b, c])
+const bootstrapped = { members: [...listed('voter', false, a, b), ...listed('voter', true, c)] }
+const growingView = { clusterId: SINGLE, members: [...listed('voter', false, grown), ...listed('learner', false, b, c)] }
+
+it('stops a growing node for a cluster at a listed address, and names every member that is known to be in it', () => {
+  expect(judge(portsOf(grown, SINGLE), growing, [at(b, bootstrapped)])).toEqual({ type: 'rival', peers: [b, c] })
+  expect(judge(portsOf(grown, SINGLE), growing, [at(b, growingView)])).toBeNull()
+})
+
+it('lets a node grow beside members without an election, unless they are a majority', () => {
+  const [atB, atC] = [at(b, { ...bootstrapped, established: false }), at(c, { ...bootstrapped, established: false })]
+  expect(judge(portsOf(grown, SINGLE), growing, [atB])).toBeNull()
+  expect(judge(portsOf(grown, SINGLE), growing, [atB, atC])).toMatchObject({ type: 'rival' })
+})
+
+it('tells a second single node from a learner that lags, although all have the same cluster id', () => {
+  const named = (name: string) => at(b, { clusterId: SINGLE, members: listed('voter', false, member(name, 9)) })
+  expect(judge(portsOf(grown, SINGLE), growing, [named('b')])).toMatchObject({ type: 'rival' })
+  expect(judge(portsOf(grown, SINGLE), growing, [named('default')])).toBeNull()
+  expect(judge(portsOf(grown, SINGLE), standing([member('default', 9)]), [named('default')])).toMatchObject({ type: 'rival' })
+})
+
+it('stops a bootstrapped cluster only for a growing node that does not stop itself', () => {
+  const verdict = (view: Partial<ClusterView>) => judge(portsOf(b, LISTED), standing([a, b, c]), [at(a, view)])
+  expect(verdict({ ...growingView, yields: true })).toBeNull()
+  expect(verdict(growingView)).toEqual({ type: 'rival', peers: [a] })
+})
+
+it.each([
+  ['other names', listed('learner', false, member('x', 2))],
+  ['the same names at other addresses', listed('learner', false, { ...b, address: 'elsewhere:1' })],
+  ['the same list and another token', listed('voter', false, a, b, c)],
+])('ignores a stray node with %s', (_, members) => {
+  expect(judge(portsOf(b, LISTED), standing([a, b, c]), [at(a, { clusterId: 5, members })])).toBeNull()
+})
+
+it('does not stop a recovered member for the cluster that it was recovered from', () => {
+  const recovered = { ...portsOf(a, 5), growth: undefined }
+  for (const met of [true, undefined])
+    expect(judge(recovered, standing([a]), [at(b, { members: listed('voter', met, a, b, c) })])).toBeNull()
+  expect(judge(recovered, standing([a]), [at(b, bootstrapped)])).toMatchObject({ type: 'rival' })
+})
+
+it('invites a member without an election into the cluster that lists it', () => {
+  const unused = { ...standing([a, b, c]), established: false }
+  expect(judge(portsOf(b, LISTED), unused, [at(a, growingView)])).toMatchObject({ type: 'invited', id: b.id })
+})
+
+it('asks only peers that can be in another cluster', () => {
+  const ports = portsOf(grown, SINGLE)
+  expect(peersToAsk(ports, growing)).toEqual([b, c])
+  expect(peersToAsk(ports, { ...standing([grown, b, c]), hasMet: (id) => id === b.id })).toEqual([c])
+  expect(peersToAsk(ports, { ...standing([grown, b], [c]), hasMet: (id) => id === b.id })).toEqual([])
+  expect(peersToAsk(ports, standing([grown], [], { removed: [b.id, c.id] }))).toEqual([])
+})

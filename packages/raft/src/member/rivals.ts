@@ -1,0 +1,105 @@
+/**
+ * Decides which of two clusters for one member list stops. They come about when empty members bootstrap without having heard from a node
+ * that brings data, or when two nodes bring data.
+ *
+ * A cluster is provisional while its voters are no majority of the list. Each listed member is in one cluster, so at most one of the two is
+ * not provisional. Members of a provisional cluster stop when they find the other. Releases up to 0.3.0 do not, and say so by omitting
+ * `yields`; then the bootstrapped cluster stops instead.
+ *
+ * Only a response from a listed address counts. Unless this member is a growing single node, the other cluster must also list it by name
+ * and address, so a node of an unrelated cluster stops nothing.
+ */
+import type { Configuration, Identity, MemberId } from '../types.js'
+import type { Peer } from './bootstrap-decision.js'
+import type { ClusterView, ListedMember } from './cluster-view.js'
+import { growthChanges } from './growth.js'
+import type { Discovery, ListedPeer, MemberPorts } from './options.js'
+
+export type RivalPorts = Pick<MemberPorts, 'identity' | 'name' | 'members' | 'growth'> & {
+  readonly discovery: Pick<Discovery, 'peers' | 'addresses' | 'sameAddress'>
+}
+
+/** What a member knows about its own cluster. */
+export interface Standing {
+  readonly configuration: Configuration
+  /** Whether this member has seen an election. */
+  readonly established: boolean
+  hasMet(id: MemberId): boolean
+}
+
+export type Verdict =
+  /** `peers` are the listed members that are known to be in the other cluster. */
+  | { readonly type: 'rival'; readonly peers: readonly ListedPeer[] }
+  /** This member has promised nothing yet, and the cluster of `peer` waits for it to join under the id `id`. */
+  | { readonly type: 'invited'; readonly peer: ListedPeer; readonly id: MemberId }
+
+type Running = ListedPeer & { readonly state: ClusterView }
+
+const namesOf = (peers: readonly ListedPeer[]): ReadonlySet<string> => new Set(peers.map(({ name }) => name))
+
+/** A cluster that has removed a member has outgrown its list. */
+export function isProvisional({ identity, discovery }: RivalPorts, { members, voters, removed }: Configuration): boolean {
+  const listed = namesOf(discovery.peers)
+  const voting = members.filter(({ id, name }) => voters.includes(id) && (id === identity.memberId || listed.has(name)))
+  return voters.length > 0 && removed.length === 0 && 2 * voting.length <= listed.size + 1
+}
+
+/** Whether this member is a single node that no listed member has joined as a voter yet. */
+export const isGrowing = (ports: RivalPorts, configuration: Configuration): boolean =>
+  ports.growth !== undefined && isProvisional(ports, configuration) && configuration.voters.every((id) => id === ports.identity.memberId)
+
+/** The listed peers that may be in another cluster. None, once the cluster is complete. */
+export function peersToAsk(ports: RivalPorts, standing: Standing): readonly ListedPeer[] {
+  const { configuration, established } = standing
+  const { peers } = ports.discovery
+  if (!established || isProvisional(ports, configuration)) return peers
+  const unmet = configuration.members.filter(({ id }) => configuration.voters.includes(id) && !standing.hasMet(id))
+  return peers.filter(({ name }) => unmet.some((member) => member.name === name))
+}
+
+/** All single nodes have the same cluster id and member id. Two of them differ only in the name that they give to that member id. */
+export const isOtherSingleNode = ({ memberId }: Identity, name: string, view: ClusterView): boolean =>
+  view.members.some((member) => member.id === memberId && member.name !== name)
+
+function isOtherCluster(ports: RivalPorts, configuration: Configuration, view: ClusterView): boolean {
+  if (view.clusterId !== ports.identity.clusterId) return true
+  if (growthChanges(ports, configuration).length > 0) return isOtherSingleNode(ports.identity, ports.name, view)
+  // A learner that lags still has the name from before the growth, which is not in the list.
+  const listed = new Set([ports.name, ...namesOf(ports.discovery.peers)])
+  const ours = configuration.members.filter(({ name }) => listed.has(name))
+  return view.members.some(({ id, name }) => listed.has(name) && ours.some((own) => own.id === id && own.name !== name))
+}
+
+function entryIn({ name, discovery: { addresses, sameAddress = Object.is } }: RivalPorts, view: ClusterView): ListedMember | undefined {
+  return view.members.findLast((member) => member.name === name && addresses.some((own) => sameAddress(own, member.address)))
+}
+
+export function judge(ports: RivalPorts, standing: Standing, peers: readonly Peer[]): Verdict | null {
+  const { configuration } = standing
+  const others = peers.flatMap(({ state, ...peer }) =>
+    state?.type === 'running' && isOtherCluster(ports, configuration, state) ? [{ ...peer, state }] : [],
+  )
+  const established = others.filter(({ state }) => state.established)
+  if (isGrowing(ports, configuration)) {
+    // Members without an election can still join this cluster, unless they are enough to elect a leader.
+    const isMajority = 2 * namesOf(others).size > namesOf(ports.discovery.peers).size + 1
+    return rivalry(ports, isMajority ? others : established)
+  }
+  const expecting = established.flatMap((peer) => {
+    const entry = entryIn(ports, peer.state)
+    // A cluster that has met this member is the one that it was recovered from. Only growth is safe to stop if the release does not say.
+    const isUnmet = entry?.met === false || (entry?.met === undefined && (entry?.role === 'learner' || ports.growth !== undefined))
+    return entry !== undefined && isUnmet ? [{ ...peer, entry }] : []
+  })
+  const inviting = expecting.filter(({ entry }) => entry.role === 'learner')
+  if (!standing.established) return inviting[0] === undefined ? null : { type: 'invited', peer: inviting[0], id: inviting[0].entry.id }
+  return rivalry(ports, isProvisional(ports, configuration) ? expecting : inviting.filter(({ state }) => state.yields !== true))
+}
+
+function rivalry({ discovery }: RivalPorts, rivals: readonly Running[]): Verdict | null {
+  if (rivals.length === 0) return null
+  const met = rivals.flatMap(({ state }) => state.members.filter((member) => member.met === true))
+  const isRival = ({ name, address }: ListedPeer): boolean =>
+    [...rivals, ...met].some((other) => other.name === name && other.address === address)
+  return { type: 'rival', peers: discovery.peers.filter(isRival) }
+}

@@ -1,0 +1,29 @@
+// @ts-check
+/** Growth, and files that are touched while a member runs. */
+/** @type {import('../catalogue.mjs').Mutant[]} */
+export const lifecycle = [
+  {
+    key: 'GR1',
+    title: 'a growing node looks for another cluster only when it starts',
+    patches: [['raft/member/rival-watch', 'this.#onVerdict = onVerdict;', '']],
+    swarm: ['growth'],
+  },
+  {
+    key: 'GR2',
+    title: 'a restart forgets the other cluster',
+    patches: [['raft/member/bootstrap', 'await requireRivalsGone(options, stored);', '']],
+    swarm: ['growth'],
+  },
+  {
+    key: 'GR3',
+    title: 'a majority bootstraps without waiting for a silent member',
+    patches: [['raft/member/bootstrap-decision', 'preferredMs: waitForAllMs', 'preferredMs: 0']],
+    swarm: ['growth'],
+  },
+  {
+    key: 'GR4',
+    title: 'a node with data answers no probes while it opens',
+    patches: [['raft/member/lifecycle', 'this.#stopAnnouncing = await discovery.announceData();', ';']],
+    swarm: ['growth'],
+  },
+]

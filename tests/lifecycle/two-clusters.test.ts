@@ -1,0 +1,107 @@
+/** No start order leaves two clusters that serve one member list. The simulator's `growth` profile draws the timing. */
+import { Socket } from 'node:net'
+import { PeerPort } from '@balsa/host'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { ENTRY_POINTS, type EntryPoint, nodeSite } from './sites.js'
+
+const PATIENT = { timeout: 60_000 }
+const NO_WAIT = { waitForAllMembersMs: 0 }
+const ANOTHER_CLUSTER = { code: 'IDENTITY_MISMATCH', message: expect.stringContaining('another cluster') }
+
+type NodeSite = Awaited<ReturnType<typeof nodeSite>>
+
+async function siteWithData(entryPoint: EntryPoint): Promise<NodeSite> {
+  const site = await nodeSite(entryPoint)
+  const node = await site.start('m1', entryPoint === 'openStore' || entryPoint === 'replicate' ? { single: true } : { alone: true })
+  await node.add()
+  await node.close()
+  return site
+}
+
+/** Connections to `address` fail. */
+function block(site: NodeSite, address: string): void {
+  const connect = Reflect.get(Socket.prototype, 'connect') as (this: Socket, ...args: unknown[]) => Socket
+  const portOf = (text: string) => Number(text.split(':')[1])
+  const spy = vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket, ...args: unknown[]) {
+    const [target] = args.flat() as [{ port?: number }]
+    if (target.port === portOf(address)) target.port = portOf(site.spare)
+    return connect.apply(this, args)
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
+const bootstrapOthers = (site: NodeSite) => Promise.all([site.start('m2', NO_WAIT), site.start('m3', NO_WAIT)])
+
+describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
+  it('stops the node with the data when the others bootstrap without it, and keeps it stopped until they are empty again', async () => {
+    const site = await siteWithData(entryPoint)
+    const m1 = await site.start('m1')
+    block(site, site.members.m1)
+    const others = await bootstrapOthers(site)
+    expect(await m1.stopped).toMatchObject(ANOTHER_CLUSTER)
+    await m1.close()
+    expect(await others[0].add()).toBe(1)
+    await expect(site.start('m1')).rejects.toMatchObject(ANOTHER_CLUSTER)
+    await Promise.all(others.map((node) => node.close()))
+    // balsad has no timeout to shorten.
+    if (entryPoint !== 'balsad') await expect(site.start('m1', { openTimeoutMs: 200 })).rejects.toMatchObject(ANOTHER_CLUSTER)
+    await Promise.all([site.erase('m2'), site.erase('m3')])
+    const joining = ['m2', 'm3'].map((name) => site.start(name, { join: true, openTimeoutMs: 3000 }).catch(() => null))
+    expect(await (await site.start('m1')).add()).toBe(2)
+    await Promise.all(joining)
+  })
+
+  it('waits for all members when told to', async () => {
+    const site = await nodeSite(entryPoint)
+    const all = { waitForAllMembersMs: Infinity }
+    const early = Promise.all([site.start('m1', all), site.start('m2', all)])
+    await expect.poll(() => site.log(), PATIENT).toMatch(/waits for all members.*missing m3/)
+    expect([await site.files('m1'), await site.files('m2')].flat().join()).not.toContain('identity')
+    const m3 = await site.start('m3', all)
+    await early
+    expect(await m3.add()).toBe(1)
+  })
+})
+
+describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entryPoint) => {
+  it('grows although it starts long after the others', async () => {
+    const site = await siteWithData(entryPoint)
+    const others = Promise.all([site.start('m2'), site.start('m3')])
+    await expect.poll(() => site.log(), PATIENT).toMatch(/is waiting: .*missing m1/)
+    await site.start('m1')
+    expect(await (await others)[1].add()).toBe(2)
+  })
+
+  it('stops for a cluster that calls it but answers no probes, as release 0.1.0 does', async () => {
+    const site = await siteWithData(entryPoint)
+    const others = await bootstrapOthers(site)
+    await others[0].add()
+    const spy = vi.spyOn(PeerPort.prototype, 'getMembers').mockRejectedValue(new Error('socket hang up'))
+    onTestFinished(() => spy.mockRestore())
+    expect(
+      await site.start('m1').then(
+        ({ stopped }) => stopped,
+        (error: unknown) => error,
+      ),
+    ).toMatchObject(ANOTHER_CLUSTER)
+    expect(await others[1].add()).toBe(2)
+  })
+
+  it('answers probes while its previous process still holds the directory', async () => {
+    const site = await siteWithData(entryPoint)
+    const previous = await site.start('m1', { single: true })
+    const next = site.start('m1', { waitForDataDirMs: Infinity })
+    const probe = async () => (await fetch(`http://${site.members.m1}/members`)).json()
+    await expect.poll(probe, PATIENT).toEqual({ starting: true, hasData: true })
+    await previous.close()
+    expect(await (await next).add()).toBe(2)
+  })
+})
+
+it.each(['replicate', 'Replica'] as const)('a member of %s that has started alone joins the node with the data', async (entryPoint) => {
+  const site = await siteWithData(entryPoint)
+  const m2 = await site.start('m2')
+  await site.start('m1')
+  await expect.poll(() => site.log(), PATIENT).toContain('starting again with the current')
+  expect(await m2.add()).toBe(2)
+})
