@@ -6,19 +6,21 @@
  *     NAME.js, NAME.cjs         each entry point as an ES module, and as CommonJS for loaders that cannot require one
  *     NAME.d.ts, NAME.d.cts     both re-export types/, so that a class has one type in both kinds of module
  *     types/                    declared as CommonJS, which either kind may import
- *     node_modules/@balsa/      the modules behind `balsa/raft` and the other lower-level ES entry points
+ *     NAME-HASH.js, .cjs        the code, which the entry points and balsactl share
+ *     balsad.js                 one file, in which the engine makes faster code
+ *     worker-source.cjs         a member's thread, likewise in one piece, as text that survives an application's bundler
+ *     member.worker.js          runs that text
  */
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { rolldown } from 'rolldown'
-import { COMMONJS, inlinedFiles, isExternal } from './bundle/inlined.mjs'
+import { linkEntries } from './bundle/chunks.mjs'
+import { COMMONJS, inlinedLibraries, isExternal, SHARED_WORKER, writeWorker } from './bundle/inlined.mjs'
 import { joinModules, OUTPUT } from './join-modules.mjs'
 import { root } from './processes.mjs'
 
 const BALSA = join(root, 'packages/balsa')
 const BUNDLE = join(BALSA, 'dist/bundle')
 const TYPES = join(BUNDLE, 'types')
-const PROGRAMS = ['balsad', 'balsactl']
 const OWN_ENTRIES = ['index', 'keyv']
 
 /** @typedef {{ name: string, version: string, workspaces: string[], exports: Record<string, Target> }} Manifest */
@@ -33,17 +35,11 @@ const modulesOf = (folder) =>
     .filter((path) => /(?<!\.d|\.test|\.test-support)\.ts$/.test(path))
     .map((path) => path.slice(0, -'.ts'.length))
 
-/** Workers lie beside the chunks, which find them through `import.meta.url`. @param {string} folder */
-const workersOf = (folder) =>
-  modulesOf(folder)
-    .filter((path) => path.endsWith('.worker'))
-    .map((path) => ({ name: basename(path), file: join(folder, `dist/${path}.js`) }))
-
-/** @param {string} folder @param {string} target @param {readonly string[]} extensions */
-function copyCompiled(folder, target, extensions) {
+/** @param {string} folder @param {string} target */
+function copyDeclarations(folder, target) {
   for (const path of modulesOf(folder)) {
     mkdirSync(dirname(join(target, path)), { recursive: true })
-    for (const extension of extensions) copyFileSync(join(folder, 'dist', path + extension), join(target, path + extension))
+    copyFileSync(join(folder, 'dist', `${path}.d.ts`), join(target, `${path}.d.ts`))
   }
 }
 
@@ -72,16 +68,14 @@ export const entryPoints = () => [
 ]
 
 /**
- * Ships `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so its types are the same as those of a copy
- * that is installed beside `balsa`.
+ * Ships the types of `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so they are the same as those of a
+ * copy that is installed beside `balsa`.
  * @param {string} folder
  */
-function includePackage(folder) {
+function includeTypes(folder) {
   const { name, version, exports } = manifestOf(folder)
-  const [code, types] = [join(BUNDLE, 'node_modules', name), join(TYPES, 'node_modules', name)]
-  copyCompiled(folder, join(code, 'dist'), ['.js'])
-  writeFileSync(join(code, 'package.json'), JSON.stringify({ name, version, type: 'module', exports }))
-  copyCompiled(folder, join(types, 'dist'), ['.d.ts'])
+  const types = join(TYPES, 'node_modules', name)
+  copyDeclarations(folder, join(types, 'dist'))
   // With `"module": "commonjs"`, TypeScript 5 ignores `exports`.
   const subpaths = Object.entries(exports).flatMap(([path, target]) => (path === '.' ? [] : [[path.slice(2), [target.types]]]))
   const typesVersions = { '*': Object.fromEntries(subpaths) }
@@ -89,44 +83,35 @@ function includePackage(folder) {
 }
 
 /** @param {ReturnType<typeof entryPoints>[number]} entry */
-function writeEntry({ name, module }) {
+function writeEntryTypes({ name, module }) {
   const types = module === undefined ? `types/${name}` : `types/entries/${name}`
-  if (module !== undefined) for (const file of [`${name}.js`, `${types}.d.ts`]) writeReexport(file, module)
+  if (module !== undefined) writeReexport(`${types}.d.ts`, module)
   for (const extension of ['.d.ts', '.d.cts']) writeReexport(name + extension, `${name.includes('/') ? '..' : '.'}/${types}.js`)
 }
 
 async function writeLibraries() {
-  const plugins = [await inlinedFiles(join(BALSA, 'dist/embedded/member.worker.js'))]
-  const builds = [
-    { entries: entryPoints().filter(({ module }) => module === undefined), output: OUTPUT },
-    { entries: entryPoints(), output: { ...COMMONJS, entryFileNames: '[name].cjs', chunkFileNames: '[name]-[hash].cjs' } },
-  ]
-  for (const { entries, output } of builds) {
-    const input = Object.fromEntries(entries.map(({ name, file }) => [name, file]))
-    const library = await rolldown({
-      cwd: root,
-      input,
-      platform: 'node',
-      external: isExternal,
-      plugins,
-      treeshake: { moduleSideEffects: false },
-    })
-    await library.write({ ...output, dir: BUNDLE })
-    await library.close()
-  }
+  const compiled = (/** @type {string} */ name) => join(BALSA, `dist/${name}.js`)
+  const libraries = await inlinedLibraries()
+  const entries = Object.fromEntries(entryPoints().map(({ name, file }) => [name, file]))
+  const [write] = await Promise.all([
+    linkEntries(
+      { input: { ...entries, balsactl: compiled('bin/balsactl') }, external: isExternal, plugins: [libraries, SHARED_WORKER] },
+      { keyv: compiled('keyv'), connect: compiled('connect'), index: compiled('index') },
+    ),
+    writeWorker(compiled('embedded/member.worker'), libraries, BUNDLE),
+  ])
+  await Promise.all([
+    write([...Object.keys(entries), 'balsactl'], { ...OUTPUT, dir: BUNDLE }),
+    write(Object.keys(entries), { ...COMMONJS, dir: BUNDLE, entryFileNames: '[name].cjs', chunkFileNames: '[name]-[hash].cjs' }),
+  ])
 }
 
 export async function bundlePackage() {
-  const programs = PROGRAMS.map((name) => ({ name, file: join(BALSA, `dist/bin/${name}.js`) }))
   rmSync(BUNDLE, { recursive: true, force: true })
-  await Promise.all([
-    writeLibraries(),
-    ...[...programs, ...workspaces().flatMap(workersOf)].map(({ name, file }) =>
-      joinModules(file, join(BUNDLE, `${name}.js`), { lazy: name === 'balsactl' }),
-    ),
-  ])
-  copyCompiled(BALSA, TYPES, ['.d.ts'])
+  mkdirSync(BUNDLE, { recursive: true })
+  await Promise.all([writeLibraries(), joinModules(join(BALSA, 'dist/bin/balsad.js'), join(BUNDLE, 'balsad.js'))])
+  copyDeclarations(BALSA, TYPES)
   writeFileSync(join(TYPES, 'package.json'), '{ "type": "commonjs" }')
-  for (const folder of lowerPackages()) includePackage(folder)
-  for (const entry of entryPoints()) writeEntry(entry)
+  for (const folder of lowerPackages()) includeTypes(folder)
+  for (const entry of entryPoints()) writeEntryTypes(entry)
 }

@@ -1,17 +1,44 @@
 // @ts-check
-/** `npm run check:package`: publint and arethetypeswrong on the tarball. Needs a build. */
-import { mkdtempSync, rmSync } from 'node:fs'
+/** `npm run check:package`: the tarball's size and scripts, publint and arethetypeswrong. Needs a build. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { run, tool } from './processes.mjs'
+import { gunzipSync } from 'node:zlib'
+import { root, run, tool } from './processes.mjs'
 import { packTarball } from './tarball.mjs'
 
 /** One of each shape that bundle.mjs generates, because each takes seconds. `npm run compat -- apps` compiles against all of them. */
 const ENTRIES = ['.', './keyv', './raft', './proto/grpc-code']
 
+const MAX_UNPACKED_BYTES = 15_000_000
+/** npm asks users to approve these. So `npm ci` and an install from git build in `postprepare`, which npm runs only in a checkout. */
+const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
+
+/** Adds up the sizes in the tar headers, as `npm pack` does. @param {string} tarball */
+function unpackedBytes(tarball) {
+  const tar = gunzipSync(readFileSync(tarball))
+  let total = 0
+  for (let at = 0; tar[at]; ) {
+    const size = Number.parseInt(tar.toString('latin1', at + 124, at + 136), 8)
+    total += size
+    at += 512 + Math.ceil(size / 512) * 512
+  }
+  return total
+}
+
+/** @param {string} problem */
+function fail(problem) {
+  console.error(`check:package: ${problem}`)
+  process.exitCode = 1
+}
+
 const directory = mkdtempSync(join(tmpdir(), 'balsa-package-'))
 try {
   const tarball = await packTarball(directory)
+  const bytes = unpackedBytes(tarball)
+  if (bytes > MAX_UNPACKED_BYTES) fail(`the package unpacks to ${bytes} bytes, and the limit is ${MAX_UNPACKED_BYTES}`)
+  const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  for (const name of INSTALL_SCRIPTS) if (name in scripts) fail(`the manifest has a ${name} script`)
   const commands = [
     [tool('publint'), 'run', '--strict', tarball],
     [tool('attw'), tarball, '--no-definitely-typed', '--format', 'table-flipped', '--entrypoints', ...ENTRIES],

@@ -31,10 +31,9 @@ export const STATIC_IMPORTS = {
  * Writes a built module, with all that it imports from this repository, as one file. Engines make better code of functions that call each
  * other within one module, and one file is opened and linked sooner than hundreds. Names stay, for readable stack traces.
  * @param {string} entry path of a file that the compiler wrote @param {string} file
- * @param {{ lazy?: boolean }} [options] lazy: evaluate dynamic imports on first use, so the program starts sooner but runs slower
  */
-export async function joinModules(entry, file, { lazy = false } = {}) {
-  const bundle = await rolldown({ cwd: root, input: entry, platform: 'node', external: FOREIGN, plugins: lazy ? [] : [STATIC_IMPORTS] })
+export async function joinModules(entry, file) {
+  const bundle = await rolldown({ cwd: root, input: entry, platform: 'node', external: FOREIGN, plugins: [STATIC_IMPORTS] })
   await bundle.write({ ...OUTPUT, file, codeSplitting: false })
   await bundle.close()
 }

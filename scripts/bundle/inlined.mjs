@@ -1,6 +1,6 @@
 // @ts-check
 /** An application's bundler keeps only what is imported. So the library build turns the files that it needs at run time into modules. */
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { rolldown } from 'rolldown'
@@ -9,6 +9,7 @@ import { root } from '../processes.mjs'
 
 const { resolve } = createRequire(import.meta.url)
 const WS = '\0ws'
+const WORKER_SOURCE = 'worker-source.cjs'
 
 /** Without `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
 export const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
@@ -45,13 +46,39 @@ const replacing = (modules) => ({
   load: (id) => modules.get(basename(id)) ?? null,
 })
 
-/** @param {string} worker the compiled entry point of a member's thread */
-export async function inlinedFiles(worker) {
-  const libraries = new Map([
-    [WS, await webSocketModule()],
-    ['bcrypt-source.js', textModule('bcryptSource', readFileSync(resolve('bcryptjs'), 'utf8'))],
-  ])
-  const script = await scriptOf({ input: worker, plugins: [replacing(libraries), STATIC_IMPORTS] })
+export const inlinedLibraries = async () =>
+  replacing(
+    new Map([
+      [WS, await webSocketModule()],
+      ['bcrypt-source.js', textModule('bcryptSource', readFileSync(resolve('bcryptjs'), 'utf8'))],
+    ]),
+  )
+
+/** Points both kinds of module at the file that `writeWorker` writes. @type {import('rolldown').Plugin} */
+export const SHARED_WORKER = {
+  name: 'shared-worker',
+  resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },
+}
+
+/** Reads the text in the thread itself, so that the application's thread does not have to. */
+const WORKER = `import { createRequire } from 'node:module'
+import { fileURLToPath } from 'node:url'
+import { compileFunction } from 'node:vm'
+
+const filename = fileURLToPath(new URL('${WORKER_SOURCE}', import.meta.url))
+const require = createRequire(filename)
+compileFunction(require(filename).workerSource(), ['exports', 'require', '__filename'], { filename })({}, require, filename)
+delete require.cache[filename]
+`
+
+/**
+ * @param {string} entry the compiled entry point of a member's thread
+ * @param {import('rolldown').Plugin} libraries @param {string} folder
+ */
+export async function writeWorker(entry, libraries, folder) {
   // At the top level of a script, its declarations would replace globals.
-  return replacing(new Map([...libraries, ['worker-source.js', textModule('workerSource', `(() => {${script}\n})()`)]]))
+  const script = `(() => {${await scriptOf({ input: entry, plugins: [libraries, STATIC_IMPORTS] })}\n})()`
+  // A template literal keeps the lines, so stack traces point into this file.
+  writeFileSync(join(folder, WORKER_SOURCE), `exports.workerSource = () => \`${script.replace(/[\\`]|\$(?=\{)/g, '\\$&')}\`\n`)
+  writeFileSync(join(folder, 'member.worker.js'), WORKER)
 }

@@ -5,6 +5,7 @@ import { rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { hashSync } from 'bcryptjs'
 import { rolldown } from 'rolldown'
 import { WebSocket } from 'ws'
@@ -18,9 +19,32 @@ const commonJs = (name) => require(join(root, `packages/balsa/dist/bundle/${name
 
 test('both builds have the same exports, and Node.js loads only one', async () => {
   assert.equal(require('balsa').openStore, (await import('balsa')).openStore)
-  for (const { name } of entryPoints())
-    assert.deepEqual(new Set(Object.keys(commonJs(name))), new Set(Object.keys(await import(`balsa/${name}`))), name)
+  for (const { name, file } of entryPoints()) {
+    const declared = new Set(Object.keys(await import(pathToFileURL(file).href)))
+    for (const built of [commonJs(name), await import(`balsa/${name}`)]) assert.deepEqual(new Set(Object.keys(built)), declared, name)
+  }
 })
+
+for (const [kind, load] of Object.entries({ 'ES modules': (name) => import(`balsa/${name}`), CommonJS: commonJs })) {
+  test(`${kind}: a class or function is the same from every entry point`, async () => {
+    assert.equal((await load('index')).Member, (await load('server')).Member)
+    // The compiler's output has one copy of everything, so it tells which exports must be identical.
+    const copies = new Map()
+    for (const { name, file } of entryPoints()) {
+      const built = await load(name)
+      for (const [key, original] of Object.entries(await import(pathToFileURL(file).href))) {
+        if (typeof original !== 'function') continue
+        if (!copies.has(original)) copies.set(original, built[key])
+        assert.equal(built[key], copies.get(original), `${key} from balsa/${name}`)
+        if (/^class /.test(String(original))) assert.equal(built[key].name, original.name)
+      }
+    }
+    const store = await (await load('index')).testStore()
+    await store.put('k', 'v')
+    assert.ok((await store.get('k')) instanceof (await load('kv')).KeyValue)
+    await store.close()
+  })
+}
 
 test('every exported error class recognizes the errors of another copy', async () => {
   for (const [entry, name] of Object.entries({ index: 'BalsaError', sim: 'Violation', 'server/grpc': 'GrpcError' })) {

@@ -57,8 +57,8 @@ const unsound = (packages: Readonly<Record<string, LockedPackage>>): readonly st
     return elsewhere || integrity === undefined ? [path] : []
   })
 
-it.each(['balsad', 'member.worker'])('%s is bundled without lazy module wrappers, which hide constants from V8', (name) => {
-  const code = read(`packages/balsa/dist/bundle/${name}.js`)
+it.each(['balsad.js', 'worker-source.cjs'])('%s is bundled without lazy module wrappers, which hide constants from V8', (name) => {
+  const code = read(`packages/balsa/dist/bundle/${name}`)
   expect(code.match(/^(const|var) PRIME_A\b/m)?.[1]).toBe('const')
 })
 

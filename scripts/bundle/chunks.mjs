@@ -1,0 +1,99 @@
+// @ts-check
+/**
+ * Builds entry points together, so that each class exists once, without making the common imports load more.
+ *
+ * Left alone, the bundler follows the packages' indexes and puts whole packages into the chunks of `balsa`. So a first pass links every
+ * module directly to the modules whose names it uses, and a second pass joins the results.
+ */
+import { posix } from 'node:path'
+import { rolldown } from 'rolldown'
+import { root } from '../processes.mjs'
+
+const VIRTUAL = '/balsa/'
+const FACADE = '.facade.js'
+const isNamespace = (/** @type {string} */ name) => name.endsWith('_exports')
+
+/** @typedef {Map<string, import('rolldown').OutputChunk>} Modules by virtual path */
+
+/** @param {import('rolldown').InputOptions} options @returns {Promise<Modules>} */
+async function link(options) {
+  const build = await rolldown({ ...options, cwd: root, platform: 'node', treeshake: { moduleSideEffects: false } })
+  const { output } = await build.generate({ format: 'esm', preserveModules: true, preserveModulesRoot: root, comments: { jsdoc: false } })
+  await build.close()
+  return new Map(output.flatMap((chunk) => (chunk.type === 'chunk' ? [[VIRTUAL + chunk.fileName, chunk]] : [])))
+}
+
+/** @param {Modules} modules @param {string} file */
+function pathOf(modules, file) {
+  const [path] = [...modules].find(([, chunk]) => chunk.facadeModuleId === file) ?? []
+  if (path === undefined) throw new Error(`bundle: nothing imports ${file}`)
+  return path
+}
+
+/**
+ * Names a chunk for each module that a tier's file imports statically: one chunk for each tier and package. Imports lead only to earlier
+ * tiers and lower packages, so these chunks have no cycles. The `balsa` package itself is left to the bundler, so that an application's
+ * bundler can drop the entry points that the application does not call.
+ * @param {Modules} modules @param {Readonly<Record<string, string>>} tiers
+ */
+function assignChunks(modules, tiers) {
+  /** @type {Map<string, string | null>} */
+  const chunks = new Map()
+  /** @param {string} path @param {string} tier */
+  const visit = (path, tier) => {
+    const module = modules.get(path)
+    if (module === undefined || chunks.has(path)) return
+    const folder = /packages[\\/](\w+)[\\/]dist/.exec(module.facadeModuleId ?? '')?.[1] ?? 'shared'
+    chunks.set(path, folder === 'balsa' ? null : `${tier}-${folder}`)
+    for (const file of module.imports) visit(VIRTUAL + file, tier)
+  }
+  for (const [tier, file] of Object.entries(tiers)) visit(pathOf(modules, file), tier)
+  return chunks
+}
+
+/**
+ * A library's entry point is a facade, because the bundler adds exports to a module that shares a chunk or is re-exported as a namespace.
+ * @param {Modules} modules @param {string} path
+ */
+const publicPathOf = (modules, path) => (modules.get(path)?.exports.length ? path + FACADE : path)
+
+/** @param {Modules} modules @param {string} path */
+const facadeOf = (modules, path) => `export { ${modules.get(path)?.exports.filter((name) => !isNamespace(name))} } from '${path}'`
+
+/** @param {Modules} modules @returns {import('rolldown').Plugin} */
+const serving = (modules) => ({
+  name: 'linked',
+  resolveId(name, importer = '') {
+    const path = name.startsWith('.') ? posix.join(posix.dirname(importer), name) : name
+    return modules.has(path) || path.endsWith(FACADE) ? path : { id: name, external: 'absolute' }
+  },
+  load: (path) => modules.get(path)?.code ?? facadeOf(modules, path.slice(0, -FACADE.length)),
+})
+
+/**
+ * @param {Omit<import('rolldown').InputOptions, 'input'> & { input: Record<string, string> }} options
+ * @param {Readonly<Record<string, string>>} tiers files by the name of their tier; each tier is loaded with the later ones
+ * @returns {Promise<(entries: readonly string[], output: import('rolldown').OutputOptions) => Promise<void>>} writes some of the entries
+ */
+export async function linkEntries(options, tiers) {
+  const modules = await link(options)
+  const chunks = assignChunks(modules, tiers)
+  const groups = [
+    { name: (/** @type {string} */ path) => chunks.get(path) ?? null, debugName: 'tiers', includeDependenciesRecursively: false },
+  ]
+  return async (entries, output) => {
+    const build = await rolldown({
+      cwd: '/',
+      input: Object.fromEntries(entries.map((name) => [name, publicPathOf(modules, pathOf(modules, options.input[name] ?? name))])),
+      platform: 'node',
+      plugins: [serving(modules)],
+      preserveEntrySignatures: 'allow-extension',
+      treeshake: { moduleSideEffects: false },
+      checks: { ineffectiveDynamicImport: false },
+      // It would move shared code into an entry point, and export it from there.
+      experimental: { chunkOptimization: { mergeCommonChunks: false } },
+    })
+    await build.write({ ...output, codeSplitting: { groups } })
+    await build.close()
+  }
+}
