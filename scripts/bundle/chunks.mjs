@@ -91,7 +91,7 @@ export async function linkEntries(options, tiers) {
       treeshake: { moduleSideEffects: false },
       checks: { ineffectiveDynamicImport: false },
       // It would move shared code into an entry point, and export it from there.
-      experimental: { chunkOptimization: { mergeCommonChunks: false } },
+      experimental: { chunkOptimization: false },
     })
     await build.write({ ...output, codeSplitting: { groups } })
     await build.close()

@@ -36,7 +36,7 @@ for (const [kind, load] of Object.entries({ 'ES modules': (name) => import(`bals
         if (typeof original !== 'function') continue
         if (!copies.has(original)) copies.set(original, built[key])
         assert.equal(built[key], copies.get(original), `${key} from balsa/${name}`)
-        if (/^class /.test(String(original))) assert.equal(built[key].name, original.name)
+        if (String(original).startsWith('class ')) assert.equal(built[key].name, original.name)
       }
     }
     const store = await (await load('index')).testStore()
