@@ -6,12 +6,14 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import * as current from '../../packages/kv/dist/index.js'
 import { SeededRandom } from '../../packages/raft/dist/index.js'
-import { RELEASES, releasedBuild } from './released-build.mjs'
+import { clusterVersionOf, RELEASES, releasedBuild } from './released-build.mjs'
 
 /** @typedef {Parameters<current.KvStateMachine['applyAtOnce']>[0][number]} Entry */
 
-/** @param {(limit: number) => number} below @param {number} index @returns {current.Command} */
-function commandOf(below, index) {
+const termOf = (/** @type {number} */ index) => 1 + (index >> 9)
+
+/** @param {(limit: number) => number} below @param {number} index @param {number} version @returns {current.Command} */
+function commandOf(below, index, version) {
   const key = (/** @type {number} */ at = below(900)) => Buffer.from(`k${at}`)
   const [lease, value] = [BigInt(below(4) === 0 ? below(40) : below(4)), new Uint8Array(below(20))]
   const stamp = below(4) === 0 ? { session: index - ((index - 1) % 50), sequence: 1 + below(20), firstUnanswered: 1 } : null
@@ -33,6 +35,13 @@ function commandOf(below, index) {
     txn([put(key()), { type: 'delete', ...range, previous: false }]),
     txn([put(key()), { type: 'range', request: { ...current.PLAIN_RANGE, ...range, sortTarget: 'version', limit: 3 } }]),
   ]
+  if (version >= 2) commands.push({ type: 'increment', stamp, key: key(900 + below(5)), by: 1, ttlMs: below(2) * 2000 })
+  if (version >= 3)
+    commands.push(
+      { type: 'put', stamp, key: key(), value, ttlMs: 1 + below(5000) },
+      { type: 'acquire', stamp, key: Buffer.from(`lock${below(3)}/`), value, ttlMs: 2000, lease: BigInt(1000 + index) },
+      { type: 'clock', term: termOf(index), wallMs: 1e12 + 100 * index },
+    )
   return commands[below(commands.length + 1)] ?? { type: 'advance' }
 }
 
@@ -47,15 +56,16 @@ for (const release of RELEASES)
   test(`random commands beside ${release} (seed 1)`, async () => {
     /** @type {typeof current} */
     const released = await import(pathToFileURL(join(releasedBuild(release).root, 'packages/kv/dist/index.js')).href)
+    const clusterVersion = clusterVersionOf(release)
     /** @type {current.Command} */
-    const epoch = { type: 'epoch', clusterVersion: 2, id: 7, maxHistoryBytes: 500_000, restarted: false }
+    const epoch = { type: 'epoch', clusterVersion, id: 7, maxHistoryBytes: 500_000, restarted: false }
     const random = new SeededRandom(1)
     const below = (/** @type {number} */ limit) => Math.floor(random.next() * limit)
     const [ours, theirs] = [new current.KvStateMachine(), new released.KvStateMachine()]
     for (let index = 1, timeMs = 0; index <= 5000; index++, timeMs += below(80) === 0 ? 3000 : below(10)) {
       /** @type {current.Command} */
-      const command = release === '0.2.0' && index === 2 ? epoch : commandOf(below, index)
-      const entry = /** @type {Entry} */ ({ index, term: 1 + (index >> 9), timeMs, command: current.encodeCommand(command) })
+      const command = clusterVersion > 1 && index % 512 === 2 ? { ...epoch, id: index } : commandOf(below, index, clusterVersion)
+      const entry = /** @type {Entry} */ ({ index, term: termOf(index), timeMs, command: current.encodeCommand(command) })
       assert.deepEqual(entry.command, released.encodeCommand(command))
       for (const machine of [ours, theirs]) machine.applyAtOnce([entry])
       assert.equal(ours.stateHash, theirs.stateHash, `at index ${index}`)

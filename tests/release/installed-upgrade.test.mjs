@@ -1,14 +1,14 @@
 /** A real 0.2.0 cluster upgrades to the installed package under writes. BALSA_UPGRADE_KEYS sets the size of the store. Needs a build. */
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connect } from 'balsa'
 import { succeed } from '../../scripts/compat/checks.mjs'
 import { until } from '../../scripts/local-cluster.mjs'
-import { root } from '../../scripts/processes.mjs'
+import { packTarball } from '../../scripts/tarball.mjs'
 import { oldClusterUnderWrites } from './old-cluster.mjs'
 import { releasedBuild } from './released-build.mjs'
 
@@ -21,14 +21,9 @@ const valueOf = (at) => String(at).padEnd(256, '.')
 const folder = await mkdtemp(join(tmpdir(), 'balsa-upgrade-'))
 after(() => rm(folder, { recursive: true, force: true }))
 
-/** Packs a copy of the built files, because packing the checkout would rebuild it under other tests. Returns the path of balsad. */
+/** Returns the path of balsad. */
 async function install() {
-  const [source, app] = [join(folder, 'source'), join(folder, 'app')]
-  const manifest = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'))
-  for (const path of manifest.files) await cp(join(root, path), join(source, path), { recursive: true })
-  await writeFile(join(source, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }))
-  await succeed(['npm', 'pack', source, '--silent'], { cwd: folder })
-  const tarball = join(folder, `balsa-${manifest.version}.tgz`)
+  const [tarball, app] = [await packTarball(folder), join(folder, 'app')]
   await succeed(['npm', 'install', '--prefix', app, '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', tarball], {
     cwd: folder,
   })

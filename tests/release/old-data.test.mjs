@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { connect, openStore } from 'balsa'
 import { succeed } from '../../scripts/compat/checks.mjs'
-import { BALSAD } from '../../scripts/local-cluster.mjs'
+import { BALSAD, until } from '../../scripts/local-cluster.mjs'
 import { RELEASES, releasedBuild } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 
@@ -137,6 +137,24 @@ for (const release of builds) {
     assert.deepEqual(await using(openStore({ dataDir }), contents), expected)
   })
 }
+
+test('0.3.0: expiring keys keep their leases and their remaining time', async (t) => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'balsa-release-'))
+  t.after(() => rm(dataDir, { recursive: true, force: true }))
+  const { old } = builds.find(({ name }) => name === '0.3.0')
+  const lease = await using(old.openStore({ dataDir }), async (store) => {
+    await store.put('lasting', 'v', { ttlMs: 3_600_000 })
+    await store.put('brief', 'v', { ttlMs: 2000 })
+    return (await store.get('lasting')).lease
+  })
+  await using(openStore({ dataDir }), async (store) => {
+    await until(async () => (await store.get('brief')) === null, { what: 'the key to expire' })
+    assert.equal((await store.get('lasting')).lease, lease)
+    const { ttlMs, remainingMs } = await store.leaseInfo(lease)
+    assert.ok(ttlMs === 3_600_000 && remainingMs > 3_000_000 && remainingMs < ttlMs - 1000, `${remainingMs} of ${ttlMs} ms`)
+    assert.equal(await store.touch('lasting', 60_000), true)
+  })
+})
 
 test('0.1.0: a data directory with a non-empty change buffer', async (t) => {
   const [{ old, ...release }] = builds

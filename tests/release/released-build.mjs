@@ -7,10 +7,14 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from '../../scripts/processes.mjs'
 
-const COMMITS = { '0.1.0': 'c517e4ca', '0.2.0': '08db3d99', '0.3.0': 'f3138eb2' }
-/** @typedef {keyof typeof COMMITS} Release */
-export const RELEASES = /** @type {Release[]} */ (Object.keys(COMMITS))
-export const clusterVersionOf = (/** @type {Release} */ release) => RELEASES.indexOf(release) + 1
+const RELEASED = {
+  '0.1.0': { commit: 'c517e4ca', clusterVersion: 1 },
+  '0.2.0': { commit: '08db3d99', clusterVersion: 2 },
+  '0.3.0': { commit: 'f3138eb2', clusterVersion: 3 },
+}
+/** @typedef {keyof typeof RELEASED} Release */
+export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
+export const clusterVersionOf = (/** @type {Release} */ release) => RELEASED[release].clusterVersion
 /** Outside the checkout, so that fresh clones share it. A native module ties a build to the platform and to Node's ABI. */
 const CACHE = join(
   process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'),
@@ -24,7 +28,7 @@ const CACHE = join(
  * @returns {{ root: string, balsad: string, balsactl: string, index: string }} the checkout, its programs and the `balsa` module
  */
 export function releasedBuild(release = '0.1.0') {
-  const folder = join(CACHE, COMMITS[release])
+  const folder = join(CACHE, RELEASED[release].commit)
   if (!existsSync(folder)) build(release, folder)
   const balsa = join(folder, 'packages/balsa')
   return {
@@ -44,6 +48,7 @@ function build(release, folder) {
     execFileSync('npm', ['ci', '--no-audit', '--no-fund', '--prefer-offline'], { cwd })
     // Later releases build in their `prepare` script.
     if (release === '0.1.0') execFileSync('npm', ['run', 'build'], { cwd })
+    execFileSync('npm', ['prune', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'], { cwd })
     if (!existsSync(folder)) renameSync(cwd, folder)
   } finally {
     rmSync(cwd, { recursive: true, force: true })
@@ -53,11 +58,14 @@ function build(release, folder) {
 /** @param {Release} release */
 function archive(release) {
   try {
-    return execFileSync('git', ['archive', COMMITS[release]], { cwd: root, maxBuffer: 2 ** 28 })
+    return execFileSync('git', ['archive', RELEASED[release].commit], { cwd: root, maxBuffer: 2 ** 28 })
   } catch (cause) {
-    throw new Error(`cannot build release ${release}: commit ${COMMITS[release]} is not in this clone. Run: git fetch --unshallow`, {
-      cause,
-    })
+    throw new Error(
+      `cannot build release ${release}: commit ${RELEASED[release].commit} is not in this clone. Run: git fetch --unshallow`,
+      {
+        cause,
+      },
+    )
   }
 }
 

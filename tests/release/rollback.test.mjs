@@ -53,7 +53,7 @@ for (const release of RELEASES) {
       await use({ compacts })
     }
     const log = readFileSync(member.logFile, 'utf8')
-    assert.match(log, /converting the data file[^]*converted the data file/)
+    assert.equal(/converting the data file[^]*converted the data file/.test(log), clusterVersionOf(release) < 3)
     assert.doesNotMatch(log, /CORRUPT/)
 
     await cluster.stop(member, 60_000)
