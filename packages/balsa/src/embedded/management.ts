@@ -60,6 +60,8 @@ export async function manage(member: Member, request: ManagementRequest): Promis
   if (request.type === 'status') return status(member)
   if (request.type !== 'backup') return manageMembership(adminOf(member), request)
   const consistency = request.stale ? 'stale' : 'linearizable'
-  await member.store.readWithAge({ type: 'stats' }, { consistency, patient: true, untilMs: performance.now() + request.timeoutMs })
+  const untilMs = performance.now() + request.timeoutMs
+  await member.store.readWithAge({ type: 'stats' }, { consistency, patient: true, untilMs })
+  await member.store.whenRecovered?.({ untilMs })
   return saveBackup(request.path, () => member.service.snapshot())
 }

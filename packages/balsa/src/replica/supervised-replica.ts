@@ -9,7 +9,7 @@ import {
   type ReplicaEvent,
   type WaitCondition,
 } from '@balsa/raft'
-import { FAIL, type Lifecycle } from '@balsa/raft/internal'
+import { FAIL, type Lifecycle, RECOVERY } from '@balsa/raft/internal'
 import type { ReplicaMetrics } from '@balsa/server/internal'
 import { type MembershipCalls, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'
@@ -168,5 +168,6 @@ function delegate<Own extends object>(current: () => Replica, own: Own): Replica
         : { get: (): unknown => Reflect.get(current(), name) }
     Object.defineProperty(prototype, name, { ...descriptor, configurable: true })
   }
+  Object.defineProperty(prototype, RECOVERY, { get: () => current()[RECOVERY] })
   return Object.assign(Object.create(prototype) as Replica, own)
 }

@@ -3,9 +3,13 @@ import { NodeFileSystem } from '../fs/node-file-system.js'
 import { crc32 } from '../runtime/crc32.js'
 import { NodeClock } from '../runtime/node-clock.js'
 import { NodeRandom } from '../runtime/node-random.js'
+import { bootId } from './boot-id.js'
 
 /** The files, time and randomness of a member on Node.js. */
-export const nodePorts = (directory: string): Pick<MemberPorts, 'directory' | 'fileSystem' | 'crc32' | 'clock' | 'random'> => ({
+export const nodePorts = (
+  directory: string,
+): Pick<MemberPorts, 'directory' | 'fileSystem' | 'crc32' | 'clock' | 'random'> & { readonly bootId: string } => ({
+  bootId: bootId(),
   directory,
   fileSystem: new NodeFileSystem(),
   crc32,

@@ -65,6 +65,8 @@ interface PendingRestore {
  * log.
  */
 export class ApplyLoop<Result> {
+  /** Called with the last entry of each batch or snapshot, before the state machine gets it. */
+  beforeApply: ((last: LogPosition) => void) | null = null
   readonly #core: ConsensusCore
   readonly #storage: Storage
   readonly #machine: StateMachine<Result>
@@ -229,6 +231,7 @@ export class ApplyLoop<Result> {
 
   #apply(entries: readonly Entry[]): void {
     const commands = this.#commandsOf(entries)
+    this.beforeApply?.(entries.at(-1) ?? this.#position)
     this.#busy = true
     this.#applying = true
     const { isWitness } = this.#core
@@ -366,6 +369,7 @@ export class ApplyLoop<Result> {
   }
 
   async #replaceState(meta: SnapshotMeta): Promise<void> {
+    this.beforeApply?.(meta)
     this.#applying = true
     this.#restoring = true
     await restoreMachine(this.#machine, this.#storage, meta, () => this.#stopped)

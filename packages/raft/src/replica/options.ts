@@ -9,10 +9,12 @@ import type { Transport, VersionRange } from '../ports/transport.js'
 import type { ResultCodec } from '../sessions/session-table.js'
 import type { Identity, LogIndex, Member, MemberId } from '../types.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
+import type { AppliedRecordOptions } from './applied-record.js'
 import type { ApplyLimits } from './apply-loop.js'
 import type { CoreFactory } from './consensus-core.js'
 import { versionTooHigh } from './peer-versions.js'
 import type { ProposalLimits } from './proposals.js'
+import type { APPLIED_RECORD } from './recovery.js'
 import { DEFAULT_SLOWNESS, type SlownessPolicy } from './slowness.js'
 import type { SnapshotPolicy } from './snapshot-taking.js'
 
@@ -73,6 +75,7 @@ export interface ReplicaOptions<Result, Query, Answer> {
   readonly minClusterVersion?: number
   /** Replaces `RaftCore`, for tests of the replica and for injected bugs. */
   readonly createCore?: CoreFactory
+  readonly [APPLIED_RECORD]?: AppliedRecordOptions
 }
 
 export interface ResolvedReplicaOptions {

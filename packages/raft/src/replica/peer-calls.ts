@@ -11,6 +11,9 @@ import { overloaded } from './proposals.js'
 /** Answers one call of another member. A thrown `BalsaError` reaches the caller with its code. */
 export type PeerCallHandler = (request: Uint8Array, from: MemberId) => Uint8Array | Promise<Uint8Array>
 
+/** Call options that make the request leave before `call` returns. */
+export const SEND_AT_ONCE: CallOptions = Object.freeze({})
+
 export const MAX_CALL_BYTES = 8 * 1024 * 1024
 export const MAX_CALLS_PER_PEER = 256
 const DEFAULT_TIMEOUT_MS = 5000
@@ -66,7 +69,9 @@ export class PeerCalls {
     this.#stream ??= newStreamId(this.#parts.random)
     const stream = this.#stream
     const limited = (options.timeoutMs ?? options.untilMs) === undefined ? { ...options, timeoutMs: DEFAULT_TIMEOUT_MS } : options
-    return this.#peer(to).outgoing.add(limited, (sequence) => this.#send(to, { type: 'call', stream, sequence, method, request }))
+    const response = this.#peer(to).outgoing.add(limited, (sequence) => this.#send(to, { type: 'call', stream, sequence, method, request }))
+    if (options === SEND_AT_ONCE) this.#parts.transport.flush?.()
+    return response
   }
 
   receive(from: MemberId, message: Call | CallResponse): void {

@@ -5,7 +5,7 @@ export interface ReadOptions extends CallOptions {
   /**
    * - `linearizable` (default): sees everything that was committed before the read began.
    * - `lease`: the same, and refused where lease reads are off: for callers that rely on their low latency.
-   * - `stale`: what this member has applied.
+   * - `stale`: what this member has applied. After a restart, never less than it has shown before.
    */
   readonly consistency?: 'linearizable' | 'lease' | 'stale'
   /** For `stale`: the maximum age of the result in ms. Default: no limit. */

@@ -10,14 +10,14 @@ import type { Transport } from '../ports/transport.js'
 import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
 import { SessionMachine } from '../sessions/session-machine.js'
 import type { SessionOutcome } from '../sessions/session-table.js'
-import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
+import type { LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { hasRule } from '../version-rules.js'
 import { ZERO_INDEX } from '../types.js'
-import type { LogPosition } from './apply-loop.js'
+import { AppliedRecord } from './applied-record.js'
 import type { CallOptions, CancelReason, ProposeOptions } from './calls.js'
 import { isBytes, stopped } from './calls.js'
 import { malformedChanges, type MembershipChanged } from './changes.js'
-import type { ConsensusCore, PeerProgress } from './consensus-core.js'
+import type { ConsensusCore } from './consensus-core.js'
 import { Driver } from './driver.js'
 import type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './events.js'
 import { FAIL } from './fail.js'
@@ -26,44 +26,14 @@ import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
+import { APPLIED_RECORD, DURING_RECOVERY, notRecovered, planRecovery, RECOVERY, Recovery, type RecoveryPlan } from './recovery.js'
+import type { ReplicaStatus } from './status.js'
 import { SessionProposer } from './session-proposer.js'
 import type { Stall } from './stall-monitor.js'
 import { startMachine } from './start-machine.js'
 import { type AgedAnswer, type ReadOptions, requireReadOptions, tooStale } from './read-options.js'
 
-export interface PeerReplication extends PeerProgress {
-  /** Entries that this peer is not known to have on disk. */
-  readonly lag: number
-  /** Present while the peer reports that its disk is stalled. */
-  readonly stalled?: true
-}
-
-/** How this member sees itself and the cluster, at one moment. */
-export interface ReplicaStatus {
-  readonly state: 'running' | 'closing' | 'closed' | 'failed'
-  readonly id: MemberId
-  readonly role: Role
-  readonly term: Term
-  readonly leaderId: MemberId | null
-  readonly commitIndex: LogIndex
-  /** Everything up to here is in the state machine. */
-  readonly appliedIndex: LogIndex
-  readonly firstIndex: LogIndex
-  readonly lastIndex: LogIndex
-  /** 0 when there is no snapshot. */
-  readonly snapshotIndex: LogIndex
-  readonly configuration: Configuration
-  /** Empty unless this member leads. */
-  readonly peers: readonly PeerReplication[]
-  /** Bytes of log that a snapshot taken now would free. */
-  readonly logBytes: number
-  readonly pendingProposals: number
-  readonly pendingReads: number
-  /** Messages of peers that were malformed or not for this member, since the start. */
-  readonly droppedMessages: number
-  /** Present while this member's disk is stalled. */
-  readonly stalled?: true
-}
+export type { PeerReplication, ReplicaStatus } from './status.js'
 
 export interface CloseOptions {
   /** How long to wait for pending commands and reads, in ms; 0 stops at once. Default: one election timeout. */
@@ -100,6 +70,7 @@ interface Ports<Query, Answer> {
 export class Replica<Result = unknown, Query = unknown, Answer = unknown> implements AsyncDisposable {
   /** Resolves when the replica has released its resources: with null after `close()`, or with the error that stopped it. */
   readonly closed: Promise<BalsaError | null>
+  readonly [RECOVERY]: Recovery
   readonly #ports: Ports<Query, Answer>
   readonly #driver: Driver<unknown>
   /** Null without `exactlyOnce`. */
@@ -113,7 +84,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   #failure: BalsaError | null = null
   #resolveClosed: (error: BalsaError | null) => void = () => undefined
 
-  private constructor(ports: Ports<Query, Answer>, start: LogPosition, core: ConsensusCore, options: ResolvedReplicaOptions) {
+  private constructor(ports: Ports<Query, Answer>, plan: RecoveryPlan, core: ConsensusCore, options: ResolvedReplicaOptions) {
     this.#ports = ports
     this.#electionTimeoutMs = options.core.electionTimeoutMs
     this.#leaseReads = options.core.leaseReads !== null
@@ -122,7 +93,9 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       this.#resolveClosed = resolve
     })
     this.#versions = new PeerVersions(core, ports.transport, options.versions)
-    this.#driver = new Driver({ ...ports, start }, core, options, (error) => this.#failed(error))
+    this.#driver = new Driver({ ...ports, start: plan.start }, core, options, (error) => this.#failed(error))
+    const waits = { until: this.#until.bind(this), untilCaughtUp: this.#untilCaughtUp.bind(this) }
+    this[RECOVERY] = new Recovery(plan, { ...ports, ...waits, driver: this.#driver, options })
     const propose = (command: Uint8Array, call: ProposeOptions) => this.#submit<SessionOutcome<Result>>(command, call)
     const session = { ...ports, tag: EXACTLY_ONCE_TAG, maxPending: options.limits.maxPendingProposals, propose }
     this.#session = options.exactlyOnce ? new SessionProposer(session) : null
@@ -134,22 +107,26 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * @throws CONFIG, IDENTITY_MISMATCH, VERSION_MISMATCH, CORRUPT, STATE_MACHINE_FAILED, or the error of `transport.start`.
    */
   static async open<Result, Query, Answer>(options: ReplicaOptions<Result, Query, Answer>): Promise<Replica<Result, Query, Answer>> {
-    const { clock, random, storage, transport, stateMachine, exactlyOnce } = options
+    const { clock, random, storage, transport, stateMachine, exactlyOnce, [APPLIED_RECORD]: recordOptions } = options
+    let record: AppliedRecord | null = null
     try {
       const resolved = resolveReplicaOptions(options)
       const codec = typeof exactlyOnce === 'object' ? exactlyOnce : null
       const machine = resolved.exactlyOnce ? new SessionMachine(stateMachine, EXACTLY_ONCE_TAG, codec) : stateMachine
       const start = await startMachine(machine, storage)
+      if (recordOptions !== undefined) record = await AppliedRecord.open(recordOptions)
+      const plan = await planRecovery(record, storage, start)
       const create = options.createCore ?? ((core, recovered, nowMs) => new RaftCore(core, recovered, nowMs))
       const recovered = { ...storage.recovered, tail: storage.takeTail(), appliedIndex: start.index }
       const core = create(resolved.core, recovered, clock.now())
-      const replica = new Replica<Result, Query, Answer>({ clock, random, storage, transport, machine }, start, core, resolved)
+      const replica = new Replica<Result, Query, Answer>({ clock, random, storage, transport, machine }, plan, core, resolved)
       await replica.#driver.start()
+      replica[RECOVERY].begin()
       replica.setMinClusterVersion(resolved.versions.min)
       return replica
     } catch (error) {
       // Report the original error, not one from the cleanup.
-      await Promise.allSettled([transport.close(), storage.close()])
+      await Promise.allSettled([transport.close(), storage.close(), record?.close()])
       throw error
     }
   }
@@ -180,6 +157,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     if (leader !== null && this.stall?.refusal) return Promise.reject(this.stall.refusal)
     const proposed = leader === null ? proposals.add(command, options) : forwardSender.add(leader, command, options)
     this.#driver.schedule()
+    if (!this[RECOVERY].isComplete) proposed.then(this[RECOVERY].complete, () => undefined)
     return proposed as Promise<Proposed<Value>>
   }
 
@@ -240,7 +218,12 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     const { consistency, maxStaleMs } = options
     const refusal = requireReadOptions(options, this.#leaseReads)
     if (refusal !== null) return Promise.reject(refusal)
-    if (consistency === 'stale') return this.#driver.reads.addStale(options, () => this.#readStale(query, maxStaleMs ?? Infinity))
+    if (consistency === 'stale') {
+      const read = () => this.#driver.reads.addStale(options, () => this.#readStale(query, maxStaleMs ?? Infinity))
+      // A state of a known age is recovered.
+      const mayRead = this[RECOVERY].isComplete || (maxStaleMs ?? Infinity) < Infinity || DURING_RECOVERY in options
+      return mayRead || this.#driver.core.isWitness ? read() : this[RECOVERY].wait(options).then(read)
+    }
     return this.#read(options, () => {
       this.#requireData()
       return { answer: this.#ports.machine.query(query), ageMs: 0 }
@@ -251,7 +234,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   #readStale(query: Query, maxStaleMs: number): AgedAnswer<Answer> {
     const { ageMs } = this
     if (maxStaleMs < Infinity && !(ageMs <= maxStaleMs)) throw tooStale(ageMs, maxStaleMs)
-    return { answer: this.query(query), ageMs }
+    return { answer: this.#query(query), ageMs }
   }
 
   /** An upper bound on the age of this member's state in ms. Infinity when unknown, for example before it has heard a leader. */
@@ -277,16 +260,25 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   #read<T>(options: CallOptions, ready: (index: LogIndex) => T): Promise<T> {
     if (this.#state !== 'running') return Promise.reject(this.#stopped())
     if (this.stall?.refusal) return Promise.reject(this.stall.refusal)
-    const read = this.#driver.reads.add(options, ready)
+    const recovering = (index: LogIndex): T => {
+      this[RECOVERY].complete()
+      return ready(index)
+    }
+    const read = this.#driver.reads.add(options, this[RECOVERY].isComplete ? ready : recovering)
     this.#driver.schedule()
     return read
   }
 
   /**
    * Queries the applied state synchronously; it may be stale.
-   * @throws UNAVAILABLE while a snapshot is restored or on a witness, STOPPED.
+   * @throws UNAVAILABLE while a snapshot is restored or on a witness, TOO_STALE until a restarted member has caught up, STOPPED.
    */
   query(query: Query): Answer {
+    if (this.#driver.running && !this[RECOVERY].isComplete && !this.#driver.core.isWitness) throw notRecovered()
+    return this.#query(query)
+  }
+
+  #query(query: Query): Answer {
     if (this.#state === 'closed' || this.#state === 'failed') throw this.#stopped()
     if (!this.#driver.applyLoop.readable) {
       throw new BalsaError('UNAVAILABLE', 'the state is being replaced by a snapshot', { hint: 'Use read(), which waits.' })
@@ -575,7 +567,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   async #release(): Promise<void> {
     const { transport, storage } = this.#ports
     const results = await Promise.allSettled([transport.close(), this.#driver.idle()])
-    results.push(...(await Promise.allSettled([storage.close()])))
+    results.push(...(await Promise.allSettled([storage.close(), this[RECOVERY].close()])))
     this.#driver.events.close()
     if (this.#state !== 'failed') this.#state = 'closed'
     this.#resolveClosed(this.#failure)

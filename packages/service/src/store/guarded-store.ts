@@ -15,7 +15,7 @@ import {
   type WatchRequest,
 } from '@balsa/kv'
 import type { AgedAnswer, BalsaError } from '@balsa/raft'
-import type { ClientCommand, MemberStore, ReadOptions, WriteOptions } from './member-store.js'
+import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
 import { excessOf, type RequestLimits } from './request-limits.js'
 
 export interface GuardedStoreOptions {
@@ -88,6 +88,10 @@ export class GuardedStore implements MemberStore {
 
   status(): MemberStatus {
     return this.#store.status()
+  }
+
+  whenRecovered(options: StoreCallOptions): Promise<void> | null {
+    return this.#store.whenRecovered?.(options) ?? null
   }
 
   onBehind(listener: (error: BalsaError) => void): () => void {

@@ -46,6 +46,11 @@ export interface MemberStore {
    * Refused: TOO_LARGE, OVERLOADED, NO_LEADER, UNAVAILABLE, DEADLINE, STOPPED. Unknown: OUTCOME_UNKNOWN, LEADERSHIP_LOST.
    */
   execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult>
+  /**
+   * Null if this member may show its state. After a restart it first catches up with what it may have shown before; only a stale read
+   * of `stats` does not wait for that. Refused: TOO_STALE, STOPPED.
+   */
+  whenRecovered?(options: StoreCallOptions): Promise<void> | null
   readonly watches: Watches
   /** Calls `listener` once a second while the cluster advances without this member. Returns the function that unsubscribes. */
   onBehind?(listener: (error: BalsaError) => void): () => void

@@ -11,6 +11,7 @@ import {
   type WatchHub,
 } from '@balsa/kv'
 import { type AgedAnswer, BalsaError, type Clock, diskFullRefusal, invariant, type MemberId, type Replica } from '@balsa/raft'
+import { DURING_RECOVERY, RECOVERY } from '@balsa/raft/internal'
 import type { DowntimeCounter } from '../background/downtime.js'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
@@ -25,6 +26,7 @@ export interface ReplicaStoreOptions {
     Replica<CommandResult, KvQuery, KvAnswer>,
     'id' | 'term' | 'leaderId' | 'canForward' | 'readWithAge' | 'waitFor' | 'status'
   > &
+    Partial<Pick<Replica, typeof RECOVERY>> &
     LaggingReplica
   readonly machine: Pick<KvStateMachine, 'watches' | 'revision' | 'admit'> & Partial<Pick<KvStateMachine, 'isOverdue'>>
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
@@ -78,6 +80,11 @@ export class ReplicaStore implements MemberStore {
     return this.#options.status()
   }
 
+  whenRecovered(options: StoreCallOptions): Promise<void> | null {
+    const recovery = this.#options.replica[RECOVERY]
+    return recovery === undefined || recovery.isComplete ? null : recovery.wait(options)
+  }
+
   onBehind(listener: (error: BalsaError) => void): () => void {
     return this.#lag.subscribe(listener)
   }
@@ -100,6 +107,11 @@ export class ReplicaStore implements MemberStore {
   }
 
   #read<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
+    if (options.consistency === 'stale' && query.type === 'stats') {
+      // Status calls and liveness probes must work without a quorum.
+      const diagnostic = { ...options, [DURING_RECOVERY]: true }
+      return this.#readReplica(query, diagnostic)
+    }
     if (options.consistency === 'stale' || query.type === 'stats') return this.#readReplica(query, options)
     const held = this.#holdRead(options)
     if (held !== null) return held.then(() => this.#read(query, options))

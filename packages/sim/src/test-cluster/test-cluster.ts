@@ -205,9 +205,14 @@ export class TestCluster<Result, Query, Answer> {
     return (await this.call(options, 'UNAVAILABLE', (replica, call) => replica.read(query, call))) as Answer
   }
 
-  /** Queries one member's applied state at once; the result may be stale. */
+  /** Queries one member's applied state at once; the result may be stale, also older than before a restart. */
   query(member: number, query: Query): Answer {
-    return this.#replica(member).query(query) as Answer
+    try {
+      return this.#replica(member).query(query) as Answer
+    } catch (error) {
+      if (!(error instanceof BalsaError) || error.code !== 'TOO_STALE') throw error
+      return this.#world.member(member).life?.service?.machine.query(query) as Answer
+    }
   }
 
   /** Kills the member or cuts its power: unsynced writes may be lost. */

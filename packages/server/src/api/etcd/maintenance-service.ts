@@ -146,6 +146,7 @@ export class MaintenanceService {
 
   async snapshot(sink: Sink<SnapshotResponseInit>): Promise<void> {
     this.#requireData()
+    await this.#member.store.whenRecovered?.({ untilMs: this.#member.untilMs() })?.catch(rethrow)
     const { dataBytes, historyBytes } = await this.#stats()
     const send = (blob: Uint8Array, remainingBytes: number): boolean =>
       sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })

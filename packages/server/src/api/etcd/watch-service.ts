@@ -40,6 +40,9 @@ export class WatchService {
     let taken = 0
     for await (const request of requests) {
       if (this.#isForbidden(request)) await this.#member.doorkeeper.catchUp()
+      const isFromNow = request.requestUnion?.case === 'createRequest' && request.requestUnion.value.startRevision === 0
+      const recovering = isFromNow ? this.#member.store.whenRecovered?.({ untilMs: this.#member.untilMs() }) : null
+      if (recovering) await recovering
       await stream.inTurn(() => this.#answer(request, stream, output))
       if (output.queuedBytes > MAX_UNREAD_BYTES) await output.writable()
       taken += 1

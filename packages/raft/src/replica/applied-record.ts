@@ -1,0 +1,149 @@
+/**
+ * The file `applied`: the last entry that this member has given to its state machine, and so may have shown to a caller.
+ *
+ * It is overwritten before each batch, without an fsync. The page cache survives the process but not the machine, so the next start
+ * trusts the record only after a clean stop, or within the same boot. An older record is still a lower bound of the commit index.
+ *
+ *   u32 crc of the rest | u32 flags | u32 crc of the boot id | f64 incarnation | f64 index | f64 term | f64 the member's term then
+ */
+import type { Crc32 } from '../ports/checksum.js'
+import type { FileHandle, FileSystem } from '../ports/file-system.js'
+import { isDiskFull } from '../repair/disk-space.js'
+import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
+import { ByteWriter } from '../wire/bytes.js'
+
+const NAME = 'applied'
+const BYTES = 44
+const FLAG = { exact: 1, closed: 2 }
+
+export interface AppliedPoint {
+  readonly index: LogIndex
+  readonly term: Term
+  /** The entry was committed in this term at the latest. */
+  readonly memberTerm: Term
+  /** The member has shown nothing newer. */
+  readonly isExact: boolean
+}
+
+export interface AppliedRecordOptions {
+  readonly fileSystem: FileSystem
+  readonly directory: string
+  readonly crc32: Crc32
+  /** The incarnation of the log. A record of another log is ignored. */
+  readonly incarnation: number
+  /** Differs after each start of the operating system. Without it, every crash counts as a power loss. */
+  readonly bootId?: string | undefined
+}
+
+const UNKNOWN: AppliedPoint = { index: asIndex(0), term: asTerm(0), memberTerm: asTerm(0), isExact: false }
+const ignore = (): void => undefined
+
+export class AppliedRecord {
+  /** What the last run left. Null without a file: the directory is new, or from an earlier release. */
+  recovered: AppliedPoint | null = null
+  readonly #options: AppliedRecordOptions
+  readonly #boot: number
+  readonly #bytes = new Uint8Array(BYTES)
+  readonly #view = new DataView(this.#bytes.buffer)
+  #handle: FileHandle | null = null
+  #last = UNKNOWN
+  #removing: Promise<unknown> | null = null
+
+  private constructor(options: AppliedRecordOptions) {
+    const writer = new ByteWriter()
+    writer.string(options.bootId ?? '')
+    this.#options = options
+    this.#boot = options.crc32(writer.view())
+  }
+
+  static async open(options: AppliedRecordOptions): Promise<AppliedRecord> {
+    const record = new AppliedRecord(options)
+    try {
+      await record.#open()
+    } catch (error) {
+      if (isDiskFull(error)) record.#remove()
+      else throw await record.#release().then(() => error)
+    }
+    return record
+  }
+
+  get last(): AppliedPoint {
+    return this.#last
+  }
+
+  write(point: AppliedPoint): void {
+    this.#write(point, 0)
+  }
+
+  /** Call it once the member shows nothing any more. */
+  async close(): Promise<void> {
+    try {
+      this.#write(this.#last, FLAG.closed)
+    } catch {
+      // The next start takes this stop for a crash.
+    }
+    await this.#release()
+  }
+
+  get #path(): string {
+    return `${this.#options.directory}/${NAME}`
+  }
+
+  async #open(): Promise<void> {
+    const { fileSystem, directory } = this.#options
+    const exists = await fileSystem.exists(this.#path)
+    const handle = await fileSystem.open(this.#path, exists ? 'readwrite' : 'create')
+    this.#handle = handle
+    if (exists) this.recovered = this.#decode(await handle.read(0, BYTES))
+    // The flag of the last clean stop must not survive a power loss.
+    this.write(this.recovered ?? UNKNOWN)
+    await this.#handle?.datasync()
+    if (!exists) await fileSystem.syncDirectory(directory)
+  }
+
+  #decode(bytes: Uint8Array): AppliedPoint {
+    const { crc32, incarnation, bootId } = this.#options
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    if (bytes.length < BYTES || view.getUint32(0) !== crc32(bytes.subarray(4)) || view.getFloat64(12) !== incarnation) return UNKNOWN
+    const flags = view.getUint32(4)
+    const isLatest = (flags & FLAG.closed) !== 0 || (bootId !== undefined && view.getUint32(8) === this.#boot)
+    return {
+      index: asIndex(view.getFloat64(20)),
+      term: asTerm(view.getFloat64(28)),
+      memberTerm: asTerm(view.getFloat64(36)),
+      isExact: isLatest && (flags & FLAG.exact) !== 0,
+    }
+  }
+
+  #write(point: AppliedPoint, flags: number): void {
+    const view = this.#view
+    this.#last = point
+    view.setUint32(4, flags | (point.isExact ? FLAG.exact : 0))
+    view.setUint32(8, this.#boot)
+    view.setFloat64(12, this.#options.incarnation)
+    view.setFloat64(20, point.index)
+    view.setFloat64(28, point.term)
+    view.setFloat64(36, point.memberTerm)
+    view.setUint32(0, this.#options.crc32(this.#bytes.subarray(4)))
+    try {
+      this.#handle?.write(0, this.#bytes)
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+      this.#remove()
+    }
+  }
+
+  /** A full disk does not stop a member. Without a record, its next start waits for the end of its log. */
+  #remove(): void {
+    this.#removing = this.#release()
+      .then(() => this.#options.fileSystem.remove(this.#path))
+      .catch(ignore)
+  }
+
+  async #release(): Promise<void> {
+    const [handle, removing] = [this.#handle, this.#removing]
+    this.#handle = null
+    await handle?.close().catch(ignore)
+    await removing
+  }
+}

@@ -1,0 +1,81 @@
+import { describe, expect, it } from 'vitest'
+import { crc32 } from '../log/crc32.js'
+import { MemoryFileSystem } from '../memory/memory-file-system.js'
+import { APPLIED_RECORD, DURING_RECOVERY, RECOVERY } from './recovery.js'
+import { TestReplicas } from './replicas.test-support.js'
+import { bytesOf } from './word-list.test-support.js'
+
+const STALE = { consistency: 'stale' } as const
+
+/** Member 1 has shown three words, and then all members have crashed. */
+async function crashed({ hasRecord = true } = {}) {
+  const cluster = await TestReplicas.open(3, { forwarding: true })
+  const member = cluster.member(1)
+  const fileSystem = new MemoryFileSystem()
+  await fileSystem.makeDirectory('/data')
+  // A killed process does not mark its record as closed.
+  let left = fileSystem
+  const restart = async (bootId: string) => {
+    const record = { fileSystem: left, directory: '/data', crc32, incarnation: 1, bootId }
+    await cluster.restart(member, { [APPLIED_RECORD]: record })
+    await cluster.run(member.replica[RECOVERY].replay({}))
+    return member.replica
+  }
+  const kill = async () => {
+    left = left.fork()
+    await cluster.crash(member)
+  }
+  await cluster.crash(member)
+  await (hasRecord ? restart('first') : cluster.restart(member))
+  await cluster.run(member.replica.waitFor('caught-up'))
+  for (const text of ['a', 'b', 'c']) await cluster.run(member.replica.propose(bytesOf(text)))
+  await cluster.clock.advanceAsync(100)
+  await kill()
+  for (const other of cluster.alive) await cluster.crash(other)
+  return { cluster, member, restart, kill }
+}
+
+describe('a restarted member', () => {
+  it('shows what it has shown before, without a quorum', async () => {
+    const { restart, kill } = await crashed()
+    for (let starts = 0; starts < 2; starts++, await kill()) expect((await restart('first')).query('length')).toBe(3)
+  })
+
+  it.each([true, false])('refuses after a power loss or without a record, until it has caught up (%s)', async (hasRecord) => {
+    const { cluster, restart, kill } = await crashed({ hasRecord })
+    await restart('second')
+    // Another crash must not make it trust its record.
+    await kill()
+    const replica = await restart('second')
+    expect(() => replica.query('length')).toThrow(expect.objectContaining({ code: 'TOO_STALE' }))
+    await expect(cluster.run(replica.read('length', STALE))).rejects.toMatchObject({ code: 'TOO_STALE' })
+    const diagnostic = { ...STALE, [DURING_RECOVERY]: true }
+    expect(await replica.read('length', diagnostic)).toBe(hasRecord ? 3 : 0)
+    await cluster.restart(cluster.member(2))
+    await cluster.clock.advanceAsync(3000)
+    expect(replica.query('length')).toBe(3)
+    await cluster.crash(cluster.member(2))
+    await kill()
+    expect((await restart('second')).query('length')).toBe(3)
+  })
+
+  it('makes a stale read wait for the first election', async () => {
+    const { cluster, restart } = await crashed()
+    await cluster.restart(cluster.member(2))
+    expect(await cluster.run((await restart('second')).read('length', STALE))).toBe(3)
+  })
+
+  it('refuses if it has shown an entry that its own disk lost', async () => {
+    const { cluster, member, restart, kill } = await crashed()
+    for (const id of [2, 3]) await cluster.restart(cluster.member(id))
+    await cluster.leader()
+    const replica = await restart('first')
+    await cluster.run(replica.waitFor('caught-up'))
+    member.storage.slow = { clock: cluster.clock, ms: 1000 }
+    expect((await cluster.run(replica.propose(bytesOf('d')))).result).toBe(4)
+    await kill()
+    for (const other of cluster.alive) await cluster.crash(other)
+    const restarted = await restart('first')
+    await expect(cluster.run(restarted.read('length', STALE))).rejects.toMatchObject({ code: 'TOO_STALE' })
+  })
+})
