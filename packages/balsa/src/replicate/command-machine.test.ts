@@ -17,6 +17,7 @@ function machineWith(commands: Commands<{ n: number }> = { next }) {
     pause: () => Promise.resolve(),
     onOutcome: (_call, outcome) => (last = outcome),
     onApplied: () => undefined,
+    onMistake: () => undefined,
     isWatched: () => false,
     keepAside: async (_backup, _index, hash) => void kept.push(hash),
   })

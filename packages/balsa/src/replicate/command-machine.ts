@@ -27,6 +27,7 @@ import {
   type Schema,
   type SharedState,
 } from './entries.js'
+import { lateWriteHandler } from './late-writes.js'
 import { transact } from './legacy/transaction.js'
 import type { Program } from './program.js'
 import { type CommandResult, failure } from './results.js'
@@ -71,6 +72,8 @@ export interface MachineHooks {
   /** Entries were applied. */
   onApplied(): void
   isWatched(): boolean
+  /** A command has made a mistake that its caller cannot be told. */
+  readonly onMistake: (error: BalsaError) => void
   /** This member's state differs from the cluster's. It is replaced once this resolves. */
   keepAside(backup: () => AsyncIterable<Uint8Array>, index: number, hash: string): Promise<void>
 }
@@ -164,7 +167,11 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
 
   /** Throws what `code` throws. */
   runCode(name: string, code: InspectingCode, draft: Draft): { result: Uint8Array; changes: Changes } {
-    return runCommand(this.#data.state as object, code, { draft, onBusy: slowCommandReporter(name) })
+    return runCommand(this.#data.state as object, code, {
+      draft,
+      onBusy: slowCommandReporter(name),
+      onLateWrite: lateWriteHandler(name, this.#hooks.onMistake),
+    })
   }
 
   isWatched(): boolean {
@@ -188,6 +195,15 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
       { ...empty(), state, migrated, ...(schema && { schema }), mode: mode === 'calls' ? mode : 'changes' },
       new SessionTable(),
     )
+  }
+
+  /** An independent machine with the current state, to apply entries that may not be committed. */
+  async fork(): Promise<CommandMachine> {
+    const ignore = (): void => undefined
+    const silent = { onOutcome: ignore, onApplied: ignore, onMistake: ignore, keepAside: () => Promise.resolve() }
+    const copy = new CommandMachine(this.#program, { ...this.#hooks, ...silent })
+    await copy.restore(this.#encode({ ...this.#data, members: new Map(this.#data.members) }, this.#sessions))
+    return copy
   }
 
   /** What members compare, and the payload of `adopt`. */
@@ -330,8 +346,9 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
       const code = this.#codeOf(name, args)
       // The other members have run it. Stopping is the only alternative to diverging.
       if (code === null) throw new Error(`the cluster has run command "${name}", which this instance lacks: deploy a version that has it`)
+      const onLateWrite = lateWriteHandler(name, this.#hooks.onMistake)
       try {
-        const value = transact(this.#data.state as never, code, slowCommandReporter(name, index), this.#captures.beforeChange)
+        const value = transact(this.#data.state as never, code, slowCommandReporter(name, index), this.#captures.beforeChange, onLateWrite)
         return { index, term, result: { ok: true, value } }
       } catch (error) {
         return { index, term, result: failure(error, false) }

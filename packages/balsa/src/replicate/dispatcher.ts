@@ -1,9 +1,11 @@
 /**
- * Takes this member's calls to the leader's executor. An attempt succeeds when this member applies its outcome, so the caller's next stale
- * read sees it. Any doubt ends the attempt with an unknown outcome, and the `SessionProposer` repeats it.
+ * Takes this member's calls to an executor, normally the leader's (routing.ts). An attempt succeeds when this member applies its outcome, so
+ * the caller's next stale read sees it. Any doubt ends the attempt with an unknown outcome, and the `SessionProposer` repeats it.
  *
- *   peer call  an array of encoded session commands
- *   response   for each, null once the leader has applied it, or [code, message]
+ *   peer call  [encoded session commands, the `Caution` of each, `ProgramId`, whether to run them without leading]
+ *   response   for each, null once the runner has applied it, or [code, message, `Verdict`]
+ *
+ * Release 0.3.0 has another method, whose request is only the array of commands.
  */
 import {
   type AppliedCommand,
@@ -26,20 +28,24 @@ import {
   REPLICATE_TAG as TAG,
   type SessionCommand,
 } from '@balsa/raft/internal'
-import { type Executor, proposeCall, type Request } from './executor.js'
+import { type Executor, proposeCall, type Request, type Verdict } from './executor.js'
 import { type MemberContext, unknownOutcome } from './member-context.js'
 import { adoptError, type CommandResult } from './results.js'
+import type { ProgramId, Routing } from './routing.js'
+import { type Caution, type Delivery, Suspects } from './suspects.js'
 import { decodeValue, encodeValue } from './values.js'
 
 type Outcome = Proposed<SessionOutcome<CommandResult>>
-type Response = readonly (readonly [ErrorCode, string] | null)[]
+type Message = readonly [Uint8Array[], cautions?: (Caution | undefined)[], program?: ProgramId, isPinned?: boolean]
+type Response = readonly (readonly [ErrorCode, string, (Verdict | undefined)?] | null)[]
 
 interface Attempt extends Request {
   stage: 'queued' | 'sent'
   end(outcome: Outcome | BalsaError): void
 }
 
-const METHOD = 'balsa.replicate.run'
+const METHOD = 'balsa.replicate.runGuarded'
+const LEGACY_METHOD = 'balsa.replicate.run'
 const APPLY_WAIT_MS = 50
 const MAX_IN_FLIGHT = 8
 const MESSAGE_BYTES = 256 * 1024
@@ -54,25 +60,31 @@ const LEADER_GONE: readonly ErrorCode[] = ['STOPPED', 'UNAVAILABLE', 'UNSUPPORTE
 export class Dispatcher {
   readonly #context: MemberContext
   readonly #executor: Executor
+  readonly #routing: Routing
+  readonly #suspects: Suspects
   readonly #guards: CallGuards
   /** By sequence number. */
   readonly #attempts = new Map<number, Attempt>()
   readonly #queue = new Fifo<Attempt>()
-  /** The messages that the current leader has not responded to. */
-  readonly #inFlight = new Set<Attempt[]>()
+  /** The messages that the current runner has not responded to. */
+  readonly #inFlight = new Map<Attempt[], Delivery>()
   /** The messages that it has responded to recently. */
   readonly #unapplied: Attempt[][] = []
   #resendMs = RESEND_MS
   #isScheduled = false
 
-  constructor(context: MemberContext, executor: Executor) {
+  constructor(context: MemberContext, executor: Executor, routing: Routing) {
     const { replica, ports } = context
     this.#context = context
     this.#executor = executor
+    this.#routing = routing
+    this.#suspects = new Suspects(context)
     this.#guards = new CallGuards(ports.clock)
-    replica.handlePeerCalls(METHOD, (request, origin) => this.#serve(request, origin))
+    replica.handlePeerCalls(METHOD, (request, origin) => this.#serve(decodeValue(request) as Message, origin))
+    replica.handlePeerCalls(LEGACY_METHOD, (request, origin) => this.#serve([decodeValue(request) as Uint8Array[]], origin))
+    const stopWatching = ports.supervisor?.onExit((code) => this.#suspects.reportExit(executor.culprits(code)))
     replica.on('role', () => {
-      for (const attempts of this.#inFlight) for (const attempt of attempts) attempt.end(unknownOutcome('the leader changed'))
+      for (const [attempts, delivery] of this.#inFlight) this.#lose(attempts, delivery, unknownOutcome('the leader changed'))
       this.#inFlight.clear()
       this.#schedule()
     })
@@ -80,6 +92,7 @@ export class Dispatcher {
     void replica.closed.then(() => {
       this.#abandon()
       this.#guards.stop()
+      stopWatching?.()
     })
   }
 
@@ -95,6 +108,7 @@ export class Dispatcher {
     const refusal = this.#guards.refusal(options) ?? replica.stall?.refusal
     if (refusal) return Promise.reject(refusal)
     const call = decodeSessionCommand(TAG, bytes) as SessionCommand
+    const caution = this.#suspects.cautionFor(call)
     return new Promise((resolve, reject) => {
       const end = (outcome: Outcome | BalsaError): void => {
         if (attempt.isAbandoned === true) return
@@ -105,9 +119,10 @@ export class Dispatcher {
         else resolve(outcome)
       }
       const done = (error: BalsaError | null): void => {
-        if (attempt.isAbandoned !== true) end(error ?? unknownOutcome('this member has not applied the result'))
+        if (attempt.isAbandoned === true) return
+        end(error === null ? unknownOutcome('this member has not applied the result') : this.#explain(attempt, error))
       }
-      const attempt: Attempt = { call, bytes, origin: replica.id, stage: 'queued', isAbandoned: false, end, done }
+      const attempt: Attempt = { call, bytes, origin: replica.id, caution, stage: 'queued', isAbandoned: false, end, done }
       const guard = this.#guards.guard(
         { cancel: (reason, cause) => end((attempt.stage === 'queued' ? cancelled : cancelledUnknown)(reason, cause)) },
         options,
@@ -122,11 +137,26 @@ export class Dispatcher {
     const attempt = this.#attempts.get(sequence)
     if (attempt?.call.session !== session) return
     const machine = this.#context.machine()
-    if (outcome !== 'forgotten' && 'result' in outcome && !outcome.result.ok && machine.data.mode === 'changes') {
+    if (outcome !== 'forgotten' && 'result' in outcome && !outcome.result.ok && this.#routing.mayRunCommands) {
       // A class cannot be sent. Running the command again here, without effect, gives the caller an error of its own class.
       adoptError(outcome.result, attempt.failure ?? machine.withDraft((draft) => machine.run(attempt.call, draft).result))
     }
     attempt.end({ index, term, result: outcome })
+  }
+
+  #explain({ call, verdict }: Attempt, error: BalsaError): BalsaError {
+    if (verdict === 'interrupted') this.#suspects.confirm(call.sequence)
+    // An unknown outcome must stay one.
+    return verdict === undefined || verdict === 'unfit' || error.family === 'unknown' ? error : this.#suspects.refusal(call)
+  }
+
+  #lose(attempts: readonly Attempt[], delivery: Delivery, error: BalsaError): void {
+    for (const attempt of attempts) {
+      if (attempt.isAbandoned === true) continue
+      // A runner that only looks a call up cannot be harmed by it.
+      if (attempt.caution !== 'lookup' && !this.#routing.isLegacy(delivery.member)) this.#suspects.lost(attempt.call.sequence, delivery)
+      attempt.end(error)
+    }
   }
 
   #abandon(): void {
@@ -157,14 +187,27 @@ export class Dispatcher {
       for (const attempt of this.#take(Infinity)) attempt.end(error)
     } else if (!hasRule(version, 'replicatedChanges')) {
       for (const attempt of this.#take(Infinity)) proposeCall(context, attempt)
-    } else if (context.isLeader) {
-      this.#executor.submit(this.#take(Infinity))
     } else {
+      this.#route(this.#routing.runner(leaderId))
+    }
+  }
+
+  #route(runner: MemberId | BalsaError): void {
+    const { replica, isLeader } = this.#context
+    if (runner instanceof BalsaError) {
+      for (const attempt of this.#take(Infinity)) attempt.end(runner)
+    } else if (runner === replica.id) {
+      const attempts = this.#take(Infinity)
+      if (!isLeader) for (const attempt of attempts) attempt.isPinned = true
+      this.#executor.submit(attempts)
+    } else {
+      const isLegacy = this.#routing.isLegacy(runner)
       while (this.#queue.length > 0 && this.#inFlight.size < MAX_IN_FLIGHT) {
         const attempts = this.#take(MESSAGE_BYTES)
-        for (const attempt of attempts) attempt.isPinned = attempt.bytes.length > MAX_SENT_BYTES
+        for (const attempt of attempts)
+          attempt.isPinned = attempt.bytes.length > MAX_SENT_BYTES || (isLegacy && attempt.caution !== undefined)
         if (attempts.some(({ isPinned }) => isPinned === true)) this.#executor.submit(attempts)
-        else if (attempts.length > 0) void this.#send(leaderId, attempts)
+        else if (attempts.length > 0) void this.#send(runner, attempts)
       }
     }
   }
@@ -182,25 +225,35 @@ export class Dispatcher {
     return attempts
   }
 
-  async #send(leader: MemberId, attempts: Attempt[]): Promise<void> {
+  async #send(runner: MemberId, attempts: Attempt[]): Promise<void> {
     const { replica } = this.#context
-    const request = encodeValue(attempts.map(({ bytes }) => bytes))
-    const timeoutMs = this.#resendMs + (request.length * this.#inFlight.add(attempts).size) / SLOW_BYTES_PER_MS
+    const isLegacy = this.#routing.isLegacy(runner)
+    const calls = attempts.map(({ bytes }) => bytes)
+    const cautions = attempts.some(({ caution }) => caution !== undefined) ? attempts.map(({ caution }) => caution) : []
+    const request = encodeValue(
+      isLegacy ? calls : ([calls, cautions, this.#routing.programId, runner !== replica.leaderId] satisfies Message),
+    )
+    const delivery = this.#suspects.deliveryTo(runner)
+    const timeoutMs = this.#resendMs + (request.length * this.#inFlight.set(attempts, delivery).size) / SLOW_BYTES_PER_MS
     let response: Response
     try {
-      response = decodeValue(await replica.callPeer(leader, METHOD, request, { timeoutMs })) as Response
+      response = decodeValue(await replica.callPeer(runner, isLegacy ? LEGACY_METHOD : METHOD, request, { timeoutMs })) as Response
+      delivery.process = 'responded'
       this.#resendMs = RESEND_MS
     } catch (error) {
-      response = attempts.map(() => [
-        error instanceof BalsaError && error.code !== 'MALFORMED' ? error.code : 'OUTCOME_UNKNOWN',
-        messageOf(error),
-      ])
+      const code = error instanceof BalsaError && error.code !== 'MALFORMED' ? error.code : 'OUTCOME_UNKNOWN'
+      if (code === 'OUTCOME_UNKNOWN') this.#lose(attempts, delivery, new BalsaError(code, messageOf(error)))
+      if (code === 'UNSUPPORTED' && !hasRule(replica.peerVersion(runner) ?? Infinity, 'guardedCommands')) this.#routing.markLegacy(runner)
+      response = attempts.map(() => [code, messageOf(error)])
       this.#resendMs = Math.min(2 * this.#resendMs, MAX_RESEND_MS)
     }
     this.#inFlight.delete(attempts)
     this.#schedule()
-    for (const [at, error] of response.entries()) {
-      if (error !== null) attempts[at]?.end(new BalsaError(LEADER_GONE.includes(error[0]) ? 'NO_LEADER' : error[0], error[1]))
+    for (const [at, attempt] of attempts.entries()) {
+      const [code, message = '', verdict] = response[at] ?? []
+      if (verdict === 'unfit') this.#routing.markUnfit(runner)
+      if (verdict !== undefined) attempt.verdict = verdict
+      if (code !== undefined) attempt.done(new BalsaError(LEADER_GONE.includes(code) ? 'NO_LEADER' : code, message))
     }
     if (this.#unapplied.push(attempts) === 1) void this.#retryUnapplied()
   }
@@ -216,14 +269,19 @@ export class Dispatcher {
     for (const attempt of attempts) attempt.done(null)
   }
 
-  async #serve(message: Uint8Array, origin: MemberId): Promise<Uint8Array> {
+  async #serve([calls, cautions = [], program, isPinned = false]: Message, origin: MemberId): Promise<Uint8Array> {
+    if (program !== undefined && !this.#routing.accepts(program)) {
+      return encodeValue(calls.map(() => ['NO_LEADER', 'the member that got the call has other code', 'unfit']) satisfies Response)
+    }
     const requests: Request[] = []
-    const responses = (decodeValue(message) as Uint8Array[]).map((bytes) => {
+    const responses = calls.map((bytes, at) => {
       const call = decodeSessionCommand(TAG, bytes)
       if (call === null) throw new BalsaError('INVALID', `${METHOD}: a command has no session header`)
-      return new Promise<Response[number]>((resolve) =>
-        requests.push({ call, bytes, origin, done: (error) => resolve(error && [error.code, error.message]) }),
-      )
+      return new Promise<Response[number]>((resolve) => {
+        const done = (error: BalsaError | null): void => resolve(error && [error.code, error.message, request.verdict])
+        const request: Request = { call, bytes, origin, caution: cautions[at], isPinned, done }
+        requests.push(request)
+      })
     })
     this.#executor.submit(requests)
     return encodeValue(await Promise.all(responses))

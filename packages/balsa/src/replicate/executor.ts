@@ -7,15 +7,23 @@
  *
  * Normally the leader runs everything. But a command that blocks it for an election timeout would depose each leader in turn, and lose to
  * the next one's batches. So a member that has lost a slow batch reserves the next version, runs the batch again and forwards the entry.
- * The others wait for it, up to the reserved time. Migrations are reserved from the start, because the leader may not have them.
+ * The others wait for it, up to the reserved time. Migrations are reserved from the start, because the leader may not have them, and so are
+ * calls that the leader's program may not run (routing.ts).
  */
 import { BalsaError, ByteWriter, type MemberId, messageOf, retryCall } from '@balsa/raft'
 import { AWAITED_BY, FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
-import { writeRecord } from './entries.js'
+import { type CallEntry, writeRecord } from './entries.js'
 import { type MemberContext, unknownOutcome } from './member-context.js'
 import type { Migrator, Step } from './migrator.js'
 import type { CommandResult } from './results.js'
+import { lackingMessage } from './routing.js'
 import { applyChanges, NO_CHANGES } from './state/changes.js'
+import type { Draft } from './state/draft.js'
+import type { Caution } from './suspects.js'
+import { decodeValue } from './values.js'
+
+/** Why a runner did not run a call: it lacks a migration, it had to interrupt the command, or it may only look the call up. */
+export type Verdict = 'unfit' | 'interrupted' | 'withheld'
 
 export interface Request {
   readonly call: SessionCommand
@@ -23,6 +31,9 @@ export interface Request {
   readonly bytes: Uint8Array
   /** The member of the caller. */
   readonly origin: MemberId
+  readonly caution?: Caution | undefined
+  /** Set before `done` is called with a refusal. */
+  verdict?: Verdict
   /** Runs on this member even if it does not lead. */
   isPinned?: boolean
   /** It was in a batch that may have been applied. */
@@ -41,6 +52,10 @@ const MIN_RESERVATION_MS = 1000
 const RESERVATION_FACTOR = 3
 const SLOW_MS = 50
 const POLL_MS = 5
+const LEADER_FIRST_MS = 500
+/** For a call that another member has lost (suspects.ts). */
+const CAUTIOUS_LIMIT_MS = 1000
+const MAX_INTERRUPTED = 1024
 
 const keyOf = ({ session, sequence }: SessionCommand): string => `${session}/${sequence}`
 
@@ -49,8 +64,15 @@ export class Executor {
   readonly #migrator: Migrator
   readonly #writer = new ByteWriter()
   #queue: Request[] = []
+  /** The calls that this member has interrupted. Their retries do not block it again. */
+  readonly #interrupted = new Set<string>()
+  /** The call whose command is running. */
+  #current: Request | undefined
+  /** The calls that have run since the event loop last went on. A promise that one of them rejects ends the process within that time. */
+  #recent: readonly Request[] = []
   #isRunning = false
   #mayMigrate = false
+  #leaderFirstUntilMs: number | undefined
   #lostMs = 0
   #caughtUpTerm = 0
   /** The last reservation seen, and when this member stops respecting it. */
@@ -59,6 +81,11 @@ export class Executor {
   constructor(context: MemberContext, migrator: Migrator) {
     this.#context = context
     this.#migrator = migrator
+  }
+
+  /** The calls to blame if the process exits now. */
+  culprits(exitCode: number): readonly Request[] {
+    return this.#current !== undefined ? [this.#current] : exitCode === 0 ? [] : this.#recent
   }
 
   submit(requests: readonly Request[]): void {
@@ -102,6 +129,7 @@ export class Executor {
     const context = this.#context
     const { replica } = context
     if (context.isHeldBack) return this.#proposeCalls()
+    if (this.#leavesStepToLeader()) return context.sleep(POLL_MS)
     const needsReservation = this.#isMigrationDue || this.#queue.some(({ isPinned }) => isPinned === true)
     if (!needsReservation && !context.isLeader) throw new BalsaError('NO_LEADER', 'the leader changed before the command ran')
     if (replica.term !== this.#caughtUpTerm) {
@@ -112,11 +140,35 @@ export class Executor {
       return
     }
     if (context.machine().data.mode !== 'changes' || this.#isReserved()) return context.sleep(POLL_MS)
+    this.#refuseUnrunnable()
+    if (this.#queue.length === 0 && !this.#isMigrationDue) return
     if (needsReservation) {
       const version = await context.propose(['reserve', Math.ceil(MIN_RESERVATION_MS + RESERVATION_FACTOR * this.#lostMs)])
       if (version !== context.machine().data.version) return
     }
     await this.#runAndAppend()
+  }
+
+  /** All members find at once that the cluster version can be raised. Each would reserve a version for that. */
+  #leavesStepToLeader(): boolean {
+    if (this.#queue.length > 0 || this.#context.isLeader || !this.#migrator.isFirstSchemaNext) return false
+    const nowMs = this.#context.ports.clock.now()
+    return nowMs < (this.#leaderFirstUntilMs ??= nowMs + LEADER_FIRST_MS)
+  }
+
+  /** Call it on the state that the commands would run on. */
+  #refuseUnrunnable(): void {
+    const { lacking } = this.#migrator
+    if (lacking === undefined && this.#queue.every(({ caution }) => caution === undefined)) return
+    const machine = this.#context.machine()
+    for (const request of this.#queue.splice(0)) {
+      const { call, caution } = request
+      if (lacking !== undefined) decline(request, 'unfit', lackingMessage(lacking))
+      else if (caution === undefined || !machine.isNew(call)) this.#queue.push(request)
+      else if (caution === 'lookup') decline(request, 'withheld', 'the call has no result yet')
+      else if (this.#interrupted.has(keyOf(call))) decline(request, 'interrupted', 'the command was interrupted')
+      else this.#queue.push(request)
+    }
   }
 
   #isReserved(): boolean {
@@ -168,29 +220,67 @@ export class Executor {
     if (lost.length > 0) this.#queue = [...lost, ...this.#queue]
   }
 
-  /** Writes one record for each request that it takes from the queue. */
+  /** Takes requests from the queue, and writes one record for each. */
   #runCommands(untilMs: number): Request[] {
+    const { clock, supervisor } = this.#context.ports
+    this.#dropAbandoned()
+    this.#refuseUnrunnable()
+    const isLimited = this.#queue[0]?.caution === 'limit'
+    let count = 0
+    const isFinished = this.#context.machine().withDraft((draft, state) => {
+      const run = (): boolean => {
+        count = this.#writeRecords(draft, state, untilMs)
+        return true
+      }
+      return isLimited && supervisor !== undefined ? supervisor.runLimited(run, CAUTIOUS_LIMIT_MS) : run()
+    })
+    if (!isFinished) return this.#dropInterrupted()
+    const requests = this.#queue.splice(0, count)
+    if (requests.some(({ origin }) => origin !== this.#context.replica.id)) {
+      this.#recent = [...requests]
+      clock.defer(() => (this.#recent = []))
+    }
+    return requests
+  }
+
+  /** Runs requests from the front of the queue, all with a time limit or all without, and returns how many. */
+  #writeRecords(draft: Draft, state: object, untilMs: number): number {
     const { partBytes, ports } = this.#context
     const machine = this.#context.machine()
+    const isLimited = this.#queue[0]?.caution === 'limit'
     const seen = new Set<string>()
-    this.#dropAbandoned()
-    return machine.withDraft((draft, state) => {
-      let count = 0
-      let previous = NO_CHANGES
-      for (const request of this.#queue) {
-        const { call } = request
-        const key = keyOf(call)
-        applyChanges(state, previous, draft)
-        const { result, changes } = machine.isNew(call) && !seen.has(key) ? machine.run(call, draft) : { result: null, changes: NO_CHANGES }
-        writeRecord(this.#writer, { call, result, changes })
-        if (result?.ok === false) request.failure = result
-        seen.add(key)
-        previous = changes
-        count++
-        if (2 * this.#writer.length >= partBytes || ports.clock.now() >= untilMs) break
-      }
-      return this.#queue.splice(0, count)
-    })
+    let count = 0
+    let previous = NO_CHANGES
+    for (const request of this.#queue) {
+      if ((request.caution === 'limit') !== isLimited) break
+      const { call } = request
+      const key = keyOf(call)
+      applyChanges(state, previous, draft)
+      this.#current = request
+      const { result, changes } = machine.isNew(call) && !seen.has(key) ? machine.run(call, draft) : { result: null, changes: NO_CHANGES }
+      this.#current = undefined
+      writeRecord(this.#writer, { call, result, changes })
+      if (result?.ok === false) request.failure = result
+      seen.add(key)
+      previous = changes
+      count++
+      if (2 * this.#writer.length >= partBytes || ports.clock.now() >= untilMs) break
+    }
+    return count
+  }
+
+  /** The other requests of the batch stay in the queue. */
+  #dropInterrupted(): Request[] {
+    const request = this.#current
+    this.#current = undefined
+    this.#writer.reset()
+    if (request === undefined) return []
+    for (const oldest of this.#interrupted) if (this.#interrupted.size >= MAX_INTERRUPTED) this.#interrupted.delete(oldest)
+    this.#interrupted.add(keyOf(request.call))
+    const [, command] = decodeValue(request.call.command) as CallEntry
+    const fields = { command, afterMs: CAUTIOUS_LIMIT_MS }
+    this.#context.ports.logger.error(fields, 'interrupted a command that may have hung or ended another member')
+    return []
   }
 
   /** A member whose migration fails stops, because its commands expect the new state. */
@@ -214,6 +304,11 @@ export function proposeCall({ replica }: MemberContext, request: Request): void 
     ({ result }) => request.done(result === null ? new BalsaError('SUPERSEDED', 'the cluster has switched to replicating changes') : null),
     (error: unknown) => refuse(request, error),
   )
+}
+
+function decline(request: Request, verdict: Verdict, message: string): void {
+  request.verdict = verdict
+  refuse(request, new BalsaError('NO_LEADER', message))
 }
 
 function refuse(request: Request, error: unknown): void {

@@ -13,6 +13,7 @@ import {
 } from '@balsa/raft'
 import { FAIL, REPLICATE_TAG as TAG, RULE_VERSIONS } from '@balsa/raft/internal'
 import { Auditor } from './auditor.js'
+import { type Backup, backUpApplied, backUpWholeLog } from './backup-state.js'
 import { CommandMachine, type MachineHooks } from './command-machine.js'
 import { Dispatcher } from './dispatcher.js'
 import type { LogEntry } from './entries.js'
@@ -21,6 +22,7 @@ import { type InstancePorts, type InstanceReplica, MemberContext } from './membe
 import { Migrator } from './migrator.js'
 import type { Program } from './program.js'
 import { type CommandResult, settle } from './results.js'
+import { LACKING_HINT, lackingMessage, Routing } from './routing.js'
 import type { Code } from './state/transaction.js'
 import { Subscriptions } from './subscriptions.js'
 import { decodeValue, encodeValue } from './values.js'
@@ -34,6 +36,8 @@ export type CommandCalls<Defined> = {
 
 const MAX_PENDING = 100_000
 const POLL_MS = 5
+/** How long the first member of a new cluster looks for peers with a state before a stale read gets `initial`. */
+const ALONE_MS = 1000
 const CALL_OPTIONS: OptionKinds<CallOptions> = { signal: 'signal', timeoutMs: 'number', untilMs: 'number' }
 
 export function commandCalls<Defined>(
@@ -50,7 +54,7 @@ export interface Assembly {
 }
 
 /** Connects a member's state machines to its instance, which can exist only once the replica is open. */
-export function assemble(program: Program, host: Pick<MachineHooks, 'pause' | 'keepAside'>): Assembly {
+export function assemble(program: Program, host: Pick<MachineHooks, 'pause' | 'keepAside' | 'onMistake'>): Assembly {
   let instance: Instance | undefined
   let machine: CommandMachine
   const hooks: MachineHooks = {
@@ -72,6 +76,7 @@ export class Instance {
   readonly #context: MemberContext
   readonly #replica: InstanceReplica
   readonly #clock: Clock
+  readonly #startMs: number
   readonly #migrator: Migrator
   readonly #executor: Executor
   readonly #auditor: Auditor
@@ -88,10 +93,11 @@ export class Instance {
     this.#context = context
     this.#replica = replica
     this.#clock = ports.clock
+    this.#startMs = ports.clock.now()
     this.#migrator = new Migrator(context)
     this.#executor = new Executor(context, this.#migrator)
     this.#auditor = new Auditor(context)
-    this.dispatcher = new Dispatcher(context, this.#executor)
+    this.dispatcher = new Dispatcher(context, this.#executor, new Routing(context, this.#migrator))
     this.subscriptions = new Subscriptions(context)
     const propose = this.dispatcher.propose.bind(this.dispatcher)
     this.#proposer = new SessionProposer({ ...ports, tag: TAG, maxPending: MAX_PENDING, propose })
@@ -125,7 +131,30 @@ export class Instance {
   async read(reader: Code, options: ReadOptions): Promise<unknown> {
     if (typeof reader !== 'function') throw new BalsaError('INVALID', 'read takes a function, for example read((state) => state.n)')
     const limited = this.#waiting === null || options.consistency === 'stale' ? options : await this.#untilReady(this.#waiting, options)
-    return decodeValue(await retryCall(this.#clock, limited, (each) => this.#replica.read(reader, each)))
+    const attempt = (each: ReadOptions) =>
+      this.#replica.read((state) => {
+        if (this.machine.data.state === null) this.#requireNewCluster(each)
+        return reader(state)
+      }, each)
+    return decodeValue(await retryCall(this.#clock, limited, attempt))
+  }
+
+  /** The state for a backup at the applied index, or with `uncommitted` at the end of the log. */
+  async backup(options: ReadOptions, uncommitted: boolean): Promise<Backup> {
+    if (!uncommitted) await this.read(() => null, options)
+    const backup = await (uncommitted ? backUpWholeLog(this.#context) : backUpApplied(this.#context))
+    // An empty state must not replace a real backup.
+    if (backup === null) throw new BalsaError('UNAVAILABLE', 'backup: this member has not applied any of its log yet')
+    return backup
+  }
+
+  /** `initial` may stand in for the state only if no member that this one can reach has one. NO_LEADER makes the caller wait. */
+  #requireNewCluster({ untilMs = Infinity, signal }: CallOptions): void {
+    const { lastIndex, leaderId, configuration } = this.#replica.status()
+    const nowMs = this.#clock.now()
+    if (lastIndex === 0 && leaderId === null && configuration.members.length > 0 && nowMs >= this.#startMs + ALONE_MS) return
+    const code = signal?.aborted === true ? 'ABORTED' : nowMs >= untilMs ? 'DEADLINE' : 'NO_LEADER'
+    throw new BalsaError(code, "this member does not have the cluster's state yet")
   }
 
   /** Refuses new commands, and gives those in flight some time to finish. */
@@ -161,6 +190,9 @@ export class Instance {
     // Migrations wait for the switch. Waiting with them would stall a rolling upgrade.
     while (!context.isClosed && !context.isHeldBack && this.#migrator.hasStep) await context.sleep(POLL_MS)
     if (this.machine.data.schema === undefined && this.#replica.status().state === 'running') this.#migrator.warnOfMissingFields()
+    const { lacking } = this.#migrator
+    if (lacking !== undefined)
+      context.ports.logger.error({ hint: LACKING_HINT }, `${lackingMessage(lacking)}; this member runs no commands`)
     // Once the replica has stopped, the waiting calls go on and get its error.
     const waiting = this.#waiting ?? []
     this.#waiting = null

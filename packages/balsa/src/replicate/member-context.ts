@@ -1,6 +1,6 @@
 /** What the parts of one member share: its replica and state machine, its ports, and the ways to wait and to append. */
 import { BalsaError, type Clock, type MemberId, type Random, type Replica, retryCall } from '@balsa/raft'
-import { AWAITED_BY, hasRule, isLeaderChange } from '@balsa/raft/internal'
+import { AWAITED_BY, hasRule, isLeaderChange, RECOVERY } from '@balsa/raft/internal'
 import type { Logger } from '@balsa/server'
 import type { CommandMachine, EntryResult } from './command-machine.js'
 import type { LogEntry, Part } from './entries.js'
@@ -11,10 +11,19 @@ import { encodeValue } from './values.js'
 
 export type InstanceReplica = Replica<EntryResult, Code, Uint8Array>
 
+/** What the process can do about a command that does not return. */
+export interface Supervisor {
+  /** Calls `run`. Returns false if it was interrupted after `limitMs`, without running its `catch` or `finally` blocks. */
+  runLimited(run: () => void, limitMs: number): boolean
+  /** Calls `listener` with the exit code as the process exits. Returns the function that unsubscribes. */
+  onExit(listener: (code: number) => void): () => void
+}
+
 export interface InstancePorts {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Pick<Logger, 'info' | 'error'>
+  readonly supervisor?: Supervisor | undefined
 }
 
 const PART_HEADER_BYTES = 128
@@ -51,6 +60,11 @@ export class MemberContext {
   /** A failed replica keeps its last role. */
   get isLeader(): boolean {
     return !this.isClosed && this.replica.role === 'leader'
+  }
+
+  /** Whether this member has a stored state, and it is no older than any that it has shown before. */
+  get mayShowState(): boolean {
+    return this.machine().data.state !== null && this.replica[RECOVERY].isComplete
   }
 
   /** Whether a member that may not support change replication holds the cluster in the mode `calls`. */

@@ -41,6 +41,10 @@ export class Migrator {
     return this.lacking === undefined && (this.#nextMigration !== undefined || this.#isSchemaOutdated)
   }
 
+  get isFirstSchemaNext(): boolean {
+    return this.#context.machine().data.schema === undefined && this.#nextMigration === undefined
+  }
+
   get #nextMigration(): string | undefined {
     const { migrated } = this.#context.machine().data
     for (const name of this.#context.program.migrations.keys()) if (!migrated.includes(name)) return name

@@ -12,13 +12,14 @@ import {
 } from '@balsa/raft'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
 import type { BackupInfo, ManagementOptions } from '../embedded/managed-store.js'
-import { type BackupRequest, backupRequest, type MembershipCalls } from '../embedded/membership-calls.js'
+import { backupRequest, type MembershipCalls } from '../embedded/membership-calls.js'
 import { clusterOrSingle } from '../embedded/store-options.js'
 import type { Replica } from '../node-replica.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'
 import { keepingIn, saveState } from './backups.js'
 import { assemble, type CommandCalls, commandCalls, type Instance } from './instance.js'
 import type { InstanceReplica } from './member-context.js'
+import { nodeSupervisor } from './node-supervisor.js'
 import { type Commands, type Definition, readProgram } from './program.js'
 import type { Unsubscribe } from './subscriptions.js'
 
@@ -29,6 +30,18 @@ export interface ReplicateOptions<State, Defined> extends ClusterOptions, Operat
 
 /** Without `id` and `members`, the member is a single node that opens no port. */
 type SingleOrClustered<State, Defined> = Omit<ReplicateOptions<State, Defined>, 'id' | 'members'> & Partial<ClusterOptions>
+
+interface BackupOptions extends ManagementOptions {
+  /** Needs no quorum, and holds what this member knows to be committed. */
+  readonly stale?: boolean
+  /** Like `stale`, and also holds the rest of this member's log: commands that may have been acknowledged, or may never commit. */
+  readonly uncommitted?: boolean
+}
+
+interface ReplicatedBackup extends BackupInfo {
+  /** With `stale`: how many entries of this member's log the backup lacks. */
+  readonly omittedEntries?: number
+}
 
 /** One member's handle on replicated state. */
 export interface Replicated<State, Defined>
@@ -58,11 +71,11 @@ export interface Replicated<State, Defined>
   /** This member's view of the cluster. From `clusterVersion` 3, commands need not be deterministic. */
   status(): ReplicaStatus & { readonly clusterVersion?: number }
   /**
-   * Writes a backup for `balsactl snapshot restore`, with every command acknowledged before the call. With `stale` it holds what this
-   * member has, and needs no quorum. An existing file is replaced atomically. The result's `revision` is a log index.
-   * @throws DEADLINE without a quorum, or UNAVAILABLE if the file cannot be written.
+   * Writes a backup for `balsactl snapshot restore`, with every command acknowledged before the call. An existing file is
+   * replaced atomically. The result's `revision` is a log index.
+   * @throws DEADLINE without a quorum, TOO_STALE after a power loss without one, or UNAVAILABLE if the file cannot be written.
    */
-  backup(path: string, options?: ManagementOptions & { readonly stale?: boolean }): Promise<BackupInfo>
+  backup(path: string, options?: BackupOptions): Promise<ReplicatedBackup>
   /** Takes a snapshot, transfers leadership and stops this member. */
   close(): Promise<void>
 }
@@ -119,7 +132,11 @@ export async function replicate<State extends object, Defined extends Commands<S
   const { errorsAsWarnings } = await import('../embedded/opening.js')
   const logger = options.logger ?? errorsAsWarnings((text) => process.emitWarning(`replicate: ${dataDir}: ${text}`, 'BalsaWarning'))
   let isStopping = (): boolean => options.signal?.aborted === true
-  const assembly = assemble(program, { pause: () => setImmediate(), keepAside: keepingIn(dataDir, logger, () => isStopping()) })
+  const assembly = assemble(program, {
+    pause: () => setImmediate(),
+    keepAside: keepingIn(dataDir, logger, () => isStopping()),
+    onMistake: ({ message, hint, stack }) => logger.error({ hint, stack }, message),
+  })
   const member = await openNodeMember({
     ...options,
     call: 'replicate',
@@ -131,7 +148,12 @@ export async function replicate<State extends object, Defined extends Commands<S
   })
   const { replica } = member
   isStopping = () => replica.status().state !== 'running'
-  const instance = assembly.start(replica as Replica as InstanceReplica, { clock: new NodeClock(), random: new NodeRandom(), logger })
+  const instance = assembly.start(replica as Replica as InstanceReplica, {
+    clock: new NodeClock(),
+    random: new NodeRandom(),
+    logger,
+    supervisor: nodeSupervisor,
+  })
   const commandsWith = (call: CallOptions) =>
     commandCalls<Defined>(program, (name, args) => instance.call(name, args, { timeoutMs, ...call }))
   const close = async (): Promise<void> => {
@@ -143,7 +165,7 @@ export async function replicate<State extends object, Defined extends Commands<S
   return {
     ...member.membership,
     metrics: () => replica.metrics(),
-    backup: async (path, call = {}) => backup(instance, replica, backupRequest(path, call, timeoutMs)),
+    backup: async (path, call = {}) => backup(instance, path, call, timeoutMs),
     commands: commandsWith({}),
     commandsWith,
     read: <Value>(reader: (state: State) => Value, call?: ReadOptions) => instance.read(reader, { timeoutMs, ...call }) as Promise<Value>,
@@ -161,11 +183,16 @@ export async function replicate<State extends object, Defined extends Commands<S
   }
 }
 
-async function backup(instance: Instance, replica: Replica, { path, stale, timeoutMs }: BackupRequest): Promise<BackupInfo> {
-  await instance.read(() => null, { timeoutMs, consistency: stale ? 'stale' : 'linearizable' })
-  const { machine } = instance
-  // An empty state must not replace a real backup.
-  if (machine.data.state === null) throw new BalsaError('UNAVAILABLE', 'backup: this member has not applied any of its log yet')
-  const state = machine.backup()
-  return saveState(path, replica.status().appliedIndex, () => state)
+async function backup(instance: Instance, file: string, options: BackupOptions, defaultMs: number): Promise<ReplicatedBackup> {
+  const { uncommitted = false, ...call } = options
+  checkOptions('backup', { uncommitted }, { uncommitted: 'boolean' })
+  const { path, stale, timeoutMs } = backupRequest(file, call, defaultMs)
+  const read = { timeoutMs, consistency: stale ? 'stale' : 'linearizable' } as const
+  const { index, state, omittedEntries } = await instance.backup(read, uncommitted).catch((cause: unknown) => {
+    if (!(cause instanceof BalsaError) || cause.code !== 'TOO_STALE') throw cause
+    const hint = "Start a majority, or pass { uncommitted: true } to back up this member's whole log."
+    throw new BalsaError('TOO_STALE', `backup: ${cause.message}`, { cause, hint })
+  })
+  const info = await saveState(path, index, () => state)
+  return stale || uncommitted ? { ...info, omittedEntries } : info
 }

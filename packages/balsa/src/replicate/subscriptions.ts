@@ -12,6 +12,8 @@ interface Subscription {
   readonly select: Code
   readonly listener: Listener
   last: Uint8Array
+  /** `last` is not from a state that this member may show, so it only tells whether there is a change. */
+  isHidden: boolean
   isFailing: boolean
 }
 
@@ -34,13 +36,14 @@ export class Subscriptions {
       throw new BalsaError('INVALID', 'subscribe takes two functions, for example subscribe((state) => state.n, console.log)')
     }
     if (this.#context.isClosed) throw new BalsaError('STOPPED', 'subscribe: this member has stopped')
-    const subscription = { select, listener, last: encodeValue(undefined), isFailing: false }
+    const subscription = { select, listener, last: encodeValue(undefined), isHidden: !this.#context.mayShowState, isFailing: false }
     try {
       subscription.last = this.#context.machine().query(select)
     } catch (error) {
       // Any other error may only mean that this member has not caught up yet.
       if (error instanceof BalsaError) throw error
     }
+    if (!subscription.isHidden) this.#seenIndex = this.#context.replica.status().appliedIndex
     this.#all.add(subscription)
     const end = (): void => void this.#all.delete(subscription)
     return Object.assign(end, { [Symbol.dispose]: end })
@@ -52,15 +55,16 @@ export class Subscriptions {
     if (appliedIndex < this.#seenIndex || state === 'failed') return
     this.#seenIndex = appliedIndex
     for (const subscription of this.#all) {
-      const previous = subscription.last
+      const { last: previous, isHidden } = subscription
+      if (isHidden && !this.#context.mayShowState) continue
       try {
         subscription.last = this.#context.machine().query(subscription.select)
-        subscription.isFailing = false
+        subscription.isFailing = subscription.isHidden = false
       } catch (error) {
         if (!subscription.isFailing) this.#report('selector', error)
         subscription.isFailing = true
       }
-      if (Buffer.compare(previous, subscription.last) !== 0) void this.#tell(subscription, previous)
+      if (Buffer.compare(previous, subscription.last) !== 0) void this.#tell(subscription, isHidden ? subscription.last : previous)
     }
   }
 

@@ -73,7 +73,7 @@ async function openReplicated({
   const cluster: AnyCluster = await TestCluster.open<unknown, unknown, unknown>({
     ...rest,
     machine: (member) => {
-      const assembly = assemble(program, HOST)
+      const assembly = assemble(program, { ...HOST, onMistake: ({ message }) => (offence ??= message) })
       assemblies.set(member, assembly)
       return assembly.newMachine()
     },

@@ -13,15 +13,17 @@ const READS_PER_REPORT = 4096
 
 /**
  * Returns the encoded result of `run`. If that throws, or stores or returns something unserializable, the state is unchanged.
- * `onBusy` is called now and then while `run` keeps reading the state, and `onReach` before `run` can change an object.
+ * `onBusy` is called now and then while `run` keeps reading the state, and `onReach` before `run` can change an object. With `onLateWrite`,
+ * a write after `run` has returned calls that instead of throwing.
  */
 export function transact<State extends object>(
   state: State,
   run: (state: State) => unknown,
   onBusy?: () => void,
   onReach?: (object: object) => void,
+  onLateWrite?: () => void,
 ): Uint8Array {
-  return new Transaction(onBusy, onReach).run(state, run)
+  return new Transaction(onBusy, onReach, onLateWrite).run(state, run)
 }
 
 function unsupported(): never {
@@ -40,10 +42,12 @@ class Transaction {
   readonly #foreignSlots: [container: object, key: unknown][] = []
   readonly #onBusy: (() => void) | undefined
   readonly #onReach: ((object: object) => void) | undefined
+  #onLateWrite: (() => void) | undefined
   #reads = 0
   #writable = true
 
-  constructor(onBusy?: () => void, onReach?: (object: object) => void) {
+  constructor(onBusy?: () => void, onReach?: (object: object) => void, onLateWrite?: () => void) {
+    this.#onLateWrite = onLateWrite
     this.#onReach = onReach
     this.#onBusy = onBusy
   }
@@ -55,6 +59,7 @@ class Transaction {
       if (result instanceof Promise) {
         // The rest of the function fails at its next write. The caller gets the error below instead.
         result.catch(() => undefined)
+        this.#onLateWrite = undefined
         throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
       }
       const encoded = encodeValue(result, this.#unwrap)
@@ -138,7 +143,7 @@ class Transaction {
   }
 
   #set(container: object, key: unknown, value: unknown): void {
-    this.#requireWritable()
+    if (!this.#mayWrite()) return
     requirePrimitiveKey(key)
     if (typeof value === 'function' || typeof value === 'symbol') throw unserializable(`a ${typeof value}`)
     if (isObject(value) && !this.#targets.has(value)) {
@@ -149,12 +154,15 @@ class Transaction {
   }
 
   #delete(container: object, key: unknown): boolean {
-    this.#requireWritable()
-    return this.#undo.delete(container, key)
+    return this.#mayWrite() && this.#undo.delete(container, key)
   }
 
-  #requireWritable(): void {
-    if (this.#writable) return
+  #mayWrite(): boolean {
+    if (this.#writable) return true
+    if (this.#onLateWrite !== undefined) {
+      this.#onLateWrite()
+      return false
+    }
     throw new BalsaError('INVALID', 'replicated state can only be changed inside a command', {
       hint: 'In a read, copy before sorting or changing, for example with toSorted().',
     })

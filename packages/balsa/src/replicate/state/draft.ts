@@ -3,6 +3,9 @@
  *
  * Deleting a key is the exception, because putting it back in its position would mean rebuilding the container. An overlay hides the key
  * instead, and holds the keys that are added afterwards. A rollback therefore costs as much as the changes did.
+ *
+ * A command may be interrupted between any two statements (`Supervisor.runLimited`), and the whole draft is then rolled back. So the undo
+ * step of a change to the state is registered first, and is right whether the change or the step itself has run in full, in part or not.
  */
 import { type Collection, DIRECT, type Editor, isCollection } from './editor.js'
 
@@ -36,7 +39,7 @@ export class Draft implements Editor {
   }
 
   rollBack(savepoint = 0): void {
-    while (this.#undo.length > savepoint) this.#undo.pop()?.()
+    for (; this.#undo.length > savepoint; this.#undo.pop()) this.#undo.at(-1)?.()
   }
 
   has(container: object, key: unknown): boolean {
@@ -84,11 +87,11 @@ export class Draft implements Editor {
       added.value = value
       this.#undo.push(() => (added.value = before))
     } else if (this.has(container, key)) {
-      DIRECT.set(container, key, value)
       this.#undo.push(() => DIRECT.set(container, key, before))
-    } else if (overlay === undefined) {
       DIRECT.set(container, key, value)
+    } else if (overlay === undefined) {
       this.#undo.push(() => DIRECT.delete(container, key))
+      DIRECT.set(container, key, value)
     } else {
       // Map and Set turn the key -0 into 0.
       const entry = { key: key === 0 ? 0 : key, value }
@@ -114,8 +117,9 @@ export class Draft implements Editor {
 
   splice(array: unknown[], start: number, count: number, items: readonly unknown[]): void {
     const removed = array.slice(start, start + count)
+    const kept = array.length - removed.length
+    this.#undo.push(() => DIRECT.splice(array, start, array.length - kept, removed))
     DIRECT.splice(array, start, count, items)
-    this.#undo.push(() => DIRECT.splice(array, start, items.length, removed))
   }
 
   setTime(date: Date, time: number): void {

@@ -20,6 +20,8 @@ interface Context {
   readonly draft: Draft
   /** Called now and then while the code keeps reading the state. */
   readonly onBusy?: () => void
+  /** Called for a write after the code has returned. The write has no effect. */
+  readonly onLateWrite?: () => void
 }
 
 /** Throws what `command` throws, and INVALID if it stores or returns something unserializable. */
@@ -44,6 +46,7 @@ class Transaction {
   /** The application's own objects that it has stored. */
   #foreign: Set<object> | undefined
   #isWritable: boolean
+  #isAsynchronous = false
   #reads = 0
 
   constructor(context: Context, isWritable: boolean) {
@@ -59,6 +62,7 @@ class Transaction {
       if (result instanceof Promise) {
         // The rest of the function fails at its next write. The caller gets the error below instead.
         result.catch(() => undefined)
+        this.#isAsynchronous = true
         throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
       }
       for (const node of this.unobserved) node.compareView()
@@ -93,8 +97,14 @@ class Transaction {
     return this.nodes.has(object) || this.#foreign?.has(object) === true
   }
 
-  requireWritable(): void {
-    if (this.#isWritable) return
+  /** False for a late write. Throws in a reader. */
+  mayWrite(): boolean {
+    if (this.#isWritable) return true
+    const { onLateWrite } = this.context
+    if (onLateWrite !== undefined && !this.#isAsynchronous) {
+      onLateWrite()
+      return false
+    }
     throw new BalsaError('INVALID', 'replicated state can only be changed inside a command', {
       hint: 'In a read, copy before sorting or changing, for example with toSorted().',
     })
@@ -130,7 +140,7 @@ class Node implements Handle, Reached {
 
   set(key: unknown, value: unknown): void {
     const { target, draft } = this
-    this.#transaction.requireWritable()
+    if (!this.#transaction.mayWrite()) return
     requirePrimitiveKey(key)
     if (isLength(target, key)) return this.#setLength(Number(value))
     draft.set(target, key, this.#transaction.toStored(value))
@@ -141,8 +151,7 @@ class Node implements Handle, Reached {
   }
 
   delete(key: unknown): boolean {
-    this.#transaction.requireWritable()
-    if (!this.draft.has(this.target, key)) return false
+    if (!this.#transaction.mayWrite() || !this.draft.has(this.target, key)) return false
     this.draft.delete(this.target, key)
     const position = this.#assignments?.get(key)
     if (position !== undefined) this.#transaction.operations[position] = undefined
@@ -154,7 +163,7 @@ class Node implements Handle, Reached {
   splice(start: number, count: number, items: unknown[]): unknown[] {
     const transaction = this.#transaction
     const array = this.target as unknown[]
-    transaction.requireWritable()
+    if (!transaction.mayWrite()) return []
     const removed = array.slice(start, start + count).map((item, at) => transaction.viewOf(item, this, start + at))
     const stored = items.map((item) => transaction.toStored(item))
     this.draft.splice(array, start, count, stored)

@@ -1,0 +1,17 @@
+import { BalsaError } from '@balsa/raft'
+
+/** A loop such as `while (list.length > 0) list.pop()` would never end if all its writes were dropped. */
+const MAX_DROPPED = 1_000_000
+
+/** Returns the function to call for each write of one run after it has returned. A throw there would end the process. */
+export function lateWriteHandler(name: string, report: (error: BalsaError) => void): () => void {
+  let count = 0
+  return () => {
+    if (++count > 1 && count <= MAX_DROPPED) return
+    const error = new BalsaError('INVALID', `command "${name}" changed the state after it had returned, and the change is lost`, {
+      hint: 'A command must be synchronous. Do asynchronous work before calling it, and pass the outcome as an argument.',
+    })
+    if (count > 1) throw error
+    report(error)
+  }
+}

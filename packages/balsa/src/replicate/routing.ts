@@ -1,0 +1,74 @@
+/**
+ * Chooses the member that runs this member's calls while members have different programs. A runner needs every migration that the state
+ * requires, and must `accept` the caller's program. The runner checks both, so a wrong choice costs only a retry.
+ */
+import { createHash } from 'node:crypto'
+import { BalsaError, type MemberId } from '@balsa/raft'
+import type { MemberContext } from './member-context.js'
+import type { Migrator } from './migrator.js'
+import type { Program } from './program.js'
+
+/** Sent with every call. */
+export type ProgramId = readonly [commandsHash: string, migrations: readonly string[]]
+
+export class Routing {
+  readonly programId: ProgramId
+  readonly #context: MemberContext
+  readonly #migrator: Migrator
+  /** Members that have refused this program, and those of release 0.3.0. Each is forgotten when it reconnects. */
+  readonly #known = new Map<MemberId, 'unfit' | 'legacy'>()
+
+  constructor(context: MemberContext, migrator: Migrator) {
+    this.#context = context
+    this.#migrator = migrator
+    this.programId = [hashOfCommands(context.program), [...context.program.migrations.keys()]]
+    context.replica.on('peer', ({ id }) => this.#known.delete(id))
+  }
+
+  get mayRunCommands(): boolean {
+    return this.#context.machine().data.mode === 'changes' && this.#migrator.lacking === undefined
+  }
+
+  /** Whether this member may run calls of that program: it has the same commands, or an incompatible migration that the caller lacks. */
+  accepts([hash, migrations]: ProgramId): boolean {
+    const own = this.#context.program.migrations
+    if (!migrations.every((name) => own.has(name))) return false
+    return hash === this.programId[0] || [...own].some(([name, { compatible }]) => !compatible && !migrations.includes(name))
+  }
+
+  markUnfit(member: MemberId): void {
+    this.#known.set(member, 'unfit')
+  }
+
+  /** Release 0.3.0 runs any call that it gets, so it gets none from a program with migrations. */
+  markLegacy(member: MemberId): void {
+    this.#known.set(member, this.#context.program.migrations.size > 0 ? 'unfit' : 'legacy')
+  }
+
+  isLegacy(member: MemberId): boolean {
+    return this.#known.get(member) === 'legacy'
+  }
+
+  /** The leader, or else this member, or else any other. Returns the error for the caller if none is left. */
+  runner(leader: MemberId): MemberId | BalsaError {
+    const { replica } = this.#context
+    const { lacking } = this.#migrator
+    if (leader !== replica.id && this.#known.get(leader) !== 'unfit') return leader
+    if (lacking === undefined) return replica.id
+    const { members, witnesses } = replica.status().configuration
+    const untried = members.filter(({ id }) => id !== replica.id && !witnesses.includes(id) && !this.#known.has(id))
+    const connected = untried.find(({ id }) => replica.peerVersion(id) !== null)
+    if (connected !== undefined) return connected.id
+    const message = `${lackingMessage(lacking)}, and no ${untried.length > 0 ? 'connected ' : ''}member can run its commands`
+    return new BalsaError(untried.length > 0 ? 'NO_LEADER' : 'FEATURE_UNAVAILABLE', message, { hint: LACKING_HINT })
+  }
+}
+
+export const lackingMessage = (migration: string): string => `the state has had migration "${migration}", which this program lacks`
+export const LACKING_HINT = 'Deploy code that has the migration. To undo it, keep its name in migrations and add one that reverts it.'
+
+const hashOfCommands = ({ commands }: Program): string =>
+  createHash('sha256')
+    .update(JSON.stringify(Object.entries(commands).map(([name, command]) => [name, String(command)])))
+    .digest('base64')
+    .slice(0, 12)

@@ -1,0 +1,134 @@
+/**
+ * Keeps a call that hangs or ends its runner from doing the same to the next one. A call is *lost* at a member that got it and did not
+ * respond. Mostly that member has failed for another reason, so the retry must go ahead, but with caution:
+ *
+ *   limit   Lost once. The runner interrupts the command if it does not return soon.
+ *   lookup  Lost twice, or interrupted, or named by a runner as it exited. The runner only returns the result, if the call has one.
+ *
+ * A loss no longer counts once that process responds: it was slow or partitioned. A call that is only looked up fails once every process
+ * that lost it is known to have ended, or at its deadline.
+ */
+import { BalsaError, type MemberId } from '@balsa/raft'
+import { SEND_AT_ONCE, type SessionCommand } from '@balsa/raft/internal'
+import type { CallEntry } from './entries.js'
+import type { MemberContext } from './member-context.js'
+import { decodeValue, encodeValue } from './values.js'
+
+/** Nothing -> for how many ms the member has been running. */
+const UPTIME = 'balsa.replicate.uptime'
+/** [session, sequence][] -> nothing. The sender is exiting because of these calls. */
+const EXITING = 'balsa.replicate.exiting'
+const CALL_TIMEOUT_MS = 500
+
+export type Caution = 'limit' | 'lookup'
+
+/** One message of calls to a runner. */
+export interface Delivery {
+  readonly member: MemberId
+  /** Equal for the messages on one connection. */
+  readonly connection: string
+  readonly sentMs: number
+  /** What became of the process that got it. */
+  process: 'unknown' | 'responded' | 'ended'
+}
+
+interface Suspect {
+  losses: Delivery[]
+  /** It was interrupted, or named by an exiting runner. */
+  isConfirmed: boolean
+}
+
+export class Suspects {
+  readonly #context: MemberContext
+  /** By sequence number. */
+  readonly #calls = new Map<number, Suspect>()
+  readonly #disconnects = new Map<MemberId, number>()
+  readonly #probing = new Set<MemberId>()
+  #session = 0
+
+  constructor(context: MemberContext) {
+    const { replica, ports } = context
+    const startMs = ports.clock.now()
+    this.#context = context
+    replica.on('peer', ({ id, up }) => up || this.#disconnects.set(id, (this.#disconnects.get(id) ?? 0) + 1))
+    replica.handlePeerCalls(UPTIME, () => encodeValue(ports.clock.now() - startMs))
+    replica.handlePeerCalls(EXITING, (request, member) => {
+      for (const [session, sequence] of decodeValue(request) as [number, number][]) {
+        if (session !== this.#session) continue
+        this.lost(sequence, { ...this.deliveryTo(member), process: 'ended' })
+        this.confirm(sequence)
+      }
+      return encodeValue(null)
+    })
+  }
+
+  deliveryTo(member: MemberId): Delivery {
+    const connection = `${member}/${this.#disconnects.get(member) ?? 0}`
+    return { member, connection, sentMs: this.#context.ports.clock.now(), process: 'unknown' }
+  }
+
+  lost(sequence: number, delivery: Delivery): void {
+    const suspect = this.#calls.get(sequence) ?? { losses: [], isConfirmed: false }
+    this.#calls.set(sequence, suspect)
+    if (!suspect.losses.includes(delivery)) suspect.losses.push(delivery)
+  }
+
+  confirm(sequence: number): void {
+    const suspect = this.#calls.get(sequence)
+    if (suspect !== undefined) suspect.isConfirmed = true
+  }
+
+  /** For the next attempt of this call. */
+  cautionFor({ session, sequence, floor }: SessionCommand): Caution | undefined {
+    this.#session = session
+    if (this.#calls.size === 0) return undefined
+    for (const oldest of this.#calls.keys()) {
+      if (oldest >= floor) break
+      this.#calls.delete(oldest)
+    }
+    const suspect = this.#calls.get(sequence)
+    if (suspect === undefined) return undefined
+    suspect.losses = suspect.losses.filter(({ process }) => process !== 'responded')
+    const connections = new Set(suspect.losses.map(({ connection }) => connection)).size
+    if (connections > 0) return suspect.isConfirmed || connections > 1 ? 'lookup' : 'limit'
+    this.#calls.delete(sequence)
+    return undefined
+  }
+
+  /** The error for a call that a runner has withheld. The caller retries after NO_LEADER, and gives up after ABORTED. */
+  refusal({ sequence, command }: SessionCommand): BalsaError {
+    const { members } = this.#context.replica.status().configuration
+    const losses = this.#calls.get(sequence)?.losses ?? []
+    const ended = new Set(losses.filter(({ process }) => process === 'ended').map(({ connection }) => connection))
+    const open = losses.filter(({ connection }) => !ended.has(connection))
+    for (const { member } of open) void this.#probe(member)
+    const names = members.filter(({ id }) => losses.some(({ member }) => member === id)).map(({ name }) => name)
+    const [, name] = decodeValue(command) as CallEntry
+    const message = `command "${name}" may have hung or ended member ${names.join(' and ')}, so it is not run again`
+    return new BalsaError(open.length === 0 && ended.size > 0 ? 'ABORTED' : 'NO_LEADER', message)
+  }
+
+  /** Tells the callers' members. It sends synchronously, because the process is exiting. */
+  reportExit(requests: readonly { readonly origin: MemberId; readonly call: SessionCommand }[]): void {
+    const { replica } = this.#context
+    for (const member of new Set(requests.map(({ origin }) => origin))) {
+      const calls = requests.filter(({ origin }) => origin === member).map(({ call }) => [call.session, call.sequence])
+      replica.callPeer(member, EXITING, encodeValue(calls), SEND_AT_ONCE).catch(() => undefined)
+    }
+  }
+
+  async #probe(member: MemberId): Promise<void> {
+    const { replica, ports } = this.#context
+    if (this.#probing.has(member)) return
+    this.#probing.add(member)
+    const askedMs = ports.clock.now()
+    const response = await replica.callPeer(member, UPTIME, encodeValue(null), { timeoutMs: CALL_TIMEOUT_MS }).catch(() => null)
+    this.#probing.delete(member)
+    if (response === null) return
+    const startedMs = askedMs - (decodeValue(response) as number)
+    for (const loss of [...this.#calls.values()].flatMap(({ losses }) => losses)) {
+      if (loss.member !== member || loss.process !== 'unknown' || loss.sentMs > askedMs) continue
+      loss.process = startedMs <= loss.sentMs ? 'responded' : 'ended'
+    }
+  }
+}
