@@ -72,6 +72,9 @@ export function notStarted(program = '', error: NodeJS.ErrnoException): { readon
 export function runGuarded({ command, atTerminal, environment, signal, killAfterMs, signals, complain }: GuardedOptions): Promise<number> {
   const [program, ...args] = command
   return new Promise((resolve) => {
+    // Ctrl-Z would stop this process and lose the lock, or stop the command and waste it. The listener must exist before the command does.
+    const goOn = (): void => family.send('SIGCONT')
+    if (program !== undefined) process.on('SIGTSTP', goOn)
     const options = { stdio: 'inherit', detached: !atTerminal, env: { ...environment } } as const
     const child = program === undefined ? null : spawn(program, args, options)
     const family = new Family(child?.pid, !atTerminal)
@@ -88,9 +91,6 @@ export function runGuarded({ command, atTerminal, environment, signal, killAfter
       family.send('SIGTERM')
       killTimer = setTimeout(() => family.send('SIGKILL'), killAfterMs)
     }
-    // Ctrl-Z would stop this process, and the lock would end; or the command, and the lock would be held for nothing.
-    const goOn = (): void => family.send('SIGCONT')
-    if (child !== null) process.on('SIGTSTP', goOn)
     const end = (code: number): void => {
       process.removeListener('SIGTSTP', goOn)
       if (child !== null && signal.aborted) family.send('SIGKILL')
