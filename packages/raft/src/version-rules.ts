@@ -57,6 +57,8 @@ export const RULE_VERSIONS = {
   logExtension: 4,
   /** `replicate` runs a call only on a member whose program fits both the state and the caller. */
   guardedCommands: 4,
+  /** The auth change `raiseRevision`, by which a password change ends JWTs that have no fingerprint. */
+  raisedAuthRevision: 4,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

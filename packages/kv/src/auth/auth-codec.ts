@@ -23,6 +23,7 @@ const CHANGES = [
   'revoke',
   'enable',
   'disable',
+  'raiseRevision',
 ] as const satisfies readonly AuthChange['type'][]
 
 export function writeAuthChange(writer: ByteWriter, change: AuthChange): void {
@@ -33,6 +34,7 @@ export function writeAuthChange(writer: ByteWriter, change: AuthChange): void {
   if (change.type === 'grant') writePermission(writer, change.permission)
   if (change.type === 'revoke') writeRange(writer, change.range)
   if (change.type === 'enable') writer.bytes(change.secret)
+  if (change.type === 'raiseRevision') writer.varint(change.revision)
 }
 
 export function readAuthChange(reader: ByteReader): AuthChange {
@@ -59,6 +61,8 @@ export function readAuthChange(reader: ByteReader): AuthChange {
       return { type, secret: reader.bytes('secret').slice() }
     case 'disable':
       return { type }
+    case 'raiseRevision':
+      return { type, revision: reader.varint('revision') }
   }
 }
 

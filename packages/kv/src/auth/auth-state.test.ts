@@ -70,6 +70,7 @@ describe('users and roles', () => {
     [[], { type: 'enable', secret: SECRET }, 'ROOT_REQUIRED'],
     [[addUser('root')], { type: 'enable', secret: SECRET }, 'ROOT_REQUIRED'],
     [[], addUser(''), 'INVALID'],
+    [[], { type: 'raiseRevision', revision: Number.MAX_SAFE_INTEGER }, 'INVALID'],
     [[], { type: 'addRole', role: '' }, 'INVALID'],
     [PEOPLE, addUser('ann'), 'USER_EXISTS'],
     [[], { type: 'setPassword', user: 'ann', passwordHash: NONE }, 'USER_UNKNOWN'],

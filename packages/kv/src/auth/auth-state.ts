@@ -29,7 +29,7 @@ export type Role = readonly Permission[]
 
 export interface AuthState {
   readonly enabled: boolean
-  /** One more with each change; 0 = there was none. */
+  /** At least one more with each change; 0 = there was none. */
   readonly revision: number
   /** Random bytes that the members alone know: so each believes what another one has certified. */
   readonly secret: Uint8Array
@@ -44,6 +44,8 @@ export const ROOT = 'root'
 
 /** Who could guess it could be anybody. */
 const MIN_SECRET_BYTES = 16
+/** Leaves room for all later changes below the largest safe integer. */
+const MAX_RAISED_REVISION = 2 ** 52
 
 export type AuthChange =
   | { readonly type: 'addUser' | 'setPassword'; readonly user: string; readonly passwordHash: Uint8Array }
@@ -54,6 +56,8 @@ export type AuthChange =
   | { readonly type: 'revoke'; readonly role: string; readonly range: KeyRange }
   | { readonly type: 'enable'; readonly secret: Uint8Array }
   | { readonly type: 'disable' }
+  /** Skips the revisions below this one. */
+  | { readonly type: 'raiseRevision'; readonly revision: number }
 
 /** The state with the change, or why there is none. The same object when there is nothing to change. */
 export function changed(state: AuthState, change: AuthChange): AuthState | RefusalCode {
@@ -95,6 +99,9 @@ export function changed(state: AuthState, change: AuthChange): AuthState | Refus
       return isRoot(state, ROOT) ? { ...next, enabled: true, secret: change.secret } : 'ROOT_REQUIRED'
     case 'disable':
       return state.enabled ? { ...next, enabled: false, secret: NO_AUTH.secret } : state
+    case 'raiseRevision':
+      if (change.revision > MAX_RAISED_REVISION) return 'INVALID'
+      return change.revision > state.revision ? { ...state, revision: change.revision } : state
   }
 }
 

@@ -34,6 +34,7 @@ const plain: fc.Arbitrary<Command> = fc.oneof(
     change: fc.oneof(
       fc.record({ type: fc.constantFrom('addUser' as const, 'setPassword' as const), user: fc.string(), passwordHash: bytes }),
       fc.record({ type: fc.constant('deleteUser' as const), user: fc.string() }),
+      fc.record({ type: fc.constant('raiseRevision' as const), revision: natural }),
       fc.record({ type: fc.constantFrom('grantRole' as const, 'revokeRole' as const), user: fc.string(), role: fc.string() }),
       fc.record({ type: fc.constantFrom('addRole' as const, 'deleteRole' as const), role: fc.string() }),
       fc.record({

@@ -15,7 +15,7 @@
  *     advance       nothing: cluster time goes on, leases end, compaction goes on
  *     space         u8 full: while it is, what would add is refused
  *     alarm         u8 raise | u8 alarm (1 noSpace, 2 corrupt) | 8 bytes member
- *     auth          change of users and roles (auth/auth-codec.ts)
+ *     auth          change of users and roles (auth/auth-codec.ts); format 12 for raiseRevision
  *     epoch         (10) varint clusterVersion | varint id | varint maxHistoryBytes | u8 restarted
  *     increment     (10) stamp | bytes key | signed by | varint ttlMs
  *     bumpRevision  (10) stamp | varint by | varint atLeast | u8 markCompacted
@@ -262,6 +262,7 @@ export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES
 export function requiredVersion(command: Command): number {
   const { type } = command
   if (type === 'clock' || isExpiringPut(command) || (type === 'txn' && hasTtl(command.txn))) return RULE_VERSIONS.keyExpiry
+  if (type === 'auth' && command.change.type === 'raiseRevision') return RULE_VERSIONS.raisedAuthRevision
   if (type === 'acquire') return RULE_VERSIONS.lockCommand
   if (type === 'epoch') return RULE_VERSIONS.epochs
   return type === 'increment' || type === 'bumpRevision' ? RULE_VERSIONS.counterCommands : 1
@@ -389,15 +390,17 @@ function encodeWrite(command: WriteCommand): void {
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new ByteReader(bytes, 'command')
   const format = reader.u8('format')
-  if (format < formatOf(1) || format > formatOf(3)) throw unsupported(`command format ${format}`)
+  if (format < formatOf(1) || format > formatOf(4)) throw unsupported(`command format ${format}`)
   const first = reader.u8('kind')
   const user = first === Kind.as ? reader.string('user') : undefined
   const kind = user === undefined ? first : reader.u8('kind')
   if (kind === Kind.as) reader.fail('kind', 'one user in place of another')
   // Each command has one format. A client's bytes enter the log as they are, so any other format would stop older members.
-  const decode = format === formatOf(1) ? decodeBody : format === formatOf(2) ? decodeVersion2 : decodeVersion3
+  if (format === formatOf(4) && kind !== Kind.auth) throw unsupported(`command kind ${kind} in format ${format}`)
+  const decode = format === formatOf(2) ? decodeVersion2 : format === formatOf(3) ? decodeVersion3 : decodeBody
   const command = decode(reader, kind)
   if (kind === Kind.txn && format !== formatOf(requiredVersion(command))) throw unsupported(`this transaction in format ${format}`)
+  if (kind === Kind.auth && format !== formatOf(requiredVersion(command))) throw unsupported(`this auth change in format ${format}`)
   reader.end()
   return user === undefined ? command : { ...command, user }
 }

@@ -86,6 +86,11 @@ describe('where users are asked who they are', () => {
     expect(await refusal(endpoint, ROOT)).toBe(inside)
   })
 
+  it('AuthStatus needs no login', async () => {
+    const { handle, method } = endpoints.find((each) => each.method.path === '/etcdserverpb.Auth/AuthStatus') as UnaryEndpoint
+    expect(await handle(method.request.decode(new Uint8Array(0)), new TestSink())).toMatchObject({ enabled: true })
+  })
+
   it('a token ends after a day, but for leases that are kept alive, and with its user', async () => {
     const [list, keepAlive] = ['Lease/LeaseTimeToLive', 'Lease/LeaseKeepAlive'].map((name) =>
       endpoints.find(({ method }) => method.path === `/etcdserverpb.${name}`),

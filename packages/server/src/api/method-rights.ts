@@ -30,7 +30,7 @@ const METHODS: Readonly<Record<string, Callers>> = {
   'etcdserverpb.Maintenance/Status': 'everybody',
   'etcdserverpb.Maintenance/Alarm': 'users',
   'etcdserverpb.Auth/Authenticate': 'everybody',
-  'etcdserverpb.Auth/AuthStatus': 'users',
+  'etcdserverpb.Auth/AuthStatus': 'everybody',
   'etcdserverpb.Auth/UserGet': 'users',
   'etcdserverpb.Auth/RoleGet': 'users',
   'balsa.v1.Node/Verify': 'root',

@@ -1,4 +1,4 @@
-import { bytesEqual, type Credentials, type Guard, type Principal, type User } from '@balsa/kv'
+import { type AuthState, bytesEqual, type Credentials, type Guard, type Principal, type User } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { randomBytes } from 'node:crypto'
 import type { JwtTokens } from './jwt-tokens.js'
@@ -26,6 +26,8 @@ const TOKEN_MS = 24 * 3_600_000
 const RENEWAL_SHARE = 1 / 24
 /** Tokens that were used lately. */
 const MAX_KNOWN = 10_000
+/** Only `revisionAboveTokens` takes the auth revision this high. */
+const RAISED_REVISIONS_FROM = 1e12
 
 const unproved = (message: string): BalsaError =>
   new BalsaError('UNAUTHENTICATED', message, { hint: 'Log in again, with name and password.' })
@@ -86,6 +88,15 @@ export class Doorkeeper {
     return this.#options.jwtTokens?.sign(claim) ?? makeToken(claim, this.#key)
   }
 
+  /**
+   * The auth revision to skip to before a password changes or a user is deleted; null without JWTs. A JWT of etcd or of a release before
+   * 0.3.0 is tied to a password only by its revision, which a restore may have put ahead of the cluster's. The time in milliseconds is
+   * above every counted revision, and unlike a counter it is not rolled back by the next restore.
+   */
+  revisionAboveTokens(): number | null {
+    return this.#options.jwtTokens === undefined ? null : Math.max(Math.floor(this.#now()), RAISED_REVISIONS_FROM)
+  }
+
   /** Before somebody is refused: what he may do, and who he is, may have been said at another member a moment ago. */
   catchUp(): Promise<void> {
     return this.#options.catchUp?.() ?? Promise.resolve()
@@ -117,8 +128,7 @@ export class Doorkeeper {
     // A lifetime that the operator has chosen has no exceptions.
     if (hasEnded && !(mayHaveEnded && this.#options.tokenTtlMs === undefined))
       throw unproved('authentication failed: the token has expired')
-    if (!isForCurrentPassword(claim, guard.state.users.get(user)))
-      throw unproved('authentication failed: the user was deleted or has a new password')
+    if (!isForCurrentPassword(claim, guard.state)) throw unproved('authentication failed: the user was deleted or has a new password')
     const renewedMs = isJwt ? endsMs : now + this.#ttlMs
     if (!hasEnded && (known === undefined || renewedMs - endsMs >= this.#ttlMs * RENEWAL_SHARE))
       this.#remember(token, { ...claim, endsMs: Math.max(endsMs, renewedMs) })
@@ -174,7 +184,11 @@ export class Doorkeeper {
   }
 }
 
-function isForCurrentPassword({ passwordRevision, fingerprint, isJwt = false }: Claim, user: User | undefined): boolean {
+function isForCurrentPassword({ user: name, passwordRevision, fingerprint, isJwt = false }: Claim, state: AuthState): boolean {
+  const user = state.users.get(name)
   if (user === undefined || (fingerprint !== undefined && fingerprint !== fingerprintOf(user.passwordHash))) return false
-  return isJwt ? passwordRevision >= user.passwordRevision : passwordRevision === user.passwordRevision
+  if (!isJwt) return passwordRevision === user.passwordRevision
+  // Another issuer may claim a revision that the cluster has not reached. Such a token must not outlive a password change.
+  const isBounded = fingerprint === undefined && user.passwordRevision >= RAISED_REVISIONS_FROM && user.passwordHash.length > 0
+  return passwordRevision >= user.passwordRevision && !(isBounded && passwordRevision > state.revision)
 }

@@ -1,7 +1,10 @@
 import { Permission_Type } from '@balsa/proto/authpb'
 import { AuthService as AuthMethods } from '@balsa/proto/etcdserverpb'
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { GuardedStore } from '@balsa/service'
+import { Doorkeeper } from '../../auth/doorkeeper.js'
+import { openJwtTokens } from '../../auth/jwt-tokens.js'
+import { pemFile } from '../../tls.test-support.js'
 import { AuthService } from './auth-service.js'
 import type { UnaryEndpoint } from './endpoint.js'
 import { ETCD_ERRORS } from './errors.js'
@@ -94,5 +97,43 @@ describe('what a role may do', () => {
       [b('a'), b('')],
       [b('b'), b('c')],
     ])
+  })
+})
+
+describe('a JWT without a fingerprint, as etcd issues it', () => {
+  const { UserAdd, UserChangePassword, UserDelete, RoleAdd } = AuthMethods.methods
+
+  async function clusterAt(clusterVersion: number) {
+    await store.execute({ type: 'epoch', clusterVersion, id: 1, maxHistoryBytes: 2 ** 30, restarted: false } as never)
+    const jwtTokens = await openJwtTokens({ algorithm: 'ES256', privateKeyFile: pemFile('server.key'), publicKeyFile: null })
+    const doorkeeper = new Doorkeeper({ guard: store.machine.guard, clusterId: 7, jwtTokens })
+    onTestFinished(() => doorkeeper.close())
+    service = new AuthService(etcdMember(store, { doorkeeper, clusterVersion: () => clusterVersion }))
+    await call(UserAdd.path, { name: 'ann', password: 'old' })
+    const tokenAt = (passwordRevision: number) => jwtTokens.sign({ user: 'ann', passwordRevision, endsMs: Date.now() + 3_600_000 }) ?? ''
+    return { doorkeeper, tokenAt }
+  }
+
+  it.each([
+    ['a password change', () => call(UserChangePassword.path, { name: 'ann', password: 'new' })],
+    [
+      'a new user of that name',
+      () => call(UserDelete.path, { name: 'ann' }).then(() => call(UserAdd.path, { name: 'ann', password: 'new' })),
+    ],
+  ])('ends with %s, whatever revision it claims', async (_, change) => {
+    const { doorkeeper, tokenAt } = await clusterAt(4)
+    const earlier = [2, 3, 4, 5, 1e9, Number.MAX_SAFE_INTEGER].map(tokenAt)
+    for (const token of earlier) expect(doorkeeper.principalOf(token)).toBe('ann')
+    await change()
+    await call(RoleAdd.path, { name: 'later' })
+    for (const token of earlier) expect(() => doorkeeper.principalOf(token)).toThrow('has a new password')
+    expect(doorkeeper.principalOf(tokenAt(store.machine.guard.state.revision))).toBe('ann')
+  })
+
+  it('does not skip revisions while an earlier release may be a member', async () => {
+    await clusterAt(3)
+    await call(UserChangePassword.path, { name: 'ann', password: 'new' })
+    const skip = await store.execute({ type: 'auth', change: { type: 'raiseRevision', revision: 99 } })
+    expect([skip, store.machine.guard.state.revision]).toEqual([{ type: 'refused', code: 'FEATURE_UNAVAILABLE' }, 3])
   })
 })

@@ -56,7 +56,7 @@ export class AuthService {
         ...(await this.#nowAsRoot()),
         users: [...this.#member.guard.state.users.keys()].sort(byText),
       })),
-      unary(methods.UserDelete, ({ name }) => this.#change({ type: 'deleteUser', user: name })),
+      unary(methods.UserDelete, ({ name }) => this.#endTokens({ type: 'deleteUser', user: name })),
       unary(methods.UserChangePassword, ({ name, password, hashedPassword }) => this.#setPassword(name, password, hashedPassword)),
       unary(methods.UserGrantRole, ({ user, role }) => this.#change({ type: 'grantRole', user, role })),
       unary(methods.UserRevokeRole, ({ name, role }) => this.#change({ type: 'revokeRole', user: name, role })),
@@ -75,9 +75,11 @@ export class AuthService {
   }
 
   async status(): Promise<AuthStatusResponseInit> {
-    const header = await this.#now()
-    const { enabled, revision } = this.#member.guard.state
-    return { ...header, enabled, authRevision: revision }
+    const { doorkeeper, guard } = this.#member
+    // The caller need not log in, and may then not read through the store.
+    await (doorkeeper.enabled ? doorkeeper.catchUp() : this.#member.synchronise())
+    const { enabled, revision } = guard.state
+    return { header: this.#member.header(), enabled, authRevision: revision }
   }
 
   async enable(): Answer {
@@ -136,7 +138,15 @@ export class AuthService {
   }
 
   async #setPassword(user: string, password: string, hashed: string): Answer {
-    return this.#change({ type: 'setPassword', user, passwordHash: await this.#hash(password, hashed) })
+    return this.#endTokens({ type: 'setPassword', user, passwordHash: await this.#hash(password, hashed) })
+  }
+
+  /** Makes a change after which no earlier token of its user may work. */
+  async #endTokens(change: AuthChange): Answer {
+    const revision = this.#member.doorkeeper.revisionAboveTokens()
+    if (revision !== null && hasRule(this.#member.clusterVersion(), 'raisedAuthRevision'))
+      await this.#change({ type: 'raiseRevision', revision })
+    return this.#change(change)
   }
 
   async #hash(password: string, hashed: string): Promise<Uint8Array> {
