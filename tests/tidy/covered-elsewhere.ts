@@ -94,6 +94,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/balsa/src/http-get.ts', 'cli/commands/member-report.test.ts and cli/main.test.ts, against real servers'],
   ['packages/balsa/src/cli/store.ts', 'cli/main.test.ts, through every command'],
   ['packages/host/src/net/peer-port.ts', 'tests/process/peer-urls.test.mjs'],
+  ['packages/host/src/tls/certificate-path.ts', 'peer-certificates.test.ts, and tests/process/certificates.test.mjs'],
   ['packages/host/src/tls/certificate-rules.ts', 'tests/process/certificates.test.mjs'],
   ['packages/balsa/src/credentials.ts', 'tests/process/rotation.test.mjs'],
   ['packages/balsa/src/client-credentials.ts', 'tests/process/rotation.test.mjs'],

@@ -21,6 +21,8 @@ const CA = { basicConstraints: 'critical,CA:TRUE', keyUsage: 'critical,keyCertSi
 const LEAF = { subjectAltName: 'IP:127.0.0.1,DNS:localhost', extendedKeyUsage: 'serverAuth,clientAuth' }
 /** OpenSSL refuses this key usage for a client, so the listener verifies the path itself. */
 const ENCIPHER = { keyUsage: 'keyEncipherment,dataEncipherment' }
+/** OpenSSL then finds the issuer by its name alone. */
+const NO_ID = { authorityKeyIdentifier: 'none' }
 
 /** @type {Record<string, Spec>} */
 const AUTHORITIES = {
@@ -45,6 +47,8 @@ const AUTHORITIES = {
 const UNTRUSTED = {
   'another root': { by: 'other', send: 'other' },
   'another root of the same name': { by: 'namesake', with: { authorityKeyIdentifier: 'none' } },
+  'two roots of one name, and an expired certificate': { by: 'namesake', trust: 'root namesake', days: -1, with: NO_ID },
+  'two roots of one name, and a SHA-1 signature': { by: 'namesake', trust: 'root namesake', sign: 'sha1', with: NO_ID },
   'a sibling of the trusted intermediate': { by: 'sibling', send: 'sibling root', trust: 'issuing' },
   'the root above the trusted intermediate': { send: 'root', trust: 'issuing' },
   'a missing intermediate': { by: 'issuing' },
@@ -71,6 +75,21 @@ export const CASES = {
   'a bundle of an expired and a new anchor': { by: 'sibling', trust: 'expired sibling', etcd: ALL },
   'a bundle of two intermediates of one name': { by: 'rekeyed', trust: 'issuing rekeyed', etcd: ALL },
   'a bundle of two roots of one name': { by: 'namesake', trust: 'root namesake', etcd: ALL },
+  'two roots of one name, and no key identifier: the first': { trust: 'root namesake', with: NO_ID, etcd: ALL },
+  'two roots of one name, and no key identifier: the second': { by: 'namesake', trust: 'root namesake', with: NO_ID, etcd: ALL },
+  'two intermediates of one name, and no key identifier': { by: 'rekeyed', trust: 'issuing rekeyed', with: NO_ID, etcd: ALL },
+  'two roots of one name, and another address': {
+    by: 'namesake',
+    trust: 'root namesake',
+    with: { ...NO_ID, subjectAltName: 'IP:127.0.0.2' },
+    etcd: 'client',
+  },
+  'two roots of one name, and a certificate for clients only': {
+    by: 'namesake',
+    trust: 'root namesake',
+    with: { ...NO_ID, extendedKeyUsage: 'clientAuth' },
+    etcd: 'client',
+  },
   'the certificate itself as the anchor': { trust: 'leaf', etcd: ALL },
   'an anchor without key usage': { by: 'noUsage', trust: 'noUsage', etcd: ALL },
   'an anchor for servers only': { by: 'servers', trust: 'servers', etcd: 'server' },

@@ -68,7 +68,7 @@ export function pskPeerSockets(secret: string | Uint8Array, previous: string | U
         else socket.destroy(new Error('the peer did not authenticate with the shared secret'))
       })
       socket.once('connect', () => socket.prependOnceListener('error', switchOffer))
-      return socket.setNoDelay(true).setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay)
+      return socket.setNoDelay(true).once('connect', () => socket.setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay))
     },
     createServer: (onConnection) =>
       createServer(

@@ -3,11 +3,13 @@
  *
  * - Every certificate in the CA file is a trust anchor. OpenSSL wants a self-signed root.
  * - The key usage and Netscape type of the last certificate do not matter, and anyExtendedKeyUsage allows every purpose.
+ * - Two CAs may have one subject. Without an authority key identifier in the certificate, OpenSSL tries only the first.
  * - A wildcard may stand in front of a single label, as in `*.etcd`.
  */
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
-import { DER, derContent, derElements, derSequence } from './der.js'
+import { findPath, isSignedBy, isValidAt } from './certificate-path.js'
+import { DER, derContent, type DerElement, derElements, derSequence } from './der.js'
 import { normalizePem } from './pem.js'
 
 /** RFC 5280, section 4.2.1.12. */
@@ -23,9 +25,22 @@ const NAME_CONSTRAINTS = '551d1e'
 const MAY_BE_CRITICAL = new Set([BASIC_CONSTRAINTS, '551d0f', '551d11', '551d25'])
 const EXTENSIONS_TAG = 0xa3
 
+/** RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
+const STRONG_SIGNATURE = /^(?:2a864886f70d01010[bcd]|2a8648ce3d04030[234]|2b6570)$/
+const STRONG_CURVES = new Set(['prime256v1', 'secp384r1', 'secp521r1'])
+const MIN_RSA_BITS = 2048
+/** What OpenSSL reports when it has picked the wrong one of two CAs with the same subject. */
+const WRONG_ISSUER = 'CERT_SIGNATURE_FAILURE'
+
 /** Blocks with OpenSSL's own trust settings are left to OpenSSL. */
 export const certificatesIn = (pem: string | Uint8Array): readonly X509Certificate[] =>
   (normalizePem(pem).match(/^-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/gm) ?? []).map((block) => new X509Certificate(block))
+
+/** Also the blocks with trust settings. */
+export const allCertificatesIn = (pem: string | Uint8Array): readonly X509Certificate[] =>
+  (normalizePem(pem).match(/^-----BEGIN ([A-Z0-9 ]*CERTIFICATE)-----[^-]+-----END \1-----/gm) ?? []).map(
+    (block) => new X509Certificate(block),
+  )
 
 export function allowsPurpose(certificate: X509Certificate, purpose: keyof typeof PURPOSES): boolean {
   const allowed = certificate.keyUsage as readonly string[] | undefined
@@ -40,12 +55,6 @@ export function coversHost(certificate: X509Certificate, host: string): boolean 
   const listed = (certificate.subjectAltName ?? '').toLowerCase().split(', ')
   return listed.includes(`dns:${name}`) || listed.includes(`dns:${name.replace(/^[^.]+\./, '*.')}`)
 }
-
-const isValidAt = ({ validFrom, validTo }: X509Certificate, nowMs: number): boolean =>
-  Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo)
-
-const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
-  certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
 
 /** What a listener trusts for client certificates. */
 export class ClientAnchors {
@@ -71,29 +80,62 @@ export class ClientAnchors {
       .join('')
   }
 
-  /**
-   * Whether to accept a chain, leaf first, that OpenSSL has rejected with `error`. Node.js reports only the last error, which may hide
-   * others, so the whole path is verified again. Anything that this code does not evaluate, such as name constraints, means no.
-   */
-  overrules(error: string, chain: readonly Buffer[], nowMs: number): boolean {
-    const anchorAt = chain.findIndex((raw) => this.#listed.some((listed) => listed.raw.equals(raw)))
-    if (anchorAt < 0 || (anchorAt > 0 && error !== 'INVALID_PURPOSE')) return false
-    try {
-      const path = chain.slice(0, anchorAt + 1).map((raw) => new X509Certificate(raw))
-      return path.every((certificate, depth) => {
-        const issued = path[depth - 1]
-        if (issued !== undefined && !(certificate.ca && isSignedBy(issued, certificate))) return false
-        return isValidAt(certificate, nowMs) && allowsPurpose(certificate, 'client') && extensionsAllow(certificate, depth)
-      })
-    } catch {
-      return false
-    }
+  /** Whether to accept a chain, leaf first, that OpenSSL has rejected with `error`. */
+  overrules(error: string, chain: readonly X509Certificate[], nowMs: number): boolean {
+    const isListed = this.#listed.some(({ raw }) => chain[0]?.raw.equals(raw))
+    if (!isListed && error !== 'INVALID_PURPOSE' && error !== WRONG_ISSUER) return false
+    return verifies(chain, this.#listed, { purpose: 'client', nowMs, checksStrength: !isListed && error === WRONG_ISSUER })
   }
 }
 
+/** Whether to accept a server's chain, leaf first, that OpenSSL has rejected with `error`. The caller checks the host name. */
+export const overrulesForServer = (
+  error: string,
+  chain: () => readonly X509Certificate[],
+  ca: string | Uint8Array,
+  nowMs: number,
+): boolean => error === WRONG_ISSUER && verifies(chain(), certificatesIn(ca), { purpose: 'server', nowMs, checksStrength: true })
+
+interface Verification {
+  readonly purpose: keyof typeof PURPOSES
+  readonly nowMs: number
+  /** OpenSSL checks the strength of keys and signatures after the purpose, but before the signatures themselves. */
+  readonly checksStrength: boolean
+}
+
+/**
+ * Node.js reports only OpenSSL's last error, which may hide others, so the whole path is verified again. Anything that this code does not
+ * evaluate, such as name constraints, means no.
+ */
+function verifies(chain: readonly X509Certificate[], trusted: readonly X509Certificate[], how: Verification): boolean {
+  const [leaf, ...sent] = chain
+  const { purpose, nowMs, checksStrength } = how
+  const allows = (certificate: X509Certificate, depth: number): boolean =>
+    (depth === 0 || certificate.ca) &&
+    isValidAt(certificate, nowMs) &&
+    allowsPurpose(certificate, purpose) &&
+    extensionsAllow(certificate, depth)
+  try {
+    const path = leaf === undefined ? null : findPath(leaf, { trusted, sent, nowMs, allows })
+    // An anchor's own signature proves nothing.
+    return path !== null && (!checksStrength || (path.every(hasStrongKey) && path.slice(0, -1).every(hasStrongSignature)))
+  } catch {
+    return false
+  }
+}
+
+const hasStrongKey = ({ publicKey: { asymmetricKeyType: type, asymmetricKeyDetails: details } }: X509Certificate): boolean =>
+  type === 'ed25519' || STRONG_CURVES.has(details?.namedCurve ?? '') || (type === 'rsa' && (details?.modulusLength ?? 0) >= MIN_RSA_BITS)
+
+function hasStrongSignature({ raw }: X509Certificate): boolean {
+  const [algorithm] = derSequence(unwrap(raw)[1])
+  return STRONG_SIGNATURE.test(derContent(algorithm, DER.objectIdentifier).toString('hex'))
+}
+
+const unwrap = (bytes: Buffer): DerElement[] => [...derSequence([...derElements(bytes)][0])]
+
 /** `depth` is 0 for the leaf. Throws for an encoding that it cannot read. */
 function extensionsAllow({ raw }: X509Certificate, depth: number): boolean {
-  const unwrap = (bytes: Buffer) => [...derSequence([...derElements(bytes)][0])]
   const extensions = [...derSequence(unwrap(raw)[0])].find(({ tag }) => tag === EXTENSIONS_TAG)
   return (extensions === undefined ? [] : unwrap(extensions.content)).every((extension) => {
     const fields = [...derSequence(extension)]

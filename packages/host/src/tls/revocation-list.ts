@@ -7,7 +7,14 @@ import { decodePem, readTlsFile } from './pem.js'
 /** Entries between two yields to the event loop, which also sends the heartbeats. */
 const SLICE_ENTRIES = 1000
 
-export const canonicalSerial = (hex: string): string => hex.toUpperCase().replace(/^0+/, '')
+/** Node.js shows a negative serial number with a sign; a list holds its two's complement. */
+export function canonicalSerial(hex: string): string {
+  if (!hex.startsWith('-')) return hex.toUpperCase().replace(/^0+/, '')
+  const value = -BigInt(`0x${hex.slice(1)}`)
+  let bits = 8
+  while (BigInt.asIntN(bits, value) !== value) bits += 8
+  return BigInt.asUintN(bits, value).toString(16).toUpperCase()
+}
 
 /**
  * The serial numbers in a file of revocation lists, in PEM or DER. As in etcd, the file is trusted as configuration. OpenSSL's own check

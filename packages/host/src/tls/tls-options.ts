@@ -19,14 +19,19 @@ export const checkHost = (host: string, certificate: PeerCertificate): Error | u
     ? undefined
     : checkServerIdentity(host, certificate)
 
-/** Options for node:tls. An outgoing connection made with them trusts every certificate in `ca`, and matches host names, as etcd does. */
+/**
+ * Options for node:tls. An outgoing connection made with them trusts every certificate in `ca`, and matches host names, as etcd does.
+ * A given `ca` is enforced whatever NODE_TLS_REJECT_UNAUTHORIZED says.
+ */
 export const secureContextOptions = ({
   ca,
   cert,
   key,
 }: TlsOptions): { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer; readonly minVersion: 'TLSv1.2' } => ({
   minVersion: 'TLSv1.2',
-  ...(ca === undefined ? {} : { ca: Buffer.from(normalizePem(ca)), allowPartialTrustChain: true, checkServerIdentity: checkHost }),
+  ...(ca === undefined
+    ? {}
+    : { ca: Buffer.from(normalizePem(ca)), allowPartialTrustChain: true, rejectUnauthorized: true, checkServerIdentity: checkHost }),
   ...(cert === undefined ? {} : { cert: Buffer.from(normalizePem(cert)) }),
   ...(key === undefined ? {} : { key: Buffer.from(normalizePem(key)) }),
 })

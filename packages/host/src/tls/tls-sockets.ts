@@ -1,30 +1,29 @@
-import { constants, X509Certificate } from 'node:crypto'
+import { constants, type X509Certificate } from 'node:crypto'
 import { isIP, type Server, type Socket } from 'node:net'
 import {
   connect,
   type ConnectionOptions,
   createServer,
   DEFAULT_CIPHERS,
-  type DetailedPeerCertificate,
   type SecureContextOptions,
   type Server as TlsServer,
   TLSSocket,
 } from 'node:tls'
-import type { Clock } from '@balsa/raft'
+import { type Clock, messageOf } from '@balsa/raft'
 import type { PeerSockets } from '../net/peer-sockets.js'
 import { socketFailure } from '../net/socket-failure.js'
 import { type ConnectTarget, SOCKET_OPTIONS } from '../net/sockets.js'
 import { TcpDialer } from '../net/tcp-dialer.js'
 import type { TlsPolicy, TlsSource } from './tls-files.js'
-import { ClientAnchors, coversHost } from './certificate-rules.js'
+import { allCertificatesIn, ClientAnchors, coversHost, overrulesForServer } from './certificate-rules.js'
 import { checkHost, secureContextOptions, type TlsOptions } from './tls-options.js'
-import { canonicalSerial } from './revocation-list.js'
+import { reportedChain, revocationAmong, RevocationCheck } from './peer-certificates.js'
 
 /** Node.js itself waits for two minutes. */
 const HANDSHAKE_TIMEOUT_MS = 5000
 
 interface Dialing {
-  readonly current: TlsOptions & Pick<TlsSource['current'], 'outgoing'>
+  readonly current: TlsOptions & Pick<TlsSource['current'], 'outgoing' | 'revokedSerials'>
   readonly policy?: TlsPolicy
 }
 
@@ -41,76 +40,103 @@ function protocolOptions({ ciphers, minVersion = 'TLSv1.2', maxVersion }: TlsPol
 const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => ({
   ...secureContextOptions({ ...current, ...current.outgoing }),
   ...protocolOptions(policy),
+  // A renegotiation (TLS 1.2) could replace the certificate after it was checked.
+  ...(current.revokedSerials === undefined ? {} : { secureOptions: constants.SSL_OP_NO_RENEGOTIATION }),
   ...(policy?.trustAnyServer === true ? { rejectUnauthorized: false } : {}),
 })
 
-/** The other side's certificate, followed by its issuers as far as they were sent or are trusted. */
-function chainOf(socket: TLSSocket): readonly DetailedPeerCertificate[] {
-  const leaf = socket.getPeerCertificate(true) as DetailedPeerCertificate | null
-  const chain = new Set(leaf?.raw === undefined ? [] : [leaf])
-  for (const { issuerCertificate: issuer } of chain) if (issuer !== undefined) chain.add(issuer)
-  return [...chain]
+/**
+ * Lets an outgoing connection accept a server whose CA shares its subject with another in `ca`. Node.js has no verification callback, so
+ * this withdraws OpenSSL's error before Node.js reads it and checks the host name. A runtime without that handle keeps OpenSSL's verdict.
+ */
+export function acceptNamesakeCas(socket: Socket, { ca }: TlsOptions): void {
+  if (ca === undefined) return
+  socket.prependOnceListener('secure', () => {
+    const handle = Reflect.get(socket, '_handle') as { verifyError?: () => NodeJS.ErrnoException | null } | null | undefined
+    const error = handle?.verifyError?.()?.code ?? ''
+    if (handle && overrulesForServer(error, () => reportedChain(socket as TLSSocket), ca, Date.now())) {
+      // For this handshake only: a renegotiation is verified again.
+      handle.verifyError = () => (delete handle.verifyError, null)
+    }
+  })
 }
 
 /** Why a client's certificate is not trusted, or null. */
 function distrustOf(socket: TLSSocket, anchors: ClientAnchors): string | null {
   if (socket.authorized) return null
-  const [error, chain] = [String(socket.authorizationError), chainOf(socket)]
-  const authorized = anchors.overrules(
-    error,
-    chain.map(({ raw }) => raw),
-    Date.now(),
-  )
+  const [error, chain] = [String(socket.authorizationError), reportedChain(socket)]
+  const authorized = anchors.overrules(error, chain, Date.now())
   // `onHandshakeFailure` reports the reason that is returned here instead.
   Object.assign(socket, { authorized, authorizationError: null })
   if (authorized) return null
-  const expired = chain.find(({ valid_to: end }) => Date.parse(end) < Date.now())
+  const expired = chain.find(({ validTo }) => Date.parse(validTo) < Date.now())
   return expired === undefined
     ? error
-    : `${error}: the certificate ${JSON.stringify(expired.subject?.CN ?? '')} expired on ${expired.valid_to}`
+    : `${error}: the certificate ${JSON.stringify(commonNameOf(expired) ?? '')} expired on ${expired.validTo}`
 }
 
-/** Why a certificate from a trusted CA is rejected nevertheless, or null. */
-function rejectionOf(
-  socket: TLSSocket,
-  { revokedSerials }: TlsSource['current'],
-  { allowedNames, allowedHosts }: TlsPolicy = {},
-): string | null {
-  if (revokedSerials === undefined && allowedNames === undefined && allowedHosts === undefined) return null
-  const [leaf, ...issuers] = chainOf(socket)
-  if (leaf === undefined) return 'no certificate'
-  // A root is its own issuer, and its serial number is not from the list's CA.
-  const revoked = [leaf, ...issuers.filter((issuer) => issuer.issuerCertificate !== issuer)].find(({ serialNumber }) =>
-    revokedSerials?.has(canonicalSerial(serialNumber)),
-  )
-  if (revoked !== undefined) return `certificate ${revoked.serialNumber} is revoked`
-  const name: unknown = leaf.subject?.CN
-  if (allowedNames?.some((allowed) => allowed === name) === false) return `common name ${JSON.stringify(name)} is not allowed`
-  const certificate = new X509Certificate(leaf.raw)
+/** A list if there are several. */
+const commonNameOf = (certificate: X509Certificate): unknown => certificate.toLegacyObject().subject?.CN
+
+/** Why the allow lists reject a certificate, or null. */
+function policyRejection(leaf: X509Certificate, { allowedNames, allowedHosts }: TlsPolicy = {}): string | null {
+  if (allowedNames !== undefined) {
+    const name = commonNameOf(leaf)
+    if (!allowedNames.some((allowed) => allowed === name)) return `common name ${JSON.stringify(name)} is not allowed`
+  }
   const covers = (host: string): boolean =>
-    coversHost(certificate, host) || (isIP(host) === 0 && certificate.checkHost(host, { subject: 'never' }) !== undefined)
-  return allowedHosts?.some(covers) === false ? `certificate for ${leaf.subjectaltname ?? 'no host'} matches no allowed host name` : null
+    coversHost(leaf, host) || (isIP(host) === 0 && leaf.checkHost(host, { subject: 'never' }) !== undefined)
+  return allowedHosts?.some(covers) === false ? `certificate for ${leaf.subjectAltName ?? 'no host'} matches no allowed host name` : null
 }
 
-/** Returns a check for new connections. Those that pass are closed later if a reloaded list revokes their certificate. */
-function certificateGate(source: TlsSource): (socket: TLSSocket) => string | null {
-  const open = new Set<TLSSocket>()
-  source.onChange(() => {
-    for (const socket of open) if (rejectionOf(socket, source.current) !== null) socket.destroy()
+/** Why a connection whose certificate is from a trusted CA is rejected nevertheless, or null. */
+type Gate = (socket: TLSSocket) => string | null
+
+/** Connections that pass are closed later if a reloaded list revokes one of their certificates. */
+function certificateGate(source: Dialing & Partial<Pick<TlsSource, 'onChange'>>, policy = () => source.policy): Gate {
+  const open = new Map<TLSSocket, readonly X509Certificate[]>()
+  const revocation = new RevocationCheck()
+  let trusted: readonly X509Certificate[] | undefined
+  source.onChange?.(() => {
+    trusted = undefined
+    const { revokedSerials = new Set<string>() } = source.current
+    for (const [socket, certificates] of open) if (revocationAmong(certificates, revokedSerials) !== null) socket.destroy()
   })
+  const judge: Gate = (socket) => {
+    const { revokedSerials, ca } = source.current
+    if (revokedSerials === undefined && policy()?.allowedNames === undefined && policy()?.allowedHosts === undefined) return null
+    const chain = reportedChain(socket)
+    if (chain[0] === undefined) return 'no certificate'
+    if (revokedSerials !== undefined) {
+      const anchors = ca === undefined || !socket.authorized ? null : (trusted ??= allCertificatesIn(ca))
+      const outcome = revocation.check(socket, chain, anchors, revokedSerials)
+      if (typeof outcome === 'string') return outcome
+      open.set(socket, outcome)
+      socket.once('close', () => open.delete(socket))
+    }
+    return policyRejection(chain[0], policy())
+  }
   return (socket) => {
-    if (source.current.revokedSerials !== undefined) open.add(socket.once('close', () => open.delete(socket)))
-    return rejectionOf(socket, source.current, source.policy)
+    try {
+      return judge(socket)
+    } catch (error) {
+      return `a certificate cannot be read: ${messageOf(error)}`
+    }
   }
 }
 
 /** As `Connect` says; the certificate of the other side has to be for `name`. */
-function connectTls({ host, port, name, path }: ConnectTarget, tls: Dialing, onReady: () => void): TLSSocket {
+function connectTls({ host, port, name, path }: ConnectTarget, tls: Dialing, gate: Gate, onReady: () => void): TLSSocket {
   // RFC 6066, section 3: a server name is not an IP address and has no trailing dot.
   const serverName = isIP(name) === 0 ? { servername: name.replace(/\.$/, '') } : {}
-  const socket = connect({ host, port, path, ...serverName, ...outgoingTlsOptions(tls) }, onReady)
+  const socket = connect({ host, port, path, ...serverName, ...outgoingTlsOptions(tls) }, () => {
+    const rejection = gate(socket)
+    if (rejection === null) onReady()
+    else socket.destroy(new Error(rejection))
+  })
+  acceptNamesakeCas(socket, tls.current)
   socket.setNoDelay(true)
-  socket.setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay)
+  socket.once('connect', () => socket.setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay))
   return socket
 }
 
@@ -196,14 +222,7 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
   const { anonymousPeers = false, skipPeerHostCheck = false, allowedNames } = source.policy ?? {}
   const gate = certificateGate(source)
   return {
-    connect: (target, onReady) => {
-      const socket = connectTls(target, source, () => {
-        const rejection = gate(socket)
-        if (rejection === null) onReady()
-        else socket.destroy(new Error(rejection))
-      })
-      return socket
-    },
+    connect: (target, onReady) => connectTls(target, source, gate, onReady),
     createServer: (onConnection) => createTlsServer(source, { demandCertificate: !anonymousPeers }, onConnection),
     isFor: (socket, host) => {
       if (anonymousPeers || skipPeerHostCheck) return true
@@ -216,5 +235,9 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
 }
 
 /** To members, for their clients. `tls` null: in the clear. */
-export const dialerFor = (clock: Clock, tls: Dialing | null): TcpDialer =>
-  new TcpDialer({ clock, ...(tls === null ? {} : { connect: (target, onReady) => connectTls(target, tls, onReady) }) })
+export function dialerFor(clock: Clock, tls: Dialing | null): TcpDialer {
+  if (tls === null) return new TcpDialer({ clock })
+  // The allow lists of a client listener are about its clients, not about other servers.
+  const gate = certificateGate(tls, () => undefined)
+  return new TcpDialer({ clock, connect: (target, onReady) => connectTls(target, tls, gate, onReady) })
+}

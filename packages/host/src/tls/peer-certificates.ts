@@ -1,0 +1,82 @@
+/** The certificates that the other side of a TLS connection has shown, and their check against a revocation list. */
+import { X509Certificate } from 'node:crypto'
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import { findPath, isSignedBy } from './certificate-path.js'
+import { canonicalSerial } from './revocation-list.js'
+
+/** The other side's certificate, followed by one issuer of each certificate's name, sent or trusted. Not a verified path. */
+export function reportedChain(socket: TLSSocket): readonly X509Certificate[] {
+  const leaf = socket.getPeerCertificate(true) as DetailedPeerCertificate | null
+  const chain = new Set(leaf?.raw === undefined ? [] : [leaf])
+  for (const { issuerCertificate: issuer } of chain) if (issuer !== undefined) chain.add(issuer)
+  return [...chain].map(({ raw }) => new X509Certificate(raw))
+}
+
+/** Bytes of DER. Parsed, they take about ten times as much. */
+const LEAK_LIMIT_BYTES = 2 * 1024 * 1024
+
+/** Checks the connections of one listener or dialer. */
+export class RevocationCheck {
+  #leakBytesLeft: number
+
+  constructor(leakLimitBytes = LEAK_LIMIT_BYTES) {
+    this.#leakBytesLeft = leakLimitBytes
+  }
+
+  /**
+   * Rejects the connection if it has shown a revoked certificate, or if no path without one leads to `trusted`. Otherwise returns the
+   * certificates to check against later lists. `chain` is the socket's `reportedChain`, which cannot be read afterwards.
+   * `trusted` is null if the CAs are not Balsa's to know.
+   */
+  check(
+    socket: TLSSocket,
+    chain: readonly X509Certificate[],
+    trusted: readonly X509Certificate[] | null,
+    serials: ReadonlySet<string>,
+  ): string | readonly X509Certificate[] {
+    const [leaf] = chain
+    if (leaf === undefined) return 'no certificate'
+    const shown = [...chain]
+    // A leaf that is revoked itself gets no chance to use up the limit.
+    if (revocationAmong(shown, serials) === null) shown.push(...this.#sentIssuers(socket))
+    let rejection = revocationAmong(shown, serials)
+    if (rejection !== null || trusted === null) return rejection ?? shown
+    const allows = (certificate: X509Certificate): boolean => {
+      const found = revocationAmong([leaf, certificate], serials)
+      rejection ??= found
+      return found === null
+    }
+    const path = findPath(leaf, { trusted, sent: shown, nowMs: Date.now(), allows, pastAnchor: true })
+    if (path !== null) return [...shown, ...path.slice(1)]
+    return rejection ?? 'the revocation list cannot be checked: the chain has a certificate that is expired or not yet valid'
+  }
+
+  /**
+   * Everything that was sent after the leaf. Up to Node.js 24 this call takes the certificates from the socket and never frees them, so it
+   * is given up at a limit. The path that `check` requires is safe without it; only a client that has a valid path and also sends a revoked
+   * certificate is then admitted, and one that sends an expired issuer before the valid one is refused.
+   */
+  #sentIssuers(socket: TLSSocket): readonly X509Certificate[] {
+    if (this.#leakBytesLeft <= 0) return []
+    const issuers = new Set<X509Certificate>()
+    let next = socket.getPeerX509Certificate()?.issuerCertificate
+    for (; next !== undefined && !issuers.has(next); next = next.issuerCertificate) issuers.add(next)
+    const hasLeaked = issuers.size > 0 && socket.getPeerX509Certificate()?.issuerCertificate === undefined
+    if (hasLeaked) for (const { raw } of issuers) this.#leakBytesLeft -= raw.length
+    return [...issuers]
+  }
+}
+
+/** Names a revoked one among the certificates, leaf first, or returns null. A root's serial number is not from the list's CA. */
+export function revocationAmong(certificates: readonly X509Certificate[], serials: ReadonlySet<string>): string | null {
+  const revoked = certificates.find((each, at) => serials.has(canonicalSerial(each.serialNumber)) && (at === 0 || !isRoot(each)))
+  return revoked === undefined ? null : `certificate ${revoked.serialNumber} is revoked`
+}
+
+function isRoot(certificate: X509Certificate): boolean {
+  try {
+    return isSignedBy(certificate, certificate)
+  } catch {
+    return false
+  }
+}
