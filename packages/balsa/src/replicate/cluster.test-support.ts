@@ -4,23 +4,87 @@ import { TestCluster, type TestClusterOptions } from '@balsa/sim'
 import { type Assembly, assemble, type Instance } from './instance.js'
 import type { InstanceReplica, Supervisor } from './member-context.js'
 import { type Commands, type Definition, readProgram } from './program.js'
+import { collect } from './state/slices.js'
 import { decodeValue } from './values.js'
 
 type Options = Partial<TestClusterOptions<unknown, unknown, unknown>> & {
   readonly isHeldBack?: () => boolean
-  readonly supervisorOf?: (member: number) => Supervisor
+  /** Every member starts from this backup. */
+  readonly backup?: readonly Uint8Array[]
+}
+
+async function* streamOf(parts: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* parts
+}
+
+/** Stands in for the operating system: a command calls `hang` or `exit` instead of really doing so. */
+class Processes {
+  /** The members that a command has frozen, in order. The test restarts them. */
+  readonly harmed: number[] = []
+  readonly #freeze: (member: number) => void
+  readonly #onExit = new Map<number, (code: number) => void>()
+  readonly #interrupt = new Error('interrupted')
+  #isLimited = false
+  #isHung = false
+
+  constructor(freeze: (member: number) => void) {
+    this.#freeze = freeze
+  }
+
+  hang(member: number): void {
+    if (this.#isLimited) this.#isHung = true
+    else this.kill(member)
+  }
+
+  exit(member: number): void {
+    this.#onExit.get(member)?.(1)
+    this.kill(member)
+  }
+
+  kill(member: number): void {
+    this.harmed.push(member)
+    this.#freeze(member)
+  }
+
+  /** Throws where the state machine cannot catch it, as an interruption does. */
+  guard<Value>(run: () => Value): Value {
+    const value = run()
+    if (this.#isHung) throw this.#interrupt
+    return value
+  }
+
+  supervisorOf(member: number): Supervisor {
+    const runLimited = (run: () => void): boolean => {
+      this.#isLimited = true
+      try {
+        run()
+        return true
+      } catch (error) {
+        if (error !== this.#interrupt) throw error
+        return false
+      } finally {
+        this.#isLimited = this.#isHung = false
+      }
+    }
+    const onExit = (listener: (code: number) => void) => {
+      this.#onExit.set(member, listener)
+      return () => undefined
+    }
+    return { runLimited, onExit }
+  }
 }
 
 export async function simulate<State extends object>(
   programOf: (member: number) => Definition<State, Commands<State>>,
-  { isHeldBack = () => false, supervisorOf, ...options }: Options = {},
+  { isHeldBack = () => false, backup, ...options }: Options = {},
 ) {
   const running = new Map<number, { assembly: Assembly; instance?: Instance; clock?: Clock }>()
   const errors: string[] = []
   const keptAside: { member: number; state: unknown }[] = []
   const logger = { info: () => undefined, error: (fields: object, message: string) => errors.push(`${message} ${JSON.stringify(fields)}`) }
+  const processes = new Processes((member) => cluster.pause(member))
   const onMistake = ({ message }: Error) => errors.push(message)
-  const cluster = await TestCluster.open<unknown, unknown, unknown>({
+  const cluster: TestCluster<unknown, unknown, unknown> = await TestCluster.open<unknown, unknown, unknown>({
     ...options,
     machine: (member) => {
       const program = readProgram(programOf(member), options.limits?.maxCommandBytes)
@@ -32,7 +96,14 @@ export async function simulate<State extends object>(
       }
       const assembly = assemble(program, { pause, keepAside, onMistake })
       running.set(member, { assembly })
-      return assembly.newMachine()
+      const machine = assembly.newMachine()
+      const [run, restore] = [machine.run.bind(machine), machine.restore.bind(machine)]
+      machine.run = (...args) => processes.guard(() => run(...args))
+      machine.restore = async (chunks) => {
+        const parts = await collect(chunks)
+        return restore(streamOf(parts.length > 0 ? parts : (backup ?? [])))
+      }
+      return machine
     },
     opened: (replica, ports) => {
       const limited = (version: number | null) => (version !== null && isHeldBack() ? 2 : version)
@@ -43,7 +114,7 @@ export async function simulate<State extends object>(
       if (own)
         Object.assign(own, {
           clock: ports.clock,
-          instance: own.assembly.start(replica as InstanceReplica, { ...ports, logger, supervisor: supervisorOf?.(replica.id) }),
+          instance: own.assembly.start(replica as InstanceReplica, { ...ports, logger, supervisor: processes.supervisorOf(replica.id) }),
         })
     },
   })
@@ -53,6 +124,7 @@ export async function simulate<State extends object>(
   return {
     cluster,
     errors,
+    processes,
     keptAside,
     instance,
     ready,

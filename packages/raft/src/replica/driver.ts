@@ -74,6 +74,8 @@ export class Driver<Result> {
   readonly stalls: StallMonitor
   /** Messages of peers that could not be decoded, or were not for this member. */
   droppedMessages = 0
+  /** The fatal error that stopped the driver. */
+  stopCause: BalsaError | undefined
   readonly #clock: Clock
   readonly #storage: Storage
   readonly #transport: Transport
@@ -255,6 +257,7 @@ export class Driver<Result> {
   stop(cause?: BalsaError): void {
     if (!this.#running) return
     this.#running = false
+    this.stopCause = cause
     this.#timer?.cancel()
     this.#timer = null
     this.#batchTimer?.cancel()

@@ -554,7 +554,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
 
   /** The error for calls after the stop. Its cause is the fatal error, if there was one. */
   #stopped(): BalsaError {
-    return stopped(this.#failure ?? undefined)
+    return stopped(this.#driver.stopCause)
   }
 
   #failed(error: BalsaError): void {

@@ -1,0 +1,28 @@
+import { expect, it } from 'vitest'
+import { simulate } from './cluster.test-support.js'
+import { lateWriteHandler } from './late-writes.js'
+
+type State = { items: number[]; tags: Set<number> }
+
+function importAll(state: State, items: number[]): void {
+  for (const item of items) void Promise.resolve().then(() => [state.items.push(item), state.items.shift(), state.tags.add(item)])
+}
+
+it.each([2, 4])(
+  'a late write is dropped, and reported once with the name of the command (cluster version %i)',
+  async (maxClusterVersion) => {
+    const initial = { items: [0], tags: new Set<number>() }
+    const { call, follower, errors, states } = await simulate<State>(() => ({ initial, commands: { importAll }, maxClusterVersion }))
+    await call(await follower(), 'importAll', [1, 2])
+    expect(await states()).toEqual([initial, initial, initial])
+    const named = expect.stringContaining('command "importAll" changed the state after it had returned')
+    expect(errors).toEqual(maxClusterVersion === 2 ? [named, named, named] : [named])
+  },
+)
+
+it('a loop that waits for its late writes ends', () => {
+  const write = lateWriteHandler('drain', () => undefined)
+  expect(() => {
+    for (;;) write()
+  }).toThrow('command "drain"')
+})

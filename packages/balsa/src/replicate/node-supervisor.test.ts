@@ -1,0 +1,41 @@
+import { isDeepStrictEqual } from 'node:util'
+import { SeededRandom } from '@balsa/raft'
+import { expect, it } from 'vitest'
+import { nodeSupervisor } from './node-supervisor.js'
+import { Draft } from './state/draft.js'
+import { fresh, randomCommand } from './state/random-commands.test-support.js'
+import { applyChanges } from './state/changes.js'
+import { runCommand } from './state/transaction.js'
+import { encodeValue } from './values.js'
+
+it('passes on the result of code that ends in time', () => {
+  expect(nodeSupervisor.runLimited(() => undefined, 60_000)).toBe(true)
+  expect(() => nodeSupervisor.runLimited(() => JSON.parse('!'), 60_000)).toThrow(SyntaxError)
+})
+
+it('the state is intact after a rollback, wherever the commands were interrupted', () => {
+  const [random, state] = [new SeededRandom(1), fresh()]
+  const before = encodeValue(state).join()
+  // Node.js loads this function on first use, and does not recover from an interruption of that.
+  isDeepStrictEqual(state, state)
+  for (let round = 0; round < 150; round++) {
+    const draft = new Draft()
+    const forever = () => {
+      for (let count = 1; ; count++) {
+        applyChanges(state, runCommand(state, randomCommand(random), { draft }).changes, draft)
+        if (count % 20 === 0) draft.rollBack()
+      }
+    }
+    expect(nodeSupervisor.runLimited(forever, 2)).toBe(false)
+    draft.rollBack()
+    expect(encodeValue(state).join()).toBe(before)
+  }
+})
+
+it('listens for the exit of the process only while a member does', () => {
+  const before = process.listenerCount('exit')
+  const ends = Array.from({ length: 20 }, () => nodeSupervisor.onExit(() => undefined))
+  expect(process.listenerCount('exit')).toBeLessThanOrEqual(before + 1)
+  for (const end of ends) end()
+  expect(process.listenerCount('exit')).toBe(before)
+})

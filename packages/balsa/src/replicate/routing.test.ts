@@ -1,0 +1,81 @@
+import { describe, expect, it } from 'vitest'
+import { simulate } from './cluster.test-support.js'
+import type { Commands, Definition } from './program.js'
+
+type State = { balance: number }
+type Release = Definition<State, Commands<State>>
+
+const DOLLARS: Release = { initial: { balance: 0 }, commands: { deposit: (state, dollars: number) => (state.balance += dollars) } }
+const EDITED: Release = { ...DOLLARS, commands: { deposit: (state, dollars: number) => (state.balance += dollars * 100) } }
+const toCents = (state: State) => (state.balance *= 100)
+const CENTS: Release = { ...EDITED, migrations: { toCents } }
+
+async function bank() {
+  const releases = new Map<number, Release>()
+  const simulation = await simulate<State>((member) => releases.get(member) ?? DOLLARS, { snapshots: { maxLogBytes: 300 } })
+  const leader = await simulation.cluster.leader()
+  const [first = 0, second = 0] = simulation.cluster.members.filter((member) => member !== leader)
+  await simulation.call(leader, 'deposit', 10)
+  const deploy = (member: number, release: Release) => releases.set(member, release) && simulation.restart(member)
+  return { ...simulation, leader, first, second, deploy, deposit: (member: number) => simulation.call(member, 'deposit', 5) }
+}
+
+describe('during a deploy', () => {
+  it('only members with the migration run commands, whichever member is called', async () => {
+    const { leader, first, second, deploy, deposit, errors } = await bank()
+    const balances = []
+    for (const member of [first, second, leader]) {
+      await deploy(member, CENTS)
+      for (const caller of [member, leader, second]) balances.push(await deposit(caller))
+    }
+    expect([balances, errors]).toEqual([[1500, 2000, 2500, 3000, 3500, 4000, 4500, 5000, 5500], []])
+  })
+
+  it("an edited command runs as the caller's member has it", async () => {
+    const { leader, first, second, deploy, deposit } = await bank()
+    await deploy(first, EDITED)
+    expect([await deposit(first), await deposit(second), await deposit(leader)]).toEqual([510, 515, 520])
+  })
+
+  it('calls wait while no member with the migration is up', async () => {
+    const { cluster, leader, first, deploy, deposit } = await bank()
+    await deploy(first, CENTS)
+    cluster.crash(first)
+    await expect(deposit(leader)).rejects.toMatchObject({ code: 'DEADLINE', message: expect.stringContaining('migration "toCents"') })
+    const waiting = deposit(leader)
+    cluster.restart(first)
+    expect(await waiting).toBe(1500)
+  })
+})
+
+describe('a rollback', () => {
+  it('gets an error that names the migration, and can be undone', async () => {
+    const { cluster, deploy, deposit, errors } = await bank()
+    for (const release of [CENTS, DOLLARS]) for (const member of cluster.members) await deploy(member, release)
+    const named = expect.stringContaining('migration "toCents", which this program lacks')
+    for (const member of cluster.members)
+      await expect(deposit(member)).rejects.toMatchObject({ code: 'FEATURE_UNAVAILABLE', message: named })
+    expect(errors).toEqual([named, named, named])
+    await deploy(2, { ...DOLLARS, migrations: { toCents, toDollars: (state) => (state.balance /= 100) } })
+    expect(await deposit(1)).toBe(15)
+  })
+
+  it('works after a compatible migration', async () => {
+    const { cluster, deploy, deposit, errors } = await bank()
+    const bonus = { ...DOLLARS, migrations: { bonus: { run: (state: State) => state.balance++, compatible: true } } }
+    for (const release of [bonus, DOLLARS]) for (const member of cluster.members) await deploy(member, release)
+    expect([await deposit(1), errors]).toEqual([16, []])
+  })
+
+  it('is guarded for a migration from before cluster version 4, unless the program had dropped it by then', async () => {
+    for (const [upgraded, outcome] of [
+      [CENTS, 'FEATURE_UNAVAILABLE'],
+      [DOLLARS, 5],
+    ] as const) {
+      let release: Release = { ...CENTS, maxClusterVersion: 3 }
+      const { restart, call } = await simulate<State>(() => release, { size: 1 })
+      for (release of [upgraded, DOLLARS]) await restart(1)
+      expect(await call(1, 'deposit', 5).catch(({ code }: { code: string }) => code)).toBe(outcome)
+    }
+  })
+})

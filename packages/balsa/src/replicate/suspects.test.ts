@@ -1,0 +1,78 @@
+import { describe, expect, it } from 'vitest'
+import { simulate } from './cluster.test-support.js'
+
+type State = { n: number }
+type Harm = 'hang' | 'exit' | 'kill'
+
+async function clusterOf(size: number) {
+  let isHarmful = true
+  const simulation = await simulate<State>(
+    (member) => ({
+      initial: { n: 0 },
+      commands: {
+        add: (state) => ++state.n,
+        bad: (state, harm: Harm): number => {
+          if (isHarmful) simulation.processes[harm](member)
+          return ++state.n
+        },
+      },
+    }),
+    { size },
+  )
+  const [leader, caller] = [await simulation.cluster.leader(), await simulation.follower()]
+  const begin = (name: string, ...args: unknown[]) => {
+    const call = { outcome: undefined as unknown }
+    const settle = (outcome: unknown) => (call.outcome = outcome)
+    void simulation.instance(caller).call(name, args, { timeoutMs: 20_000 }).then(settle, settle)
+    return call
+  }
+  return { ...simulation, leader, caller, begin, cure: () => (isHarmful = false) }
+}
+
+const NAMED = { code: 'OUTCOME_UNKNOWN', message: expect.stringContaining('command "bad" may have hung or ended member') }
+
+describe('a call that was lost with its runner', () => {
+  it('hangs only that member, and the calls beside it take effect', async () => {
+    const { cluster, begin, processes, leader, errors } = await clusterOf(3)
+    const calls = [begin('add'), begin('bad', 'hang'), begin('add')]
+    await cluster.advance(21_000)
+    expect(processes.harmed).toEqual([leader])
+    expect(calls).toMatchObject([{ outcome: 1 }, { outcome: NAMED }, { outcome: 2 }])
+    expect(errors).toEqual([expect.stringMatching(/interrupted.*"command":"bad"/)])
+  })
+
+  it('fails as soon as the hung member is restarted', async () => {
+    const { cluster, begin, processes, leader, restart, states } = await clusterOf(3)
+    const call = begin('bad', 'hang')
+    await cluster.advance(3000)
+    await restart(leader)
+    await cluster.advance(1000)
+    expect([call, processes.harmed, await states()]).toMatchObject([{ outcome: NAMED }, [leader], [{ n: 0 }, { n: 0 }, { n: 0 }]])
+  })
+
+  it('takes effect once if that member was only slow', async () => {
+    const { cluster, begin, leader, cure, states } = await clusterOf(3)
+    const call = begin('bad', 'hang')
+    await cluster.advance(3000)
+    cure()
+    cluster.resume(leader)
+    await cluster.advance(3000)
+    expect([call, await states()]).toEqual([{ outcome: 1 }, [{ n: 1 }, { n: 1 }, { n: 1 }]])
+  })
+
+  it('is not run again if the runner named it as it exited', async () => {
+    const { cluster, begin, processes, leader } = await clusterOf(3)
+    const calls = [begin('add'), begin('bad', 'exit')]
+    await cluster.advance(3000)
+    expect([calls, processes.harmed]).toMatchObject([[{ outcome: 1 }, { outcome: NAMED }], [leader]])
+  })
+
+  it('is not run a third time if two runners died without a word', async () => {
+    const { cluster, begin, processes, caller } = await clusterOf(5)
+    const call = begin('bad', 'kill')
+    await cluster.advance(21_000)
+    expect(processes.harmed).toHaveLength(2)
+    expect(processes.harmed).not.toContain(caller)
+    expect(call.outcome).toMatchObject(NAMED)
+  })
+})
