@@ -39,10 +39,15 @@ function hasEnded(pid: number): boolean {
   }
 }
 
+const hasSignals = process.platform !== 'win32'
+
 describe('a guarded process', () => {
   it('passes its exit code through, and has the environment', async () => {
     expect(await run('process.exit(process.env.CODE)')).toBe(42)
-    expect(await run('process.kill(process.pid, "SIGUSR2")')).toBe(128 + 12)
+  })
+
+  it.runIf(hasSignals)('reports the signal that ended it (needs POSIX signals)', async () => {
+    expect(await run('process.kill(process.pid, "SIGUSR2")')).toBe(exitCodeOfSignal('SIGUSR2'))
   })
 
   it('says as shells do that there is no such program', async () => {
@@ -50,11 +55,16 @@ describe('a guarded process', () => {
     const nothing = { environment: {}, signal, killAfterMs: 1 }
     const complaints: string[] = []
     expect(await guarded({ command: ['/no/such/program'], ...nothing }, complaints)).toBe(127)
-    expect(await guarded({ command: ['/'], ...nothing }, complaints)).toBe(126)
-    expect(complaints).toEqual(['/no/such/program: no such program', '/: cannot be run (EACCES)'])
+    expect(complaints).toEqual(['/no/such/program: no such program'])
   })
 
-  it.each([false, true])('is asked to end, and then ended with what it has started; at a terminal: %s', async (atTerminal) => {
+  it.runIf(hasSignals)('says as shells do that a program cannot be run (needs POSIX permissions)', async () => {
+    const complaints: string[] = []
+    expect(await guarded({ command: ['/'], environment: {}, signal: new AbortController().signal, killAfterMs: 1 }, complaints)).toBe(126)
+    expect(complaints).toEqual(['/: cannot be run (EACCES)'])
+  })
+
+  it.runIf(hasSignals).each([false, true])('gets SIGTERM, then SIGKILL with its children; at a terminal: %s', async (atTerminal) => {
     const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
     const file = (name: string): string => JSON.stringify(join(directory, name))
     const up = (name: string) => expect.poll(() => existsSync(join(directory, name)), { timeout: 20_000 }).toBe(true)
@@ -87,7 +97,7 @@ describe('a guarded process', () => {
     rmSync(directory, { recursive: true })
   })
 
-  it.each([
+  it.runIf(hasSignals).each([
     ['SIGTERM', false],
     ['SIGTERM', true],
     ['SIGQUIT', false],

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { Family } from './process-family.js'
+import { WindowsProcessTree } from './windows-process-tree.js'
 
 /** Each would end this process alone, and the command would go on without the lock. */
 const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGALRM'] as const
@@ -9,6 +10,8 @@ const OF_KEYS: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT'])
 /** How often it looks what a command at a terminal has started; and whether that has ended, when the command has. */
 const LOOK_MS = 500
 const ENDED_LOOK_MS = 50
+/** There the command shares this process's console, and so gets Ctrl-C by itself. */
+const IS_WINDOWS = process.platform === 'win32'
 
 export interface GuardedOptions {
   readonly command: readonly string[]
@@ -75,15 +78,15 @@ export function runGuarded({ command, atTerminal, environment, signal, killAfter
     // Ctrl-Z would stop this process and lose the lock, or stop the command and waste it. The listener must exist before the command does.
     const goOn = (): void => family.send('SIGCONT')
     if (program !== undefined) process.on('SIGTSTP', goOn)
-    const options = { stdio: 'inherit', detached: !atTerminal, env: { ...environment } } as const
+    const options = { stdio: 'inherit', detached: !atTerminal && !IS_WINDOWS, env: { ...environment } } as const
     const child = program === undefined ? null : spawn(program, args, options)
-    const family = new Family(child?.pid, !atTerminal)
+    const family = IS_WINDOWS ? new WindowsProcessTree(child) : new Family(child?.pid, !atTerminal)
     let lookTimer = child !== null && atTerminal ? setInterval(() => family.look(), LOOK_MS) : undefined
     let killTimer: NodeJS.Timeout | null = null
     let hasBegun = false
     const onSignal = (name: NodeJS.Signals): void => {
       if (child === null) end(0)
-      else if (atTerminal && hasBegun && OF_KEYS.has(name)) family.look()
+      else if ((atTerminal || IS_WINDOWS) && hasBegun && OF_KEYS.has(name)) family.look()
       else family.send(name)
     }
     const onAbort = (): void => {

@@ -158,10 +158,12 @@ describe('watch', () => {
     const first = (await parsed('put', 'x', 'one'))['revision'] as number
     await balsactl('put', 'x', 'two')
     const file = join(directory, 'seen')
-    const script = `cat >> ${file}; echo " $BALSA_WATCH_TYPE $BALSA_WATCH_KEY $BALSA_WATCH_VALUE $BALSA_WATCH_REVISION" >> ${file}; exit 3`
+    const script = `const variables = ['TYPE', 'KEY', 'VALUE', 'REVISION'].map((name) => process.env['BALSA_WATCH_' + name])
+      fs.appendFileSync(${JSON.stringify(file)}, [fs.readFileSync(0), ...variables].join(' ') + os.EOL.at(-1))
+      process.exit(3)`
     const environment = { PATH: process.env['PATH'] ?? '' }
-    const ran = await ctl(['watch', 'x', '--rev', String(first), '--limit', '2', '--', 'sh', '-c', script], { environment })
-    expect(ran).toMatchObject({ code: 0, err: expect.stringContaining(`revision ${first}: sh: exit code 3`) })
+    const ran = await ctl(['watch', 'x', '--rev', String(first), '--limit', '2', '--', process.execPath, '-e', script], { environment })
+    expect(ran).toMatchObject({ code: 0, err: expect.stringContaining(`revision ${first}: ${process.execPath}: exit code 3`) })
     expect(await readFile(file, 'utf8')).toBe(`one put x one ${first}\ntwo put x two ${first + 1}\n`)
     const none = await ctl(['watch', 'x', '--rev', String(first), '--', '/no/such/program'], { environment })
     expect(none).toMatchObject({ code: 127, err: 'balsactl watch: /no/such/program: no such program\n' })
@@ -169,9 +171,11 @@ describe('watch', () => {
 
   it('gives a command a value that is too large for its environment as its input alone', async () => {
     const { revision } = JSON.parse((await ctl(['put', 'large', '-', '-o', 'json'], { stdin: new Uint8Array(200_000) })).out)
-    const script = 'test -z "$BALSA_WATCH_VALUE" && test $(wc -c) = 200000'
+    const script = 'assert(!process.env.BALSA_WATCH_VALUE && fs.readFileSync(0).length === 200000)'
     const environment = { PATH: process.env['PATH'] ?? '', BALSA_WATCH_VALUE: 'of an outer watch' }
-    const ran = await ctl(['watch', 'large', '--rev', String(revision), '--limit', '1', '--', 'sh', '-c', script], { environment })
+    const ran = await ctl(['watch', 'large', '--rev', String(revision), '--limit', '1', '--', process.execPath, '-e', script], {
+      environment,
+    })
     expect(ran).toMatchObject({ code: 0, err: '' })
   })
 })

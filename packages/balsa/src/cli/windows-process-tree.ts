@@ -1,0 +1,26 @@
+import { type ChildProcess, spawnSync } from 'node:child_process'
+import { win32 } from 'node:path'
+
+/** A command and its descendants on Windows, which has no process groups and cannot ask a console program to exit. */
+export class WindowsProcessTree {
+  readonly #root: ChildProcess | null
+
+  constructor(root: ChildProcess | null) {
+    this.#root = root
+  }
+
+  /** Windows finds descendants only through a running root, so there are none to wait for after it has exited. */
+  look(): readonly never[] {
+    return []
+  }
+
+  /** Every signal terminates the whole tree. */
+  send(_name: NodeJS.Signals): void {
+    const root = this.#root
+    // Once the command has exited, its id may belong to another process.
+    if (root?.pid === undefined || root.exitCode !== null || root.signalCode !== null) return
+    const taskkill = win32.join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', 'taskkill.exe')
+    const { status } = spawnSync(taskkill, ['/PID', String(root.pid), '/T', '/F'], { stdio: 'ignore', windowsHide: true })
+    if (status !== 0) root.kill()
+  }
+}
