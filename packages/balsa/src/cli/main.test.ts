@@ -1,4 +1,5 @@
 import { createServer, type Server } from 'node:net'
+import { fileURLToPath } from 'node:url'
 import { LmdbBackend } from '@balsa/host'
 import { type KeyValue, SessionStore } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
@@ -8,6 +9,8 @@ import { connect } from '../connect.js'
 import { LocalCluster } from '../local-cluster.test-support.js'
 import { run } from './cli.test-support.js'
 import { VERSION } from './version.js'
+
+const NO_CERTIFICATE = fileURLToPath(new URL('../../package.json', import.meta.url))
 
 let cluster: LocalCluster
 let endpoints: string
@@ -322,7 +325,10 @@ describe('usage', () => {
     [['get', 'a', '--etcd', '--cacert', 'x'], /require https:\/\/ endpoints/],
     [['get', 'a', '--etcd', '--endpoints', 'https://h:1', '--cert', 'x'], /--cert and --key must be given together/],
     [['get', 'a', '--etcd', '--endpoints', 'https://h:1', '--cacert', '/no/such'], /--cacert: \/no\/such cannot be read/],
-    [['migrate', '--from', 'https://h:1', '--to', 'h:2', '--cacert', '/dev/null'], /--cacert: \/dev\/null holds no certificate in PEM/],
+    [
+      ['migrate', '--from', 'https://h:1', '--to', 'h:2', '--cacert', NO_CERTIFICATE],
+      /--cacert: .*package\.json holds no certificate in PEM/,
+    ],
     [['get', '--hex', 'abc'], /KEY is not hexadecimal/],
     [['get', '--hex', 'xy'], /KEY is not hexadecimal/],
     [['put', '--base64', 'AA==', '???'], /VALUE is not base64/],
@@ -333,6 +339,7 @@ describe('usage', () => {
     [['--endpoints', 'get:1', '--timeout=1s', 'put', 'a'], /^balsactl put: missing required argument 'value'\nSee: balsactl put --help/],
     [['-o', 'json', 'lease'], /^balsactl lease: a command is needed: grant, revoke/],
     [['--etcd', 'get', 'a'], /--etcd must follow the command name/],
+    [['get', 'a', '--prefix=maybe'], /--prefix must be true or false/],
     [['get', 'a', '-w', 'json'], /-w is etcdctl syntax; use -o\n/],
     [['get', 'a', '--write-out=json'], /syntax; use --output\n/],
     [['endpoint', 'status'], /syntax; use balsactl status\n/],

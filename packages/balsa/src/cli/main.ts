@@ -1,4 +1,5 @@
 import { Argument, Command, CommanderError, Help, Option } from 'commander'
+import { withPlainSwitches } from './boolean-flags.js'
 import { complete, COMPLETE_COMMAND, COMPLETION_SCRIPTS } from './completion.js'
 import { addCoordination } from './coordination-commands.js'
 import { addData } from './data-commands.js'
@@ -200,6 +201,7 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
     .description('Verify a backup and show its revision, keys and size. Works offline.')
     .argument('<file>')
     .option('--skip-hash-check', 'accept an etcd database file whose checksum is missing or wrong')
+    .option('-w, --write-out <format>', "simple, table, json or fields, with etcdutl's field names")
     .action(run('status', 'verifying the snapshot'))
   withCommon(snapshot.command('restore'), [
     { does: 'a single-member cluster', line: 'balsactl snapshot restore backup.snapshot --data-dir new.balsa' },
@@ -344,16 +346,16 @@ const OFFLINE: ReadonlySet<string> = new Set([
   'snapshot convert',
 ])
 
-/** etcdutl also takes flags in front of the command, and Kubernetes' manual puts `--data-dir` there. */
-function withRestoreFirst(args: readonly string[]): readonly string[] {
-  const at = args.findIndex((word, index) => word === 'snapshot' && args[index + 1] === 'restore')
+/** etcdutl also takes flags in front of the command, and Kubernetes' manual puts `--data-dir` and `--write-out` there. */
+function withSnapshotFirst(args: readonly string[]): readonly string[] {
+  const at = args.findIndex((word, index) => word === 'snapshot' && ['restore', 'status'].includes(args[index + 1] ?? ''))
   const isFlagOrValue = (word: string, index: number): boolean => word.startsWith('-') || /^--?\w[^=]*$/.test(args[index - 1] ?? '')
-  return at > 0 && args.slice(0, at).every(isFlagOrValue) ? ['snapshot', 'restore', ...args.toSpliced(at, 2)] : args
+  return at > 0 && args.slice(0, at).every(isFlagOrValue) ? [...args.slice(at, at + 2), ...args.toSpliced(at, 2)] : args
 }
 
 /** Runs one command line. Never throws: the answer is the exit code. */
 export async function main(given: readonly string[], io: Io): Promise<number> {
-  const args = withRestoreFirst(given)
+  const args = withSnapshotFirst(given)
   let run: Run | null = null
   let path = ''
   let endpoints: readonly string[] = []
@@ -416,7 +418,9 @@ function demandName(program: Command, args: readonly string[]): void {
   if (words.length < 2) throw new UsageError(`a name is needed before --: balsactl ${command.name()} NAME -- COMMAND`)
 }
 
-async function parse(program: Command, args: readonly string[]): Promise<void> {
+async function parse(program: Command, given: readonly string[]): Promise<void> {
+  const options = [program, ...commandsNamed(program, given)].flatMap((command) => command.options)
+  const args = withPlainSwitches(given, options)
   demandName(program, args)
   try {
     await program.parseAsync(args, { from: 'user' })

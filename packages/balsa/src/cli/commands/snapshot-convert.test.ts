@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
@@ -8,6 +8,7 @@ import { asIndex, asTerm } from '@balsa/raft'
 import { Passwords } from '@balsa/server/internal'
 import fc from 'fast-check'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { replicate } from '../../replicate/replicate.js'
 import { BoltFile } from '../../restore/bolt-file.js'
 import { run } from '../cli.test-support.js'
 import { readSaved } from '../saved-snapshot.js'
@@ -70,6 +71,40 @@ it('keeps every readable revision of a random history', async () => {
   })
   await fc.assert(property, { seed: 1, numRuns: 12, examples: [[[]]], endOnFailure: true })
 }, 120_000)
+
+it('starts over after a conversion was killed', async () => {
+  writeFileSync(at('in'), gunzipSync(GZIPPED))
+  writeFileSync(at('out.part'), 'half')
+  for (const scratch of ['out.part-0.tmp', 'out.part-1.tmp', 'out.part-import.tmp']) {
+    mkdirSync(at(scratch))
+    writeFileSync(at(`${scratch}/MANIFEST`), 'half')
+  }
+  expect(await convert()).toMatchObject({ code: 0, err: '' })
+  expect(readdirSync(directory).sort()).toEqual(['in', 'out'])
+})
+
+it('says that only a store can move to etcd', async () => {
+  const value = await replicate({ dataDir: at('value'), initial: { n: 0 }, commands: { add: (state) => ++state.n } })
+  await value.backup(at('in'))
+  await value.close()
+  expect(await convert()).toMatchObject({ code: 2, err: expect.stringContaining('only a store can move to etcd') })
+})
+
+it("takes etcdutl's flags for status and restore", async () => {
+  writeFileSync(at('in'), gunzipSync(GZIPPED))
+  const { head, fileBytes, sha256 } = await readSaved(at('in'))
+  const status = async (...flags: string[]) => (await run([...flags, 'snapshot', 'status', at('in')])).out
+  expect(JSON.parse(await status('-w', 'json'))).toMatchObject({ revision: head.revision, totalKey: head.keys, totalSize: fileBytes })
+  expect(await status('--write-out=table')).toMatch(new RegExp(`^HASH +REVISION +TOTAL KEYS.*\\n${sha256.slice(0, 8)} +${head.revision} `))
+  expect(await status('-w', 'simple')).toMatch(new RegExp(`^\\w{8}, ${head.revision}, ${head.keys}, [\\d.]+ [kM]B\\n$`))
+  expect(await status('-w', 'fields')).toContain(`"Revision" : ${head.revision}\n`)
+  expect(await run(['snapshot', 'status', at('in'), '-w', 'xml'])).toMatchObject({ code: 2 })
+
+  writeFileSync(at('in'), gunzipSync(GZIPPED).subarray(0, -32))
+  const restore = (...flags: string[]) => run(['snapshot', 'restore', at('in'), '--data-dir', at('new'), ...flags])
+  expect((await restore('--skip-hash-check=false')).err).toContain('without a checksum')
+  expect((await restore('--skip-hash-check=true', '--bump-revision=9', '--mark-compacted=true')).out).toContain('are compacted')
+})
 
 it('writes the same records as etcd', async () => {
   writeFileSync(at('in'), gunzipSync(GZIPPED))

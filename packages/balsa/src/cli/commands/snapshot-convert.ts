@@ -35,6 +35,10 @@ export async function convert(source: string, target: string, flags: ConvertFlag
   const hashes = flags.passwords === undefined ? new Map<string, Uint8Array>() : await readPasswords(flags.passwords, io)
   const { head, auth } = await withStatusLine(io, 'converting the snapshot', async (_io, onProgress) => {
     const saved = await readSaved(source)
+    if (saved.isReplicatedValue === true)
+      throw new UsageError(`${source} is a backup of replicate(), which has no keys; only a store can move to etcd`)
+    // A killed conversion leaves this file. A new one is created, because its owner could read the password hashes in the old one.
+    await rm(partial, { force: true })
     const file = await open(partial, 'wx', 0o600)
     try {
       const written = await untilInterrupted((signal) =>

@@ -4,6 +4,7 @@ import { snapshotBytes } from '@balsa/client'
 import { crc32, isVolumeEntry, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
 import { BalsaError, foundFromState, foundingConfiguration, shellWord } from '@balsa/raft'
 import { drawId, escapeControl, formatId, parseConfig, type ServerConfig } from '@balsa/server'
+import { etcdutlStatus } from '../etcdutl-status.js'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
 import { insecureWarning, startCommand } from '../membership.js'
@@ -21,6 +22,7 @@ import { wholeNumber } from '../selection.js'
 export interface RestoreFlags extends CommonFlags, BumpFlags {
   readonly maxClusterVersion?: string
   readonly skipHashCheck?: boolean
+  readonly writeOut?: string
   readonly name?: string
   readonly dataDir?: string
   readonly walDir?: string
@@ -93,8 +95,9 @@ async function requireReplaceable(path: string): Promise<void> {
 
 export async function status(path: string, flags: RestoreFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
+  const asEtcdutl = flags.writeOut === undefined ? undefined : etcdutlStatus(flags.writeOut)
   const saved = await readSaved(path, flags.skipHashCheck)
-  await io.out(output === 'json' ? json(describe(path, saved)) : textOf(path, saved))
+  await io.out(asEtcdutl?.(saved) ?? (output === 'json' ? json(describe(path, saved)) : textOf(path, saved)))
   return EXIT.ok
 }
 
@@ -102,7 +105,7 @@ export async function status(path: string, flags: RestoreFlags, io: Io): Promise
  * What one leaves that was interrupted: the next begins anew in the same place. With the file `identity` it is done, and the directory a
  * member's.
  */
-const LEFT_BY_A_RESTORE = /^(?:store-1|etcd-import\.tmp|identity\.tmp|lock-.*\.sock)$/
+const LEFT_BY_A_RESTORE = /^(?:store-1|etcd-import\.tmp|identity\.tmp|lock|lock-.*\.sock)$/
 
 /** Makes the data directory of one member of a new cluster that begins with what the snapshot holds. */
 export async function restore(path: string, flags: RestoreFlags, io: Io): Promise<ExitCode> {
