@@ -6,6 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { fromJsonText, type MessageType, toJson, toJsonPieces } from '@balsa/proto'
+import { LARGE_REQUEST_BYTES } from '@balsa/kv'
 import { RequestMemory, UNCOUNTED_BYTES } from '@balsa/service'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { parseGrpcTimeout } from '../../transport/grpc/timeout.js'
@@ -82,6 +83,7 @@ export class Gateway {
   readonly #endpoints = new Map<string, Endpoint>()
   readonly #requests: RequestMemory
   readonly #maxBodyBytes: number
+  readonly #isAtHighestLimit: boolean
   readonly #answers: HeldBytes
   /** Streams and calls under way. */
   inFlight = 0
@@ -102,6 +104,7 @@ export class Gateway {
     maxRequestBytes = 0,
   ) {
     this.#maxBodyBytes = Math.max(MAX_BODY_BYTES, 2 * maxRequestBytes)
+    this.#isAtHighestLimit = maxRequestBytes >= LARGE_REQUEST_BYTES
     this.#clock = clock
     this.#requests = new RequestMemory(maxHeldBytes, clock)
     this.#answers = new HeldBytes(maxAnswerBytes)
@@ -164,7 +167,12 @@ export class Gateway {
     const found = await Promise.race([
       endpoint.handle(fromJsonText(endpoint.method.request, body, endpoint.maxFields), call),
       new Promise<never>((_, reject) => call.onCancelled(reject)),
-    ])
+    ]).catch((error: unknown) => {
+      // The member lowers a higher --max-request-bytes to this limit, which etcd does not have.
+      const isAtLimit = this.#isAtHighestLimit && body.length > LARGE_REQUEST_BYTES
+      const isUnexplained = isAtLimit && statusOfError(error).message === etcdError('requestTooLarge').message
+      throw isUnexplained ? etcdError('requestTooLarge', `the limit is ${LARGE_REQUEST_BYTES} bytes of keys and values`) : error
+    })
     if (!(found instanceof EncodedAnswer)) return this.#write(toJsonPieces(type, [found]), call, response)
     const bytes = found.parts.reduce((sum, { length }) => sum + length, 0)
     try {
