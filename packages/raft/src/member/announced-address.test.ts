@@ -1,0 +1,39 @@
+import { expect, it } from 'vitest'
+import { foundingConfiguration } from '../index.js'
+import { asMemberId, type Configuration } from '../types.js'
+import { withAnnouncedAddress } from './announced-address.js'
+import type { PeerState } from './cluster-view.js'
+import type { Discovery, MemberNetwork } from './options.js'
+
+const members = ['a', 'b', 'c'].map((name, at) => ({ id: asMemberId(at + 1), name, address: `${name}:1`, clientAddress: '' }))
+const ownAddress = (configuration: Configuration) => configuration.members[0]?.address
+const running = (address: string, clusterId = 7, secondName = 'b'): PeerState => ({
+  type: 'running',
+  clusterId,
+  kind: 'store',
+  established: true,
+  members: members.map((member, at) => ({ ...member, role: 'voter', ...[{ address }, { name: secondName }][at] })),
+})
+
+async function start(name: string, state: PeerState) {
+  const asked: string[] = []
+  const discovery: Discovery = {
+    peers: [],
+    addresses: ['new:1'],
+    probe: async (address) => (asked.push(address), address === 'c:1' ? state : { type: 'unreachable', reason: 'down' }),
+    announceData: async () => async () => undefined,
+  }
+  const network = { mayRename: (configuration) => ownAddress(configuration) === 'new:1' } as MemberNetwork
+  const identity = { clusterId: 7, memberId: asMemberId(1) }
+  return { address: ownAddress(await withAnnouncedAddress({ identity, name, network, discovery }, foundingConfiguration(members))), asked }
+}
+
+it.each([
+  ['lists the member at the new address', running('new:1'), 'new:1'],
+  ['lists it at the old address', running('a:1'), 'a:1'],
+  ['is of another cluster', running('new:1', 8), 'a:1'],
+  ['has another member with the new name', running('new:1', 7, 'd'), 'a:1'],
+  ['is starting', { type: 'starting' } as const, 'a:1'],
+])('a peer that %s', async (_name, state, address) => expect(await start('d', state)).toEqual({ address, asked: ['b:1', 'c:1'] }))
+
+it('does not probe while the name stays', async () => expect(await start('a', running('new:1'))).toEqual({ address: 'a:1', asked: [] }))
