@@ -14,6 +14,7 @@ import { isOutOfDescriptors } from '../repair/disk-space.js'
 import { isDamage } from '../repair/files.js'
 import { SelfRepair } from '../repair/self-repair.js'
 import { waitingForDescriptors } from '../repair/waiting-file-system.js'
+import { RECOVERY } from '../replica/recovery.js'
 import type { CloseOptions } from '../replica/replica.js'
 import { AddressKeeper, type AddressKeeperOptions } from './address-keeper.js'
 import { InvitedError } from './advice.js'
@@ -184,6 +185,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     try {
       const parts = await this.#options.open(run)
       await run.refuseRivals()
+      await run.consensus.replica[RECOVERY].replay({ signal: this.#stop })
       if (this.#options.hidesPartialState === true) await this.#catchUp(run)
       return { run, parts }
     } catch (error) {

@@ -110,6 +110,8 @@ export interface MemberPorts extends KindOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: MemberLogger
+  /** Changes when the operating system restarts. Without it, a member that crashed hides its state until it has heard a leader. */
+  readonly bootId?: string
   readonly kind: StateKind
   readonly identity: Identity
   readonly name: string

@@ -11,6 +11,7 @@ import { isDamage } from '../repair/files.js'
 import type { SelfRepair } from '../repair/self-repair.js'
 import { waitingFileSystem } from '../repair/waiting-file-system.js'
 import { FAIL } from '../replica/fail.js'
+import { APPLIED_RECORD } from '../replica/recovery.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../types.js'
 import { directoryGone, diskReplaced, InvitedError, removed, type Subject } from './advice.js'
@@ -114,7 +115,8 @@ export class Run implements RunContext {
       logger.info({ forMs: core.aloneAfterMs }, `delaying the first election, ${why}`)
     }
     const ports = { clock, random, storage, transport: meters.transport?.(guarded) ?? guarded }
-    const replica = await Replica.open({ ...options, ...ports, id: identity.memberId, identity, core })
+    const record = { ...this.#ports, incarnation: storage.incarnation }
+    const replica = await Replica.open({ ...options, ...ports, id: identity.memberId, identity, core, [APPLIED_RECORD]: record })
     const { electionTimeoutMs = DEFAULT_ELECTION_TIMEOUT_MS } = core
     this.#consensus = { replica, storage, transport, peers, electionTimeoutMs }
     this.#watch(this.#consensus)
