@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { applications } from './catalogue/applications.mjs'
 import { clients } from './catalogue/clients.mjs'
+import { deploys } from './catalogue/deploys.mjs'
 import { durability } from './catalogue/durability.mjs'
 import { elections } from './catalogue/elections.mjs'
 import { engine } from './catalogue/engine.mjs'
@@ -52,6 +53,7 @@ export const catalogue = [
   ...progress,
   ...service,
   ...applications,
+  ...deploys,
 ]
 
 /** Entries in the list: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */

@@ -2,14 +2,16 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
-import { until } from '../../scripts/local-cluster.mjs'
+import { BALSACTL, until } from '../../scripts/local-cluster.mjs'
 import { pickPort } from '../../scripts/ports.mjs'
 import { appDirectory } from './apps.mjs'
+
+const IDS = ['a', 'b', 'c']
 
 /** Each process numbers its commands, and the state counts them: a lost or doubled command makes the two differ. */
 const PROGRAM = `
@@ -84,5 +86,94 @@ test('a command that blocks for several election timeouts takes effect once, bes
   for (const [at, app] of apps.entries()) {
     app.child.stdin.write('go')
     assert.equal((await app.prints(/slow (\d+)\./))?.[1], String(at + 1))
+  }
+})
+
+/** Runs each line of its input as an expression, and prints the result or the error. */
+const CONSOLE = `
+import { createInterface } from 'node:readline'
+import { replicate } from 'balsa'
+const commands = {
+  add: (state) => ++state.n,
+  late: (state) => void setTimeout(() => (state.n = 0)),
+  hang() { for (;;); },
+  reject: () => [1].forEach(async () => JSON.parse('!')),
+}
+const app = await replicate({ ...JSON.parse(process.argv[2]), initial: { n: 0 }, commands })
+const stale = () => app.read(({ n }) => n, { consistency: 'stale' })
+createInterface(process.stdin).on('line', async (line) => {
+  const result = await eval('(async () => ' + line.slice(line.indexOf(' ')) + ')()').catch(({ code, message }) => code + ': ' + message)
+  console.log('result', line.split(' ')[0], JSON.stringify(result ?? null))
+})`
+
+/** @param {import('node:test').TestContext} context */
+async function consoles(context) {
+  const site = await appDirectory(context)
+  site.write('app.js', CONSOLE)
+  const running = new Map()
+  let lines = 0
+  /** @param {string} id @param {object} options */
+  const start = (id, options = { id, members: site.members }) =>
+    running.set(id, site.start(['app.js', JSON.stringify({ dataDir: id, ...options })]))
+  /** @param {string} id @param {string} code */
+  async function run(id, code) {
+    running.get(id).child.stdin.write(`${++lines} ${code}\n`)
+    return JSON.parse((await running.get(id).prints(new RegExp(`result ${lines} (.*)\n`)))[1])
+  }
+  /** @param {string} id */
+  const kill = (id) => running.get(id).child.kill('SIGKILL') && running.get(id).exited
+  for (const id of IDS) start(id)
+  for (const id of IDS) await run(id, 'app.commands.add()')
+  return { ...site, launch: site.start, running, start, run, kill }
+}
+
+test('a member that restarts alone shows and backs up all that it has shown, or refuses', async (context) => {
+  const { directory, launch, start, run, kill } = await consoles(context)
+  /** @param {string} name */
+  async function restored(name) {
+    assert.equal(await launch([BALSACTL, 'snapshot', 'restore', `${name}.backup`, '--data-dir', name]).exited, 0)
+    start(name, {})
+    return run(name, 'stale()')
+  }
+  await run('a', 'app.close()')
+  await kill('a')
+  start('a')
+  assert.equal(await run('a', '{ for (let left = 20; left > 0; left--) await app.commands.add(); return stale() }'), 23)
+  // Without c, a commit needs the disk of a.
+  await kill('c')
+  await run('b', 'app.commands.add()')
+  assert.equal(await run('a', 'app.read(({ n }) => n)'), 24)
+  for (const id of ['b', 'a']) await kill(id)
+  start('a')
+  assert.equal(await run('a', 'stale()'), 24)
+  assert.equal(typeof (await run('a', "app.backup('killed.backup', { stale: true })")).omittedEntries, 'number')
+
+  // After a power loss, the record of the applied index cannot be trusted.
+  await kill('a')
+  truncateSync(join(directory, 'a', 'applied'))
+  start('a')
+  assert.match(await run('a', 'stale()'), /^TOO_STALE/)
+  assert.match(await run('a', "app.backup('lost.backup', { stale: true })"), /^TOO_STALE/)
+  assert.equal((await run('a', "app.backup('lost.backup', { uncommitted: true })")).omittedEntries, 0)
+  assert.deepEqual([await restored('killed'), await restored('lost')], [24, 24])
+})
+
+test('a bad command harms at most one member', async (context) => {
+  const { apps, running, start, run, kill } = await consoles(context)
+  let total = 3
+  for (const name of ['late', 'reject', 'hang']) {
+    await run('b', "app.transferLeadership('a')")
+    const outcome = run('b', `app.commands.${name}()`)
+    if (name === 'late') {
+      assert.equal(await outcome, null)
+      await until(() => apps.some(({ output }) => output().includes('command "late" changed the state after')), { what: 'the report' })
+    } else {
+      const isInterrupted = () => apps.some(({ output }) => output().includes('interrupted a command'))
+      if (name === 'hang') await until(isInterrupted, { what: 'the interruption' }).then(() => kill('a'))
+      await running.get('a').exited
+      start('a')
+      assert.match(await outcome, new RegExp(`^OUTCOME_UNKNOWN.*command "${name}" may have hung or ended member a,`))
+    }
+    for (const id of IDS) assert.equal(await run(id, 'app.commands.add()'), ++total)
   }
 })

@@ -1,5 +1,5 @@
 // @ts-check
-/** Clusters of `replicate` that the real 0.2.0 has written, upgraded one member at a time. */
+/** Clusters of `replicate` that the real 0.2.0 and 0.3.0 have written, upgraded one member at a time. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,6 +14,7 @@ import { releasedBuild } from './released-build.mjs'
 const LIMIT = { timeout: 240_000 }
 const IDS = ['a', 'b', 'c']
 const OLD = pathToFileURL(releasedBuild('0.2.0').index).href
+const PREVIOUS = pathToFileURL(releasedBuild('0.3.0').index).href
 const NEW = 'balsa'
 
 /** Counts its own commands in the background, and answers each line of its input. */
@@ -21,7 +22,7 @@ const PROGRAM = `
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 const { replicate } = await import(process.argv[2])
-const options = JSON.parse(process.argv[3])
+const { migrated = [], fields = {}, ...options } = JSON.parse(process.argv[3])
 class Refused extends Error {}
 const commands = {
   count: ({ counts }, writer) => counts.set(writer, (counts.get(writer) ?? 0) + 1).get(writer),
@@ -32,8 +33,12 @@ const commands = {
   refuse: () => { throw new Refused() },
 }
 const shared = { n: 0 }
-const app = await replicate({ ...options, timeoutMs: Infinity, initial: { counts: new Map(), first: shared, second: shared }, commands })
+if (migrated.length > 0) options.migrations = Object.fromEntries(migrated.map((name) => [name, (state) => (state.mark = name)]))
+const initial = { counts: new Map(), first: shared, second: shared, ...fields }
+const app = await replicate({ ...options, timeoutMs: Infinity, initial, commands })
 const calls = { ...app.commands, version: async () => app.status().clusterVersion, marked: () => app.read(({ mark }) => mark), close: app.close }
+calls.added = () => app.read(({ added }) => added)
+calls.backup = () => app.backup('state.backup')
 createInterface(process.stdin).on('line', async (line) => {
   const result = await calls[line.split(' ')[0]]().catch((error) => (error instanceof Refused ? 'own class' : error.message))
   console.log(line, JSON.stringify(result ?? null))
@@ -44,7 +49,7 @@ for (let sent = 1; ; sent++, await sleep(5)) {
 }`
 
 /** @param {import('node:test').TestContext} context */
-async function oldCluster(context) {
+async function oldCluster(context, first = OLD) {
   const site = await appDirectory(context)
   site.write('app.js', PROGRAM)
   const running = new Map()
@@ -62,14 +67,14 @@ async function oldCluster(context) {
     for (const id of IDS) assert.deepEqual([await ask(id, 'add'), await ask(id, 'refuse')], [++sum, 'own class'])
     for (const { output } of site.apps) assert.doesNotMatch(output(), /miscounted/)
   }
-  for (const id of IDS) start(id, OLD)
+  for (const id of IDS) start(id, first)
   await check()
   return {
     site,
     ask,
     askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
     switched: () =>
-      until(async () => (await ask('a', 'version')) === 3 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
+      until(async () => (await ask('a', 'version')) === 4 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
     /** Member b is killed, so that it replays its log. The others write a snapshot. @param {string} id @param {string} release */
     async deploy(id, release, options = {}) {
       if (id !== 'b') await ask(id, 'close')
@@ -95,8 +100,38 @@ test('replicate upgrades from 0.2.0 under load, and rolls back until the cluster
   for (const { output } of site.apps) assert.doesNotMatch(output(), /diverged/)
 })
 
-for (const snapshots of [{}, { maxLogBytes: 1000, trailingEntries: 0 }]) {
-  test(`0.2.0 does not serve a switched directory, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
+test('replicate upgrades from 0.3.0 under load, and rolls back until the cluster version rises', LIMIT, async (context) => {
+  const { site, ask, askAll, deploy, switched } = await oldCluster(context, PREVIOUS)
+  await ask('a', 'backup')
+  for (const id of IDS) await deploy(id, NEW, id === 'c' ? { maxClusterVersion: 3 } : {})
+  assert.deepEqual(await askAll('version'), [3, 3, 3])
+  // The migration runs in 0.3.0, so the members of this release then run their own calls while one of 0.3.0 leads.
+  const migrated = ['first']
+  for (const release of [PREVIOUS, NEW]) for (const id of IDS) await deploy(id, release, { migrated })
+  await switched()
+  assert.deepEqual(await askAll('marked'), ['first', 'first', 'first'])
+  await deploy('b', NEW, { migrated: ['first', 'second'], fields: { added: 1 } })
+  assert.deepEqual([await askAll('marked'), await askAll('added')], [Array(3).fill('second'), [1, 1, 1]])
+  for (const { output } of site.apps) assert.doesNotMatch(output(), /diverged/)
+
+  const restore = site.start([join(root, 'packages/balsa/bin/balsactl.js'), 'snapshot', 'restore', 'state.backup', '--data-dir', 'copy'])
+  assert.equal(await restore.exited, 0, restore.output())
+  const copy = await replicate({
+    dataDir: join(site.directory, 'copy'),
+    initial: { first: { n: 0 } },
+    commands: { get: ({ first }) => first.n },
+  })
+  const restored = await copy.commands.get()
+  await copy.close()
+  assert.equal(restored, 3)
+})
+
+for (const { name, release, snapshots } of [
+  { name: '0.2.0', release: OLD, snapshots: {} },
+  { name: '0.2.0', release: OLD, snapshots: { maxLogBytes: 1000, trailingEntries: 0 } },
+  { name: '0.3.0', release: PREVIOUS, snapshots: {} },
+]) {
+  test(`${name} does not serve a switched directory, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
     const { directory, members } = await appDirectory(context)
     const commands = { add: (/** @type {{ n: number }} */ state, /** @type {string} */ text) => ++Object.assign(state, { text }).n }
     const options = { id: 'a', members: { a: members.a }, dataDir: join(directory, 'a'), snapshots, initial: { n: 0 }, commands }
@@ -110,7 +145,7 @@ for (const snapshots of [{}, { maxLogBytes: 1000, trailingEntries: 0 }]) {
         await counter.close()
       }
     }
-    const old = (await import(OLD)).replicate
+    const old = (await import(release)).replicate
     assert.deepEqual([await addTen(old), await addTen(replicate)], [10, 20])
     await assert.rejects(addTen(old), { name: 'BalsaError' })
     assert.equal(await addTen(replicate), 30)

@@ -160,7 +160,7 @@ it.each(Array.from({ length: COUNT }, (_, at) => FIRST + at))(
     }
     const [state, ...rest] = await simulation.states()
     const calls = state?.calls ?? []
-    expect(scenario.violations).toEqual([])
+    expect([scenario.violations, simulation.errors.filter((error) => error.includes('initial has fields'))]).toEqual([[], []])
     for (const other of rest) expect(other).toEqual(state)
     expect(
       calls.filter(([, caller, runner]) => runner < caller),
