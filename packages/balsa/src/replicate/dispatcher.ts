@@ -137,8 +137,9 @@ export class Dispatcher {
     const attempt = this.#attempts.get(sequence)
     if (attempt?.call.session !== session) return
     const machine = this.#context.machine()
-    if (outcome !== 'forgotten' && 'result' in outcome && !outcome.result.ok && this.#routing.mayRunCommands) {
+    if (outcome !== 'forgotten' && 'result' in outcome && !outcome.result.ok && machine.data.mode === 'changes') {
       // A class cannot be sent. Running the command again here, without effect, gives the caller an error of its own class.
+      // That holds for a member that lacks a migration too: its callers' handlers must keep working during the deploy.
       adoptError(outcome.result, attempt.failure ?? machine.withDraft((draft) => machine.run(attempt.call, draft).result))
     }
     attempt.end({ index, term, result: outcome })

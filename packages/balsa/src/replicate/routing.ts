@@ -25,10 +25,6 @@ export class Routing {
     context.replica.on('peer', ({ id }) => this.#known.delete(id))
   }
 
-  get mayRunCommands(): boolean {
-    return this.#context.machine().data.mode === 'changes' && this.#migrator.lacking === undefined
-  }
-
   /** Whether this member may run calls of that program: it has the same commands, or an incompatible migration that the caller lacks. */
   accepts([hash, migrations]: ProgramId): boolean {
     const own = this.#context.program.migrations
