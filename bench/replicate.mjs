@@ -99,7 +99,7 @@ async function shift() {
   console.log('one caller: a small command, and one on 100,000 items')
   const apps = await cluster()
   for (const command of ['enqueue', 'insert']) await rate(apps, 'leader', { command, times: 100 })
-  for (const command of ['shift', 'rollback']) {
+  for (const command of ['shift', 'rollback', 'find']) {
     await rate(apps, 'leader', { command, ms: 1500 })
     await compare(
       command,

@@ -11,6 +11,7 @@ const commands = {
   add: (state) => ++state.n,
   write: (state) => void (state.text = String(++state.n).padEnd(20_000)),
   shift: ({ queue }) => queue.push(queue.shift()),
+  find: ({ queue }) => queue.find((item) => /** @type {{ n: number }} */ (item).n < 0),
   rollback({ records }) {
     records.delete('key-5')
     throw new RangeError('undone')

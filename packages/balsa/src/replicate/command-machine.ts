@@ -105,7 +105,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     this.#program = program
     this.#hooks = hooks
     this.#captures = new Captures(hooks.pause)
-    this.initial = decodeValue(program.initial) as object
+    this.initial = decodeValue(program.exactInitial) as object
   }
 
   get data(): Readonly<Replicated> {
@@ -166,9 +166,15 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   }
 
   /** Throws what `code` throws. */
-  runCode(name: string, code: InspectingCode, draft: Draft): { result: Uint8Array; changes: Changes } {
+  runCode(
+    name: string,
+    code: InspectingCode,
+    draft: Draft,
+    keepsBuffers = this.#data.schema !== undefined,
+  ): { result: Uint8Array; changes: Changes } {
     return runCommand(this.#data.state as object, code, {
       draft,
+      keepsBuffers,
       onBusy: slowCommandReporter(name),
       onLateWrite: lateWriteHandler(name, this.#hooks.onMistake),
     })

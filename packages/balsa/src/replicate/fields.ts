@@ -1,5 +1,6 @@
 /** The fields of `initial`: the properties that can be reached through plain objects alone. Entries of arrays and collections are data. */
-import { isRecord } from './values.js'
+import { DIRECT } from './state/editor.js'
+import { isObject, isRecord } from './values.js'
 
 export interface Field {
   /** The path as JSON. Part of the format of `Schema`. */
@@ -45,5 +46,23 @@ export function addFields(fields: readonly Field[], initial: unknown, state: obj
   for (const field of fields) {
     const object = objectLacking(field, state)
     if (object !== null) object[field.key] = objectAt(initial, field.parent)?.[field.key]
+  }
+}
+
+/** A new cluster starts from `initial` below version 4, where a Buffer becomes a Uint8Array. This turns those back. */
+export function restoreBuffers(initial: object, state: object): void {
+  // The map grows during the loop, and holds each object once.
+  const pending = new Map<object, object>([[initial, state]])
+  const restored = new Map<object, Buffer>()
+  for (const [expected, stored] of pending) {
+    if (expected instanceof Map !== stored instanceof Map) continue
+    for (const [key, value] of expected instanceof Map ? expected : Object.entries(expected)) {
+      const actual = isObject(value) ? DIRECT.get(stored, key) : null
+      if (!isObject(value) || !isObject(actual) || stored instanceof Set) continue
+      if (!ArrayBuffer.isView(value)) pending.set(value, pending.get(value) ?? actual)
+      if (!Buffer.isBuffer(value) || !ArrayBuffer.isView(actual) || Buffer.isBuffer(actual)) continue
+      restored.set(actual, restored.get(actual) ?? Buffer.from(actual as Uint8Array))
+      DIRECT.set(stored, key, restored.get(actual))
+    }
   }
 }

@@ -18,6 +18,7 @@ import { CommandMachine, type MachineHooks } from './command-machine.js'
 import { Dispatcher } from './dispatcher.js'
 import type { LogEntry } from './entries.js'
 import { Executor } from './executor.js'
+import { requirePassable } from './kinds.js'
 import { type InstancePorts, type InstanceReplica, MemberContext } from './member-context.js'
 import { Migrator } from './migrator.js'
 import type { Program } from './program.js'
@@ -25,7 +26,7 @@ import { type CommandResult, settle } from './results.js'
 import { LACKING_HINT, lackingMessage, Routing } from './routing.js'
 import type { Code } from './state/transaction.js'
 import { Subscriptions } from './subscriptions.js'
-import { decodeValue, encodeValue } from './values.js'
+import { decodeValue, encodeValue, encodeWith } from './values.js'
 
 /** The commands as the application calls them: without the state argument, and asynchronous. */
 export type CommandCalls<Defined> = {
@@ -36,6 +37,9 @@ export type CommandCalls<Defined> = {
 
 const MAX_PENDING = 100_000
 const POLL_MS = 5
+/** A result above these sizes is reported. A Map or Set is mostly returned by accident. */
+const LARGE_COLLECTION_BYTES = 16 * 1024
+const LARGE_RESULT_BYTES = 1024 * 1024
 /** How long the first member of a new cluster looks for peers with a state before a stale read gets `initial`. */
 const ALONE_MS = 1000
 const CALL_OPTIONS: OptionKinds<CallOptions> = { signal: 'signal', timeoutMs: 'number', untilMs: 'number' }
@@ -83,6 +87,8 @@ export class Instance {
   readonly #proposer: SessionProposer<CommandResult>
   /** Calls that wait for the announcement and the migrations, oldest first; null afterwards. */
   #waiting: Set<() => void> | null = new Set()
+  /** The commands whose large result has been reported. */
+  readonly #warned = new Set<string>()
   #isAnnounced = false
   /** The cluster version that peers must support. */
   #requiredVersion: number = RULE_VERSIONS.peerCalls
@@ -123,9 +129,22 @@ export class Instance {
     checkOptions(`command ${name}`, options, CALL_OPTIONS)
     if (this.#isDraining && !this.#context.isClosed)
       throw new BalsaError('STOPPED', 'this member is closing', { hint: 'Ask another member.' })
-    const entry = encodeValue(['call', name, args] satisfies LogEntry)
+    const keepsBuffers = this.#waiting !== null || this.machine.data.schema !== undefined
+    let entry = encodeWith(['call', name, args] satisfies LogEntry, { check: requirePassable, keepsBuffers })
     const limited = this.#waiting === null ? options : await this.#untilReady(this.#waiting, options)
-    return settle((await this.#proposer.propose(entry, { ...limited, forward: true })).result)
+    if (keepsBuffers && this.machine.data.schema === undefined) entry = encodeValue(decodeValue(entry))
+    const { result } = await this.#proposer.propose(entry, { ...limited, forward: true })
+    const value = settle(result)
+    if (result.value.length > LARGE_COLLECTION_BYTES) this.#warnOfResult(name, value, result.value.length)
+    return value
+  }
+
+  #warnOfResult(command: string, value: unknown, bytes: number): void {
+    const isCollection = value instanceof Map || value instanceof Set
+    if ((!isCollection && bytes <= LARGE_RESULT_BYTES) || this.#warned.has(command) || this.machine.data.mode === 'calls') return
+    this.#warned.add(command)
+    const hint = 'An arrow function without braces returns the Map or Set that set() or add() has changed. Use read() for large values.'
+    this.#context.ports.logger.error({ bytes, hint }, `command "${command}" returned a large result, which every member's log has to hold`)
   }
 
   async read(reader: Code, options: ReadOptions): Promise<unknown> {

@@ -6,7 +6,7 @@
  */
 import { BalsaError, messageOf } from '@balsa/raft'
 import type { BatchRecord, Schema } from './entries.js'
-import { addFields, type Field, fieldsOf, missingFields } from './fields.js'
+import { addFields, type Field, fieldsOf, missingFields, restoreBuffers } from './fields.js'
 import type { MemberContext } from './member-context.js'
 import { type Changes, NO_CHANGES } from './state/changes.js'
 import type { InspectingCode } from './state/transaction.js'
@@ -95,9 +95,12 @@ export class Migrator {
     const fresh = this.#newFields
     const ids = fresh.map(({ id }) => id)
     const next = { required: this.#required(migrated), fields: union(known ?? [], ids) }
-    if (known === null) return { records: [{ schema: next, changes: NO_CHANGES }], report: () => this.warnOfMissingFields() }
+    if (known === null) {
+      const changes = this.#run('initial', (view) => restoreBuffers(machine().initial, view), true)
+      return { records: [{ schema: next, changes }], report: () => this.warnOfMissingFields() }
+    }
     const fields = missingFields(fresh, state)
-    const changes = this.#run('initial', (view) => addFields(fresh, decodeValue(program.initial), view))
+    const changes = this.#run('initial', (view) => addFields(fresh, decodeValue(program.exactInitial), view))
     const report = (): void => {
       if (fields.length > 0) ports.logger.info({ fields }, 'fields added from initial')
     }
@@ -138,9 +141,9 @@ export class Migrator {
     }
   }
 
-  #run(name: string, code: InspectingCode): Changes {
+  #run(name: string, code: InspectingCode, keepsBuffers?: boolean): Changes {
     const machine = this.#context.machine()
-    return machine.withDraft((draft) => machine.runCode(name, code, draft)).changes
+    return machine.withDraft((draft) => machine.runCode(name, code, draft, keepsBuffers)).changes
   }
 }
 

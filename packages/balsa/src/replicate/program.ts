@@ -2,7 +2,8 @@
 import { BalsaError, messageOf } from '@balsa/raft'
 import { LATEST_VERSION, RULE_VERSIONS } from '@balsa/raft/internal'
 import { configError } from '../cluster-options.js'
-import { encodeValue, isObject, kindOf } from './values.js'
+import { kindOf, requireStorable } from './kinds.js'
+import { encodeValue, encodeWith, isObject } from './values.js'
 
 /** Synchronous functions that change the state in place. */
 export type Commands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>
@@ -38,7 +39,10 @@ interface Migration {
 
 /** A checked definition. */
 export interface Program {
+  /** As every release can read it. */
   readonly initial: Uint8Array
+  /** With its Buffers. */
+  readonly exactInitial: Uint8Array
   readonly commands: Commands<never>
   readonly migrations: ReadonlyMap<string, Migration>
   readonly maxClusterVersion: number
@@ -66,11 +70,11 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
   for (const [name, command] of Object.entries(commands)) requireFunction(`commands.${name}`, command)
   let encoded: Uint8Array
   try {
-    encoded = encodeValue(initial)
+    encoded = encodeWith(initial, { check: requireStorable, keepsBuffers: true })
   } catch (error) {
     throw configError(`initial: ${messageOf(error)}`, error instanceof BalsaError ? error.hint : undefined)
   }
-  if (!isObject(initial) || ['date', 'bytes'].includes(kindOf(initial))) {
+  if (!isObject(initial) || ['date', 'bytes', 'buffer'].includes(kindOf(initial))) {
     throw configError('initial must be a plain object, array, Map or Set', 'Commands change it in place. Wrap a single value: { value }.')
   }
   const bytes = encoded.length + encodeValue([...Object.keys(commands), ...Object.keys(migrations)]).length + ANNOUNCEMENT_OVERHEAD_BYTES
@@ -81,7 +85,8 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
     )
   }
   return {
-    initial: encoded,
+    initial: encodeValue(initial),
+    exactInitial: encoded,
     commands: { ...commands },
     migrations: new Map(Object.entries(migrations).map(([name, given]) => [name, readMigration(`migrations.${name}`, given)])),
     maxClusterVersion: Math.min(maxClusterVersion, LATEST_VERSION),

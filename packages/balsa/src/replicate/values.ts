@@ -9,7 +9,8 @@
  *
  * Contents follow one another instead of nesting, so no depth overflows the stack, and both directions can pause after any value.
  */
-import { BalsaError, ByteReader, ByteWriter, type ResultCodec } from '@balsa/raft'
+import { ByteReader, ByteWriter, type ResultCodec } from '@balsa/raft'
+import { type Kind, kindOf, legacyKindOf, unserializable } from './kinds.js'
 
 /** The position is part of the format: only ever append. */
 const TAGS = [
@@ -31,40 +32,15 @@ const TAGS = [
   'sparseArray',
   'map',
   'set',
+  // From cluster version 4.
+  'buffer',
 ] as const
 type Tag = (typeof TAGS)[number]
-type Kind = Extract<Tag, 'date' | 'bytes' | 'object' | 'bareObject' | 'array' | 'map' | 'set'>
-
-const CLASSES = new Map<unknown, Kind>([
-  ['Object', 'object'],
-  ['Array', 'array'],
-  ['Map', 'map'],
-  ['Set', 'set'],
-  ['Date', 'date'],
-  ['Uint8Array', 'bytes'],
-  ['Buffer', 'bytes'],
-])
 
 /** Returns the object behind a proxy, and undefined for any other object. */
 type Unwrap = (value: object) => object | undefined
 
 export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
-
-export const unserializable = (what: string): BalsaError =>
-  new BalsaError('INVALID', `cannot serialize ${what}`, {
-    hint: 'Use primitives, plain objects, arrays, Map, Set, Date and Uint8Array. Map keys and Set members must be primitives.',
-  })
-
-/** Goes by the name of the class, so that values from another realm, as in some test runners, are accepted. Throws INVALID. */
-export function kindOf(value: object): Kind {
-  const prototype = Object.getPrototypeOf(value) as object | null
-  if (prototype === Object.prototype) return 'object'
-  if (prototype === null) return 'bareObject'
-  const name = Object.hasOwn(prototype, 'constructor') ? prototype.constructor.name : ''
-  const kind = CLASSES.get(name)
-  if (kind === undefined) throw unserializable(`an instance of ${name || 'an unnamed class'}`)
-  return kind
-}
 
 /** Whether the value is a plain object. */
 export function isRecord(value: unknown): value is Record<string, unknown> {
@@ -89,6 +65,11 @@ interface EncoderHooks {
   readonly share?: (target: object) => number
   /** Returns the object that holds the contents of `container`. */
   readonly contentsOf?: (container: object) => object
+  /** Without it a Buffer becomes a Uint8Array, as earlier releases expect. */
+  readonly keepsBuffers?: boolean | undefined
+  /** Throws to refuse an object. */
+  readonly check?: (object: object, kind: Kind) => void
+  readonly kindOf?: (object: object) => Kind
 }
 
 /** Creating a writer costs more than encoding a small value. Null while in use, because a getter may encode another value. */
@@ -103,7 +84,13 @@ export function encodeWith(value: unknown, hooks: EncoderHooks): Uint8Array {
   return bytes
 }
 
-export const encodeValue = (value: unknown, unwrap?: Unwrap): Uint8Array => encodeWith(value, { unwrap })
+export const encodeValue = (value: unknown): Uint8Array => encodeWith(value, {})
+
+/**
+ * A deep copy of a value, or of a part of the state within a command or read. `structuredClone` cannot copy those.
+ * @throws INVALID for a value that cannot be serialized.
+ */
+export const cloneState = <Value>(value: Value): Value => decodeValue(encodeWith(value, { keepsBuffers: true })) as Value
 
 /** `shared` holds the objects that the encoder's `share` has numbered. */
 export function decodeValue(bytes: Uint8Array, shared: readonly object[] = []): unknown {
@@ -117,10 +104,10 @@ export const valueCodec = <Value>(): ResultCodec<Value> => ({
   decode: (bytes) => decodeValue(bytes) as Value,
 })
 
-/** A deep copy that refers to the objects behind proxies instead of copying them. Throws as `encodeValue`. */
+/** For legacy/: a deep copy that refers to the objects behind proxies instead of copying them. Throws as `encodeValue`. */
 export function copyAroundProxies<Value>(value: Value, unwrap: Unwrap): Value {
   const shared: object[] = []
-  return decodeValue(encodeWith(value, { unwrap, share: (target) => shared.push(target) - 1 }), shared) as Value
+  return decodeValue(encodeWith(value, { unwrap, kindOf: legacyKindOf, share: (target) => shared.push(target) - 1 }), shared) as Value
 }
 
 /** A shallow copy of an object. That of a Date or a Uint8Array has one value. */
@@ -130,14 +117,18 @@ interface Listing {
   readonly values: readonly unknown[]
 }
 
-function tagOf(object: object): Tag {
-  const kind = kindOf(object)
+function tagOf(object: object, hooks: EncoderHooks): Tag {
+  const kind = (hooks.kindOf ?? kindOf)(object)
+  hooks.check?.(object, kind)
+  if (kind === 'buffer' && hooks.keepsBuffers !== true) return 'bytes'
   return kind === 'array' && !isDense(object as unknown[]) ? 'sparseArray' : kind
 }
 
+const isBytes = (tag: Tag | undefined): boolean => tag === 'bytes' || tag === 'buffer'
+
 function listingOf(tag: Tag, object: object): Listing {
   if (tag === 'date') return { tag, keys: null, values: [new Date(object as Date)] }
-  if (tag === 'bytes') return { tag, keys: null, values: [new Uint8Array(object as Uint8Array)] }
+  if (isBytes(tag)) return { tag, keys: null, values: [new Uint8Array(object as Uint8Array)] }
   if (tag === 'array' || tag === 'set') return { tag, keys: null, values: [...(object as Iterable<unknown>)] }
   if (tag === 'map') {
     const map = object as Map<unknown, unknown>
@@ -180,7 +171,7 @@ export class Encoder {
   /** Call this before changing an object between two chunks. The encoding then has its earlier contents. */
   preserve(object: object): void {
     this.#preserved ??= new Map()
-    if (!this.#preserved.has(object)) this.#preserved.set(object, listingOf(tagOf(object), object))
+    if (!this.#preserved.has(object)) this.#preserved.set(object, listingOf(tagOf(object, this.#hooks), object))
   }
 
   /** Returns the next chunk, which ends with the value that reaches `bytes`. */
@@ -252,9 +243,9 @@ export class Encoder {
     if (this.#newestIds.size === IDS_PER_MAP) this.#ids.push((this.#newestIds = new Map<object, number>()))
     this.#newestIds.set(value, this.#nextId++)
     const preserved = this.#preserved?.get(value)
-    const tag = preserved?.tag ?? tagOf(value)
+    const tag = preserved?.tag ?? tagOf(value, this.#hooks)
     if (tag === 'date') return this.#tag(tag).string(String(((preserved?.values[0] ?? value) as Date).getTime()))
-    if (tag === 'bytes') return this.#tag(tag).bytes((preserved?.values[0] ?? value) as Uint8Array)
+    if (isBytes(tag)) return this.#tag(tag).bytes((preserved?.values[0] ?? value) as Uint8Array)
     this.#tag(tag)
     this.#containers.push(value)
     this.#tags.push(tag)
@@ -298,7 +289,7 @@ export class Decoder {
         reader.end()
         return false
       }
-      if (tag !== 'date' && tag !== 'bytes') this.#left = reader.count('count')
+      if (tag !== 'date' && !isBytes(tag)) this.#left = reader.count('count')
     }
     return true
   }
@@ -350,6 +341,8 @@ export class Decoder {
 const CREATE: Record<Kind | 'sparseArray', (reader: ByteReader) => object> = {
   date: (reader) => new Date(Number(reader.string('date'))),
   bytes: (reader) => new Uint8Array(reader.bytes('bytes')),
+  // Not from the shared pool, which a small Buffer in the state would keep alive.
+  buffer: (reader) => Buffer.from(new Uint8Array(reader.bytes('bytes')).buffer),
   object: () => ({}),
   bareObject: () => Object.create(null) as object,
   array: () => [],

@@ -7,7 +7,8 @@
  */
 import { BalsaError } from '@balsa/raft'
 import { slotsOf, UndoLog } from './undo-log.js'
-import { copyAroundProxies, encodeValue, isObject, kindOf, requirePrimitiveKey, unserializable } from '../values.js'
+import { legacyKindOf, unserializable } from '../kinds.js'
+import { copyAroundProxies, encodeWith, isObject, requirePrimitiveKey } from '../values.js'
 
 const READS_PER_REPORT = 4096
 
@@ -62,7 +63,7 @@ class Transaction {
         this.#onLateWrite = undefined
         throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
       }
-      const encoded = encodeValue(result, this.#unwrap)
+      const encoded = encodeWith(result, { unwrap: this.#unwrap, kindOf: legacyKindOf })
       if (this.#foreignSlots.length > 0) this.#copyForeign()
       committed = true
       return encoded
@@ -87,7 +88,7 @@ class Transaction {
     const known = this.#views.get(value)
     if (known !== undefined) return known
     this.#onReach?.(value)
-    const kind = kindOf(value)
+    const kind = legacyKindOf(value)
     let view = value
     if (kind === 'date' || kind === 'bytes') {
       this.#undo.preserve(value as Date | Uint8Array)

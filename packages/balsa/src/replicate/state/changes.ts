@@ -7,6 +7,7 @@
  * Objects need no ids, and a reference to an existing object stays a reference.
  */
 import { BalsaError } from '@balsa/raft'
+import { requireStorable } from '../kinds.js'
 import { decodeValue, encodeValue, encodeWith, isObject } from '../values.js'
 import type { Editor } from './editor.js'
 
@@ -31,10 +32,16 @@ export interface Reached {
 const MAX_SEARCHES = 64
 
 /** The command must be rolled back already. `reachedBy` takes an object of the state or its view. */
-export function encodeChanges(operations: readonly unknown[], reachedBy: (object: object) => Reached | undefined): Changes {
+export function encodeChanges(
+  operations: readonly unknown[],
+  reachedBy: (object: object) => Reached | undefined,
+  keepsBuffers = false,
+): Changes {
   if (operations.length === 0) return NO_CHANGES
   const paths = new Paths()
   const hooks = {
+    keepsBuffers,
+    check: requireStorable,
     unwrap: (view: object) => reachedBy(view)?.target,
     share: (target: object) => paths.numberOf(reachedBy(target) as Reached),
   }

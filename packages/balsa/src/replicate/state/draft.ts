@@ -128,7 +128,7 @@ export class Draft implements Editor {
   }
 
   write(bytes: Uint8Array, offset: number, data: Uint8Array): void {
-    this.#undo.push(bytes.set.bind(bytes, bytes.slice(offset, offset + data.length), offset))
+    this.#undo.push(bytes.set.bind(bytes, new Uint8Array(bytes.subarray(offset, offset + data.length)), offset))
     bytes.set(data, offset)
   }
 

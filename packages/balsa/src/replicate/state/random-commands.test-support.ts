@@ -10,7 +10,7 @@ export const fresh = () => ({
   map: new Map<unknown, Item>(),
   set: new Set<unknown>(),
   dates: [new Date(0), new Date(1)] as [Date, Date],
-  bytes: [new Uint8Array(6), new Uint8Array(6)] as [Uint8Array, Uint8Array],
+  bytes: [new Uint8Array(6), Buffer.alloc(6)] as [Uint8Array, Uint8Array],
 })
 export type State = ReturnType<typeof fresh>
 
@@ -25,6 +25,10 @@ const STEPS: ((state: State, n: number, m: number) => unknown)[] = [
   ({ list }) => bump(list.shift()),
   ({ list }) => list.push(list.shift()),
   ({ list }) => list.pop(),
+  ({ list }, n) => bump(list.find((item, at, all) => item === all[at] && item?.n === n)),
+  ({ list }, n) => [list.findIndex((item) => !item), list.some((item) => !item), list.every((item) => item && item.n !== n)],
+  ({ list }, n) => list.find((item, at) => (at === n ? list.shift() : item === undefined)),
+  ({ bytes }) => bytes.map(String),
   ({ list }, n) => bump(list[n]),
   ({ list }, n, m) => list.splice(n - 2, m - 1, { n }),
   ({ list }, n) => Reflect.apply(list.splice, list, [[], [4], [1, undefined], ['1', 1.5], [NaN, 1], [5, Infinity]][n] ?? []),
@@ -69,7 +73,7 @@ const STEPS: ((state: State, n: number, m: number) => unknown)[] = [
   ({ set, map }) => [isDeepStrictEqual(set, new Set(set)), isDeepStrictEqual(new Map(map), map), isDeepStrictEqual(set, new Set([1]))],
   ({ dates }, n, m) => dates[n % 2]?.setTime(m || NaN),
   ({ dates }, n) => (dates[1] = n < 3 ? dates[0] : new Date(n)),
-  ({ bytes }, n, m) => bytes[n % 2]?.fill(n, m, m + 2),
+  ({ bytes }, n, m) => bytes[n % 2]?.fill(n, m, Math.min(6, m + 2)),
   ({ bytes }, n) => (bytes[1] = n < 3 ? bytes[0] : new Uint8Array(6)),
 ]
 

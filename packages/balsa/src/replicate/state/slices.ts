@@ -30,7 +30,7 @@ export class Captures {
 
   /** Captures `value` now. The stream begins with `header`, if there is one. */
   encode(value: object, header?: Uint8Array): AsyncIterable<Uint8Array> {
-    const encoder = new Encoder(value)
+    const encoder = new Encoder(value, { keepsBuffers: true })
     const reference = new WeakRef(encoder)
     this.#encoders.add(reference)
     return this.#chunks(encoder, reference, header)

@@ -1,14 +1,14 @@
 import { inspect } from 'node:util'
 import { SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import { decodeValue, encodeValue } from '../values.js'
+import { cloneState, decodeValue, encodeWith } from '../values.js'
 import { applyChanges, type Changes } from './changes.js'
 import { Draft } from './draft.js'
 import { DIRECT } from './editor.js'
 import { fresh, randomCommand, type State } from './random-commands.test-support.js'
 import { runCommand, runReader } from './transaction.js'
 
-const text = (value: unknown) => encodeValue(value).join()
+const text = (value: unknown) => encodeWith(value, { keepsBuffers: true }).join()
 
 function commit<Value extends object>(state: Value, command: (state: Value) => unknown): number {
   const { changes } = runCommand(state, command, { draft: new Draft() })
@@ -25,7 +25,7 @@ describe('a command', () => {
       for (let left = random.int(8); left >= 0; left--) {
         const [command, failing] = [randomCommand(random), randomCommand(random)]
         expect(() => runCommand(state, (view) => [failing(view), JSON.parse('!')], { draft })).toThrow(SyntaxError)
-        const { result, changes } = runCommand(state, command, { draft })
+        const { result, changes } = runCommand(state, command, { draft, keepsBuffers: true })
         expect(result.join(), `result in batch ${batch}`).toBe(text(command(model)))
         applyChanges(state, changes, draft)
         log.push(changes)
@@ -42,6 +42,15 @@ describe('a command', () => {
     (state) => void (state.bare['bad'] = () => 1),
     (state) => Object.freeze(state),
     (state) => Object.assign(state.map, { extra: 1 }),
+    (state) => Reflect.set(state.map, 'extra', 1),
+    (state) => Reflect.set(state.set, 'has', 1),
+    (state) => Reflect.set(state.dates[0], 'zone', 1),
+    (state) => Reflect.set(state.bytes[1], 'extra', 1),
+    (state) => void (state.bare['bad'] = [Object.assign(new Map(), { extra: 1 })]),
+    (state) => void (state.bare['bad'] = Object.assign(Uint8Array.of(1), { extra: 1 })),
+    (state) => void (state.bare['bad'] = Object.defineProperty({}, 'hidden', { value: 1 })),
+    (state) => void (state.bare['bad'] = Object.defineProperty({}, 'count', { get: () => 1, enumerable: true })),
+    (state) => void (state.bare['bad'] = Object.create(state.list[0] ?? null)),
     (state) => Map.prototype.set.call(state.map, 1, 1),
     (state) => structuredClone(state.set),
     (state) => state.set.add({}),
@@ -82,6 +91,32 @@ it('a reader can print the state, but not change it', () => {
   expect(() => runReader(state, ({ list }: State) => list.shift())).toThrow(/only be changed inside a command/)
   expect(decodeValue(runReader(state, ({ bytes, set }: State) => bytes[0]?.fill(1) && inspect(set)))).toBe('Set(1) { 1 }')
   expect(state.bytes).toEqual(fresh().bytes)
+})
+
+it('an error holds a copy of the state as the command saw it', () => {
+  const state = { account: { balance: 10 }, tags: new Set([1]) }
+  const fail = (view: typeof state) => {
+    view.account.balance -= 3
+    throw Object.assign(new RangeError('overdrawn', { cause: [view.tags] }), { details: { account: view.account } })
+  }
+  let error: unknown
+  try {
+    commit(state, fail)
+  } catch (thrown) {
+    error = thrown
+  }
+  commit(state, ({ account, tags }) => [(account.balance += 100), tags.add(2)])
+  expect(error).toMatchObject({ name: 'RangeError', details: { account: { balance: 7 } }, cause: [new Set([1])] })
+})
+
+it('cloneState copies a part of the state deeply', () => {
+  const state = { ...fresh(), copy: fresh() }
+  commit(state, (view) => {
+    view.map.set(1, { n: 1 }).set(2, { n: 2 }).delete(2)
+    view.copy = cloneState({ ...view, copy: null })
+    view.map.forEach((item) => item.n++)
+  })
+  expect([state.map, state.copy.map]).toEqual([new Map([[1, { n: 2 }]]), new Map([[1, { n: 1 }]])])
 })
 
 it('the methods of a Map or Set work without their receiver', () => {

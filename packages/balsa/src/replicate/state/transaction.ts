@@ -2,12 +2,15 @@
  * Runs application code against the state, records its changes, and undoes them. The code gets views, so the cost follows what it touches
  * rather than the size of the state. Objects that it stores are encoded when it returns: the state shares nothing with the application.
  */
+import { types } from 'node:util'
 import { BalsaError } from '@balsa/raft'
-import { encodeWith, isObject, requirePrimitiveKey, unserializable } from '../values.js'
+import { hasProperties, kindOf, unserializable } from '../kinds.js'
+import { decodeValue, encodeWith, isObject, requirePrimitiveKey } from '../values.js'
 import { type Changes, encodeChanges, OPERATION, type Reached } from './changes.js'
 import { Draft } from './draft.js'
 import { isCollection } from './editor.js'
-import { collectionView, type Handle, isLength, objectView, unsupported, wasBypassed } from './views.js'
+import { detachThrown } from './thrown.js'
+import { collectionView, type Handle, handleOf, isLength, objectView, unsupported, wasBypassed } from './views.js'
 
 const READS_PER_REPORT = 4096
 
@@ -22,25 +25,27 @@ interface Context {
   readonly onBusy?: () => void
   /** Called for a write after the code has returned. The write has no effect. */
   readonly onLateWrite?: () => void
+  /** Whether a Buffer stays one in the result and the changes. */
+  readonly keepsBuffers?: boolean
 }
 
 /** Throws what `command` throws, and INVALID if it stores or returns something unserializable. */
 export function runCommand(state: object, command: InspectingCode, context: Context): { result: Uint8Array; changes: Changes } {
   const transaction = new Transaction(context, true)
   const result = transaction.run(state, command)
-  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodes.get(object)) }
+  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodeOf(object), context.keepsBuffers) }
 }
 
 /** Returns the encoded result. */
 export const runReader = (state: object, reader: Code): Uint8Array =>
-  new Transaction({ draft: new Draft() }, false).run(state, (view) => reader(view))
+  new Transaction({ draft: new Draft(), keepsBuffers: true }, false).run(state, (view) => reader(view))
 
 class Transaction {
   readonly context: Context
   /** In the format of changes.ts, with views for the objects of the state. */
   readonly operations: unknown[] = []
-  /** By object of the state, and by its view. */
-  readonly nodes = new Map<object, Node>()
+  /** By object of the state, and by its view unless that is a proxy. */
+  readonly #nodes = new Map<object, Node>()
   /** Nodes whose views are not proxies, and can change unobserved. */
   readonly unobserved: Node[] = []
   /** The application's own objects that it has stored. */
@@ -56,7 +61,7 @@ class Transaction {
 
   run(state: object, code: InspectingCode): Uint8Array {
     const { draft } = this.context
-    const { savepoint, contentsOf } = draft
+    const { savepoint } = draft
     try {
       const result = code(this.viewOf(state, null, null) as never, (object) => this.#holds(object))
       if (result instanceof Promise) {
@@ -66,20 +71,45 @@ class Transaction {
         throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
       }
       for (const node of this.unobserved) node.compareView()
-      return encodeWith(result, { unwrap: (view) => this.nodes.get(view)?.target, contentsOf })
+      return this.#encode(result)
+    } catch (error) {
+      throw this.#detach(error)
     } finally {
       this.#isWritable = false
       draft.rollBack(savepoint)
     }
   }
 
+  #encode(value: unknown): Uint8Array {
+    const { draft, keepsBuffers } = this.context
+    return encodeWith(value, { unwrap: (view) => this.nodeOf(view)?.target, contentsOf: draft.contentsOf, keepsBuffers })
+  }
+
+  #detach(error: unknown): unknown {
+    try {
+      return detachThrown(error, (object) => this.nodeOf(object) && decodeValue(this.#encode(object)))
+    } catch {
+      // The command has stored something that cannot be copied. Its own error says more.
+      return error
+    }
+  }
+
+  /** Takes an object of the state, or its view. */
+  nodeOf(object: object): Node | undefined {
+    const known = this.#nodes.get(object)
+    if (known !== undefined) return known
+    const handle = handleOf(object)
+    return handle instanceof Node && handle.view === object && this.#nodes.get(handle.target) === handle ? handle : undefined
+  }
+
   viewOf(value: unknown, parent: Node | null, key: unknown): unknown {
     if (++this.#reads % READS_PER_REPORT === 0) this.context.onBusy?.()
     if (!isObject(value) || this.#foreign?.has(value) === true) return value
-    const known = this.nodes.get(value)
+    const known = this.#nodes.get(value)
     if (known !== undefined) return known.view
     const node = new Node(this, value, parent, key)
-    this.nodes.set(value, node).set(node.view, node)
+    this.#nodes.set(value, node)
+    if (this.unobserved.at(-1) === node) this.#nodes.set(node.view, node)
     return node.view
   }
 
@@ -87,14 +117,14 @@ class Transaction {
   toStored(value: unknown): unknown {
     if (typeof value === 'function' || typeof value === 'symbol') throw unserializable(`a ${typeof value}`)
     if (!isObject(value)) return value
-    const node = this.nodes.get(value)
+    const node = this.nodeOf(value)
     if (node === undefined) (this.#foreign ??= new Set()).add(value)
     return node?.target ?? value
   }
 
   /** Whether the object is a view, or the code has stored it. */
   #holds(object: object): boolean {
-    return this.nodes.has(object) || this.#foreign?.has(object) === true
+    return this.nodeOf(object) !== undefined || this.#foreign?.has(object) === true
   }
 
   /** False for a late write. Throws in a reader. */
@@ -128,14 +158,23 @@ class Node implements Handle, Reached {
     this.parent = parent
     this.key = key
     this.draft = transaction.context.draft
-    const copy = target instanceof Date ? new Date(target) : target instanceof Uint8Array ? target.slice() : null
-    const unobserved = copy ?? (isCollection(target) ? collectionView(this) : null)
-    if (unobserved !== null) transaction.unobserved.push(this)
-    this.view = unobserved === null ? objectView(this) : Object.preventExtensions(unobserved)
+    const kind = kindOf(target)
+    if (kind === 'object' || kind === 'array' || kind === 'bareObject') {
+      this.view = objectView(this)
+      return
+    }
+    transaction.unobserved.push(this)
+    if (kind === 'map' || kind === 'set') this.view = collectionView(this)
+    else if (kind === 'date') this.view = new Date(target as Date)
+    else this.view = kind === 'bytes' ? new Uint8Array(target as Uint8Array) : Buffer.from(target as Uint8Array)
   }
 
   get(key: unknown): unknown {
     return this.#transaction.viewOf(this.draft.get(this.target, key), this, key)
+  }
+
+  element(index: number): unknown {
+    return this.#transaction.viewOf((this.target as unknown[])[index], this, index)
   }
 
   set(key: unknown, value: unknown): void {
@@ -176,11 +215,12 @@ class Node implements Handle, Reached {
   compareView(): void {
     const { target, view, draft } = this
     if (isCollection(view) && wasBypassed(view)) unsupported()
-    if (target instanceof Date && view instanceof Date && !Object.is(target.getTime(), view.getTime())) {
+    if (hasProperties(view)) throw unserializable(`a property on a ${view.constructor.name}`)
+    if (types.isDate(target) && types.isDate(view) && !Object.is(target.getTime(), view.getTime())) {
       draft.setTime(target, view.getTime())
       this.#record(OPERATION.setTime, view.getTime())
     }
-    if (target instanceof Uint8Array && view instanceof Uint8Array && Buffer.compare(target, view) !== 0) {
+    if (types.isUint8Array(target) && types.isUint8Array(view) && Buffer.compare(target, view) !== 0) {
       let [start, end] = [0, view.length]
       while (view[start] === target[start]) start++
       while (end > start && view[end - 1] === target[end - 1]) end--

@@ -8,13 +8,17 @@ export interface Handle {
   readonly target: object
   readonly draft: Draft
   get(key: unknown): unknown
+  /** The same as `get` for an array, but faster. */
+  element(index: number): unknown
   set(key: unknown, value: unknown): void
   delete(key: unknown): boolean
   splice(start: number, count: number, items: unknown[]): unknown[]
 }
 
 export function unsupported(): never {
-  throw new BalsaError('INVALID', 'replicated state cannot be frozen, given accessors or prototypes, or changed through a prototype')
+  throw new BalsaError('INVALID', 'replicated state cannot be frozen, given accessors or prototypes, or changed through a prototype', {
+    hint: 'With immer, call setAutoFreeze(false). To work on a copy, use cloneState().',
+  })
 }
 
 type Method = (this: unknown, ...args: unknown[]) => unknown
@@ -22,8 +26,29 @@ type Method = (this: unknown, ...args: unknown[]) => unknown
 const clamp = (value: number, max: number): number => Math.min(Math.max(value, 0), max)
 const toInteger = (value: unknown): number => Math.trunc(value as number) || 0
 
+const HANDLE = Symbol('handle')
+
+/** The handle of a view. An object that inherits from a view gives it too. */
+export const handleOf = (object: object): unknown => (object as { [HANDLE]?: unknown })[HANDLE]
+
+/** The first index and element for which the callback's result is `wanted`, or -1. Only `find` and `findIndex` visit holes. */
+function search(array: Handle, view: unknown, [callback, self]: unknown[], visitsHoles: boolean, wanted = true): [number, unknown] {
+  const target = array.target as unknown[]
+  if (typeof callback !== 'function') throw new TypeError(`${String(callback)} is not a function`)
+  for (let at = 0, { length } = target; at < length; at++) {
+    if (!visitsHoles && !(at in target)) continue
+    const item = array.element(at)
+    if (Boolean((callback as Method).call(self, item, at, view)) === wanted) return [at, item]
+  }
+  return [-1, undefined]
+}
+
 /** The built-in versions would move every element through the proxy. */
-const SPLICING = new Map<unknown, (array: Handle, length: number, args: unknown[]) => unknown>([
+const ARRAY_METHODS = new Map<unknown, (array: Handle, length: number, args: unknown[], view: unknown) => unknown>([
+  ['find', (array, _length, args, view) => search(array, view, args, true)[1]],
+  ['findIndex', (array, _length, args, view) => search(array, view, args, true)[0]],
+  ['some', (array, _length, args, view) => search(array, view, args, false)[0] >= 0],
+  ['every', (array, _length, args, view) => search(array, view, args, false, false)[0] < 0],
   ['shift', (array, length) => array.splice(0, Math.min(1, length), [])[0]],
   [
     'unshift',
@@ -51,14 +76,15 @@ class ObjectTraps implements ProxyHandler<object> {
 
   get(target: object, key: string | symbol, view: unknown): unknown {
     const handle = this.#handle
+    if (key === HANDLE) return handle
     const value = handle.get(key)
     // `state.users[name].admin = true` must not reach Object.prototype.
     if (value !== undefined || key === '__proto__' || handle.draft.has(target, key)) return value
     const inherited = (Object.getPrototypeOf(target) as Record<PropertyKey, unknown> | null)?.[key]
-    const splicing = SPLICING.get(key)
-    if (splicing === undefined || !Array.isArray(target)) return inherited
+    const method = ARRAY_METHODS.get(key)
+    if (method === undefined || !Array.isArray(target)) return inherited
     return function (this: unknown, ...args: unknown[]): unknown {
-      return this === view ? splicing(handle, target.length, args) : (inherited as Method).apply(this, args)
+      return this === view ? method(handle, target.length, args, view) : (inherited as Method).apply(this, args)
     }
   }
 
@@ -88,16 +114,23 @@ class ObjectTraps implements ProxyHandler<object> {
     return true
   }
 
-  readonly defineProperty = unsupported
-  readonly setPrototypeOf = unsupported
-  readonly preventExtensions = unsupported
+  defineProperty(): never {
+    unsupported()
+  }
+
+  setPrototypeOf(): never {
+    unsupported()
+  }
+
+  preventExtensions(): never {
+    unsupported()
+  }
 }
 
 export const isLength = (target: object, key: unknown): boolean => key === 'length' && Array.isArray(target)
 
 export const objectView = (handle: Handle): object => new Proxy(handle.target, new ObjectTraps(handle))
 
-const HANDLE = Symbol('handle')
 type View = Collection & { readonly [HANDLE]: Handle }
 
 const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
@@ -155,6 +188,7 @@ function overridesOf(prototype: object, iterator: string): [PropertyKey, Propert
       get(this: View): Method {
         return (a, b) => method(this[HANDLE], this, a, b)
       },
+      set: unsupported,
     }
   }
   function size(this: View): number {
@@ -183,7 +217,7 @@ const PLACEHOLDER = Symbol('replicated state: copy it with new Map() or new Set(
 export function collectionView(handle: Handle): object {
   const view = handle.target instanceof Map ? new Map().set(PLACEHOLDER, PLACEHOLDER) : new Set().add(PLACEHOLDER)
   for (const [name, descriptor] of view instanceof Map ? MAP_OVERRIDES : SET_OVERRIDES) Object.defineProperty(view, name, descriptor)
-  return Object.preventExtensions(Object.defineProperty(view, HANDLE, { value: handle }))
+  return Object.defineProperty(view, HANDLE, { value: handle })
 }
 
 /** Whether a call such as `Map.prototype.set.call(view)` has gone around the overrides. */

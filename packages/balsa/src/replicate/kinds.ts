@@ -1,0 +1,79 @@
+/** Which objects can be serialized, and as what. */
+import { isDeepStrictEqual } from 'node:util'
+import { BalsaError } from '@balsa/raft'
+
+export type Kind = 'date' | 'bytes' | 'buffer' | 'object' | 'bareObject' | 'array' | 'map' | 'set'
+
+/** By name, so that values from another realm, as in some test runners, are accepted. */
+const BUILT_INS = new Map<unknown, Kind>([
+  ['Object', 'object'],
+  ['Array', 'array'],
+  ['Map', 'map'],
+  ['Set', 'set'],
+  ['Date', 'date'],
+  ['Uint8Array', 'bytes'],
+])
+/** The classes that the fake timers of Jest, Sinon and Vitest put in the place of `Date`. */
+const FAKE_DATES = ['ClockDate', 'MockDate']
+const KNOWN = new WeakMap<object, Kind>([[Buffer.prototype as object, 'buffer']])
+
+export const unserializable = (what: string): BalsaError =>
+  new BalsaError('INVALID', `cannot serialize ${what}`, {
+    hint: 'Use primitives, plain objects, arrays, Map, Set, Date, Uint8Array and Buffer. Map keys and Set members must be primitives.',
+  })
+
+const prototypeOf = (value: object): object | null => Object.getPrototypeOf(value) as object | null
+const classNameOf = (prototype: object): string => (Object.hasOwn(prototype, 'constructor') && prototype.constructor?.name) || ''
+
+function refuseInstance(prototype: object): never {
+  throw unserializable(`an instance of ${classNameOf(prototype) || 'an unnamed class'}`)
+}
+
+/** Throws INVALID. */
+export function kindOf(value: object): Kind {
+  const prototype = prototypeOf(value)
+  if (prototype === Object.prototype) return 'object'
+  if (prototype === null) return 'bareObject'
+  const known = KNOWN.get(prototype)
+  if (known !== undefined) return known
+  // An empty prototype adds nothing. Fastify's `query` and `params` have one.
+  if (Reflect.ownKeys(prototype).length === 0) {
+    const inherited = kindOf(prototype)
+    if (inherited === 'object' || inherited === 'bareObject') return inherited
+  }
+  const name = classNameOf(prototype)
+  const isBuiltIn = BUILT_INS.has(name) && Function.prototype.toString.call(prototype.constructor).includes('[native code]')
+  const isFakeDate =
+    (prototype === Date.prototype || FAKE_DATES.includes(name)) && Object.prototype.toString.call(value) === '[object Date]'
+  const kind = (isBuiltIn ? BUILT_INS.get(name) : isFakeDate ? 'date' : undefined) ?? refuseInstance(prototype)
+  KNOWN.set(prototype, kind)
+  return kind
+}
+
+/** As in release 0.2.0, for commands that every member runs. */
+export function legacyKindOf(value: object): Kind {
+  const prototype = prototypeOf(value)
+  if (prototype === null) return 'bareObject'
+  const name = classNameOf(prototype)
+  return BUILT_INS.get(name === 'Buffer' ? 'Uint8Array' : name) ?? refuseInstance(prototype)
+}
+
+/** Whether a Map, Set, Date or Uint8Array has been given a property. `Object.keys` would list every byte. */
+export const hasProperties = (object: object): boolean =>
+  ArrayBuffer.isView(object) ? !isDeepStrictEqual(object, (object as Uint8Array).subarray()) : Object.keys(object).length > 0
+
+/** For an argument, which is copied at the call: a getter gives its value then. Throws INVALID. */
+export function requirePassable(object: object, kind: Kind): void {
+  if (kind === 'object' || kind === 'bareObject' || kind === 'array' || !hasProperties(object)) return
+  throw unserializable(`a property on a ${object.constructor.name}`)
+}
+
+/** For a part of the state, which later commands must find as it was stored. Throws INVALID. */
+export function requireStorable(object: object, kind: Kind): void {
+  if (kind !== 'object' && kind !== 'bareObject') return requirePassable(object, kind)
+  for (const key of Object.getOwnPropertyNames(object)) {
+    const descriptor = Object.getOwnPropertyDescriptor(object, key) ?? {}
+    if (!('value' in descriptor)) throw unserializable(`the getter or setter ${JSON.stringify(key)}`)
+    if (descriptor.enumerable !== true) throw unserializable(`the non-enumerable property ${JSON.stringify(key)}`)
+  }
+}
