@@ -1,0 +1,75 @@
+// @ts-check
+/** Reads the public API from the packages' sources. A name is supported unless its entry point marks it `@deprecated`. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import ts from 'typescript'
+import { entryPoints } from '../bundle.mjs'
+import { root } from '../processes.mjs'
+
+/** @typedef {{ entry: string, name: string, symbol: ts.Symbol, isDeprecated: boolean }} Export */
+
+/** @param {string} compiled */
+const sourceOf = (compiled) => compiled.replace(/^(.*[\\/])dist([\\/].*)\.js$/, '$1src$2.ts')
+/** @param {string} folder */
+const manifestOf = (folder) => JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))
+
+export const isGenerated = (/** @type {string} */ file) => /[\\/]src[\\/]generated[\\/]/.test(file)
+
+/** Every entry point by the name that users import. */
+export const entries = () =>
+  entryPoints().map(({ name, file }) => ({ name: name === 'index' ? 'balsa' : `balsa/${name}`, file: sourceOf(file) }))
+
+/** Resolves `@balsa/NAME` to its sources, so that no build is needed. */
+export function createProgram() {
+  const paths = manifestOf('.').workspaces.flatMap((/** @type {string} */ folder) => {
+    const { name, exports } = manifestOf(folder)
+    if (name === 'balsa') return []
+    return Object.entries(exports).map(([path, target]) => [name + path.slice(1), [sourceOf(join(root, folder, target.default))]])
+  })
+  return ts.createProgram(
+    entries().map(({ file }) => file),
+    {
+      strict: true,
+      module: ts.ModuleKind.NodeNext,
+      target: ts.ScriptTarget.ES2023,
+      lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
+      types: ['node'],
+      typeRoots: [join(root, 'node_modules/@types')],
+      paths: Object.fromEntries(paths),
+    },
+  )
+}
+
+/** @param {ts.Program} program @returns {Export[]} */
+export function exportsOf(program) {
+  const checker = program.getTypeChecker()
+  return entries().flatMap(({ name: entry, file }) => {
+    const source = program.getSourceFile(file)
+    const module = source && checker.getSymbolAtLocation(source)
+    if (module === undefined) throw new Error(`${file} is not a module`)
+    return checker.getExportsOfModule(module).map((exported) => ({
+      entry,
+      name: exported.name,
+      symbol: exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported,
+      isDeprecated: exported.declarations?.some((node) => ts.getJSDocDeprecatedTag(node) !== undefined) === true,
+    }))
+  })
+}
+
+/** The properties and methods that a user sees on a class, an interface or an object type. @param {ts.TypeChecker} checker @param {ts.Symbol} symbol */
+export function membersOf(checker, symbol) {
+  const types = [
+    ...(symbol.flags & ts.SymbolFlags.Type ? [checker.getDeclaredTypeOfSymbol(symbol)] : []),
+    ...(symbol.flags & ts.SymbolFlags.Value && symbol.flags & ts.SymbolFlags.Type ? [checker.getTypeOfSymbol(symbol)] : []),
+  ]
+  // The comment of a union describes its alternatives.
+  return types.flatMap((type) => (type.isUnion() ? [] : checker.getPropertiesOfType(type))).filter(({ declarations }) => declarations?.some(isPublicMember))
+}
+
+/** @param {ts.Declaration} node */
+function isPublicMember(node) {
+  const name = ts.getNameOfDeclaration(node)
+  const isHidden = name === undefined || ts.isPrivateIdentifier(name) || ts.isComputedPropertyName(name) || name.getText() === '__brand'
+  const isOurs = !node.getSourceFile().fileName.includes('/node_modules/')
+  return isOurs && !isHidden && !(ts.getCombinedModifierFlags(node) & ts.ModifierFlags.NonPublicAccessibilityModifier)
+}
