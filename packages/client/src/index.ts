@@ -1,19 +1,29 @@
 export { Admin, type ChangeMembershipOptions, type MembershipChanged } from './admin.js'
-export * from './client.js'
-export { ServerConnection, type ServerConnectionOptions } from './connection.js'
-export { LeaderFinder } from './leader-finder.js'
+export { Client, type StatusOptions } from './client.js'
+export { type EtcdCallOptions, EtcdClient, type EtcdStreamOptions } from './etcd/etcd-client.js'
+export { EtcdStore } from './etcd/etcd-store.js'
 export type { Login } from './login.js'
-export { EtcdClient, type EtcdCallOptions, type EtcdClientOptions, type EtcdStreamOptions } from './etcd/etcd-client.js'
-export type { RpcMethod } from './etcd/unary.js'
-export type { GrpcChannelOptions } from './grpc/grpc-channel.js'
+
+// Earlier releases exported these names, so they stay. Applications should not need them.
+export type { /** @deprecated Internal. */ ClientOptions } from './client.js'
+export { /** @deprecated Internal. */ ServerConnection, /** @deprecated Internal. */ type ServerConnectionOptions } from './connection.js'
+export type { /** @deprecated Internal. */ EtcdClientOptions } from './etcd/etcd-client.js'
+export type { /** @deprecated Internal. */ EtcdStoreOptions } from './etcd/etcd-store.js'
+export { /** @deprecated Internal. */ snapshotBytes } from './etcd/snapshot.js'
+export type { /** @deprecated Internal. */ RpcMethod } from './etcd/unary.js'
+export type { /** @deprecated Internal. */ GrpcChannelOptions } from './grpc/grpc-channel.js'
 export type {
-  HeaderFields,
-  Http2Dialer,
-  Http2Session,
-  Http2SessionHandlers,
-  Http2Stream,
-  Http2StreamHandlers,
+  /** @deprecated Internal. */ HeaderFields,
+  /** @deprecated Internal. */ Http2Dialer,
+  /** @deprecated Internal. */ Http2Session,
+  /** @deprecated Internal. */ Http2SessionHandlers,
+  /** @deprecated Internal. */ Http2Stream,
+  /** @deprecated Internal. */ Http2StreamHandlers,
 } from './grpc/http2.js'
-export { EtcdStore, type EtcdStoreOptions } from './etcd/etcd-store.js'
-export { type Comparison, Migration, type MigrationOptions, type MigrationProgress } from './migration/migration.js'
-export { snapshotBytes } from './etcd/snapshot.js'
+export { /** @deprecated Internal. */ LeaderFinder } from './leader-finder.js'
+export {
+  /** @deprecated Internal. */ type Comparison,
+  /** @deprecated Internal. */ Migration,
+  /** @deprecated Internal. */ type MigrationOptions,
+  /** @deprecated Internal. */ type MigrationProgress,
+} from './migration/migration.js'

@@ -9,7 +9,6 @@
  */
 export * as authpb from './generated/authpb.js'
 export * as balsav1 from './generated/balsa-v1.js'
-export { FILE_DESCRIPTORS } from './generated/descriptors.js'
 export * as etcdserverpb from './generated/etcdserverpb.js'
 export * as health from './generated/grpc-health-v1.js'
 export * as reflectionv1 from './generated/grpc-reflection-v1.js'
@@ -17,16 +16,32 @@ export * as reflectionv1alpha from './generated/grpc-reflection-v1alpha.js'
 export * as mvccpb from './generated/mvccpb.js'
 export * as v3electionpb from './generated/v3electionpb.js'
 export * as v3lockpb from './generated/v3lockpb.js'
-export { fromJson, fromJsonText, type JsonValue, MessageParts, toJson, toJsonPieces, toJsonText } from './json.js'
+
+// Earlier releases exported these names, so they stay. Applications should not need them.
+export { /** @deprecated Internal. */ FILE_DESCRIPTORS } from './generated/descriptors.js'
+export {
+  /** @deprecated Internal. */ fromJson,
+  /** @deprecated Internal. */ fromJsonText,
+  /** @deprecated Internal. */ type JsonValue,
+  /** @deprecated Internal. */ MessageParts,
+  /** @deprecated Internal. */ toJson,
+  /** @deprecated Internal. */ toJsonPieces,
+  /** @deprecated Internal. */ toJsonText,
+} from './json.js'
 export type {
-  FieldKind,
-  FieldType,
-  FileDescriptor,
-  MessageType,
-  MethodType,
-  Mutable,
-  OpenEnum,
-  ServiceType,
+  /** @deprecated Internal. */ FieldKind,
+  /** @deprecated Internal. */ FieldType,
+  /** @deprecated Internal. */ FileDescriptor,
+  /** @deprecated Internal. */ MessageType,
+  /** @deprecated Internal. */ MethodType,
+  /** @deprecated Internal. */ Mutable,
+  /** @deprecated Internal. */ OpenEnum,
+  /** @deprecated Internal. */ ServiceType,
 } from './runtime/message-type.js'
-export { EMPTY, MAX_DEPTH, MAX_REQUEST_FIELDS, Reader } from './runtime/reader.js'
-export { Writer } from './runtime/writer.js'
+export {
+  /** @deprecated Internal. */ EMPTY,
+  /** @deprecated Internal. */ MAX_DEPTH,
+  /** @deprecated Internal. */ MAX_REQUEST_FIELDS,
+  /** @deprecated Internal. */ Reader,
+} from './runtime/reader.js'
+export { /** @deprecated Internal. */ Writer } from './runtime/writer.js'

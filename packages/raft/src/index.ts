@@ -1,50 +1,228 @@
-export { type AbortSignalLike, offAbort, onAbort } from './abort-listeners.js'
-export * from './core/core.js'
-export * from './core/effects.js'
+export type { AbortSignalLike } from './abort-listeners.js'
+export type { Role } from './core/effects.js'
 export type { MembershipChange } from './core/membership-change.js'
-export * from './core/messages.js'
-export { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS, type CoreOptions } from './core/options.js'
-export * from './errors.js'
-export * from './log/index.js'
-export { checkOptions, type OptionKind, type OptionKinds } from './given-options.js'
-export { nearest } from './nearest.js'
-export { Fifo } from './fifo.js'
-export { NumberMap } from './number-map.js'
-export * from './ports/checksum.js'
-export * from './ports/clock.js'
-export * from './ports/connection.js'
-export * from './ports/file-system.js'
-export * from './ports/shared-state.js'
-export * from './ports/state-machine.js'
-export * from './ports/transport.js'
+export type { Message, MessageType } from './core/messages.js'
+export type { CoreOptions } from './core/options.js'
+export { BalsaError, ERROR_FAMILIES, type ErrorCode, type ErrorDetails, type ErrorFamily, isErrorCode } from './errors.js'
+export { crc32, DurableStorage, type DurableStorageOptions, type Storage } from './log/index.js'
+export { ManualClock } from './memory/manual-clock.js'
+export { type FileFault, type FileOperation, MemoryFileSystem, type MemoryFileSystemOptions } from './memory/memory-file-system.js'
+export type { CrashMode } from './memory/memory-file.js'
+export { MemoryNetwork, type NetworkConditions } from './memory/memory-transport.js'
+export { SeededRandom } from './memory/seeded-random.js'
+export type { Crc32 } from './ports/checksum.js'
+export type { Clock, Random, Timer } from './ports/clock.js'
+export type { FileHandle, FileSystem } from './ports/file-system.js'
+export type { AppliedCommand, DurableState, StateMachine } from './ports/state-machine.js'
+export type { Lane, Transport, TransportHandlers, VersionRange } from './ports/transport.js'
 export type { CallOptions, ProposeOptions } from './replica/calls.js'
 export type { MembershipChanged } from './replica/changes.js'
-export type { CoreFactory, ConsensusCore, PeerProgress } from './replica/consensus-core.js'
 export type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './replica/events.js'
-export type { PeerCallHandler } from './replica/peer-calls.js'
 export type { ReplicaLimits, ReplicaOptions } from './replica/options.js'
+export type { PeerCallHandler } from './replica/peer-calls.js'
 export type { Proposed, Started } from './replica/proposals.js'
-export { Replica } from './replica/replica.js'
 export type { AgedAnswer, ReadOptions } from './replica/read-options.js'
-export type { ChangeOptions, CloseOptions, PeerReplication, ReplicaStatus, WaitCondition } from './replica/replica.js'
-export { retryCall } from './replica/retry.js'
-export { SessionProposer } from './replica/session-proposer.js'
-export { sessionTag } from './sessions/session-format.js'
-export { SessionMachine } from './sessions/session-machine.js'
-export type { ResultCodec, SessionOutcome } from './sessions/session-table.js'
+export {
+  type ChangeOptions,
+  type CloseOptions,
+  type PeerReplication,
+  Replica,
+  type ReplicaStatus,
+  type WaitCondition,
+} from './replica/replica.js'
 export type { SlownessPolicy } from './replica/slowness.js'
 export type { SnapshotPolicy } from './replica/snapshot-taking.js'
-export * from './types.js'
-export * from './public-id.js'
-export * from './wire/bytes.js'
-export * from './wire/frame.js'
-export * from './wire/handshake.js'
-export * from './wire/message-codec.js'
-export { isReplicaMessage, replicaMessageType } from './wire/replica-messages.js'
-export * from './memory/manual-clock.js'
-export * from './memory/memory-dialer.js'
-export { CRASH_MODES, type CrashMode } from './memory/memory-file.js'
-export * from './memory/memory-file-system.js'
-export * from './memory/memory-transport.js'
-export * from './memory/seeded-random.js'
-export * from './repair/index.js'
+export type { ResultCodec } from './sessions/session-table.js'
+export {
+  asIndex,
+  asMemberId,
+  asTerm,
+  type Configuration,
+  formatId,
+  foundingConfiguration,
+  type Identity,
+  type LogIndex,
+  type Member,
+  type MemberId,
+  type SnapshotMeta,
+  type Term,
+} from './types.js'
+export { decodeMessage, encodeMessage, laneOf } from './wire/message-codec.js'
+
+// Earlier releases exported these names, so they stay. Applications should not need them.
+export { /** @deprecated Internal. */ offAbort, /** @deprecated Internal. */ onAbort } from './abort-listeners.js'
+export { /** @deprecated Internal. */ type PeerStatus, /** @deprecated Internal. */ RaftCore } from './core/core.js'
+export {
+  /** @deprecated Internal. */ type ChangeOutcome,
+  /** @deprecated Internal. */ type CoreEvent,
+  /** @deprecated Internal. */ type Effects,
+  /** @deprecated Internal. */ type Input,
+  /** @deprecated Internal. */ type InputType,
+  /** @deprecated Internal. */ NO_EFFECTS,
+  /** @deprecated Internal. */ type PersistEffect,
+  /** @deprecated Internal. */ type Proposal,
+  /** @deprecated Internal. */ type ProposalOutcome,
+  /** @deprecated Internal. */ type ReadOutcome,
+  /** @deprecated Internal. */ type RecoveredState,
+  /** @deprecated Internal. */ type TransferOutcome,
+} from './core/effects.js'
+export {
+  /** @deprecated Internal. */ type AppendEntries,
+  /** @deprecated Internal. */ type AppendEntriesResponse,
+  /** @deprecated Internal. */ type AppendRejection,
+  /** @deprecated Internal. */ FIRST_UNCOUNTED_REQUEST,
+  /** @deprecated Internal. */ type Freshness,
+  /** @deprecated Internal. */ type Health,
+  /** @deprecated Internal. */ type Heartbeat,
+  /** @deprecated Internal. */ type HeartbeatResponse,
+  /** @deprecated Internal. */ type InstallSnapshot,
+  /** @deprecated Internal. */ type InstallSnapshotResponse,
+  /** @deprecated Internal. */ type ReadIndexRequest,
+  /** @deprecated Internal. */ type ReadIndexResponse,
+  /** @deprecated Internal. */ type RequestVote,
+  /** @deprecated Internal. */ type RequestVoteResponse,
+  /** @deprecated Internal. */ type TimeoutNow,
+} from './core/messages.js'
+export {
+  /** @deprecated Internal. */ DEFAULT_ELECTION_TIMEOUT_MS,
+  /** @deprecated Internal. */ DEFAULT_HEARTBEAT_INTERVAL_MS,
+} from './core/options.js'
+export {
+  /** @deprecated Internal. */ invariant,
+  /** @deprecated Internal. */ messageOf,
+  /** @deprecated Internal. */ shellWord,
+  /** @deprecated Internal. */ unreachable,
+} from './errors.js'
+export { /** @deprecated Internal. */ Fifo } from './fifo.js'
+export {
+  /** @deprecated Internal. */ checkOptions,
+  /** @deprecated Internal. */ type OptionKind,
+  /** @deprecated Internal. */ type OptionKinds,
+} from './given-options.js'
+export {
+  /** @deprecated Internal. */ decodeConfiguration,
+  /** @deprecated Internal. */ type DumpedRecord,
+  /** @deprecated Internal. */ dumpLog,
+  /** @deprecated Internal. */ encodeConfiguration,
+  /** @deprecated Internal. */ findIdentity,
+  /** @deprecated Internal. */ foundFromState,
+  /** @deprecated Internal. */ type FoundingState,
+  /** @deprecated Internal. */ type FoundOptions,
+  /** @deprecated Internal. */ IDENTITY_NAME,
+  /** @deprecated Internal. */ IncarnationTable,
+  /** @deprecated Internal. */ type IncarnationTableOptions,
+  /** @deprecated Internal. */ type RefoundOptions,
+  /** @deprecated Internal. */ refoundStore,
+  /** @deprecated Internal. */ type SnapshotDescription,
+  /** @deprecated Internal. */ type SnapshotStore,
+  /** @deprecated Internal. */ type StoredIdentity,
+  /** @deprecated Internal. */ type StoreOptions,
+  /** @deprecated Internal. */ type StoreSurvey,
+  /** @deprecated Internal. */ surveyStore,
+} from './log/index.js'
+export {
+  /** @deprecated Internal. */ type Acceptor,
+  /** @deprecated Internal. */ MemoryListener,
+  /** @deprecated Internal. */ MemoryStreams,
+  /** @deprecated Internal. */ type StreamConditions,
+} from './memory/memory-dialer.js'
+export type { /** @deprecated Internal. */ FileSystemEvent } from './memory/memory-file-system.js'
+export { /** @deprecated Internal. */ CRASH_MODES } from './memory/memory-file.js'
+export {
+  /** @deprecated Internal. */ type PacketFilter,
+  /** @deprecated Internal. */ type PacketView,
+  /** @deprecated Internal. */ PERFECT_NETWORK,
+  /** @deprecated Internal. */ type TransportCounters,
+} from './memory/memory-transport.js'
+export { /** @deprecated Internal. */ nearest } from './nearest.js'
+export { /** @deprecated Internal. */ NumberMap } from './number-map.js'
+export type {
+  /** @deprecated Internal. */ Connection,
+  /** @deprecated Internal. */ ConnectionHandlers,
+  /** @deprecated Internal. */ Dialer,
+} from './ports/connection.js'
+export type {
+  /** @deprecated Internal. */ IncomingState,
+  /** @deprecated Internal. */ SharedState,
+  /** @deprecated Internal. */ StateTransfer,
+} from './ports/shared-state.js'
+export { /** @deprecated Internal. */ LANES } from './ports/transport.js'
+export {
+  /** @deprecated Internal. */ FIRST_WIDE_ID,
+  /** @deprecated Internal. */ fromPublicId,
+  /** @deprecated Internal. */ toPublicId,
+} from './public-id.js'
+export {
+  /** @deprecated Internal. */ diagnoseStore,
+  /** @deprecated Internal. */ type Diagnosis,
+  /** @deprecated Internal. */ diskFullRefusal,
+  /** @deprecated Internal. */ DiskSpace,
+  /** @deprecated Internal. */ isDamage,
+  /** @deprecated Internal. */ quarantine,
+  /** @deprecated Internal. */ removeQuarantined,
+  /** @deprecated Internal. */ type RepairEvent,
+  /** @deprecated Internal. */ type RepairMethod,
+  /** @deprecated Internal. */ SelfRepair,
+  /** @deprecated Internal. */ type SelfRepairOptions,
+  /** @deprecated Internal. */ type StateDamage,
+  /** @deprecated Internal. */ type StatePatcher,
+  /** @deprecated Internal. */ waitingFileSystem,
+} from './repair/index.js'
+export type {
+  /** @deprecated Internal. */ ConsensusCore,
+  /** @deprecated Internal. */ CoreFactory,
+  /** @deprecated Internal. */ PeerProgress,
+} from './replica/consensus-core.js'
+export { /** @deprecated Internal. */ retryCall } from './replica/retry.js'
+export { /** @deprecated Internal. */ SessionProposer } from './replica/session-proposer.js'
+export { /** @deprecated Internal. */ sessionTag } from './sessions/session-format.js'
+export { /** @deprecated Internal. */ SessionMachine } from './sessions/session-machine.js'
+export type { /** @deprecated Internal. */ SessionOutcome } from './sessions/session-table.js'
+export {
+  /** @deprecated Internal. */ type Entry,
+  /** @deprecated Internal. */ EntryType,
+  /** @deprecated Internal. */ type HardState,
+  /** @deprecated Internal. */ plainBytes,
+  /** @deprecated Internal. */ ZERO_INDEX,
+  /** @deprecated Internal. */ ZERO_TERM,
+} from './types.js'
+export {
+  /** @deprecated Internal. */ ByteReader,
+  /** @deprecated Internal. */ ByteWriter,
+  /** @deprecated Internal. */ varintLength,
+} from './wire/bytes.js'
+export {
+  /** @deprecated Internal. */ beginFrame,
+  /** @deprecated Internal. */ encodeFrame,
+  /** @deprecated Internal. */ encodeFrames,
+  /** @deprecated Internal. */ endFrame,
+  /** @deprecated Internal. */ FRAME_HEADER_BYTES,
+  /** @deprecated Internal. */ FrameDecoder,
+  /** @deprecated Internal. */ type FrameDecoderOptions,
+  /** @deprecated Internal. */ frameHead,
+  /** @deprecated Internal. */ MAGIC_BYTES,
+  /** @deprecated Internal. */ writeFrame,
+} from './wire/frame.js'
+export {
+  /** @deprecated Internal. */ CLIENT_MAGIC,
+  /** @deprecated Internal. */ commonVersion,
+  /** @deprecated Internal. */ decodePeerHandshake,
+  /** @deprecated Internal. */ encodeHello,
+  /** @deprecated Internal. */ encodeRefusal,
+  /** @deprecated Internal. */ encodeWelcome,
+  /** @deprecated Internal. */ PEER_MAGIC,
+  /** @deprecated Internal. */ PEER_PROTOCOL,
+  /** @deprecated Internal. */ PeerFrame,
+  /** @deprecated Internal. */ type PeerHandshakeFrame,
+  /** @deprecated Internal. */ type PeerHello,
+  /** @deprecated Internal. */ type PeerRefusal,
+  /** @deprecated Internal. */ type PeerWelcome,
+  /** @deprecated Internal. */ type RefusalCode,
+  /** @deprecated Internal. */ refusalError,
+} from './wire/handshake.js'
+export {
+  /** @deprecated Internal. */ MESSAGE_TYPE_CODES,
+  /** @deprecated Internal. */ reuseMessage,
+  /** @deprecated Internal. */ writeMessage,
+} from './wire/message-codec.js'
+export { /** @deprecated Internal. */ isReplicaMessage, /** @deprecated Internal. */ replicaMessageType } from './wire/replica-messages.js'

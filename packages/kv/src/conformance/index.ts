@@ -1,3 +1,9 @@
-export * from './backend.js'
-export * from './key-value-store.js'
-export { type DailyCallCase, dailyCallConformance } from './daily-calls.js'
+// Earlier releases exported these names, so they stay. Applications should not need them.
+export {
+  /** @deprecated Internal. */ type BackendCapabilities,
+  /** @deprecated Internal. */ backendConformance,
+  /** @deprecated Internal. */ type BackendConformanceCase,
+  /** @deprecated Internal. */ type BackendFixture,
+} from './backend.js'
+export { /** @deprecated Internal. */ type DailyCallCase, /** @deprecated Internal. */ dailyCallConformance } from './daily-calls.js'
+export { /** @deprecated Internal. */ storeConformance, /** @deprecated Internal. */ type StoreConformanceCase } from './key-value-store.js'

@@ -1,5 +1,5 @@
-export * from './check.js'
-export * from './json-lines.js'
+export { checkHistory, type CheckOptions, type CheckResult, type KeyVerdict, type Verdict } from './check.js'
+export { checkJsonLines, parseHistory } from './json-lines.js'
 export type { Model, Operation } from './model.js'
 export { type RegisterInput, registerModel, type RegisterOutput } from './register.js'
-export { versionedModel, type VersionedInput, type VersionedOutput, type VersionedState } from './versioned.js'
+export { type VersionedInput, versionedModel, type VersionedOutput, type VersionedState } from './versioned.js'

@@ -1,6 +1,16 @@
-export { createGrpcServer, type GrpcServer, type GrpcServerOptions } from './grpc-server.js'
-export { DEFAULT_GRPC_LIMITS, type GrpcLimits } from './limits.js'
-export type { MetadataEntry, RequestMetadata } from './metadata.js'
-export type { Method, MethodTable, ServerCall, StreamingCall } from './method.js'
-export { createNodeGrpcServer } from './node-grpc-server.js'
-export { GrpcCode, GrpcError } from './status.js'
+// Earlier releases exported these names, so they stay. Applications should not need them.
+export {
+  /** @deprecated Internal. */ createGrpcServer,
+  /** @deprecated Internal. */ type GrpcServer,
+  /** @deprecated Internal. */ type GrpcServerOptions,
+} from './grpc-server.js'
+export { /** @deprecated Internal. */ DEFAULT_GRPC_LIMITS, /** @deprecated Internal. */ type GrpcLimits } from './limits.js'
+export type { /** @deprecated Internal. */ MetadataEntry, /** @deprecated Internal. */ RequestMetadata } from './metadata.js'
+export type {
+  /** @deprecated Internal. */ Method,
+  /** @deprecated Internal. */ MethodTable,
+  /** @deprecated Internal. */ ServerCall,
+  /** @deprecated Internal. */ StreamingCall,
+} from './method.js'
+export { /** @deprecated Internal. */ createNodeGrpcServer } from './node-grpc-server.js'
+export { /** @deprecated Internal. */ GrpcCode, /** @deprecated Internal. */ GrpcError } from './status.js'
