@@ -17,7 +17,11 @@ export const isGenerated = (/** @type {string} */ file) => /[\\/]src[\\/]generat
 
 /** Every entry point by the name that users import. */
 export const entries = () =>
-  entryPoints().map(({ name, file }) => ({ name: name === 'index' ? 'balsa' : `balsa/${name}`, file: sourceOf(file) }))
+  entryPoints().map(({ name, file }) => ({
+    name: name === 'index' ? 'balsa' : `balsa/${name}`,
+    file: sourceOf(file),
+    declarations: file.replace(/\.js$/, '.d.ts'),
+  }))
 
 /** Resolves `@balsa/NAME` to its sources, so that no build is needed. */
 export function createProgram() {
@@ -56,20 +60,26 @@ export function exportsOf(program) {
   })
 }
 
-/** The properties and methods that a user sees on a class, an interface or an object type. @param {ts.TypeChecker} checker @param {ts.Symbol} symbol */
+/**
+ * The properties and methods that a user sees on a class, an interface or an object type.
+ * @param {ts.TypeChecker} checker @param {ts.Symbol} symbol
+ */
 export function membersOf(checker, symbol) {
   const types = [
     ...(symbol.flags & ts.SymbolFlags.Type ? [checker.getDeclaredTypeOfSymbol(symbol)] : []),
     ...(symbol.flags & ts.SymbolFlags.Value && symbol.flags & ts.SymbolFlags.Type ? [checker.getTypeOfSymbol(symbol)] : []),
   ]
   // The comment of a union describes its alternatives.
-  return types.flatMap((type) => (type.isUnion() ? [] : checker.getPropertiesOfType(type))).filter(({ declarations }) => declarations?.some(isPublicMember))
+  return types
+    .flatMap((type) => (type.isUnion() ? [] : checker.getPropertiesOfType(type)))
+    .filter(({ declarations }) => declarations?.some(isPublicMember))
 }
 
 /** @param {ts.Declaration} node */
 function isPublicMember(node) {
   const name = ts.getNameOfDeclaration(node)
   const isHidden = name === undefined || ts.isPrivateIdentifier(name) || ts.isComputedPropertyName(name) || name.getText() === '__brand'
+  if (ts.getJSDocTags(node).some(({ tagName }) => tagName.text === 'internal')) return false
   const isOurs = !node.getSourceFile().fileName.includes('/node_modules/')
   return isOurs && !isHidden && !(ts.getCombinedModifierFlags(node) & ts.ModifierFlags.NonPublicAccessibilityModifier)
 }

@@ -11,6 +11,7 @@ import { CLUSTER_OPTIONS, type ClusterOptions, configError, readClusterOptions }
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from './replica/operating-options.js'
 import { valueCodec } from './replicate/values.js'
 
+/** Options of `Replica.open`. */
 export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOptions, OperatingOptions {
   /** The state machine to replicate. */
   readonly stateMachine: StateMachine<Result, Query, Answer>

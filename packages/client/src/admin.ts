@@ -1,12 +1,13 @@
 import type { AdminAnswer, AlarmsView, CallOptions, LeaderRequest, MembersView, StoreAnswer } from '@balsa/kv'
 import { BalsaError, type MembershipChange } from '@balsa/raft'
 
+/** Options of {@link Admin.changeMembership}. */
 export interface ChangeMembershipOptions extends CallOptions {
   /** Apply the change even if a majority of the new voters seems unreachable. */
   readonly force?: boolean
 }
 
-/** A committed change. */
+/** The result of a committed membership change. */
 export interface MembershipChanged {
   /** The log index of the new configuration. */
   readonly index: number

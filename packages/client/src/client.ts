@@ -19,6 +19,7 @@ export interface ClientOptions extends SessionStoreOptions {
   readonly connectTimeoutMs?: number
 }
 
+/** Options of {@link Client.status}. */
 export interface StatusOptions extends CallOptions {
   /** The member to ask. Default: the one that the client currently uses. */
   readonly endpoint?: string

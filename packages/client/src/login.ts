@@ -2,7 +2,9 @@ import type { Credentials } from '@balsa/kv'
 
 /** Name and password of a user. */
 export interface Login {
+  /** The user's name. */
   readonly user: string
+  /** The user's password. */
   readonly password: string
 }
 

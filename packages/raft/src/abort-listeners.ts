@@ -1,8 +1,12 @@
-/** The part of the platform's AbortSignal that is used. */
+/** The part of `AbortSignal` that Balsa uses. Any `AbortSignal` fits. */
 export interface AbortSignalLike {
+  /** Whether the signal has aborted. */
   readonly aborted: boolean
+  /** Why it aborted. */
   readonly reason?: unknown
+  /** Calls `listener` when the signal aborts. */
   addEventListener(type: 'abort', listener: () => void, options?: { readonly once?: boolean }): void
+  /** Removes a listener. */
   removeEventListener(type: 'abort', listener: () => void): void
 }
 

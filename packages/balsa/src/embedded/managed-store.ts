@@ -24,17 +24,23 @@ export interface StoreStatus extends MemberStatus {
   readonly leader: string | null
   readonly clusterVersion: number
   readonly maxClusterVersion: number
+  /** Every member of the cluster, and whether this instance is connected to it. */
   readonly members: readonly (MemberSummary & { readonly connected: boolean })[]
 }
 
+/** Describes a backup file that was written. */
 export interface BackupInfo {
+  /** The path of the file. */
   readonly path: string
   /** The backup holds every write up to this revision. */
   readonly revision: number
+  /** The size of the file. */
   readonly bytes: number
+  /** The checksum that `balsactl snapshot status` prints, in hexadecimal. */
   readonly sha256: string
 }
 
+/** Options of the calls that manage the cluster. */
 export interface ManagementOptions {
   /** How long to wait for the leader, in ms. Default: the store's `deadlineMs`. */
   readonly deadlineMs?: number

@@ -13,8 +13,9 @@ import {
 } from '../cluster-options.js'
 import { DEFAULT_OPEN_TIMEOUT_MS } from './opening.js'
 
+/** Options of `openStore`. A single node needs only `dataDir`. */
 export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'>> {
-  /** Created if it is missing. One process at a time can use it. */
+  /** The directory for the store's files. It is created if it is missing. One process at a time can use it. */
   readonly dataDir: string
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number

@@ -9,7 +9,7 @@ import { requireLogger } from '../embedded/store-options.js'
 type Tuning = ReplicaOptions<unknown, unknown, unknown>
 
 export interface OperatingOptions {
-  /** Created when it is missing. Belongs to one process at a time. */
+  /** The directory for this member's files. It is created if it is missing. One process at a time can use it. */
   readonly dataDir: string
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number
@@ -23,8 +23,9 @@ export interface OperatingOptions {
   readonly logger?: Logger
   /** Timeouts and sizes of the consensus protocol. */
   readonly core?: Tuning['core']
+  /** When to take a snapshot, and how much of the log to keep. */
   readonly snapshots?: Tuning['snapshots']
-  /** `maxCommandBytes`: 15 MiB at most. */
+  /** Limits on commands, reads and snapshot transfers. `maxCommandBytes` is at most 15 MiB. */
   readonly limits?: Tuning['limits']
 }
 

@@ -5,9 +5,12 @@ import { type OpenStoreOptions, requirePositiveLimits } from '../embedded/store-
 import type { MemoryMember } from './memory-member.js'
 import { SkippingClock } from './skipping-clock.js'
 
+/** Options of {@link testStore}. */
 export type TestStoreOptions = Pick<OpenStoreOptions, 'deadlineMs' | 'maxTxnOperations'>
 
+/** An in-memory store for unit tests, with a clock that the test advances. */
 export interface TestStore extends ManagedStore {
+  /** The clock on which keys and leases expire. */
   readonly clock: {
     /**
      * Lets `ms` milliseconds pass, and resolves when the keys and leases that ran out are gone. The store keeps renewing the locks and

@@ -12,16 +12,21 @@ export interface EtcdClientOptions extends GrpcChannelOptions {
   readonly deadlineMs?: number
 }
 
+/** Options of {@link EtcdClient.call}. */
 export interface EtcdCallOptions {
-  /** Ends the call: ABORTED (refused) when it has certainly no effect, else OUTCOME_UNKNOWN (unknown). */
+  /** Cancels the call. It rejects with ABORTED, or with OUTCOME_UNKNOWN if a write may have been applied. */
   readonly signal?: AbortSignal
+  /** The time limit including retries, in ms. Default: the client's `deadlineMs`. */
   readonly deadlineMs?: number
   /** Marks the request as idempotent, so that it is retried even if its outcome is unknown. Reads are always retried. */
   readonly repeatable?: boolean
 }
 
+/** Options of {@link EtcdClient.stream}. */
 export interface EtcdStreamOptions {
+  /** Cancels the stream. */
   readonly signal?: AbortSignal
+  /** Additional gRPC metadata to send with the request. */
   readonly metadata?: HeaderFields
 }
 
@@ -46,8 +51,9 @@ const READS: ReadonlySet<string> = new Set([
   'Check',
 ])
 
-/** Raw RPCs of the etcd v3 API, with the messages of `@balsa/proto`. Fails over between endpoints and rejects with BalsaError. */
+/** Raw RPCs of the etcd v3 API, with the messages of `balsa/proto`. Fails over between endpoints and rejects with BalsaError. */
 export class EtcdClient implements AsyncDisposable {
+  /** The underlying gRPC connections. Applications should not need them. */
   readonly channel: GrpcChannel
   readonly #clock: Clock
   readonly #deadlineMs: number

@@ -33,6 +33,7 @@ export class EtcdStore extends SessionStore {
     return new EtcdStore(EtcdClient.open(options), options)
   }
 
+  /** The endpoints that the store connects to. */
   get endpoints(): readonly string[] {
     return this.client.channel.endpoints
   }

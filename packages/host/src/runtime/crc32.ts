@@ -20,7 +20,7 @@ export function quickestCrc32(load: (name: string) => unknown = (name) => requir
 
 let ofLarge: Checksum | null = null
 
-/** CRC-32 (IEEE 802.3), going on from `previous`. Of a text: of its UTF-8. */
+/** Returns the CRC-32 (IEEE 802.3) of bytes, or of a string as UTF-8, continuing from `previous`. */
 export function crc32(data: Uint8Array | string, previous = 0): number {
   if (data.length < LARGE_BYTES) return zlibCrc32(data, previous)
   ofLarge ??= quickestCrc32()

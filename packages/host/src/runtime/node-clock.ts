@@ -38,11 +38,12 @@ export class NodeClock implements Clock {
     setImmediate(callback)
   }
 
+  /** Runs `callback` through `process.nextTick`. */
   afterMicrotasks(callback: () => void): void {
     process.nextTick(callback)
   }
 
-  /** The event loop looks at its sockets again and again instead of waiting for the system to wake it. */
+  /** Makes the event loop poll its sockets instead of sleeping. */
   stayAwake(forMs: number): void {
     this.#awakeUntilMs = performance.now() + forMs
     if (this.#isAwake) return

@@ -5,7 +5,7 @@ const POOL_BYTES = 1024
 const BYTES_EACH = 4
 const TWO_32 = 0x1_0000_0000
 
-/** Numbers from the system's generator: members that start at the same moment must not draw the same election time-outs. */
+/** Random numbers from the system's generator, so that members that start together draw different election timeouts. */
 export class NodeRandom implements Random {
   #pool = randomBytes(POOL_BYTES)
   #used = 0

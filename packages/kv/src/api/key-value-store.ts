@@ -8,6 +8,7 @@ import type { KeyMetadata } from '../model/result.js'
 /** Bytes, or a string that is stored as UTF-8. A string with a lone surrogate is rejected with INVALID. */
 export type BytesLike = string | Uint8Array
 
+/** Options that every call takes. */
 export interface CallOptions {
   /** Cancels the call. It rejects with ABORTED, or with OUTCOME_UNKNOWN if a write may have been applied. */
   readonly signal?: AbortSignal
@@ -21,52 +22,63 @@ export interface CallOptions {
 /** One key, all keys with a prefix ('' for all keys), or the range from <= key < to (`to: null` for no upper bound). */
 export type Selection = BytesLike | { readonly prefix: BytesLike } | { readonly from: BytesLike; readonly to: BytesLike | null }
 
+/** Options of reads. */
 export interface ReadOptions extends CallOptions {
-  /** Default `linearizable`. */
+  /** How fresh the result must be. Default `linearizable`. */
   readonly consistency?: Consistency
   /** For `stale` reads: the greatest acceptable age. A member whose state may be older refuses with TOO_STALE. */
   readonly maxStaleMs?: number
 }
 
+/** Options of {@link KeyValueStore.get}. */
 export interface GetOptions extends ReadOptions {
   /** Read at this revision. Rejects with COMPACTED or FUTURE_REVISION if it is not available. Default: the current one. */
   readonly revision?: number
 }
 
+/** The direction in which a range is sorted. */
 export type SortOrder = 'ascending' | 'descending'
 
 /** Filters and ordering for a range. */
 export interface Cut {
   /** Read at this revision. Rejects with COMPACTED or FUTURE_REVISION if it is not available. Default: the current one. */
   readonly revision?: number
-  /** Default `ascending`. */
+  /** The sort direction. Default `ascending`. */
   readonly order?: SortOrder
   /** Omit the values. */
   readonly keysOnly?: boolean
-  /** Inclusive bounds on the revisions of the returned keys. */
+  /** Return only keys whose `modRevision` is at least this. */
   readonly minModRevision?: number
+  /** Return only keys whose `modRevision` is at most this. */
   readonly maxModRevision?: number
+  /** Return only keys whose `createRevision` is at least this. */
   readonly minCreateRevision?: number
+  /** Return only keys whose `createRevision` is at most this. */
   readonly maxCreateRevision?: number
 }
 
+/** Which entries a range returns, and in what order. */
 export interface RangeSelection extends Cut {
   /** The most entries to return. It does not affect `count`. */
   readonly limit?: number
-  /** Default `key`. Ties are ordered by key. */
+  /** The field to sort by. Default `key`. Ties are ordered by key. */
   readonly sortBy?: SortTarget
   /** Return only `count`. */
   readonly countOnly?: boolean
 }
 
+/** Options of {@link KeyValueStore.range}. */
 export interface RangeOptions extends RangeSelection, ReadOptions {}
 
+/** Options of {@link KeyValueStore.entries}. */
 export interface EntriesOptions extends Cut, ReadOptions {
-  /** Default: all. */
+  /** The most entries to yield. Default: all. */
   readonly limit?: number
 }
 
+/** One page of a range. */
 export interface RangePage {
+  /** The entries, in the requested order. */
   readonly entries: readonly KeyValue[]
   /** True if `limit`, or the page size of about 1 MiB, left entries out. */
   readonly more: boolean
@@ -78,16 +90,19 @@ export interface RangePage {
 
 /** Identifies one holder of a lock or leadership. A write with a fence rejects with FENCED once that holder has lost it. */
 export interface Fence {
+  /** The holder's key. */
   readonly key: Uint8Array
   /** The fencing token. It increases with every new holder. */
   readonly createRevision: number
 }
 
+/** Options of writes. */
 export interface WriteOptions extends CallOptions {
   /** Write only while this lock or leadership is held; otherwise reject with FENCED. */
   readonly fence?: Fence
 }
 
+/** Options of {@link KeyValueStore.put}. */
 export interface PutOptions extends WriteOptions {
   /** The key expires after this time, rounded up to at least one second. Downtime counts. The key gets a lease of its own. */
   readonly ttlMs?: number
@@ -103,11 +118,13 @@ export interface PutOptions extends WriteOptions {
   readonly previous?: boolean
 }
 
+/** Options of {@link KeyValueStore.delete}. */
 export interface DeleteOptions extends WriteOptions {
   /** Also return the deleted entries. Rejects with TOO_LARGE if they exceed 1.5 MiB. */
   readonly previous?: boolean
 }
 
+/** The key's metadata after a write. */
 export interface PutResult extends KeyMetadata {
   /** The revision of this write. Equal to `modRevision`. */
   readonly revision: number
@@ -115,15 +132,18 @@ export interface PutResult extends KeyMetadata {
   readonly previous: KeyMetadata | null
 }
 
+/** The result of a put with `previous: true`. */
 export interface PutResultWithPrevious extends PutResult {
   readonly previous: KeyValue | null
 }
 
+/** The result of {@link KeyValueStore.append}. */
 export interface AppendResult extends PutResult {
   /** Length of the whole value now, in bytes. */
   readonly valueBytes: number
 }
 
+/** The result of {@link KeyValueStore.delete}. */
 export interface DeleteResult {
   /** False if no key matched. The revision does not increase then. */
   readonly deleted: boolean
@@ -137,13 +157,18 @@ export interface DeleteResult {
   readonly entries: readonly KeyValue[]
 }
 
+/** The result of {@link KeyValueStore.compareAndPut}. Check `succeeded` first. */
 export type CompareAndPutResult = ComparedAndPut | CompareFailed
 
+/** The comparison held, and the value was written. */
 export interface ComparedAndPut extends PutResult {
+  /** Tells this result from {@link CompareFailed}. */
   readonly succeeded: true
 }
 
+/** The comparison failed, and nothing was written. */
 export interface CompareFailed {
+  /** Tells this result from {@link ComparedAndPut}. */
   readonly succeeded: false
   /** Revision of the store when it was compared. */
   readonly revision: number
@@ -153,12 +178,13 @@ export interface CompareFailed {
 
 /** The conditions of `compareAndPut`. Give at least one; all must hold. */
 export interface CompareOptions {
-  /** Revision of the key's last write; 0 = the key must be absent. */
+  /** The revision of the key's last write, or 0 if the key must not exist. */
   readonly modRevision?: number
   /** The present value; an absent key never matches. */
   readonly value?: BytesLike
 }
 
+/** How a {@link Condition} compares the stored field with the given one. */
 export type CompareOperator = '=' | '!=' | '<' | '>'
 
 /**
@@ -173,6 +199,7 @@ export type Condition = { readonly key: Selection /** Default `=`. */; readonly 
   | { readonly value: BytesLike }
 )
 
+/** One step of a transaction: a range, put, append, delete or nested transaction. */
 export type Operation =
   | ({ readonly type: 'range'; readonly key: Selection } & RangeSelection)
   /** `keep` leaves the value or lease unchanged, and rejects with KEY_NOT_FOUND if the key does not exist. */
@@ -193,65 +220,86 @@ export type Operation =
  * If all conditions hold, `success` runs, otherwise `failure`: in order, atomically, at one revision. A branch may write each key once.
  */
 export interface Transaction {
+  /** The conditions. Without any, `success` runs. */
   readonly compare?: readonly Condition[]
+  /** The operations to run if all conditions hold. */
   readonly success?: readonly Operation[]
+  /** The operations to run otherwise. */
   readonly failure?: readonly Operation[]
 }
 
+/** The result of a nested transaction. */
 export interface TransactionOutcome {
+  /** Whether all conditions held. */
   readonly succeeded: boolean
   /** One result for each operation of the branch that ran. */
   readonly results: readonly OperationResult[]
 }
 
+/** The result of {@link KeyValueStore.transaction}. */
 export interface TransactionResult extends TransactionOutcome {
   /** The store's revision after the transaction. */
   readonly revision: number
 }
 
+/** The result of one {@link Operation}. An append has the type `put`. */
 export type OperationResult =
   | ({ readonly type: 'range' } & Omit<RangePage, 'revision'>)
   | ({ readonly type: 'put'; readonly lease: bigint; readonly valueBytes: number; readonly previous: KeyValue | null } & KeyMetadata)
   | { readonly type: 'delete'; readonly count: number; readonly entries: readonly KeyValue[] }
   | ({ readonly type: 'transaction' } & TransactionOutcome)
 
+/** The result of {@link KeyValueStore.compact}. */
 export interface CompactResult {
   /** The store's revision. Compaction does not change it. */
   readonly revision: number
 }
 
+/** Options of {@link KeyValueStore.grantLease}. */
 export interface GrantOptions extends CallOptions {
   /** The lease id. Rejects with LEASE_EXISTS if it is in use. Default: the store chooses one. */
   readonly id?: bigint
 }
 
+/** A lease that was granted or renewed. */
 export interface GrantedLease {
+  /** The lease id. Pass it as the `lease` option of `put`. */
   readonly id: bigint
-  /** The granted TTL, at least 1000. */
+  /** The granted TTL in ms, at least 1000. */
   readonly ttlMs: number
+  /** The store's revision at the time of the call. */
   readonly revision: number
 }
 
+/** The result of {@link KeyValueStore.revokeLease}. */
 export interface RevokedLease {
   /** The number of deleted keys. At cluster version 1 this is at most 256, and later commands delete the rest. */
   readonly count: number
+  /** The store's revision after the call. */
   readonly revision: number
 }
 
+/** Options of {@link KeyValueStore.leaseInfo}. */
 export interface LeaseInfoOptions extends ReadOptions {
   /** Also list the attached keys. */
   readonly keys?: boolean
 }
 
+/** Describes a lease. */
 export interface LeaseInfo {
+  /** The lease id. */
   readonly id: bigint
+  /** The granted TTL in ms. */
   readonly ttlMs: number
   /** The lease lasts at least this much longer. */
   readonly remainingMs: number
+  /** The attached keys, if the `keys` option was set. */
   readonly keys: readonly Uint8Array[]
+  /** The store's revision at the time of the read. */
   readonly revision: number
 }
 
+/** Options of {@link KeyValueStore.watch}. */
 export interface WatchOptions {
   /**
    * The first revision to report, in the past or the future. Default: the next change. To miss nothing after a read, pass that read's
@@ -260,7 +308,7 @@ export interface WatchOptions {
   readonly fromRevision?: number
   /** Include each key's previous entry. */
   readonly previous?: boolean
-  /** Default: both. */
+  /** Report only puts or only deletes. Default: both. */
   readonly only?: 'puts' | 'deletes'
   /** Emit `progress` events while the keys do not change. */
   readonly progress?: boolean
@@ -268,6 +316,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal
 }
 
+/** A change to a watched key, or a `progress` event with the revision that the watch has reached. */
 export type WatchEvent =
   | {
       readonly type: 'put'
@@ -317,19 +366,27 @@ function encodeForJson(bytes: Uint8Array): [string, 'utf8' | 'base64'] {
 
 /** An entry as `JSON.stringify` and `balsactl get -o json` write it. Bytes that are not UTF-8 become base64. */
 export interface KeyValueJson extends KeyMetadata {
+  /** The key, encoded as `keyEncoding` says. */
   readonly key: string
+  /** `base64` if the key is not valid UTF-8. */
   readonly keyEncoding: 'utf8' | 'base64'
+  /** The value, encoded as `valueEncoding` says. */
   readonly value: string
+  /** `base64` if the value is not valid UTF-8. */
   readonly valueEncoding: 'utf8' | 'base64'
-  /** 16 hexadecimal digits, or null. */
+  /** The id of the attached lease as 16 hexadecimal digits, or null. */
   readonly lease: string | null
+  /** The store's revision at the time of the read. */
   readonly revision: number
+  /** See {@link KeyValue.ageMs}. */
   readonly ageMs: number | null
 }
 
 /** A key with its value and metadata. The caller owns the bytes. */
 export class KeyValue implements KeyMetadata {
+  /** The key's bytes. `keyText()` decodes them. */
   readonly key: Uint8Array
+  /** The value's bytes. `text()` and `json()` decode them. */
   readonly value: Uint8Array
   readonly createRevision: number
   readonly modRevision: number

@@ -9,9 +9,9 @@
  */
 export const DEFAULT_TXN_OPERATIONS = 128
 
-/** Longest key, in bytes. */
+/** The length of the longest key, in bytes. */
 export const MAX_KEY_BYTES = 8 * 1024
-/** Most bytes of key and value in one write, as etcd's request limit. */
+/** The default limit on the keys and values of one write, in bytes. It is the same as etcd's. */
 export const MAX_REQUEST_BYTES = 1536 * 1024
 /** Longest command as it goes into the log: what a replica must accept at least. */
 export const MAX_COMMAND_BYTES: number = MAX_REQUEST_BYTES + 256

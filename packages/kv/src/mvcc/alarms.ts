@@ -6,15 +6,16 @@ import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { readLease, unknownValue, writeLease } from './txn-codec.js'
 
 /**
- * `noSpace`: what would add is refused. `corrupt`: nothing is written. `full`: as `noSpace`; raised and cleared by the member itself, whose
- * quota is used up though the leader's is not.
+ * `noSpace` refuses writes that add data, and `corrupt` refuses all writes. `full` acts like `noSpace`; a member raises and clears it
+ * itself when its own quota is used up but the leader's is not.
  */
 export type AlarmKind = 'noSpace' | 'corrupt' | 'full'
 
-/** For whom it was raised is only told, never looked at. */
+/** An active alarm. It affects the whole cluster, whichever member it names. */
 export interface RaisedAlarm {
+  /** What the alarm blocks. */
   readonly kind: AlarmKind
-  /** 64 bits. */
+  /** The 64-bit id of the member that the alarm names. */
   readonly member: bigint
 }
 

@@ -7,6 +7,7 @@ import { decodeRecord, type KeyEntry, type KeyRecord, type StoredRecord } from '
 import { SortedEntries } from './sorted-entries.js'
 
 export const SORT_TARGETS = ['key', 'version', 'createRevision', 'modRevision', 'value'] as const
+/** A field by which a range can be sorted. */
 export type SortTarget = (typeof SORT_TARGETS)[number]
 
 /** Keys as etcd names them: `rangeEnd` empty = the single key; one zero byte = every key from `key` on; else key <= k < rangeEnd. */

@@ -40,21 +40,28 @@ export type AdminRequest =
 /** What concerns the cluster: any member that leads may be asked, and another one when that one falls silent. */
 export type LeaderRequest = Exclude<AdminRequest, { readonly type: 'stateHashes' }>
 
-/** `voter`, `learner`: as in the configuration. `witness`: votes and holds no data, or is on the way to it. */
+/** A `voter` votes and holds the data. A `learner` holds the data and does not vote. A `witness` votes and holds no data. */
 export type MembershipRole = 'voter' | 'learner' | 'witness'
 
-/** `joining`: becomes a voter by itself once it keeps up. `leaving`: goes when the change that is under way ends. */
+/**
+ * Whether a member is changing. One that is `joining` becomes a voter once it has caught up. One that is `leaving` is removed when the
+ * pending change completes.
+ */
 export type MembershipStage = 'settled' | 'joining' | 'leaving'
 
 /** One member, as its leader sees it. */
 export interface MemberDetail {
+  /** The member's id. */
   readonly id: number
+  /** The member's name. */
   readonly name: string
   /** Where peers reach it. */
   readonly address: string
   /** Where clients reach it; empty when unknown. */
   readonly clientAddress: string
+  /** Whether it votes and holds data. */
   readonly role: MembershipRole
+  /** Whether it is joining or leaving. */
   readonly stage: MembershipStage
   /** The member that this one replaces. */
   readonly replaces: number | null
@@ -72,12 +79,17 @@ export interface MemberDetail {
   readonly sending: 'self' | 'probe' | 'replicate' | 'snapshot'
 }
 
+/** The cluster's members, as the leader sees them. */
 export interface MembersView {
+  /** The cluster's id. */
   readonly clusterId: number
-  /** The member that answers. */
+  /** The id of the leader, which gave this view. */
   readonly leaderId: number
+  /** The leader's Raft term. */
   readonly term: number
+  /** The highest committed log index. */
   readonly commitIndex: number
+  /** Every member, including the leader. */
   readonly members: readonly MemberDetail[]
 }
 
@@ -87,6 +99,7 @@ export interface AlarmDetail extends RaisedAlarm {
   readonly byHand: boolean
 }
 
+/** The cluster's alarms. */
 export interface AlarmsView {
   /** The active alarms. */
   readonly alarms: readonly AlarmDetail[]

@@ -2,47 +2,70 @@
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { type MembershipRole, readMembershipRole, writeMembershipRole } from './admin.js'
 
+/** A member's current Raft role. */
 export type MemberRole = 'follower' | 'preCandidate' | 'candidate' | 'leader'
 
+/** One member of the cluster's configuration. */
 export interface MemberSummary {
+  /** The member's id. */
   readonly id: number
+  /** The member's name. */
   readonly name: string
   /** Where peers reach it. */
   readonly address: string
   /** Where clients reach it; empty when it serves none. */
   readonly clientAddress: string
+  /** Whether it votes and holds data. */
   readonly role: MembershipRole
 }
 
+/** One member's view of itself and the cluster. */
 export interface MemberStatus {
+  /** The cluster's id. */
   readonly clusterId: number
+  /** This member's id. */
   readonly memberId: number
+  /** This member's name. */
   readonly name: string
-  /** Version of the software. */
+  /** The release of Balsa that this member runs. */
   readonly version: string
   /** The cluster version that this member has applied. The client takes it from the handshake; a 0.1.0 member counts as 1. */
   readonly clusterVersion?: number
   /** The highest cluster version that this member supports and is allowed to use. */
   readonly maxClusterVersion?: number
+  /** This member's Raft role. */
   readonly role: MemberRole
+  /** This member's Raft term. */
   readonly term: number
-  /** Null when it knows of no leader. */
+  /** The leader's id, or null if this member knows no leader. */
   readonly leaderId: number | null
   /** Client address of the leader; empty when unknown. */
   readonly leaderAddress: string
+  /** The highest log index that this member knows to be committed. */
   readonly commitIndex: number
+  /** The highest log index that this member has applied. */
   readonly appliedIndex: number
+  /** The index of the first entry in this member's log. */
   readonly firstIndex: number
+  /** The index of the last entry in this member's log. */
   readonly lastIndex: number
+  /** The last log index that the newest snapshot covers, or 0 without one. */
   readonly snapshotIndex: number
+  /** The bytes of log that a snapshot taken now would free. */
   readonly logBytes: number
+  /** The store's revision on this member. */
   readonly revision: number
+  /** The number of keys. */
   readonly keys: number
+  /** The total size of the current keys and values. */
   readonly dataBytes: number
+  /** The number of open client sessions. */
   readonly sessions: number
-  /** Chain over all commands and results up to `stateHashIndex`: members with equal indexes and different hashes have diverged. */
+  /** A hash of all commands and results up to `stateHashIndex`. Members with equal indexes and different hashes have diverged. */
   readonly stateHash: string
+  /** The last log index that `stateHash` covers. */
   readonly stateHashIndex: number
+  /** The members in this member's configuration. */
   readonly members: readonly MemberSummary[]
 }
 

@@ -1,6 +1,8 @@
 /** One requirement of a port, as an executable check. Independent of any test framework: a case fails by rejecting. */
 export interface ConformanceCase {
+  /** The requirement, as a test title. */
   readonly name: string
+  /** Checks the requirement, and rejects if it is not met. */
   run(): Promise<void>
 }
 

@@ -4,15 +4,17 @@ import { type ConformanceCase, demand, demandBytes } from './case.js'
 
 /** What the suite needs from the implementation under test. */
 export interface FileSystemFixture {
+  /** The implementation under test. */
   readonly fileSystem: FileSystem
   /** An empty directory that exists. */
   readonly directory: string
-  /** Loses everything that was not synced, as a loss of power does. Absent where nobody can do that: such cases are left out. */
+  /** Discards everything that was not synced, as a power loss does. Without it, the cases that need it are left out. */
   readonly losePower?: () => void
   /** Releases everything, also after a failed case. */
   dispose(): Promise<void>
 }
 
+/** Which optional cases a fixture supports. */
 export interface FileSystemCapabilities {
   /** The fixture has `losePower`. */
   readonly canLosePower: boolean

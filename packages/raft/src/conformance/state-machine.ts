@@ -3,16 +3,17 @@ import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
 import { type ConformanceCase, demand } from './case.js'
 import { sameValue } from './same-value.js'
 
-/** What the suite needs to know of a state machine. */
+/** What the suite needs to know about a state machine. */
 export interface StateMachineFixture<Result, Query, Answer> {
   /** A fresh machine in its empty state. */
   create(): StateMachine<Result, Query, Answer> | Promise<StateMachine<Result, Query, Answer>>
-  /** At least 20, in the order in which they are applied. Together they must use everything that the machine can do. */
+  /** At least 20 commands, in the order in which they are applied. Together they must use every feature of the machine. */
   readonly commands: readonly Uint8Array[]
-  /** Together they must see the whole state: what no query shows, the suite can not compare. */
+  /** Queries that together return the whole state. The suite cannot compare what no query returns. */
   readonly queries: readonly Query[]
   /** Equality of results and of answers. Default: structural. */
   equal?(a: Result | Answer, b: Result | Answer): boolean
+  /** Releases a machine's resources after a case. */
   dispose?(machine: StateMachine<Result, Query, Answer>): Promise<void>
 }
 
@@ -259,7 +260,7 @@ async function failsWithItsInput<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> 
   demand(outcome === 'rejected', 'a restore whose input failed said that it succeeded')
 }
 
-/** The requirements of the StateMachine port. `fixture` is asked anew for every case. */
+/** Returns the test cases that every `StateMachine` must pass. `fixture` is called again for each case. */
 export function stateMachineConformance<Result, Query, Answer>(
   fixture: () => StateMachineFixture<Result, Query, Answer>,
 ): readonly ConformanceCase[] {

@@ -2,14 +2,11 @@ import type { Lane, Transport, TransportHandlers } from '../ports/transport.js'
 import { asMemberId, type Member, type MemberId } from '../types.js'
 import { type ConformanceCase, demand, demandBytes } from './case.js'
 
-/** What the suite needs from the implementation under test. The network must be calm: it loses nothing without reason. */
+/** What the suite needs from the implementation under test. Its network must not lose messages by itself. */
 export interface TransportFixture {
-  /**
-   * A started transport of this member and the address at which others reach it. A member may come again after its close, at another
-   * address.
-   */
+  /** Returns a started transport for this member, and its address. A closed member may start again at another address. */
   start(id: MemberId, handlers: TransportHandlers): Promise<{ readonly transport: Transport; readonly address: string }>
-  /** An address at which nobody answers. */
+  /** An address at which nothing listens. */
   readonly deadAddress: string
   /** Bytes that one lane to one peer may queue. At least 64 KiB and at most 4 MiB, so that the suite can fill it. */
   readonly maxQueuedBytes: number
@@ -218,7 +215,7 @@ const CASES: readonly (readonly [string, (fixture: TransportFixture) => Promise<
   ['leaves nothing running after close, and may be closed twice', leavesNothing],
 ]
 
-/** What every Transport must do. Each case runs on a fixture of its own. */
+/** Returns the test cases that every `Transport` must pass. Each case gets its own fixture. */
 export function transportConformance(createFixture: () => Promise<TransportFixture>): readonly ConformanceCase[] {
   return CASES.map(([name, check]) => ({
     name,

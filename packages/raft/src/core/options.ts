@@ -5,7 +5,9 @@ import type { MemberId } from '../types.js'
 
 /** Settings of one member's core. Times in ms of the driver's monotonic clock. */
 export interface CoreOptions {
+  /** This member's id. */
   readonly id: MemberId
+  /** The source of randomness for election timeouts. */
   readonly random: Random
   /** The interval between an idle leader's heartbeats. Default 50. */
   readonly heartbeatIntervalMs?: number
@@ -30,9 +32,11 @@ export interface CoreOptions {
   readonly noop?: boolean
   /** The most payload bytes in one AppendEntries. A larger entry is sent alone. */
   readonly maxMessageBytes?: number
+  /** The most entries in one AppendEntries. */
   readonly maxEntriesPerMessage?: number
   /** The most unacknowledged appends to one peer. */
   readonly maxInflightMessages?: number
+  /** The most unacknowledged payload bytes to one peer. */
   readonly maxInflightBytes?: number
   /**
    * The most uncommitted payload bytes; further proposals are refused as OVERLOADED. They are also refused while the leader's own disk lags
@@ -51,6 +55,7 @@ export interface CoreOptions {
    * leader change causes no snapshot transfer. 0 disables this.
    */
   readonly absenceMs?: number
+  /** The size of one chunk of a snapshot transfer. */
   readonly snapshotChunkBytes?: number
   /** The most unacknowledged snapshot bytes to one peer. One chunk is always allowed. */
   readonly snapshotWindowBytes?: number

@@ -10,8 +10,8 @@ interface Event {
 const DEFAULT_LIMIT_MS = 60_000
 
 /**
- * Time that stands still until it is told to move. Everything runs in the order (time, insertion), so the same calls always give the
- * same run. A deferred callback runs at the current time, behind everything that was already due.
+ * A clock for tests that moves only when told to. Callbacks run in order of time and then of insertion, so the same calls always give the
+ * same run. A deferred callback runs at the current time, after everything that was already due.
  */
 export class ManualClock implements Clock {
   #nowMs: number
@@ -82,7 +82,7 @@ export class ManualClock implements Clock {
     this.#nowMs = endMs
   }
 
-  /** Lets time pass, a millisecond at a time, until the promise settles, and gives what it gave. Throws after `limitMs`. */
+  /** Advances time a millisecond at a time until the promise settles, and returns its result. Throws after `limitMs`. */
   async settled<T>(work: Promise<T>, limitMs = DEFAULT_LIMIT_MS): Promise<T> {
     let settled = false
     const watched = work.finally(() => {

@@ -8,6 +8,7 @@ import type { Random } from '../ports/clock.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { type CrashMode, type FilePiece, MemoryFile, type NameChange, survivingChanges } from './memory-file.js'
 
+/** A file system call that a test can observe or make fail. */
 export type FileOperation =
   | 'open'
   | 'create'
@@ -30,8 +31,11 @@ export interface FileSystemEvent {
   readonly number: number
 }
 
+/** A failure to inject with {@link MemoryFileSystem.failNext}. */
 export interface FileFault {
+  /** The call that fails. */
   readonly operation: FileOperation
+  /** An I/O error, or a full disk. */
   readonly code: 'EIO' | 'ENOSPC'
   /** Only for paths that contain this. Default: every path. */
   readonly pathContains?: string
@@ -39,10 +43,11 @@ export interface FileFault {
   readonly times?: number
 }
 
+/** Options of {@link MemoryFileSystem}. */
 export interface MemoryFileSystemOptions {
   /** Bytes that fit, counted by the length of the files; a write beyond is DISK_FULL after the part that fits. Default: no limit. */
   readonly capacityBytes?: number
-  /** Syncs of files are over when `datasync` returns. Default: a promise says so. */
+  /** Makes `datasync` complete synchronously. By default it returns a promise. */
   readonly syncsAtOnce?: boolean
 }
 
@@ -62,13 +67,15 @@ interface MemoryDirectory {
 const parentOf = (path: string): string => (path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '')
 const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
+/** An in-memory `FileSystem` for tests. It tracks what is synced, and can simulate crashes, I/O errors and a full disk. */
 export class MemoryFileSystem implements FileSystem {
-  /** Called before every operation. A throw makes the operation fail with it: a test can stop the world at the n-th. */
+  /** Called before every operation. If it throws, the operation fails with that error. */
   beforeOperation: ((event: FileSystemEvent) => void) | null = null
-  /** When set, every datasync and syncDirectory waits for the promise it returns: a slow disk in the test's hand. */
+  /** If set, every `datasync` and `syncDirectory` waits for the promise that it returns, which simulates a slow disk. */
   beforeSync: ((path: string) => Promise<void>) | null = null
   readonly #directories = new Map<string, MemoryDirectory>()
   readonly #capacityBytes: number
+  /** Whether `datasync` completes synchronously. */
   readonly syncsAtOnce: boolean
   #faults: ActiveFault[] = []
   #operations = 0
@@ -80,11 +87,12 @@ export class MemoryFileSystem implements FileSystem {
     this.syncsAtOnce = options.syncsAtOnce ?? false
   }
 
-  /** Operations so far. */
+  /** The number of operations so far. */
   get operations(): number {
     return this.#operations
   }
 
+  /** A counter that increases with every crash. */
   get life(): number {
     return this.#life
   }
@@ -94,13 +102,13 @@ export class MemoryFileSystem implements FileSystem {
     this.#faults.push({ fault, left: fault.times ?? 1 })
   }
 
+  /** Removes the faults that `failNext` added. */
   clearFaults(): void {
     this.#faults = []
   }
 
   /**
-   * Loses what was not synced, as `mode` says; `random` decides the details. All open handles are dead afterwards, and a sync
-   * that was under way never completes.
+   * Discards unsynced changes as `mode` says; `random` decides the details. Open handles stop working, and pending syncs never complete.
    */
   crash(mode: CrashMode = 'lost', random: Random = { next: () => 0 }): void {
     this.#life += 1
@@ -120,12 +128,12 @@ export class MemoryFileSystem implements FileSystem {
     }
   }
 
-  /** Damages a byte at rest, in memory as well as on disk. */
+  /** Corrupts one byte of a file, both synced and unsynced. */
   flipBit(path: string, offset: number, bit: number): void {
     this.#file(path).flipBit(offset, bit)
   }
 
-  /** Cuts a file at rest, as something outside would. */
+  /** Truncates a file, as another program might. */
   cut(path: string, size: number): void {
     this.#file(path).cut(size)
   }
@@ -178,6 +186,7 @@ export class MemoryFileSystem implements FileSystem {
     return [...this.#directory(directory).live.keys()].sort()
   }
 
+  /** Whether a file or directory has this path. */
   async exists(path: string): Promise<boolean> {
     this.enter('exists', path)
     return this.#directories.has(path) || (this.#directories.get(parentOf(path))?.live.has(nameOf(path)) ?? false)
@@ -197,6 +206,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#change(directory, { from: nameOf(from), to: { name: nameOf(to), file } })
   }
 
+  /** Deletes a file. */
   async remove(path: string): Promise<void> {
     this.enter('remove', path)
     const directory = this.#directory(parentOf(path), path)
@@ -204,6 +214,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#change(directory, { from: nameOf(path), to: null })
   }
 
+  /** Makes the directory's created, renamed and removed names survive a crash. */
   async syncDirectory(path: string): Promise<void> {
     this.enter('syncDirectory', path)
     const directory = this.#directory(path)
@@ -214,7 +225,7 @@ export class MemoryFileSystem implements FileSystem {
 
   // --- for the handles ---
 
-  /** Counts an operation and lets it fail if it shall. */
+  /** Counts an operation, and throws if a fault applies to it. File handles call this. */
   enter(operation: FileOperation, path: string): void {
     this.#operations += 1
     this.beforeOperation?.({ operation, path, number: this.#operations })
@@ -225,6 +236,7 @@ export class MemoryFileSystem implements FileSystem {
     throw ioError(operation, path, active.fault.code)
   }
 
+  /** Waits for `beforeSync`. File handles call this. */
   async waitForSync(path: string): Promise<void> {
     const life = this.#life
     await this.beforeSync?.(path)

@@ -4,21 +4,22 @@ import type { Lane, Transport, TransportHandlers, VersionRange } from '../ports/
 import type { Member, MemberId } from '../types.js'
 import { commonVersion, PEER_PROTOCOL } from '../wire/handshake.js'
 
-/** What happens to messages on their way. */
+/** The loss, duplication and delay of messages. */
 export interface NetworkConditions {
   /** Probability in [0, 1] that a message is lost. */
   readonly dropRate: number
   /** Probability in [0, 1] that a message arrives twice. */
   readonly duplicateRate: number
-  /** Each message takes a time from this range. */
+  /** The shortest delay of a message. */
   readonly minDelayMs: number
+  /** The longest delay of a message. */
   readonly maxDelayMs: number
   /**
    * True: a lane keeps its order, as a TCP connection does (a duplicate comes behind the original). False: messages with a shorter delay
    * overtake others.
    */
   readonly ordered: boolean
-  /** Bytes under way per sender, receiver and lane; above that a message is dropped (in the control lane: the oldest ones). */
+  /** The most bytes in flight per sender, receiver and lane. Beyond that a message is dropped; in the control lane, the oldest one. */
   readonly maxQueuedBytes: number
 }
 
@@ -77,7 +78,7 @@ export class MemoryNetwork {
   readonly #queues = new Map<string, LaneQueue>()
   readonly #filters = new Set<PacketFilter>()
   readonly #counters = new Map<MemberId, TransportCounters>()
-  /** May be replaced at any time; holds for messages sent from then on. */
+  /** The conditions for messages that are sent from now on. May be replaced at any time. */
   conditions: NetworkConditions
 
   constructor(clock: Clock, random: Random, conditions: Partial<NetworkConditions> = {}) {
@@ -87,23 +88,24 @@ export class MemoryNetwork {
   }
 
   /**
-   * A transport for this member. It takes the place of an earlier one of the same id (a restarted member): what was under way to
-   * that one is lost. With an `address` only those who know it reach the member.
+   * Creates a transport for a member. It replaces an earlier one with the same id, whose messages in flight are lost. With an `address`,
+   * only members that know it reach this one.
    */
   transport(id: MemberId, address: string | null = null): Transport {
     return new MemoryTransport(this, id, address)
   }
 
-  /** Loses everything from `from` to `to` (one way), also what is under way. */
+  /** Drops all messages from `from` to `to`, in that direction only, including those in flight. */
   cut(from: MemberId, to: MemberId): void {
     this.#cuts.add(link(from, to))
   }
 
+  /** Undoes {@link MemoryNetwork.cut} for one direction. */
   restore(from: MemberId, to: MemberId): void {
     this.#cuts.delete(link(from, to))
   }
 
-  /** Members hear only members of their own group; those in no group hear nobody. Replaces all earlier cuts. */
+  /** Partitions the network into groups, and isolates members that are in none. Replaces all earlier cuts. */
   partition(...groups: readonly (readonly MemberId[])[]): void {
     this.#cuts.clear()
     const ids = new Set([...this.#transports.keys(), ...groups.flat()])
@@ -114,7 +116,7 @@ export class MemoryNetwork {
     }
   }
 
-  /** Cuts this member off in both directions, from everybody that has a transport now. */
+  /** Cuts a member off, in both directions, from every member that has a transport now. */
   isolate(id: MemberId): void {
     for (const other of this.#transports.keys()) {
       if (other === id) continue
@@ -128,7 +130,7 @@ export class MemoryNetwork {
     this.#cuts.clear()
   }
 
-  /** Every message must pass every filter. Returns what removes the filter. */
+  /** Adds a filter that every message must pass. Returns a function that removes it. */
   addFilter(filter: PacketFilter): () => void {
     this.#filters.add(filter)
     return () => this.#filters.delete(filter)

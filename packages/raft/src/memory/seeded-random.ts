@@ -18,7 +18,7 @@ function splitmix32(seed: number): () => number {
 
 /** The same numbers for the same seed, on every machine: sfc32 (C. Doty-Humphrey, PractRand). Not for secrets. */
 export class SeededRandom implements Random {
-  /** A safe integer. */
+  /** The seed, a safe integer. */
   readonly seed: number
   #a: number
   #b: number

@@ -6,6 +6,7 @@ import type { ReadOptions } from './read-options.js'
 
 /** Limits on how long a call waits. The first to trigger ends it. Without any, it waits for its result or until the replica stops. */
 export interface CallOptions {
+  /** Cancels the call. */
   readonly signal?: AbortSignalLike
   /** The timeout in ms. Default: none. */
   readonly timeoutMs?: number
@@ -13,6 +14,7 @@ export interface CallOptions {
   readonly untilMs?: number
 }
 
+/** Options of `Replica.propose`. */
 export interface ProposeOptions extends CallOptions {
   /** Whether a member that does not lead forwards this command to the leader. Default: the replica's `forwarding` option. */
   readonly forward?: boolean

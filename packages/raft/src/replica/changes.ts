@@ -11,6 +11,7 @@ import { type DescribeMember, refusalError } from './proposals.js'
 export interface MembershipChanged {
   /** The log index of the resulting configuration. */
   readonly index: LogIndex
+  /** The resulting configuration. */
   readonly configuration: Configuration
 }
 

@@ -30,10 +30,14 @@ export type ReplicaEvent =
   /** The reader of `events()` was too slow: this many events were left out here. */
   | { readonly type: 'overflow'; readonly lost: number }
 
+/** The name of a {@link ReplicaEvent}. */
 export type ReplicaEventType = ReplicaEvent['type']
+/** The {@link ReplicaEvent} with this name. */
 export type EventOf<T extends ReplicaEventType> = Extract<ReplicaEvent, { type: T }>
 
+/** Options of `Replica.events`. */
 export interface EventStreamOptions {
+  /** Ends the stream. */
   readonly signal?: AbortSignalLike
   /** How many events are buffered before an `overflow` replaces further ones. Default 1024. */
   readonly capacity?: number

@@ -10,16 +10,21 @@ import { cancelled, cancelledUnknown, isBytes, stopped } from './calls.js'
 
 /** The position of an applied command in the log, and the state machine's result. */
 export interface Proposed<Result> {
+  /** The command's log index. */
   readonly index: LogIndex
+  /** The term of its log entry. */
   readonly term: Term
+  /** What the state machine returned. */
   readonly result: Result
 }
 
 /** The result of `start`: the position that the command will have if it is committed. */
 export interface Started {
-  /** 0 when this member is not the leader. */
+  /** The command's log index, or 0 if this member is not the leader. */
   readonly index: LogIndex
+  /** This member's current term. */
   readonly term: Term
+  /** False if this member is not the leader, and appended nothing. */
   readonly isLeader: boolean
 }
 
@@ -27,9 +32,9 @@ export interface Started {
 export const AWAITED_BY: unique symbol = Symbol('awaitedBy')
 
 export interface ProposalLimits {
-  /** Bytes of one command. */
+  /** The size of the largest command. */
   readonly maxCommandBytes: number
-  /** Commands that wait for their result. */
+  /** The most commands that may wait for their result. */
   readonly maxPendingProposals: number
 }
 

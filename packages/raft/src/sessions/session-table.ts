@@ -16,7 +16,9 @@ export const MAX_SESSIONS = 64
 
 /** Carries results through snapshots. A result for which `encode` throws is left out. */
 export interface ResultCodec<Result> {
+  /** Serializes a command's result. */
   encode(result: Result): Uint8Array
+  /** Restores a result from what `encode` returned. */
   decode(bytes: Uint8Array): Result
 }
 

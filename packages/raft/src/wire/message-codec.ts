@@ -62,8 +62,8 @@ const COPY_LIMIT_BYTES = 16 * 1024
 const scratch = new ByteWriter(COPY_LIMIT_BYTES)
 
 /**
- * Which queue a message belongs in. Appends and their answers share one, so that answers keep the order of the appends; an answer to a
- * snapshot chunk is small and rare, and does not deserve a connection of its own.
+ * Returns the queue that a message belongs in. Appends and their responses share one, which keeps them in order. The response to a snapshot
+ * chunk is small and rare, and needs no connection of its own.
  */
 export function laneOf(message: Message): Lane {
   switch (message.type) {
@@ -77,7 +77,7 @@ export function laneOf(message: Message): Lane {
   }
 }
 
-/** Throws INVARIANT (fatal) for entries that are not contiguous or run backwards: such a message must not exist. */
+/** Serializes a message for a transport. Throws INVARIANT (fatal) if its entries are not contiguous and ascending. */
 export function encodeMessage(message: Message): Uint8Array {
   const bytes = encoded(message)
   if (message.type === 'appendEntries') remember(message, bytes)
@@ -273,7 +273,7 @@ function writeSnapshotMeta(writer: ByteWriter, meta: SnapshotMeta): void {
   writer.boolean(meta.form === 'state')
 }
 
-/** Throws MALFORMED (refused) unless the bytes are exactly one message that a member may send. */
+/** Parses what {@link encodeMessage} returned. Throws MALFORMED (refused) unless the bytes are exactly one valid message. */
 export function decodeMessage(bytes: Uint8Array): Message {
   const reader: ByteReader = new ByteReader(bytes, 'message')
   const code = reader.u8('type')

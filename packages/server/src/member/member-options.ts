@@ -14,9 +14,11 @@ import type { GrpcLimits } from '../transport/grpc/limits.js'
 import type { ClientListener, ClientTls } from '../listener/client-port.js'
 import { type Logger, SILENT_LOGGER } from '../base/logger.js'
 
-/** The options of `Member.start`; a `ServerConfig` satisfies them. Times are in ms and sizes in bytes. */
+/** Options of `Member.start`. Times are in ms and sizes in bytes. */
 export interface MemberOptions extends Partial<RequestLimits> {
+  /** This member's name. */
   readonly name: string
+  /** The directory for this member's files. It is created if it is missing. */
   readonly dataDir: string
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number
@@ -34,7 +36,9 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly snapshotFormat?: 'balsa' | 'etcd'
   /** `name` replaces another name in the data directory if the member is alone, or still at its peer address. Default false. */
   readonly allowRename?: boolean
+  /** The cluster's id, the same on every member. */
   readonly clusterId: number
+  /** This member's id. */
   readonly memberId: MemberId
   /**
    * The initial members, including this one; empty for a member that joins a cluster. An existing data directory has its own
@@ -47,19 +51,25 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly ports?: 'all' | 'peer' | 'client' | 'none'
   /** Polls instead of sleeping while a single read waits for peers. Default true. */
   readonly busyPolling?: boolean
+  /** Where to listen for the other members. */
   readonly listenPeer: Listener
+  /** Where to listen for clients. */
   readonly listenClient: ClientListener
+  /** Further addresses at which to listen for the other members. */
   readonly morePeerListeners?: readonly Listener[]
+  /** Further addresses at which to listen for clients. */
   readonly moreClientListeners?: readonly ClientListener[]
   /** Other addresses to try for the initial members. */
   readonly peerAddresses?: ReadonlyMap<MemberId, readonly string[]>
   /** For etcd's MemberList. Default: one URL each, from `advertisePeer` and `advertiseClient`. */
   readonly advertisePeerUrls?: readonly string[]
+  /** The client URLs that etcd's MemberList reports. Default: one URL, from `advertiseClient`. */
   readonly advertiseClientUrls?: readonly string[]
   /** Host names that HTTP requests without TLS may use. Default: all. */
   readonly allowedHttpHosts?: readonly string[]
   /** Serve the JSON gateway. Default true. */
   readonly gateway?: boolean
+  /** Limits of the gRPC server. */
   readonly grpcLimits?: Partial<GrpcLimits>
   /** Lifetime of a login token. Default: a day. */
   readonly tokenTtlMs?: number
@@ -76,7 +86,9 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly peerTls?: TlsSource | null
   /** Allows unauthenticated listeners beyond loopback. Default false. */
   readonly insecure?: boolean
+  /** The interval between an idle leader's heartbeats. */
   readonly heartbeatIntervalMs?: number
+  /** A follower starts an election after at least this long without the leader. */
   readonly electionTimeoutMs?: number
   /** Lease reads; the same on every member. Default: off (null). */
   readonly leaseReads?: { readonly maxClockDrift: number } | null
@@ -96,13 +108,15 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly watchProgressIntervalMs?: number
   /** CORS origins that may call the JSON gateway; `*` allows all. Default: none. */
   readonly corsOrigins?: readonly string[]
+  /** Limits on client connections and their requests. */
   readonly clientLimits?: Partial<ClientLimits>
+  /** Receives the member's log. */
   readonly logger?: Logger
   /** How often the state is compared with that of the other members. Default 5000. */
   readonly divergenceCheckMs?: number
   /** For fault injection in tests; must not be shared. Default: a new instance. */
   readonly stateMachine?: KvStateMachine
-  /** Default: the real one. */
+  /** The file system for the log and the tables. Default: that of the operating system. */
   readonly fileSystem?: FileSystem
 }
 

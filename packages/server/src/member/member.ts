@@ -54,10 +54,12 @@ export class Member implements AsyncDisposable {
     return this.#running.service
   }
 
+  /** The Raft replica. Applications should not need it. */
   get replica(): KvReplica {
     return this.#running.parts.replica
   }
 
+  /** The counters and histograms behind `/metrics`. */
   get metrics(): MemberMetrics {
     return this.#running.parts.metrics
   }
@@ -67,10 +69,12 @@ export class Member implements AsyncDisposable {
     return this.#running.clientAddress
   }
 
+  /** The absolute path of the data directory. */
   get dataDir(): string {
     return this.#lock.path
   }
 
+  /** Whether the member should receive traffic, and why. */
   get readiness(): Readiness {
     return this.#running.readiness
   }
@@ -102,6 +106,7 @@ export class Member implements AsyncDisposable {
     return this.#running.parts.peersUp.has(id)
   }
 
+  /** Returns this member's view of itself and the cluster. */
   status(): MemberStatus {
     return this.service.status()
   }

@@ -2,6 +2,7 @@ import { BalsaError, type Replica, type ReplicaStatus, type Term } from '@balsa/
 
 /** Whether the member should receive traffic. */
 export interface Readiness {
+  /** True if the member can serve requests. */
   readonly ready: boolean
   /** One line, for people and logs. */
   readonly reason: string

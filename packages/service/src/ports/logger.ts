@@ -2,9 +2,13 @@ import { BalsaError } from '@balsa/raft'
 
 /** A structured logger, such as pino. Each method takes the fields first, then the message. */
 export interface Logger {
+  /** Logs a detail for troubleshooting. */
   debug(fields: object, message: string): void
+  /** Logs a normal event. */
   info(fields: object, message: string): void
+  /** Logs a problem that the member works around. */
   warn(fields: object, message: string): void
+  /** Logs a problem that needs an operator. */
   error(fields: object, message: string): void
 }
 

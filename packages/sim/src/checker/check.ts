@@ -1,25 +1,32 @@
 import type { Model, Operation } from './model.js'
 import { search, type Stuck } from './search.js'
 
-/** `undecided`: the search was cut off by its budget. That is no pass. */
+/** The outcome of a check. `undecided` means that the search ran out of steps, and is not a pass. */
 export type Verdict = 'linearizable' | 'not linearizable' | 'undecided'
 
+/** Options of {@link checkHistory}. */
 export interface CheckOptions {
-  /** Most applications of the model, per key. Default 5,000,000. */
+  /** The most model steps to try for each key. Default 5,000,000. */
   readonly maxSteps?: number
 }
 
+/** The outcome for one key. */
 export interface KeyVerdict {
+  /** The key. */
   readonly key: string
+  /** Whether the key's operations are linearizable. */
   readonly verdict: Verdict
+  /** The number of operations on the key. */
   readonly operations: number
   /** What happened and why it is impossible, in lines; empty when it is linearizable. */
   readonly explanation: string
 }
 
+/** The outcome for a whole history. */
 export interface CheckResult {
-  /** The worst of all keys. */
+  /** The worst verdict of any key. */
   readonly verdict: Verdict
+  /** The number of operations in the history. */
   readonly operations: number
   /** Every key that is not known to be linearizable. */
   readonly failures: readonly KeyVerdict[]
@@ -28,8 +35,8 @@ export interface CheckResult {
 const DEFAULT_MAX_STEPS = 5_000_000
 
 /**
- * Is there an order of these operations that the model allows and real time permits? Each key is an object of its own and is checked
- * alone, which is exact: linearizability is local (Herlihy and Wing, theorem 1).
+ * Checks a history for linearizability: whether some order of its operations fits both the model and real time. Each key is checked alone,
+ * which is exact because linearizability is local (Herlihy and Wing, theorem 1).
  */
 export function checkHistory<State, Input, Output>(
   operations: readonly Operation<Input, Output>[],

@@ -29,7 +29,7 @@ interface Started {
   readonly input: RegisterInput
 }
 
-/** The operations of a history. Throws MALFORMED (refused) naming the line. */
+/** Parses the history format of `balsactl check-history`. Throws MALFORMED (refused) with the line number. */
 export function parseHistory(text: string): Operation<RegisterInput, RegisterOutput>[] {
   const underWay = new Map<number, Started>()
   const operations: Operation<RegisterInput, RegisterOutput>[] = []
@@ -67,7 +67,7 @@ export function parseHistory(text: string): Operation<RegisterInput, RegisterOut
   return operations
 }
 
-/** Parses and checks. */
+/** Parses a history with {@link parseHistory}, and checks it for linearizability. */
 export function checkJsonLines(text: string, options: CheckOptions = {}): CheckResult {
   return checkHistory(parseHistory(text), registerModel, options)
 }

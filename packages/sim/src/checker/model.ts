@@ -1,32 +1,40 @@
 /**
- * What one object may answer, as a sequential machine. The checker asks whether some order of the concurrent operations, compatible with
- * real time, makes this machine give exactly the answers that were seen (Herlihy and Wing, 1990).
+ * The sequential specification of one object. The checker looks for an order of the concurrent operations that fits real time, and in which
+ * the model returns the outputs that were seen (Herlihy and Wing, 1990).
  */
 export interface Model<State, Input, Output> {
+  /** The model's name. */
   readonly name: string
+  /** The state before the first operation. */
   readonly initial: State
   /**
-   * The state after the operation, or `undefined` when it could not have answered like that. `output` null: the answer is not known, so
-   * every answer is possible.
+   * Returns the state after the operation, or `undefined` if it cannot have had this output. A null `output` is unknown, and matches any.
    */
   step(state: State, input: Input, output: Output | null): State | undefined
   /** Equal for equal states. May differ for equal states at the price of more search, never be equal for different ones. */
   fingerprint(state: State): string | number
+  /** Describes a state, for explanations. */
   describeState(state: State): string
+  /** Describes an operation, for explanations. */
   describe(input: Input, output: Output | null): string
 }
 
 /** One call of one client. `calledAt` and `returnedAt` are positions in the order in which things happened, not times. */
 export interface Operation<Input, Output> {
+  /** Identifies the client. */
   readonly process: number
+  /** The key that the call concerns. */
   readonly key: string
+  /** What the client asked for. */
   readonly input: Input
-  /** Null: not known whether, or with which answer, it happened. */
+  /** The response, or null if the outcome is unknown. */
   readonly output: Output | null
+  /** The position of the call among all calls and returns. */
   readonly calledAt: number
-  /** Infinity: it never returned, so it may take effect at any later moment, or never. */
+  /** The position of the return. Infinity if it never returned, so that it may take effect at any later moment, or never. */
   readonly returnedAt: number
-  /** For people only. */
+  /** The time of the call. Used only in explanations. */
   readonly calledMs: number
+  /** The time of the return. Used only in explanations. */
   readonly returnedMs: number
 }

@@ -1,5 +1,6 @@
 import type { Model } from './model.js'
 
+/** A call on a register, for {@link registerModel}. */
 export type RegisterInput =
   | { readonly f: 'get' }
   | { readonly f: 'put'; readonly value: string }
@@ -8,12 +9,10 @@ export type RegisterInput =
   /** Writes `value` if the register holds `expected` (null = absent). */
   | { readonly f: 'cas'; readonly expected: string | null; readonly value: string }
 
-/**
- * What a register answered: `value` of a get (null = absent), `swapped` of a cas; writes answer nothing worth comparing.
- */
+/** A register's response: the `value` of a get (null if absent), or `swapped` of a cas. Those of other writes are not compared. */
 export type RegisterOutput = { readonly value: string | null } | { readonly swapped: boolean } | 'done'
 
-/** Absent, or a string. Exact: values are compared as they are. */
+/** The model of a register that is absent or holds a string. */
 export const registerModel: Model<string | null, RegisterInput, RegisterOutput> = {
   name: 'register',
   initial: null,

@@ -1,22 +1,24 @@
 import type { Model } from './model.js'
 import { quote } from './register.js'
 
-/** The versioned register of the course of 2025: a put names the version that it replaces; 0 creates. */
+/** A call on a versioned register. A put names the version that it replaces; 0 creates the key. */
 export type VersionedInput = { readonly f: 'get' } | { readonly f: 'put'; readonly value: string; readonly version: number }
 
 /**
- * `maybe`: the put was repeated and the repetition found another version, so the first try may have been what changed it.
- * `noKey`: a put with a version above 0 found nothing.
+ * A versioned register's response. `maybe`: a retried put found another version, possibly that of its own first attempt. `noKey`: a put
+ * with a version above 0 found no key.
  */
 export type VersionedOutput = { readonly value: string | null; readonly version: number } | 'ok' | 'version' | 'noKey' | 'maybe'
 
+/** The state of a versioned register. */
 export interface VersionedState {
+  /** The value, or null while the key is absent. */
   readonly value: string | null
   /** Writes so far; 0 while absent. */
   readonly version: number
 }
 
-/** Harder than the course's own model: the version that a get answered is compared too. */
+/** The model of a versioned register. It also compares the version that a get returned. */
 export const versionedModel: Model<VersionedState, VersionedInput, VersionedOutput> = {
   name: 'versioned register',
   initial: { value: null, version: 0 },

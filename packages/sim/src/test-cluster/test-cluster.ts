@@ -22,8 +22,9 @@ import { World } from '../world/world.js'
 import { SameAnswers } from './same-answers.js'
 import { SharedTime } from './shared-time.js'
 
+/** Options of `testCluster` for a `StateMachine`. */
 export interface TestClusterOptions<Result, Query, Answer> {
-  /** Members, 1 to 7. Default 3. */
+  /** The number of members, 1 to 7. Default 3. */
   readonly size?: number
   /** The source of all randomness: the same seed gives the same run. Default 1. */
   readonly seed?: number
@@ -33,8 +34,11 @@ export interface TestClusterOptions<Result, Query, Answer> {
   readonly fingerprint?: (machine: StateMachine<Result, Query, Answer>) => string
   /** Called each time a member has started, with its virtual clock and seeded randomness: start code that runs beside the replica here. */
   readonly opened?: (replica: SimReplica, ports: { readonly clock: Clock; readonly random: Random }) => void
+  /** Timeouts and sizes of the consensus protocol. */
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
+  /** When members take a snapshot, and how much of the log they keep. */
   readonly snapshots?: Partial<SnapshotPolicy>
+  /** Limits on commands, reads and snapshot transfers. */
   readonly limits?: Partial<ReplicaLimits>
   /** Delays, loss and duplication between members; may be changed later through `network`. */
   readonly network?: Partial<NetworkConditions>
@@ -73,6 +77,7 @@ function demandText(fingerprint: unknown): string {
  * that members return equal results, at every step. Every failure names the seed.
  */
 export class TestCluster<Result, Query, Answer> {
+  /** The seed that replays this run. */
   readonly seed: number
   readonly #world: World
   readonly #time: SharedTime
@@ -230,6 +235,7 @@ export class TestCluster<Result, Query, Answer> {
     this.#world.pause(this.#world.member(member))
   }
 
+  /** Resumes a paused member. */
   resume(member: number): void {
     this.#world.resume(this.#world.member(member))
   }
@@ -320,7 +326,7 @@ export class TestCluster<Result, Query, Answer> {
   }
 }
 
-/** See {@link TestCluster}. */
+/** Starts a {@link TestCluster}, and resolves when it has a leader. */
 export function testCluster<Result, Query, Answer>(
   options: TestClusterOptions<Result, Query, Answer>,
 ): Promise<TestCluster<Result, Query, Answer>> {

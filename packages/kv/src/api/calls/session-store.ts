@@ -328,7 +328,7 @@ export class SessionStore implements Store {
     return this.#write('revokeLease', options, revokeResult, () => ({ type: 'leaseRevoke', stamp: null, lease: toLease(id) }))
   }
 
-  /** Without a stamp: to renew twice does no harm. */
+  /** Renews a lease once. It needs no session, because a repeated renewal is harmless. */
   keepLeaseAlive(id: bigint, options: CallOptions = {}): Promise<GrantedLease> {
     return this.#run('keepLeaseAlive', options, false, (resolve, reject) => {
       const command = encodeCommand({ type: 'leaseKeepAlive', stamp: null, lease: toLease(id) })

@@ -2,8 +2,9 @@ import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../ke
 
 /** A lease that renews itself until it is released or lost. */
 export interface Lease extends AsyncDisposable {
+  /** The lease id. Pass it as the `lease` option of `put`. */
   readonly id: bigint
-  /** The granted TTL, at least 1000. */
+  /** The granted TTL in ms, at least 1000. */
   readonly ttlMs: number
   /**
    * Aborts before the cluster can expire the lease: 90% of the TTL after the last successful renewal was sent. It also aborts when the
@@ -22,6 +23,7 @@ export interface Lease extends AsyncDisposable {
   release(): Promise<void>
 }
 
+/** Options of {@link Coordination.lock}. */
 export interface LockOptions {
   /** How long the lock outlives a crashed holder. Default 10,000; at least 1000. */
   readonly ttlMs?: number
@@ -68,6 +70,7 @@ export interface Leadership extends Held {
   resign(): Promise<void>
 }
 
+/** Options of {@link Election.campaign}. */
 export interface CampaignOptions extends Omit<LockOptions, 'value'> {}
 
 /** A leader election. Candidates become leader in their order of arrival. */
@@ -100,8 +103,9 @@ export interface Lead extends Pick<Leadership, 'fence' | 'fencingToken' | 'isHel
   readonly signal: AbortSignal
 }
 
+/** Options of {@link Coordination.lead}. */
 export interface LeadOptions {
-  /** Default 10,000; at least 1000. */
+  /** How long the leadership outlives a crashed leader, in ms. Default 10,000; at least 1000. */
   readonly ttlMs?: number
   /** Stops leading: the function's signal aborts, and the next candidate takes over as soon as the function returns. */
   readonly signal?: AbortSignal

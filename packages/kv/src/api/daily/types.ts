@@ -12,16 +12,19 @@ import type {
   WriteOptions,
 } from '../key-value-store.js'
 
+/** Options of {@link Store.increment}. */
 export interface IncrementOptions extends CallOptions {
   /** If this call creates the key, the key expires after this time. Later increments do not extend it. */
   readonly ttlMs?: number
 }
 
+/** Options of {@link Store.update}. */
 export interface UpdateOptions extends WriteOptions {
   /** The key expires this long after the write. Default: the key keeps its current lease, if it has one. */
   readonly ttlMs?: number
 }
 
+/** Options of {@link Store.getMany}. */
 export interface GetManyOptions extends CallOptions {
   /** Read at this revision. Default: the current one. */
   readonly revision?: number
@@ -83,6 +86,7 @@ export interface Store extends KeyValueStore {
 /** The keys under one prefix. Close the store that it came from. */
 export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
 
+/** An event of {@link JsonStore.watch}, with a text key and a parsed value. */
 export type JsonEvent<T> =
   | { readonly type: 'put'; readonly key: string; readonly value: T; readonly revision: number }
   | { readonly type: 'delete'; readonly key: string; readonly revision: number }
@@ -92,8 +96,11 @@ export type JsonEvent<T> =
  * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a BigInt, a Map, a cycle).
  */
 export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
+  /** Returns the parsed value, or undefined if the key does not exist. */
   get(key: string, options?: GetOptions): Promise<T | undefined>
+  /** Reads the keys at one revision. The result has their order, with undefined for each missing key. */
   getMany(keys: readonly string[], options?: GetManyOptions): Promise<(T | undefined)[]>
+  /** Stores a value as JSON. */
   put(key: string, value: T, options?: PutOptions): Promise<PutResult>
   /** Like {@link Store.update}. `updater` must return the new value. */
   update(key: string, updater: (current: T | undefined) => T | Promise<T>, options?: UpdateOptions): Promise<T>

@@ -1,3 +1,5 @@
+export { GrpcCode } from './status.js'
+
 // Earlier releases exported these names, so they stay. Applications should not need them.
 export {
   /** @deprecated Internal. */ createGrpcServer,
@@ -13,4 +15,4 @@ export type {
   /** @deprecated Internal. */ StreamingCall,
 } from './method.js'
 export { /** @deprecated Internal. */ createNodeGrpcServer } from './node-grpc-server.js'
-export { /** @deprecated Internal. */ GrpcCode, /** @deprecated Internal. */ GrpcError } from './status.js'
+export { /** @deprecated Internal. */ GrpcError } from './status.js'

@@ -1,0 +1,53 @@
+// @ts-check
+/** `npm run docs:api`: writes the reference of the supported names to api-reference/. Needs a build. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { Application } from 'typedoc'
+import { createProgram, entries, exportsOf, isGenerated } from './api/surface.mjs'
+import { root } from './processes.mjs'
+
+const OUTPUT = join(root, 'api-reference')
+
+/** TypeDoc reads one module for each entry point, which exports only the supported names. @param {string} folder */
+function writeModules(folder) {
+  const supported = exportsOf(createProgram()).filter(
+    ({ isDeprecated, symbol }) => !isDeprecated && !symbol.declarations?.some((node) => isGenerated(node.getSourceFile().fileName)),
+  )
+  return entries().flatMap(({ name, declarations }, at) => {
+    const names = supported.filter(({ entry }) => entry === name).map((exported) => exported.name)
+    if (names.length === 0) return []
+    const file = join(folder, `${at}.ts`).replaceAll('\\', '/')
+    const module = relative(folder, declarations)
+      .replaceAll('\\', '/')
+      .replace(/\.d\.ts$/, '.js')
+    writeFileSync(file, `/** @module ${name} */\nexport { ${names.join(', ')} } from '${module}'\n`)
+    return [file]
+  })
+}
+
+const folder = mkdtempSync(join(root, 'packages/balsa/dist/api-'))
+try {
+  const entryPoints = writeModules(folder)
+  const tsconfig = join(folder, 'tsconfig.json')
+  const compilerOptions = { strict: true, module: 'nodenext', target: 'es2023', lib: ['es2023', 'esnext.disposable'], types: ['node'] }
+  writeFileSync(tsconfig, JSON.stringify({ compilerOptions, files: entryPoints }))
+  const typedoc = await Application.bootstrapWithPlugins({
+    name: 'Balsa',
+    entryPoints,
+    tsconfig,
+    readme: 'none',
+    disableSources: true,
+    excludeExternals: true,
+    excludeInternal: true,
+    excludeProtected: true,
+    // Signatures may mention internal types, which an application passes on without naming them.
+    validation: { notExported: false, invalidLink: true },
+  })
+  const project = await typedoc.convert()
+  if (project === undefined) throw new Error('docs:api: TypeDoc could not read the declarations')
+  typedoc.validate(project)
+  await typedoc.generateDocs(project, OUTPUT)
+  if (typedoc.logger.hasErrors() || typedoc.logger.hasWarnings()) process.exitCode = 1
+} finally {
+  rmSync(folder, { recursive: true })
+}
