@@ -161,6 +161,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/host/src/fs/lock-claim.ts', 'data-directory.test.ts, and tests/process/directory-lock.test.mjs'],
   ['packages/host/src/fs/system-lock.ts', 'data-directory.test.ts, and tests/process/directory-lock.test.mjs'],
   ['packages/host/src/fs/directory-wait.ts', 'tests/lifecycle/locked-directory.test.ts'],
+  ['packages/host/src/runtime/permissions.ts', 'tests/process/permission.test.mjs'],
   ['packages/server/src/auth/bcrypt-source.ts', 'passwords.test.ts beside it, and tests/process/loading.test.mjs'],
   ['packages/balsa/src/embedded/', 'cluster.test.ts in it, open-store.test.ts, and tests/process/embedded.test.mjs with real threads'],
   ['packages/kv/src/api/local-backend.ts', 'embedded-store.test.ts beside it'],

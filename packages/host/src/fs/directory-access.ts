@@ -4,9 +4,10 @@
  */
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { BalsaError, messageOf, shellWord } from '@balsa/raft'
 import { codeOf } from '../runtime/code-of.js'
+import { denialError, isDenial, isRestricted, notPermitted, requireNetwork } from '../runtime/permissions.js'
 import { isClaim } from './lock-claim.js'
 import { NodeFileSystem } from './node-file-system.js'
 
@@ -14,7 +15,7 @@ const OPEN_TO_OTHERS = 0o077
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
 const OWN_ENTRY =
-  /^(?:(?:identity|kind|peers|peer-positions)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
+  /^(?:(?:applied|identity|kind|peers|peer-positions)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
 const VOLUME_ENTRY =
   /^(?:lost\+found|\.(?:snapshots?|zfs|DS_Store|fseventsd|Trashes|Spotlight-V100)|System Volume Information|\$RECYCLE\.BIN)$/
 
@@ -29,8 +30,38 @@ const ownership = ({ uid, gid, mode }: Stats): string => `owner ${uid}, group ${
 const unusable = (directory: string, reason: string, hint: string): BalsaError =>
   new BalsaError('DATA_DIRECTORY', `cannot use data directory ${directory}: ${reason}`, { hint })
 
+/** Finds what Node's permission model would deny later, before anything is created. @throws CONFIG */
+async function requirePermissions(path: string): Promise<void> {
+  const missing = ['read', 'write'].filter(
+    (access) => ![path, join(path, 'tables')].every((each) => process.permission.has(`fs.${access}`, each)),
+  )
+  if (missing.length > 0) {
+    // A plain path grants a directory's contents only if the directory exists when Node.js starts.
+    throw notPermitted(
+      `use the data directory ${path}`,
+      missing.map((access) => `--allow-fs-${access}=${shellWord(join(path, '*'))}`).join(' '),
+    )
+  }
+  const exists = (await fs.stat(path).catch(() => null)) !== null
+  if (!exists && process.platform !== 'win32' && !process.permission.has('fs.read', dirname(path)))
+    throw notPermitted(
+      `fsync the parent of the new data directory ${path}`,
+      `--allow-fs-read=${shellWord(dirname(path))}, or create the directory first`,
+    )
+  const handle = await fs.open(exists ? path : dirname(path), 'r').catch(() => null)
+  try {
+    await handle?.datasync()
+  } catch (error) {
+    if (isDenial(error)) throw denialError('fsync its files', error)
+  } finally {
+    await handle?.close()
+  }
+  requireNetwork('listen on the socket that locks its data directory')
+}
+
 /** Returns the directory to work in. A symbolic link is resolved once, so changing it later cannot redirect a running member. */
 export async function resolveDirectory(path: string, { create }: { readonly create: boolean }): Promise<string> {
+  if (isRestricted()) await requirePermissions(path)
   const found = await fs.lstat(path).catch((cause: unknown) => {
     if (codeOf(cause) === 'ENOENT') return null
     throw unusable(path, messageOf(cause), 'Check the path and its permissions.')
@@ -49,7 +80,10 @@ export async function resolveDirectory(path: string, { create }: { readonly crea
       'Run as its owner, or give this user access (chown; in Kubernetes, securityContext.fsGroup).',
     )
   })
-  return found?.isSymbolicLink() === true ? fs.realpath(path) : path
+  if (found?.isSymbolicLink() !== true) return path
+  const target = await fs.realpath(path)
+  if (isRestricted()) await requirePermissions(target)
+  return target
 }
 
 /** Makes Balsa's files private and returns warnings about what remains open. The caller holds the directory lock. */

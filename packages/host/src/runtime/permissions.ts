@@ -1,0 +1,43 @@
+/** Node's permission model (`--permission`). What it denies is a matter of configuration, so errors name the missing flag. */
+import { BalsaError } from '@balsa/raft'
+import { codeOf } from './code-of.js'
+
+const FLAGS: Readonly<Record<string, string>> = {
+  FileSystemRead: '--allow-fs-read',
+  FileSystemWrite: '--allow-fs-write',
+  Net: '--allow-net',
+  WorkerThreads: '--allow-worker',
+}
+
+export const isRestricted = (): boolean => (process.permission as unknown) !== undefined
+
+export const isDenial = (error: unknown): boolean => codeOf(error) === 'ERR_ACCESS_DENIED'
+
+/** Versions before Node.js 25 do not restrict the network. */
+export const mayUseNetwork = (): boolean =>
+  !isRestricted() || !process.allowedNodeEnvironmentFlags.has('--allow-net') || process.permission.has('net')
+
+export const mayStartWorkers = (): boolean => !isRestricted() || process.permission.has('worker')
+
+/** `action` completes "does not allow Balsa to". */
+export const notPermitted = (action: string, flags: string, cause?: unknown): BalsaError =>
+  new BalsaError('CONFIG', `--permission does not allow Balsa to ${action}: add ${flags}`, {
+    hint: 'See docs/access.md, "Node\'s permission model".',
+    ...(cause === undefined ? {} : { cause }),
+  })
+
+/** The CONFIG error for an error that passes `isDenial`. */
+export function denialError(action: string, cause: unknown): BalsaError {
+  const { permission = '', resource = '' } = cause as { readonly permission?: string; readonly resource?: string }
+  const flag = FLAGS[permission]
+  if (flag !== undefined) return notPermitted(action, flag.includes('-fs-') && resource !== '' ? `${flag}=${resource}` : flag, cause)
+  return new BalsaError('CONFIG', `--permission does not allow Balsa to ${action}, and no flag of this Node.js grants that`, {
+    cause,
+    hint: 'Start this process without --permission, or run balsad in another process and use connect().',
+  })
+}
+
+/** @throws CONFIG */
+export function requireNetwork(action: string): void {
+  if (!mayUseNetwork()) throw notPermitted(action, '--allow-net')
+}
