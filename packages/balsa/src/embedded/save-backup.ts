@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { lstat, open, rename, rm } from 'node:fs/promises'
+import { lstat, open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { NodeFileSystem } from '@balsa/host'
 import { BalsaError, messageOf } from '@balsa/raft'
@@ -15,7 +15,8 @@ export async function saveBackup(path: string, state: () => AsyncIterable<Uint8A
   try {
     await createBackupFile(partial, state)
     const { head, fileBytes, sha256 } = await readSaved(partial)
-    await rename(partial, path)
+    // A virus scanner may have opened the new file, and this rename waits for it.
+    await new NodeFileSystem().rename(partial, path).catch((error: unknown) => Promise.reject(new Error(messageOf(error))))
     await new NodeFileSystem().syncDirectory(dirname(path))
     return { path, revision: head.revision, bytes: fileBytes, sha256 }
   } catch (cause) {

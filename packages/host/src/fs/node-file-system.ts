@@ -1,28 +1,16 @@
 import * as fs from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { promisify } from 'node:util'
 import { BalsaError, type FileHandle, type FileSystem } from '@balsa/raft'
 import { codeOf } from '../runtime/code-of.js'
+import { denialError, isDenial, isRestricted } from '../runtime/permissions.js'
+import { type FileCalls, handleCalls, isDirectory, isFile, POOL_CALLS } from './file-calls.js'
+import { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock, SYSTEM_CLOCK } from './passing-errors.js'
 import { SyncPlace } from './sync-place.js'
 
 const FILE_MODE = 0o600
 const DIRECTORY_MODE = 0o700
 const NO_SPACE = new Set(['ENOSPC', 'EDQUOT'])
-const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR } = fs.constants
-
-// The callback functions are about 1.5 times as fast as those of fs.promises, measured on fdatasync.
-const open = promisify(fs.open)
-const close = promisify(fs.close)
-const fsync = promisify(fs.fsync)
-const fdatasync = promisify(fs.fdatasync)
-const fstat = promisify(fs.fstat)
-const ftruncate = promisify(fs.ftruncate)
-const readdir = promisify(fs.readdir)
-const rename = promisify(fs.rename)
-const unlink = promisify(fs.unlink)
-const mkdir = promisify(fs.mkdir)
-const lstat = promisify(fs.lstat)
-const stat = promisify(fs.stat)
+const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, W_OK } = fs.constants
 
 const OPEN_FLAGS = {
   read: O_RDONLY | O_NOFOLLOW,
@@ -35,8 +23,9 @@ function systemCode(error: unknown): string {
   return typeof code === 'string' ? code : 'unknown'
 }
 
-/** The port's error for one of Node's: DISK_FULL or IO_ERROR (both fatal) with operation, path and system code in the text. */
+/** The port's error for one of Node's: DISK_FULL, CONFIG or IO_ERROR (all fatal) with operation, path and system code in the text. */
 export function fileError(operation: string, path: string, cause: unknown): BalsaError {
+  if (isDenial(cause)) return denialError(`${operation} ${path}`, cause)
   const code = systemCode(cause)
   // Callers retry after DISK_FULL, and a failed fsync must never be retried.
   if (NO_SPACE.has(code) && !operation.includes('sync')) {
@@ -48,6 +37,8 @@ export function fileError(operation: string, path: string, cause: unknown): Bals
   const hints: Readonly<Record<string, string>> = {
     EROFS: 'The file system is read-only. Check its mount options, and the system log for disk errors.',
     EACCES: 'Check owner and permissions.',
+    EBUSY: 'Another program keeps the file open. Exclude the data directory from virus scanners, indexers and backup tools.',
+    EPERM: 'Check the permissions, and exclude the data directory from virus scanners, indexers and backup tools.',
     EMFILE: 'Raise the limit of open files (ulimit -n).',
     ELOOP: 'Symbolic links are not followed here: give the real path.',
   }
@@ -59,20 +50,31 @@ async function attempt<Result>(operation: string, path: string, work: () => Prom
   try {
     return await work()
   } catch (cause) {
-    throw fileError(operation, path, cause)
+    throw cause instanceof BalsaError ? cause : fileError(operation, path, cause)
   }
+}
+
+/** What the files of one file system share. */
+interface Shared {
+  readonly calls: FileCalls
+  readonly retries: Retries
+  readonly syncPlace: SyncPlace
 }
 
 class NodeFileHandle implements FileHandle {
   readonly path: string
   readonly #descriptor: number
+  readonly #calls: FileCalls
+  readonly #retries: Retries
   readonly #syncPlace: SyncPlace
   #unsyncedBytes = 0
   #closed = false
 
-  constructor(path: string, descriptor: number, syncPlace: SyncPlace) {
+  constructor(path: string, descriptor: number, { calls, retries, syncPlace }: Shared) {
     this.path = path
     this.#descriptor = descriptor
+    this.#calls = calls
+    this.#retries = retries
     this.#syncPlace = syncPlace
   }
 
@@ -84,15 +86,17 @@ class NodeFileHandle implements FileHandle {
 
   async size(): Promise<number> {
     const descriptor = this.#open()
-    return (await attempt('stat', this.path, () => fstat(descriptor))).size
+    return (await attempt('stat', this.path, () => this.#calls.fstat(descriptor))).size
   }
 
   async read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
-    const descriptor = this.#open()
+    this.#open()
     const buffer = memory ?? new Uint8Array(length)
     let filled = 0
+    // The file may be closed between two attempts.
+    const once = (): Promise<number> => this.#calls.read(this.#open(), buffer.subarray(filled), position + filled)
     while (filled < length) {
-      const count = await attempt('read', this.path, () => readOnce(descriptor, buffer, filled, position + filled))
+      const count = await attempt('read', this.path, () => once().catch((error: unknown) => this.#retries.repeat(FAILED_READ, error, once)))
       if (count === 0) break
       filled += count
     }
@@ -101,17 +105,15 @@ class NodeFileHandle implements FileHandle {
 
   readSync(position: number, into: Uint8Array): number {
     const descriptor = this.#open()
-    let filled = 0
     try {
-      while (filled < into.length) {
-        const count = fs.readSync(descriptor, into, filled, into.length - filled, position + filled)
-        if (count === 0) break
-        filled += count
+      return readFully(descriptor, position, into)
+    } catch (error) {
+      try {
+        return this.#retries.repeatBlocking(FAILED_READ, error, () => readFully(descriptor, position, into))
+      } catch (cause) {
+        throw fileError('read', this.path, cause)
       }
-    } catch (cause) {
-      throw fileError('read', this.path, cause)
     }
-    return filled
   }
 
   write(position: number, data: Uint8Array): void {
@@ -130,7 +132,7 @@ class NodeFileHandle implements FileHandle {
     this.#unsyncedBytes = 0
     const startMs = performance.now()
     if (!this.#syncPlace.isHere(bytes)) {
-      return attempt('datasync', this.path, () => fdatasync(descriptor)).then(() =>
+      return attempt('datasync', this.path, () => this.#calls.fdatasync(descriptor)).then(() =>
         this.#syncPlace.took(bytes, performance.now() - startMs),
       )
     }
@@ -145,75 +147,97 @@ class NodeFileHandle implements FileHandle {
 
   async truncate(size: number): Promise<void> {
     const descriptor = this.#open()
-    await attempt('truncate', this.path, () => ftruncate(descriptor, size))
+    await attempt('truncate', this.path, () => this.#calls.ftruncate(descriptor, size))
   }
 
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    await attempt('close', this.path, () => close(this.#descriptor))
+    await attempt('close', this.path, () => this.#calls.close(this.#descriptor))
   }
 }
 
-function readOnce(descriptor: number, buffer: Uint8Array, offset: number, position: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    fs.read(descriptor, buffer, offset, buffer.length - offset, position, (error, count) =>
-      error === null ? resolve(count) : reject(error),
-    )
-  })
+function readFully(descriptor: number, position: number, into: Uint8Array): number {
+  let filled = 0
+  while (filled < into.length) {
+    const count = fs.readSync(descriptor, into, filled, into.length - filled, position + filled)
+    if (count === 0) break
+    filled += count
+  }
+  return filled
 }
 
 /**
  * Makes a directory and those above it that are missing; answers the uppermost that was made. Node's own `recursive` tries for ever where
  * there is a parent in which nothing can be made, as in /proc.
  */
-async function makeMissing(directory: string, hasParent = false): Promise<string | undefined> {
+async function makeMissing(calls: FileCalls, directory: string, hasParent = false): Promise<string | undefined> {
   try {
-    await mkdir(directory, DIRECTORY_MODE)
+    await calls.mkdir(directory, DIRECTORY_MODE)
     return directory
   } catch (error) {
     if (systemCode(error) === 'ENOENT' && !hasParent && dirname(directory) !== directory) {
-      const first = await makeMissing(dirname(directory))
-      const own = await makeMissing(directory, true)
+      const first = await makeMissing(calls, dirname(directory))
+      const own = await makeMissing(calls, directory, true)
       return first ?? own
     }
-    if (await isDirectory(directory)) return undefined
+    if (await calls.stat(directory).then(isDirectory, () => false)) return undefined
     throw error
   }
 }
 
-async function isDirectory(path: string): Promise<boolean> {
-  return (await stat(path).catch(() => null))?.isDirectory() ?? false
+interface System {
+  readonly calls?: FileCalls
+  readonly clock?: RetryClock
+}
+
+/** By the options of the constructor, whose signature is public. */
+const systems = new WeakMap<object, System>()
+
+/** A NodeFileSystem with other system calls, or another clock for its retries. */
+export function fileSystemOn(system: System, options: { readonly mayWait?: () => boolean } = {}): NodeFileSystem {
+  const own = { ...options }
+  systems.set(own, system)
+  return new NodeFileSystem(own)
 }
 
 /** Files of the operating system. Files are for the owner only (0600), directories too (0700); symbolic links to files are refused. */
 export class NodeFileSystem implements FileSystem {
-  readonly #syncPlace: SyncPlace
+  readonly #shared: Shared
+  readonly #calls: FileCalls
 
   /**
    * `mayWait`: whether the event loop has nothing better to do at present than to wait for a small sync of a quick disk; asked before each.
    * Default: it never may.
    */
-  constructor({ mayWait = () => false }: { readonly mayWait?: () => boolean } = {}) {
-    this.#syncPlace = new SyncPlace(mayWait)
+  constructor(options: { readonly mayWait?: () => boolean } = {}) {
+    const { calls = isRestricted() ? handleCalls() : POOL_CALLS, clock = SYSTEM_CLOCK } = systems.get(options) ?? {}
+    const mayWait = (calls.allowsBlockingSync ? options.mayWait : undefined) ?? (() => false)
+    this.#calls = calls
+    this.#shared = { calls, retries: new Retries(clock), syncPlace: new SyncPlace(mayWait) }
   }
 
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
-    const descriptor = await attempt('open', path, () => open(path, OPEN_FLAGS[mode], FILE_MODE))
-    // A directory can be opened for reading, too.
-    const stats = await attempt('stat', path, () => fstat(descriptor))
-    if (stats.isFile()) return new NodeFileHandle(path, descriptor, this.#syncPlace)
-    await attempt('close', path, () => close(descriptor))
-    throw new BalsaError('IO_ERROR', `open ${path}: not a regular file`)
+    const { calls, retries } = this.#shared
+    const once = (): Promise<number> => calls.open(path, OPEN_FLAGS[mode], FILE_MODE)
+    const descriptor = await attempt('open', path, () => once().catch((error: unknown) => retries.repeat(REFUSED_OPEN, error, once)))
+    try {
+      // A directory can be opened for reading, too.
+      if (isFile(await attempt('stat', path, () => calls.fstat(descriptor)))) return new NodeFileHandle(path, descriptor, this.#shared)
+      throw new BalsaError('IO_ERROR', `open ${path}: not a regular file`)
+    } catch (error) {
+      await attempt('close', path, () => calls.close(descriptor))
+      throw error
+    }
   }
 
   async list(directory: string): Promise<readonly string[]> {
-    return (await attempt('list', directory, () => readdir(directory))).sort()
+    return (await attempt('list', directory, () => this.#calls.readdir(directory))).sort()
   }
 
   async exists(path: string): Promise<boolean> {
     try {
-      await lstat(path)
+      await this.#calls.lstat(path)
       return true
     } catch (cause) {
       // Below a file there is nothing either.
@@ -224,7 +248,7 @@ export class NodeFileSystem implements FileSystem {
 
   /** The new names are durable when it resolves. */
   async makeDirectory(directory: string): Promise<void> {
-    const first = await attempt('make directory', directory, () => makeMissing(directory))
+    const first = await attempt('make directory', directory, () => makeMissing(this.#calls, directory))
     if (first === undefined) return
     for (let path = directory; ; path = dirname(path)) {
       await this.syncDirectory(dirname(path))
@@ -233,22 +257,36 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await attempt('rename', `${from} to ${to}`, () => rename(from, to))
+    await attempt('rename', `${from} to ${to}`, () => this.#change(from, () => this.#calls.rename(from, to)))
   }
 
   async remove(path: string): Promise<void> {
-    await attempt('remove', path, () => unlink(path))
+    await attempt('remove', path, () => this.#change(path, () => this.#calls.unlink(path)))
+  }
+
+  /** Repeats a refused change of the name `path`, unless the refusal has a cause that will not pass. */
+  async #change(path: string, once: () => Promise<void>): Promise<void> {
+    try {
+      await once()
+    } catch (error) {
+      const { calls, retries } = this.#shared
+      const mayPass = (): Promise<boolean> => calls.access(dirname(path), W_OK).then(async () => isFile(await calls.lstat(path)))
+      if (!REFUSED_CHANGE.codes.includes(systemCode(error))) throw error
+      // Windows may refuse to describe a file that is in use.
+      if (!(await mayPass().catch(() => process.platform === 'win32'))) throw error
+      await retries.repeat(REFUSED_CHANGE, error, once)
+    }
   }
 
   async syncDirectory(directory: string): Promise<void> {
     // Windows refuses to flush a directory handle; NTFS journals directory changes.
     if (process.platform === 'win32') return
     await attempt('sync directory', directory, async () => {
-      const descriptor = await open(directory, O_RDONLY | O_DIRECTORY)
+      const descriptor = await this.#calls.open(directory, O_RDONLY | O_DIRECTORY, 0)
       try {
-        await fsync(descriptor)
+        await this.#calls.fsync(descriptor)
       } finally {
-        await close(descriptor)
+        await this.#calls.close(descriptor)
       }
     })
   }

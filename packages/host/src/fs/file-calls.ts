@@ -1,0 +1,80 @@
+/** The asynchronous system calls behind `NodeFileSystem`. They reject with Node's own errors. */
+import * as fs from 'node:fs'
+import { promisify } from 'node:util'
+import { invariant } from '@balsa/raft'
+
+export interface FileStatus {
+  readonly size: number
+  readonly mode: number
+}
+
+export interface FileCalls {
+  /** Whether `fs.fdatasyncSync` may be called on the descriptors. */
+  readonly allowsBlockingSync: boolean
+  open(path: string, flags: number, mode: number): Promise<number>
+  close(descriptor: number): Promise<void>
+  fstat(descriptor: number): Promise<FileStatus>
+  /** Resolves to the number of bytes read. */
+  read(descriptor: number, into: Uint8Array, position: number): Promise<number>
+  ftruncate(descriptor: number, size: number): Promise<void>
+  fsync(descriptor: number): Promise<void>
+  fdatasync(descriptor: number): Promise<void>
+  stat(path: string): Promise<FileStatus>
+  lstat(path: string): Promise<FileStatus>
+  access(path: string, mode: number): Promise<void>
+  readdir(path: string): Promise<string[]>
+  mkdir(path: string, mode: number): Promise<unknown>
+  rename(from: string, to: string): Promise<void>
+  unlink(path: string): Promise<void>
+}
+
+export const isFile = ({ mode }: FileStatus): boolean => (mode & fs.constants.S_IFMT) === fs.constants.S_IFREG
+export const isDirectory = ({ mode }: FileStatus): boolean => (mode & fs.constants.S_IFMT) === fs.constants.S_IFDIR
+
+/** In Node's thread pool. The callback functions are about 1.5 times as fast as those of fs.promises, measured on fdatasync. */
+export const POOL_CALLS: FileCalls = {
+  allowsBlockingSync: true,
+  open: promisify(fs.open),
+  close: promisify(fs.close),
+  fstat: promisify(fs.fstat),
+  read: (descriptor, into, position) =>
+    new Promise((resolve, reject) => {
+      fs.read(descriptor, into, 0, into.length, position, (error, count) => (error === null ? resolve(count) : reject(error)))
+    }),
+  ftruncate: promisify(fs.ftruncate),
+  fsync: promisify(fs.fsync),
+  fdatasync: promisify(fs.fdatasync),
+  stat: promisify(fs.stat),
+  lstat: promisify(fs.lstat),
+  access: promisify(fs.access),
+  readdir: promisify(fs.readdir),
+  mkdir: promisify(fs.mkdir),
+  rename: promisify(fs.rename),
+  unlink: promisify(fs.unlink),
+}
+
+/** For `--permission`, under which Node.js syncs a file only through the FileHandle that it was opened with. */
+export function handleCalls(): FileCalls {
+  const handles = new Map<number, fs.promises.FileHandle>()
+  const handleOf = (descriptor: number): fs.promises.FileHandle => {
+    const handle = handles.get(descriptor)
+    invariant(handle !== undefined, 'the descriptor is open')
+    return handle
+  }
+  return {
+    ...POOL_CALLS,
+    allowsBlockingSync: false,
+    async open(path, flags, mode) {
+      const handle = await fs.promises.open(path, flags, mode)
+      handles.set(handle.fd, handle)
+      return handle.fd
+    },
+    close(descriptor) {
+      const handle = handleOf(descriptor)
+      handles.delete(descriptor)
+      return handle.close()
+    },
+    fsync: (descriptor) => handleOf(descriptor).sync(),
+    fdatasync: (descriptor) => handleOf(descriptor).datasync(),
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Repeats file operations that failed without changing anything, for errors that tend to pass. Writes and fsyncs are never repeated: after
+ * a failed fsync the system may have dropped the data, and would report success the next time.
+ */
+import { codeOf } from '../runtime/code-of.js'
+
+export interface RetryPolicy {
+  readonly codes: readonly string[]
+  readonly limitMs: number
+}
+
+/** On Windows, and on its drives seen from elsewhere, while a virus scanner, an indexer or a backup tool has the file open. */
+export const REFUSED_CHANGE: RetryPolicy = { codes: ['EPERM', 'EACCES', 'EBUSY'], limitMs: 30_000 }
+export const REFUSED_OPEN: RetryPolicy = { codes: ['EBUSY'], limitMs: 30_000 }
+/** Short, because a bad sector gives the same error and needs a repair, and because a synchronous read blocks the event loop meanwhile. */
+export const FAILED_READ: RetryPolicy = { codes: ['EIO', 'EAGAIN', 'EBUSY', 'EINTR', 'ENOMEM', 'ETIMEDOUT'], limitMs: 2000 }
+
+const LONGEST_PAUSE_MS = 100
+/** After a read has failed for good, the next ones are not repeated for this long: a scan would otherwise wait at every bad sector. */
+const NO_READ_RETRIES_MS = 10_000
+
+export interface RetryClock {
+  now(): number
+  sleep(ms: number): Promise<void>
+  block(ms: number): void
+}
+
+export const SYSTEM_CLOCK: RetryClock = {
+  now: () => performance.now(),
+  sleep: (ms) => new Promise((wake) => setTimeout(wake, ms)),
+  block: (ms) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms),
+}
+
+/** The retries of one file system. Each method is called after a first attempt has failed with `error`, and throws the last error. */
+export class Retries {
+  readonly #clock: RetryClock
+  #readsFailUntilMs = Number.NEGATIVE_INFINITY
+
+  constructor(clock: RetryClock) {
+    this.#clock = clock
+  }
+
+  async repeat<Result>(policy: RetryPolicy, error: unknown, attempt: () => Promise<Result>): Promise<Result> {
+    for (const pauseAfter = this.#pauses(policy); ; ) {
+      await this.#clock.sleep(pauseAfter(error))
+      try {
+        return await attempt()
+      } catch (next) {
+        error = next
+      }
+    }
+  }
+
+  repeatBlocking<Result>(policy: RetryPolicy, error: unknown, attempt: () => Result): Result {
+    for (const pauseAfter = this.#pauses(policy); ; ) {
+      this.#clock.block(pauseAfter(error))
+      try {
+        return attempt()
+      } catch (next) {
+        error = next
+      }
+    }
+  }
+
+  /** Returns a function that gives the pause before the next attempt, or throws the error if there is to be none. */
+  #pauses(policy: RetryPolicy): (error: unknown) => number {
+    const isRead = policy === FAILED_READ
+    const startMs = this.#clock.now()
+    let pauseMs = 0.5
+    return (error) => {
+      const nowMs = this.#clock.now()
+      if (!policy.codes.includes(String(codeOf(error))) || (isRead && nowMs < this.#readsFailUntilMs)) throw error
+      if (nowMs - startMs >= policy.limitMs) {
+        if (isRead) this.#readsFailUntilMs = nowMs + NO_READ_RETRIES_MS
+        throw error
+      }
+      pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)
+      return pauseMs
+    }
+  }
+}
