@@ -10,6 +10,7 @@ type State = { calls: [id: number, caller: number, runner: number, needed: numbe
 type Simulation = Awaited<ReturnType<typeof simulate<State>>>
 
 const RELEASES = 6
+const ascending = (a: number, b: number) => a - b
 const lengthOf = ({ calls }: State) => calls.length
 
 /** Every release adds a field and a migration. The odd ones are compatible. */
@@ -170,7 +171,7 @@ it.each(Array.from({ length: COUNT }, (_, at) => FIRST + at))(
       calls.filter(([, , runner, needed]) => runner < needed),
       'old code ran on migrated state',
     ).toEqual([])
-    expect(calls.map(([id]) => id).sort()).toEqual(scenario.acknowledged.sort())
+    expect(calls.map(([id]) => id).sort(ascending)).toEqual(scenario.acknowledged.sort(ascending))
     expect(
       calls.some(([, caller, , needed]) => caller < needed),
       'no old member was called after a migration',

@@ -1,6 +1,6 @@
 /**
- * Takes this member's calls to an executor, normally the leader's (routing.ts). An attempt succeeds when this member applies its outcome, so
- * the caller's next stale read sees it. Any doubt ends the attempt with an unknown outcome, and the `SessionProposer` repeats it.
+ * Takes this member's calls to an executor, normally the leader's (routing.ts). An attempt succeeds when this member applies its outcome,
+ * so the caller's next stale read sees it. Any doubt ends the attempt with an unknown outcome, and the `SessionProposer` repeats it.
  *
  *   peer call  [encoded session commands, the `Caution` of each, `ProgramId`, whether to run them without leading]
  *   response   for each, null once the runner has applied it, or [code, message, `Verdict`]

@@ -5,6 +5,7 @@
  * next schema. Like any batch, it takes effect only on the state version that it was computed on, so a field is added once.
  */
 import { BalsaError, messageOf } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { BatchRecord, Schema } from './entries.js'
 import { addFields, type Field, fieldsOf, missingFields, restoreBuffers } from './fields.js'
 import type { MemberContext } from './member-context.js'
@@ -118,7 +119,16 @@ export class Migrator {
       const next = { required: this.#required([...migrated, migration]), fields: schema?.fields?.filter(isKept) ?? null }
       records.push({ schema: next, changes: NO_CHANGES })
     }
-    return { records, report: () => context.ports.logger.info({ migration }, 'migration applied') }
+    const isUnguarded = records.length === 1 && hasRule(context.ownVersion, 'guardedCommands')
+    const report = (): void => {
+      context.ports.logger.info({ migration }, 'migration applied')
+      if (!isUnguarded || context.program.migrations.get(migration)?.compatible === true) return
+      context.ports.logger.error(
+        { migration },
+        'until all members support cluster version 4, those without this migration still run commands',
+      )
+    }
+    return { records, report }
   }
 
   #runMigration(name: string): Changes {

@@ -37,6 +37,17 @@ describe('during a deploy', () => {
     expect([await deposit(first), await deposit(second), await deposit(leader)]).toEqual([510, 515, 520])
   })
 
+  it('below cluster version 4, new code still runs its own calls, and says what it cannot prevent', async () => {
+    const releases = new Map<number, Release>()
+    const held = { ...DOLLARS, maxClusterVersion: 3 }
+    const { call, follower, restart, errors } = await simulate<State>((member) => releases.get(member) ?? held)
+    const member = await follower()
+    await call(member, 'deposit', 10)
+    releases.set(member, CENTS)
+    await restart(member)
+    expect([await call(member, 'deposit', 5), errors]).toEqual([1500, [expect.stringContaining('until all members support')]])
+  })
+
   it('calls wait while no member with the migration is up', async () => {
     const { cluster, leader, first, deploy, deposit } = await bank()
     await deploy(first, CENTS)
