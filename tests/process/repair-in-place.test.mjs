@@ -55,7 +55,8 @@ const logged = ({ logFile }, text) => until(() => readFileSync(logFile, 'utf8').
 
 test('one good state is enough, although the damaged members have the longer log', async (context) => {
   const { cluster, store, stopAll } = await started(context, 3)
-  const isCompacted = () => cluster.members.every(({ dataDir }) => !readdirSync(dataDir).includes('wal-0000000000000001.log'))
+  const isCompacted = () =>
+    cluster.members.every(({ dataDir }) => !readdirSync(dataDir).some((name) => name.startsWith('wal-0000000000000001.')))
   await until(() => store.put('large', Buffer.alloc(512 * 1024)).then(isCompacted), { what: 'log compaction', timeoutMs: TIMEOUT_MS })
   const good = cluster.member('n1')
   const damaged = cluster.members.filter((member) => member !== good)

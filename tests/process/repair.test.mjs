@@ -32,7 +32,9 @@ async function started(context, flags = []) {
   /** Makes the members drop their first log segment. */
   const churn = async () => {
     const isCompacted = () =>
-      cluster.members.every(({ child, dataDir }) => child === null || !readdirSync(dataDir).includes('wal-0000000000000001.log'))
+      cluster.members.every(
+        ({ child, dataDir }) => child === null || !readdirSync(dataDir).some((name) => name.startsWith('wal-0000000000000001.')),
+      )
     await until(() => store.put('large', Buffer.alloc(512 * 1024)).then(isCompacted), { what: 'log compaction', timeoutMs: PATIENCE_MS })
   }
   return { cluster, store, write, churn }
@@ -81,7 +83,7 @@ async function checkRepaired(cluster, member, method) {
 const stopAll = (cluster) => Promise.all(cluster.members.map((member) => cluster.stop(member, PATIENCE_MS)))
 
 for (const { what, folder, ending, method, isCompacted = false } of [
-  { what: 'log entry', folder: '', ending: '.log', method: 'patch' },
+  { what: 'log entry', folder: '', ending: '.wal', method: 'patch' },
   { what: 'value', folder: 'tables', ending: '.seg', method: 'rebuild' },
   { what: 'value that the log no longer holds', folder: 'tables', ending: '.seg', method: 'patch', isCompacted: true },
 ]) {
@@ -149,7 +151,7 @@ test('two of three members are beyond repair: they stop, and recover keeps the t
   await checkAll(cluster)
   await stopAll(cluster)
   const lost = cluster.members.slice(0, 2)
-  for (const { dataDir } of lost) damage(dataDir, '.log', 'BALW')
+  for (const { dataDir } of lost) damage(dataDir, '.wal', 'BALW')
   for (const member of cluster.members) await cluster.start(member)
   for (const member of lost) {
     await until(() => member.child === null, { what: `${member.name} to stop`, timeoutMs: PATIENCE_MS })

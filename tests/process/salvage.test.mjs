@@ -22,7 +22,7 @@ async function written(name, open) {
   const first = await open({ dataDir, maxLogBytes: 1_000_000 })
   await first.put(KEYS[0], valueOf('overwritten'))
   for (const key of KEYS) await first.put(key, valueOf(key))
-  while (readdirSync(dataDir).includes('wal-0000000000000001.log')) await first.put('padding', Buffer.alloc(1_000_000))
+  while (readdirSync(dataDir).some((name) => name.startsWith('wal-0000000000000001.'))) await first.put('padding', Buffer.alloc(1_000_000))
   await first.close()
   cpSync(join(dataDir, 'tables'), `${dataDir}.tables`, { recursive: true })
   const second = await open({ dataDir })

@@ -26,7 +26,7 @@ function slowToClose(gate: Promise<void>) {
   fileSystem.open = async (path, mode) => {
     const handle = await openFile(path, mode)
     const close = handle.close.bind(handle)
-    if (path.endsWith('.log')) handle.close = () => (state.isArmed ? gate.then(close) : close())
+    if (/wal-\d+\.\w+$/.test(path)) handle.close = () => (state.isArmed ? gate.then(close) : close())
     return handle
   }
   return state

@@ -4,7 +4,7 @@ import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
 import { crc32 as plainCrc32 } from './crc32.js'
 import { decodeRecord, type LogRecord } from './record.js'
-import { decodeSegmentHeader, FIRST_BATCH_OFFSET, segmentName, segmentNumbers } from './segment.js'
+import { decodeSegmentHeader, FIRST_BATCH_OFFSET, segmentNameIn, segmentNumbers } from './segment.js'
 import { SegmentScanner } from './segment-scanner.js'
 
 export type DumpedRecord =
@@ -27,8 +27,9 @@ export async function* dumpLog(
   directory: string,
   crc32: Crc32 = plainCrc32,
 ): AsyncGenerator<DumpedRecord, void, undefined> {
-  for (const number of segmentNumbers(await fileSystem.list(directory))) {
-    const path = `${directory}/${segmentName(number)}`
+  const names = await fileSystem.list(directory)
+  for (const number of segmentNumbers(names)) {
+    const path = `${directory}/${segmentNameIn(names, number)}`
     try {
       yield* dumpSegment(fileSystem, path, crc32)
     } catch (error) {

@@ -19,7 +19,7 @@ import { readEntriesFromDisk } from './log-reader.js'
 import { LogState } from './log-state.js'
 import { HeadOrigin, type LogHead, SECTOR_BYTES } from './record.js'
 import { checkIdentity, type RecoveredLog, recoverLog } from './recovery.js'
-import { isSegmentName, isSpareName, segmentName, segmentNumbers } from './segment.js'
+import { isSegmentName, isSpareName, segmentNameIn, segmentNumbers } from './segment.js'
 import { type DurablePosition, MAX_SEGMENT_BYTES, SegmentWriter, type WriterOptions } from './segment-writer.js'
 import { FileSnapshotStore, isInstalledName, isSnapshotName } from './snapshot-store.js'
 import { SparePool } from './spare-pool.js'
@@ -27,7 +27,9 @@ import type { Storage } from './storage.js'
 import { Wal } from './wal.js'
 import { placeLog, refuseForeignLog } from './wal-directory.js'
 
+/** Options of {@link DurableStorage.open}. */
 export interface DurableStorageOptions {
+  /** The file system that holds `directory`. */
   readonly fileSystem: FileSystem
   /** Created if missing. The host's directory lock must ensure that no other process uses it. */
   readonly directory: string
@@ -36,9 +38,11 @@ export interface DurableStorageOptions {
    * missing or foreign directory is an error (DATA_DIRECTORY).
    */
   readonly walDirectory?: string | undefined
+  /** The cluster and member that the directory belongs to. */
   readonly identity: Identity
   /** Used only for a new directory. It must be the same on all initial members, and empty on a joining member. */
   readonly initialConfiguration: Configuration
+  /** The checksum function. */
   readonly crc32: Crc32
   /**
    * A random number for a new directory, kept secret from clients. It identifies the directory to peers and salts the log. With the default
@@ -55,8 +59,11 @@ export const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
 const SMALLEST_SEGMENT_BYTES = 4096
 const DEFAULT_CACHE_BYTES = 8 * 1024 * 1024
 
+/** A replica's write-ahead log and snapshots, in files. Pass it as the `storage` of `Replica.open`. */
 export class DurableStorage implements Storage {
+  /** The term, vote, log range and snapshot that were found at the opening. */
   readonly recovered: Storage['recovered']
+  /** The snapshot files. */
   readonly snapshots: FileSnapshotStore
   /** The position of a torn write from the last crash, for diagnosis. */
   readonly tornAt: { readonly path: string; readonly offset: number } | null
@@ -84,8 +91,9 @@ export class DurableStorage implements Storage {
    * IO_ERROR or SYNC_FAILED (all fatal), or INVALID (refused) for bad options.
    */
   static async open(given: DurableStorageOptions): Promise<DurableStorage> {
-    const { fileSystem, identity, crc32 } = given
-    const { incarnation, directory, home, isNew, restrictions } = await locate(given)
+    const { fileSystem, crc32 } = given
+    const { incarnation, directory, home, isNew, restrictions, hasSafeNames = false } = await locate(given)
+    const identity = { ...given.identity, hasSafeNames }
     const walDirectory = given.walDirectory === given.directory ? undefined : given.walDirectory
     if (isNew && walDirectory !== undefined) {
       await refuseForeignLog(fileSystem, walDirectory)
@@ -108,7 +116,7 @@ export class DurableStorage implements Storage {
     const log = await recoverLog({ ...files, cacheBytes, snapshot: snapshots.latest }, logNames)
     await spares.removeLeftovers(logNames)
     if (log !== null) base = log.headConfiguration
-    const opened = log === null ? await createLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest)
+    const opened = log === null ? await createLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest, logNames)
     // Safe only now that the current store has been verified.
     if (!isNew) await clearOtherHomes(fileSystem, given.directory, home)
     if (isNew) await writeIdentity(fileSystem, directory, { ...identity, incarnation, home: 0 }, crc32)
@@ -159,6 +167,16 @@ export class DurableStorage implements Storage {
     }
   }
 
+  /** Renames the segments to `.wal`. The identity file must already say so. */
+  useSafeNames(): Promise<void> {
+    return this.#wal.useSafeNames()
+  }
+
+  /** See `Wal.replace`. Always rejects: with `ended` if the log was replaced. */
+  replaceLog(take: (lastIndex: LogIndex) => Promise<SnapshotMeta>, ended: BalsaError): Promise<void> {
+    return this.#wal.replace(take, ended)
+  }
+
   /** A live view: copy it to keep a value. */
   get durablePosition(): DurablePosition {
     return this.#writer.durable
@@ -168,6 +186,7 @@ export class DurableStorage implements Storage {
     return this.#wal.state.bytes
   }
 
+  /** Closes the files. */
   async close(): Promise<void> {
     await this.#wal.close()
     await this.snapshots.close()
@@ -190,6 +209,7 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   readonly home: number
   readonly incarnation: number
   readonly isNew: boolean
+  readonly hasSafeNames?: boolean | undefined
   readonly restrictions?: { readonly voteFloor?: Term; readonly restoredTerm?: Term }
 }> {
   await fileSystem.makeDirectory(directory)
@@ -205,7 +225,14 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   const home = homeOf(directory, stored.home)
   if (home !== directory) await fileSystem.syncDirectory(home)
   const restrictions = repair === undefined ? {} : repair.stage === 'restored' ? { restoredTerm: repair.term } : { voteFloor: repair.term }
-  return { directory: home, home: stored.home, incarnation: stored.incarnation, isNew: false, restrictions }
+  return {
+    directory: home,
+    home: stored.home,
+    incarnation: stored.incarnation,
+    isNew: false,
+    restrictions,
+    hasSafeNames: stored.hasSafeNames,
+  }
 }
 
 /** Removes the leftovers of forcing a new cluster (refound.ts): the old store, or an incomplete new one. */
@@ -264,11 +291,12 @@ async function resumeLog(
   options: WriterOptions,
   log: RecoveredLog,
   snapshot: SnapshotMeta | null,
+  names: readonly string[],
 ): Promise<{ readonly writer: SegmentWriter; readonly state: LogState }> {
   const writer = await SegmentWriter.resume(options, log.place)
   let { state } = log
   // Safe only now that the later segments have been verified.
-  for (const number of log.leftovers) await options.fileSystem.remove(`${options.directory}/${segmentName(number)}`)
+  for (const number of log.leftovers) await options.fileSystem.remove(`${options.directory}/${segmentNameIn(names, number)}`)
   const { hardState } = state
   // A snapshot can become durable before its term does. This member has sent no vote in that term, because a vote is sent only once it is
   // durable.

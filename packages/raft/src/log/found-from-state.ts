@@ -5,6 +5,7 @@
  */
 import { BalsaError, invariant } from '../errors.js'
 import { asIndex, asTerm, type Configuration, type Identity } from '../types.js'
+import { hasRule } from '../version-rules.js'
 import { findIdentity, makeHome, writeIdentity } from './identity-file.js'
 import { HeadOrigin } from './record.js'
 import { SegmentWriter } from './segment-writer.js'
@@ -28,6 +29,8 @@ export interface FoundOptions extends StoreOptions {
   /** The initial configuration, which must be the same on all members. */
   readonly configuration: Configuration
   readonly state: FoundingState
+  /** The cluster version of the state. From 3 on, files get names that clean-up tools leave alone. Default 1. */
+  readonly clusterVersion?: number
   /** Length of a segment file; see DurableStorageOptions. Default 16 MiB. */
   readonly segmentBytes?: number
 }
@@ -41,7 +44,8 @@ const FIRST_TERM = asTerm(1)
  * run it again.
  */
 export async function foundFromState(options: FoundOptions): Promise<void> {
-  const { fileSystem, directory, crc32, identity, incarnation, configuration, segmentBytes = DEFAULT_SEGMENT_BYTES } = options
+  const { fileSystem, directory, crc32, incarnation, configuration, clusterVersion = 1, segmentBytes = DEFAULT_SEGMENT_BYTES } = options
+  const identity = { ...options.identity, hasSafeNames: hasRule(clusterVersion, 'logExtension') }
   if ((await findIdentity(fileSystem, directory, crc32)) !== null) {
     throw new BalsaError('DATA_DIRECTORY', `${directory} belongs to a member already`, { hint: 'Keep it, and use a new directory.' })
   }
@@ -49,6 +53,7 @@ export async function foundFromState(options: FoundOptions): Promise<void> {
   const index = asIndex(options.state.index)
   const { timeMs, chunks } = options.state
   const snapshots = await FileSnapshotStore.open({ fileSystem, directory: home, identity, crc32 }, [])
+  if (hasRule(clusterVersion, 'snapshotExtension')) await snapshots.dropLegacyExtension()
   await snapshots.write({ index, term: FIRST_TERM, timeMs, configuration }, chunks)
   await snapshots.close()
   const writer = await SegmentWriter.create(

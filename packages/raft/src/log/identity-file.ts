@@ -1,10 +1,12 @@
 /**
- * The file `identity`: the owner of the directory. 40 bytes: u32 crc over bytes 4..39 | u32 magic "BALI" | u32 version (2) | u32 home |
+ * The file `identity`: the owner of the directory. 40 bytes: u32 crc over bytes 4..39 | u32 magic "BALI" | u32 version | u32 home |
  * u64 clusterId | u64 memberId | u64 incarnation.
  *
  * The incarnation is drawn at random when the directory is made, so that peers notice a replaced directory (0: none was
  * given). Log and snapshots are beside the file when `home` is 0, else in the folder `store-<home>`: a recovery from a lost quorum
  * builds a whole new store in a folder of its own and then replaces this file, which switches between them atomically.
+ *
+ * The version is 2, or 3 once segments may end in `.wal`. Releases up to 0.3.0 refuse version 3; they would take the log for lost.
  *
  * During a repair a trailer follows, under the same checksum: u8 stage (1 lost, 2 reset, 3 catch-up, 4 restored). Stages 2 and 3 add
  * u64 term | u64 leader | configuration, and stage 4 adds u64 term. Release 0.1.0 accepts exactly 40 bytes and 0.2.0 only stages 1 to 3,
@@ -23,6 +25,7 @@ import { replaceFile } from './replace-file.js'
 export const IDENTITY_NAME = 'identity'
 const MAGIC = 0x494c4142
 const FORMAT_VERSION = 2
+const SAFE_NAMES_VERSION = 3
 const FILE_BYTES = 40
 const MAX_FILE_BYTES = 1024 * 1024
 
@@ -50,6 +53,8 @@ export interface StoredIdentity extends Identity {
   readonly incarnation: number
   /** Number of the folder that log and snapshots are in; 0 = beside the identity file. */
   readonly home: number
+  /** Whether new files get the names that clean-up tools leave alone. It is never unset. */
+  readonly hasSafeNames?: boolean
   /** Present until a repair is complete. */
   readonly repair?: RepairRecord | undefined
 }
@@ -73,7 +78,7 @@ export async function writeIdentity(fileSystem: FileSystem, directory: string, i
   bytes.set(trailer, FILE_BYTES)
   const view = viewOf(bytes)
   view.setUint32(4, MAGIC, true)
-  view.setUint32(8, FORMAT_VERSION, true)
+  view.setUint32(8, identity.hasSafeNames === true ? SAFE_NAMES_VERSION : FORMAT_VERSION, true)
   view.setUint32(12, identity.home, true)
   setU64(view, 16, identity.clusterId)
   setU64(view, 24, identity.memberId)
@@ -97,12 +102,14 @@ export async function readIdentity(fileSystem: FileSystem, directory: string, cr
     if (bytes.length < FILE_BYTES || view.getUint32(4, true) !== MAGIC || view.getUint32(0, true) !== crc32(bytes.subarray(4))) {
       throw new BalsaError('CORRUPT', `${path}: the identity file is damaged (byte 0)`)
     }
-    requireFormat(view, FORMAT_VERSION, path, 'file')
+    const hasSafeNames = view.getUint32(8, true) >= SAFE_NAMES_VERSION
+    requireFormat(view, hasSafeNames ? SAFE_NAMES_VERSION : FORMAT_VERSION, path, 'file')
     return {
       clusterId: getU64(view, 16),
       memberId: asMemberId(getU64(view, 24)),
       incarnation: getU64(view, 32),
       home: view.getUint32(12, true),
+      ...(hasSafeNames ? { hasSafeNames } : {}),
       ...(bytes.length === FILE_BYTES ? {} : { repair: decodeTrailer(bytes.subarray(FILE_BYTES), path) }),
     }
   } finally {

@@ -30,7 +30,8 @@ export async function readEntriesFromDisk(options: LogReaderOptions, from: LogIn
     const place = options.positions.find(next)
     const info = options.segments.find((segment) => segment.number === place?.checkpoint.segment)
     if (place === null || info === undefined) break
-    const path = `${options.directory}/${segmentName(info.number)}`
+    const { hasSafeName } = info
+    const path = `${options.directory}/${segmentName(info.number, hasSafeName)}`
     // While it has readers, the file may be unlinked but not recycled.
     info.readers += 1
     try {
@@ -50,6 +51,8 @@ export async function readEntriesFromDisk(options: LogReaderOptions, from: LogIn
     } catch (error) {
       // Compacted between the look-up and the opening of the file.
       if (!options.segments.includes(info)) return []
+      await info.renaming
+      if (info.hasSafeName !== hasSafeName) continue
       throw error
     } finally {
       info.readers -= 1

@@ -10,7 +10,7 @@ import { asTerm, EntryType, formatId, ZERO_INDEX, ZERO_TERM } from '../types.js'
 import { LogState } from './log-state.js'
 import { PositionIndex } from './position-index.js'
 import { configurationAt, decodeRecord, HeadOrigin, type LogHead, type LogRecord } from './record.js'
-import { decodeSegmentHeader, FIRST_BATCH_OFFSET, type SegmentHeader, segmentName, segmentNumbers } from './segment.js'
+import { decodeSegmentHeader, FIRST_BATCH_OFFSET, type SegmentHeader, segmentName, segmentNameIn, segmentNumbers } from './segment.js'
 import { findLaterBatch, type ScannedBatch, SegmentScanner } from './segment-scanner.js'
 import type { SegmentInfo, Tail, WriterPlace } from './segment-writer.js'
 
@@ -50,7 +50,7 @@ export async function recoverLog(options: RecoveryOptions, names: readonly strin
   let start = numbers.length - 1
   while (start > 0 && numbers[start - 1] === (numbers[start] ?? 0) - 1) start -= 1
   const recovery = new Recovery(options)
-  for (const number of numbers.slice(start)) await recovery.openSegment(number)
+  for (const number of numbers.slice(start)) await recovery.openSegment(number, segmentNameIn(names, number))
   await recovery.readSegments()
   return recovery.finish(numbers.slice(0, start))
 }
@@ -77,6 +77,7 @@ class Recovery {
   readonly #opened: OpenedSegment[] = []
   /** The segment that is being read. */
   #segment: SegmentHeader | null = null
+  #hasSafeName = false
   /**
    * Set if the log starts after the snapshot's index. A later segment that starts at or below that index clears it: the log was then
    * replaced or truncated, and the earlier segments only await removal.
@@ -89,9 +90,9 @@ class Recovery {
     this.#options = options
   }
 
-  async openSegment(number: number): Promise<void> {
+  async openSegment(number: number, name: string): Promise<void> {
     const { fileSystem, directory, crc32 } = this.#options
-    const path = `${directory}/${segmentName(number)}`
+    const path = `${directory}/${name}`
     const handle = await fileSystem.open(path, 'read')
     try {
       const header = decodeSegmentHeader(await handle.read(0, FIRST_BATCH_OFFSET), path, crc32)
@@ -123,6 +124,7 @@ class Recovery {
   async #readSegment({ path, header }: OpenedSegment, next: OpenedSegment | null): Promise<void> {
     if (this.#state !== null) this.#checkContinuity(header)
     this.#segment = header
+    this.#hasSafeName = path.endsWith(segmentName(header.segment, true))
     const handle = await this.#options.fileSystem.open(path, 'read')
     try {
       const scanner = new SegmentScanner(handle, header, this.#options.crc32, next?.header.firstBatch)
@@ -156,7 +158,7 @@ class Recovery {
     if (scanner.stoppedAt === 'closed') {
       throw new BalsaError(
         'MISSING_SEGMENT',
-        `${handle.path} was closed when ${segmentName(header.segment + 1)} was begun, and that file is missing`,
+        `${handle.path} was closed when ${segmentName(header.segment + 1, this.#hasSafeName)} was begun, and that file is missing`,
       )
     }
     const later = await findLaterBatch(handle, header, scanner.nextBatch, scanner.resumeSearchAt, crc32)
@@ -261,7 +263,7 @@ class Recovery {
       this.#headConfiguration = head.configuration
     }
     const { salt = 0, capacity = 0 } = this.#segment ?? {}
-    this.#segments.push({ number: segment, salt, capacity, headLastIndex: head.lastIndex, readers: 0 })
+    this.#segments.push({ number: segment, salt, capacity, headLastIndex: head.lastIndex, readers: 0, hasSafeName: this.#hasSafeName })
   }
 
   /** Throws when it is a snapshot that is missing. */
@@ -276,7 +278,7 @@ class Recovery {
     }
     return new BalsaError(
       'MISSING_SEGMENT',
-      `${segmentName(segment - 1)} or a snapshot is missing: the log begins after index ${head.lastIndex} in ${where}, ${have}`,
+      `${segmentName(segment - 1, this.#hasSafeName)} or a snapshot is missing: the log begins after index ${head.lastIndex} in ${where}, ${have}`,
     )
   }
 

@@ -40,14 +40,15 @@ const NOTHING = new Uint8Array(0)
  * (fatal). After any error before the last step the old store is intact; run it again.
  */
 export async function refoundStore(options: RefoundOptions): Promise<void> {
-  const { fileSystem, directory, crc32, identity, incarnation } = options
+  const { fileSystem, directory, crc32, incarnation } = options
   const old = await readStore(options)
+  const identity = { ...options.identity, hasSafeNames: old.identity.hasSafeNames === true }
   requireData(old, directory)
   invariant(old.identity.clusterId !== identity.clusterId, 'a recovered cluster has an id of its own')
   const number = old.identity.home + 1
   const home = await makeHome(fileSystem, directory, number)
   await copySnapshot(options, old, home)
-  await copyLog(options, old, home)
+  await copyLog({ ...options, identity }, old, home)
   const stored = { ...identity, incarnation, home: number }
   await verify(options, old, home, stored)
   await writeIdentity(fileSystem, directory, stored, crc32)
@@ -64,6 +65,7 @@ async function copySnapshot({ fileSystem, crc32, identity, configuration }: Refo
   if (old.snapshot === null) return
   const { meta, path } = old.snapshot
   const store = await FileSnapshotStore.open({ fileSystem, directory: home, identity, crc32 }, [])
+  if (path.endsWith('.snapshot')) await store.dropLegacyExtension()
   const handle = await fileSystem.open(path, 'read')
   try {
     await store.write({ ...meta, configuration }, readSnapshotState(handle, crc32))

@@ -3,6 +3,7 @@ import { invariant } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import type { Configuration, Entry, HardState, Identity, LogIndex } from '../types.js'
+import type { StoredIdentity } from './identity-file.js'
 import { PositionIndex } from './position-index.js'
 import {
   alignToSector,
@@ -34,6 +35,10 @@ export interface SegmentInfo {
   readonly headLastIndex: number
   /** Reads in flight. The file must not be recycled while there are any. */
   readers: number
+  /** Whether the file ends in `.wal`. */
+  hasSafeName?: boolean
+  /** Settles when `hasSafeName` is up to date. Never rejects. */
+  renaming?: Promise<unknown>
 }
 
 export interface WriterPlace {
@@ -63,7 +68,7 @@ export interface Redo {
 export interface WriterOptions {
   readonly fileSystem: FileSystem
   readonly directory: string
-  readonly identity: Identity
+  readonly identity: Identity & Pick<StoredIdentity, 'hasSafeNames'>
   /** The directory's incarnation. It is random and known only to peers, so it serves as the salt of new segments. */
   readonly incarnation: number
   readonly crc32: Crc32
@@ -101,10 +106,12 @@ export class SegmentWriter {
   #nextBatch: number
   #nextSequence: number
   #tail: MutableTail
+  #hasSafeNames: boolean
 
   private constructor(options: WriterOptions, place: WriterPlace) {
     this.#options = options
     this.#encoder = new BatchEncoder(options.crc32, Math.min(INITIAL_ENCODER_BYTES, options.segmentBytes))
+    this.#hasSafeNames = options.identity.hasSafeNames === true
     this.#segments = place.segments
     this.positions = place.positions
     this.#nextBatch = place.nextBatch
@@ -156,7 +163,7 @@ export class SegmentWriter {
     const writer = new SegmentWriter(options, place)
     const info = place.segments.at(-1)
     invariant(info !== undefined, 'a recovered log has a segment')
-    const handle = await options.fileSystem.open(writer.#path(info.number), 'readwrite')
+    const handle = await options.fileSystem.open(writer.#path(info), 'readwrite')
     writer.#active = { info, handle, offset: place.offset }
     if (place.redo !== null) {
       const head = { ...place.redo.tail, origin: HeadOrigin.continued, configuration: options.baseConfiguration() }
@@ -178,8 +185,27 @@ export class SegmentWriter {
     return this.#segments
   }
 
-  #path(segment: number): string {
-    return `${this.#options.directory}/${segmentName(segment)}`
+  #path({ number, hasSafeName }: Pick<SegmentInfo, 'number' | 'hasSafeName'>): string {
+    return `${this.#options.directory}/${segmentName(number, hasSafeName)}`
+  }
+
+  /** Renames the segments to `.wal`. The identity file must allow that. No write may be in flight. */
+  async useSafeNames(): Promise<void> {
+    const { fileSystem, directory } = this.#options
+    this.#hasSafeNames = true
+    const old = this.#segments.filter(({ hasSafeName }) => hasSafeName !== true)
+    if (old.length === 0) return
+    for (const info of old) {
+      const renamed = fileSystem.rename(this.#path(info), this.#path({ ...info, hasSafeName: true })).then(() => (info.hasSafeName = true))
+      info.renaming = renamed.catch(() => undefined)
+      await renamed
+    }
+    await fileSystem.syncDirectory(directory)
+  }
+
+  /** The last index that was written. */
+  get lastIndex(): LogIndex {
+    return this.#tail.lastIndex
   }
 
   #requireActive(): ActiveSegment {
@@ -280,11 +306,17 @@ export class SegmentWriter {
     handle.write(offset, encodeMark(this.#options.crc32, kind, place))
   }
 
-  /** Durably creates the next segment, with room for `bytes` after its head, or with the rewritten batch `redo`. */
-  async startSegment(head: LogHead, { bytes = 0, redo = null }: { bytes?: number; redo?: Redo | null } = {}): Promise<void> {
+  /**
+   * Durably creates the next segment, with room for `bytes` after its head, or with the rewritten batch `redo`. After a `gap` in the
+   * numbers, recovery ignores the earlier segments.
+   */
+  async startSegment(
+    head: LogHead,
+    { bytes = 0, redo = null, gap = 0 }: { bytes?: number; redo?: Redo | null; gap?: number } = {},
+  ): Promise<void> {
     invariant(this.#encoder.records === 0, 'everything collected is written before the next segment starts')
     const { crc32, identity, segmentBytes, spares, fileSystem, directory } = this.#options
-    const segment = (this.#segments.at(-1)?.number ?? 0) + 1
+    const segment = (this.#segments.at(-1)?.number ?? 0) + 1 + gap
     const salt = this.#options.incarnation >>> 0
     const firstBatch = redo?.batch ?? this.#nextBatch
     const firstSequence = redo?.sequence ?? this.#nextSequence
@@ -303,10 +335,10 @@ export class SegmentWriter {
     if (again !== null) handle.write(end, again.bytes)
     await syncOrFail(handle)
     await handle.close()
-    await fileSystem.rename(path, this.#path(segment))
+    const info = { number: segment, salt, capacity, headLastIndex: head.lastIndex, readers: 0, hasSafeName: this.#hasSafeNames }
+    await fileSystem.rename(path, this.#path(info))
     await fileSystem.syncDirectory(directory)
     await this.#closeActive()
-    const info = { number: segment, salt, capacity, headLastIndex: head.lastIndex, readers: 0 }
     this.#segments.push(info)
     this.#tail = { lastIndex: head.lastIndex, lastTerm: head.lastTerm, timeMs: head.timeMs, hardState: head.hardState }
     if (head.origin === HeadOrigin.installed) this.positions.clear()
@@ -316,7 +348,7 @@ export class SegmentWriter {
     this.#encoder.begin(this.#nextSequence)
     this.#noteDurable()
     // Reopened, so that errors report the new file name.
-    this.#active = { info, handle: await fileSystem.open(this.#path(segment), 'readwrite'), offset: end + (again?.bytes.length ?? 0) }
+    this.#active = { info, handle: await fileSystem.open(this.#path(info), 'readwrite'), offset: end + (again?.bytes.length ?? 0) }
   }
 
   /** Must follow the durable creation of the next segment: the `closed` marker tells recovery that a successor exists. */
@@ -343,8 +375,8 @@ export class SegmentWriter {
       if (oldest === undefined || oldest.number >= keepFrom) break
       this.#segments.shift()
       const reusable = oldest.readers === 0 && oldest.capacity === segmentBytes && retired.length < spares.room
-      if (reusable) retired.push(await spares.retire(this.#path(oldest.number)))
-      else await fileSystem.remove(this.#path(oldest.number))
+      if (reusable) retired.push(await spares.retire(this.#path(oldest)))
+      else await fileSystem.remove(this.#path(oldest))
     }
     if (retired.length === 0) return
     await fileSystem.syncDirectory(directory)

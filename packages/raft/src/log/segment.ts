@@ -1,5 +1,6 @@
 /**
- * Segment files: `wal-<number>.log`. The first sector says what the file is; batches follow from the second sector on.
+ * Segment files: `wal-<number>.wal`. They end in `.log`, which clean-up jobs delete, while an earlier release may need to read them
+ * (identity-file.ts). The first sector says what the file is; batches follow from the second sector on.
  *
  *    0  u32 crc            over bytes 4..63
  *    4  u32 magic          "BALW"
@@ -40,22 +41,26 @@ export interface SegmentHeader {
   readonly capacity: number
 }
 
-const SEGMENT_NAME = /^wal-(\d{16})\.log$/
+const SEGMENT_NAME = /^wal-(\d{16})\.(?:log|wal)$/
 const SPARE_NAME = /^spare-\d+\.tmp$/
 
-export const segmentName = (segment: number): string => `wal-${String(segment).padStart(16, '0')}.log`
+export const segmentName = (segment: number, hasSafeName = false): string =>
+  `wal-${String(segment).padStart(16, '0')}.${hasSafeName ? 'wal' : 'log'}`
+/** The name of a segment among `names`. A crash during the renaming leaves both extensions in one directory. */
+export const segmentNameIn = (names: readonly string[], segment: number): string =>
+  segmentName(segment, names.includes(segmentName(segment, true)))
 export const spareName = (number: number): string => `spare-${number}.tmp`
 export const isSegmentName = (name: string): boolean => SEGMENT_NAME.test(name)
 export const isSpareName = (name: string): boolean => SPARE_NAME.test(name)
 
 /** Numbers of the segments among `names`, ascending. */
 export function segmentNumbers(names: readonly string[]): number[] {
-  const numbers: number[] = []
+  const numbers = new Set<number>()
   for (const name of names) {
     const digits = SEGMENT_NAME.exec(name)?.[1]
-    if (digits !== undefined) numbers.push(Number(digits))
+    if (digits !== undefined) numbers.add(Number(digits))
   }
-  return numbers.sort((a, b) => a - b)
+  return [...numbers].sort((a, b) => a - b)
 }
 
 export function encodeSegmentHeader(header: SegmentHeader, crc32: Crc32): Uint8Array {

@@ -14,6 +14,7 @@ import { isStateless } from '../core/witness.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import type { Identity, SnapshotMeta } from '../types.js'
+import type { StoredIdentity } from './identity-file.js'
 import { fileChecksum, chunksOf, readSnapshotMeta, readSnapshotState, SnapshotFileWriter, SYNC_EVERY_BYTES } from './snapshot-file.js'
 import { syncOrFail } from './spare-pool.js'
 import type { SnapshotDescription, SnapshotStore } from './storage.js'
@@ -32,6 +33,7 @@ interface InstalledSnapshot {
   readonly meta: SnapshotMeta
   path: string
   readers: number
+  isLost?: boolean
   /** Read since the last installation, so a transfer is probably running. Keeping the file is cheaper than restarting that. */
   inTransfer: boolean
   /** This process has started a transfer of the file. */
@@ -52,7 +54,7 @@ interface Receiving {
 export interface SnapshotStoreOptions {
   readonly fileSystem: FileSystem
   readonly directory: string
-  readonly identity: Identity
+  readonly identity: Identity & Pick<StoredIdentity, 'hasSafeNames'>
   readonly crc32: Crc32
 }
 
@@ -109,7 +111,7 @@ export class FileSnapshotStore implements SnapshotStore {
     const installed = names.filter(isInstalledName).sort()
     const newest = installed.at(-1)
     if (found !== null) store.#installed.push({ ...found, readers: 0, inTransfer: false, begun: false, verified: null })
-    if (newest?.endsWith('.snapshot') === true) store.#extension = 'snapshot'
+    if (options.identity.hasSafeNames === true || newest?.endsWith('.snapshot') === true) store.#extension = 'snapshot'
     const newestIndex = store.latest?.index ?? 0
     const parts = names.filter((name) => PART_NAME.test(name)).sort()
     const resumable = parts.filter((name) => Number(PART_NAME.exec(name)?.[1]) > newestIndex).at(-1)
@@ -122,6 +124,17 @@ export class FileSnapshotStore implements SnapshotStore {
 
   get latest(): SnapshotMeta | null {
     return this.#installed.at(-1)?.meta ?? null
+  }
+
+  get isLatestLost(): boolean {
+    return this.#installed.at(-1)?.isLost === true
+  }
+
+  /** Notes that another program has destroyed the file at `path`. Returns whether that is the latest snapshot. */
+  markLost(path: string): boolean {
+    const latest = this.#installed.at(-1)
+    if (latest?.path === path) latest.isLost = true
+    return this.isLatestLost
   }
 
   #path(name: string): string {
@@ -178,23 +191,31 @@ export class FileSnapshotStore implements SnapshotStore {
     return meta
   }
 
-  /** Stops using the extension of earlier releases. A file that is being read keeps it until it is replaced, or until the next start. */
+  /** Stops using the extension of earlier releases. */
   dropLegacyExtension(): Promise<void> {
     return this.#exclusively(async () => {
       this.#extension = 'snapshot'
-      const latest = this.#installed.at(-1)
-      if (latest === undefined || latest.readers > 0 || !latest.path.endsWith('.snap')) return
-      const path = this.#path(installedName(latest.meta, this.#extension))
       const { fileSystem, directory } = this.#options
-      this.#renaming = fileSystem.rename(latest.path, path).then(() => void (latest.path = path))
-      await this.#renaming
-      await fileSystem.syncDirectory(directory)
+      const legacy = this.#installed.filter(({ path }) => path.endsWith('.snap'))
+      for (const snapshot of legacy) {
+        const path = this.#path(installedName(snapshot.meta, this.#extension))
+        this.#renaming = fileSystem.rename(snapshot.path, path).then(() => void (snapshot.path = path))
+        await this.#renaming
+      }
+      if (legacy.length > 0) await fileSystem.syncDirectory(directory)
     })
   }
 
   async #openInstalled(snapshot: InstalledSnapshot): Promise<FileHandle> {
     await this.#renaming
-    return this.#options.fileSystem.open(snapshot.path, 'read')
+    const { path } = snapshot
+    try {
+      return await this.#options.fileSystem.open(path, 'read')
+    } catch (error) {
+      await this.#renaming
+      if (snapshot.path === path) throw error
+      return this.#openInstalled(snapshot)
+    }
   }
 
   #find(meta: SnapshotMeta): InstalledSnapshot {

@@ -32,6 +32,8 @@ export interface SnapshotDescription {
 export interface SnapshotStore {
   /** The newest installed snapshot. */
   readonly latest: SnapshotMeta | null
+  /** Whether another program has destroyed its file, so that a snapshot on request must be written even at the same index. */
+  readonly isLatestLost?: boolean
   /**
    * Writes a local snapshot, and resolves when it is durable and installed. Older files are deleted once they have no readers. Without
    * chunks it writes a witness's snapshot, whose size and checksum are always reported as 0. `replace` allows replacing a snapshot at the

@@ -65,6 +65,8 @@ export async function placeLog(fileSystem: FileSystem, home: string, identity: S
   const target = homeOf(walDirectory, identity.home)
   if (recorded === null) await claim(fileSystem, target, ownerName(identity))
   else await requireOwner(fileSystem, walDirectory, recorded, identity)
+  // A running member watches the files that it has opened.
+  await (await fileSystem.open(`${target}/${ownerName(identity)}`, 'read')).close()
   await fileSystem.syncDirectory(target)
   const names = await fileSystem.list(home)
   // The owner file is here too if both paths lead to the same directory.

@@ -1,7 +1,7 @@
 /**
  * The write-ahead log: one ordered stream of hard states and entries in segment files.
  *
- * Layout. The segments `wal-0000000000000001.log`, 2, 3 … have equal length, and are preallocated with zeros or recycled. segment.ts
+ * Layout. The segments `wal-0000000000000001.wal`, 2, 3 … have equal length, and are preallocated with zeros or recycled. segment.ts
  * specifies the first sector, record.ts batches and records, and snapshot-file.ts the snapshots beside them.
  *
  * Group commit. All effects that arrive during an fsync form the next batch: one write and one fsync. An idle log writes a single effect
@@ -46,7 +46,7 @@
  */
 import { BalsaError, invariant, messageOf } from '../errors.js'
 import type { PersistEffect } from '../core/effects.js'
-import { asIndex, type HardState, type SnapshotMeta } from '../types.js'
+import { asIndex, type HardState, type LogIndex, type SnapshotMeta } from '../types.js'
 import type { LogState } from './log-state.js'
 import { entryRecordBytes, HeadOrigin } from './record.js'
 import { MAX_BATCH_BYTES, type SegmentWriter } from './segment-writer.js'
@@ -55,6 +55,10 @@ interface Waiting {
   readonly effect: PersistEffect
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
+}
+
+interface Task extends Omit<Waiting, 'effect'> {
+  readonly work: () => Promise<void>
 }
 
 export interface WalHooks {
@@ -71,6 +75,7 @@ export class Wal {
   #state: LogState
   readonly #newState: (meta: SnapshotMeta, hardState: HardState) => LogState
   #queue: Waiting[] = []
+  readonly #tasks: Task[] = []
   #running: Promise<void> | null = null
   #failure: BalsaError | null = null
   #closed = false
@@ -167,14 +172,15 @@ export class Wal {
     } catch (error) {
       throw this.#fail(error)
     }
-    if (this.#queue.length > 0) this.#running = this.#run()
+    if (this.#queue.length + this.#tasks.length > 0) this.#running = this.#run()
   }
 
   async #run(): Promise<void> {
     // Wait one microtask, so that callers that were resumed together share a batch.
     await Promise.resolve()
     try {
-      while (this.#queue.length > 0) await this.#commitGroup()
+      while (this.#queue.length + this.#tasks.length > 0)
+        await (this.#tasks[0] === undefined ? this.#commitGroup() : this.#runTask(this.#tasks[0]))
     } catch (error) {
       this.#fail(error)
     } finally {
@@ -236,11 +242,54 @@ export class Wal {
     await this.#writer.compact(asIndex(index + 1))
   }
 
+  /** Runs `work` between two groups. Effects that arrive meanwhile wait. A failure is fatal, as that of a write. */
+  #exclusively(work: () => Promise<void>): Promise<void> {
+    if (this.#failure !== null) return Promise.reject(this.#failure)
+    if (this.#closed) return Promise.resolve()
+    return new Promise((resolve, reject) => {
+      this.#tasks.push({ work, resolve, reject })
+      this.#running ??= this.#run()
+    })
+  }
+
+  async #runTask({ work, resolve }: Task): Promise<void> {
+    // The last group wrote no marker if others were queued behind it.
+    this.#writer.mark()
+    await work()
+    this.#tasks.shift()
+    resolve()
+  }
+
+  useSafeNames(): Promise<void> {
+    return this.#exclusively(() => this.#writer.useSafeNames())
+  }
+
+  /**
+   * Replaces segments whose bytes were destroyed by an empty log after a snapshot, which `take` must make durable at or above the last
+   * written index. Every entry that was acknowledged is then in the snapshot, or conflicts with a committed one. The hard state is kept.
+   * The log accepts nothing afterwards: it fails with `ended`.
+   */
+  replace(take: (lastIndex: LogIndex) => Promise<SnapshotMeta>, ended: BalsaError): Promise<void> {
+    return this.#exclusively(async () => {
+      const writer = this.#writer
+      const { index, term, timeMs, configuration } = await take(writer.lastIndex)
+      invariant(index >= writer.lastIndex, 'the snapshot covers the log that it replaces', { index, lastIndex: writer.lastIndex })
+      // No vote was sent in a term that is not durable yet.
+      const hardState = term > writer.hardState.term ? { term, votedFor: null } : writer.hardState
+      await writer.startSegment(
+        { origin: HeadOrigin.installed, lastIndex: index, lastTerm: term, timeMs, hardState, configuration },
+        { gap: 1 },
+      )
+      writer.mark()
+      throw ended
+    })
+  }
+
   #fail(error: unknown): BalsaError {
     const failure =
       error instanceof BalsaError ? error : new BalsaError('IO_ERROR', `the log failed: ${messageOf(error)}`, { cause: error })
     this.#failure ??= failure
-    const waiting = this.#queue
+    const waiting = [...this.#queue, ...this.#tasks.splice(0)]
     this.#queue = []
     for (const { reject } of waiting) reject(this.#failure)
     return this.#failure

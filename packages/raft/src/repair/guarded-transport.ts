@@ -7,11 +7,12 @@
  * with a peer that knows better. Delaying or dropping a message is always safe.
  */
 import { BalsaError, messageOf } from '../errors.js'
-import { type RepairRecord, writeIdentity } from '../log/identity-file.js'
+import { type RepairRecord, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
 import type { DurablePosition } from '../log/segment-writer.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { Lane, Transport, TransportHandlers, VersionRange } from '../ports/transport.js'
 import type { Member, MemberId } from '../types.js'
+import { hasRule } from '../version-rules.js'
 import { type DiskSpace, isDiskFull } from './disk-space.js'
 import type { MemberFiles } from './files.js'
 import { decodeRepairMessage, isRepairMessage, type Position, type RepairMessage, sendRepairMessage, tryDecode } from './messages.js'
@@ -38,6 +39,8 @@ interface GuardParts {
   readonly positions: Map<MemberId, Position>
   readonly space: DiskSpace
   readonly minPeerVersion: number
+  /** Renames the log segments, once the identity file keeps earlier releases away. */
+  readonly useSafeNames: () => Promise<void>
 }
 
 export class GuardedTransport implements Transport {
@@ -53,6 +56,8 @@ export class GuardedTransport implements Transport {
   #peers: readonly MemberId[] = []
   #ownVersion = Infinity
   #repair: RepairRecord | undefined
+  /** As last written. While a replica runs, only this class writes the identity file. */
+  #identity: StoredIdentity
   #reportedSequence = 0
   #reportPause: Timer | null = null
   #nextSave: Timer | null = null
@@ -64,6 +69,7 @@ export class GuardedTransport implements Transport {
     this.#parts = parts
     this.#server = new FetchServer(parts.files, inner, false)
     this.#startedAt = { ...parts.durable }
+    this.#identity = parts.files.identity
     this.#repair = parts.files.identity.repair
     if (inner.peerVersion !== undefined) this.peerVersion = inner.peerVersion.bind(inner)
   }
@@ -91,6 +97,19 @@ export class GuardedTransport implements Transport {
   setVersions(range: VersionRange): void {
     this.#ownVersion = range.max
     this.#inner.setVersions?.(range)
+    // Earlier releases are now refused as peers, so there is no rollback to them either.
+    if (!hasRule(range.min, 'logExtension')) return
+    this.#write(async () => {
+      if (this.#identity.hasSafeNames !== true) await this.#updateIdentity({ hasSafeNames: true })
+      await this.#parts.useSafeNames()
+    })
+  }
+
+  async #updateIdentity(change: Partial<StoredIdentity>): Promise<void> {
+    const { fileSystem, directory, crc32 } = this.#parts.files
+    const identity = { ...this.#identity, ...change }
+    await writeIdentity(fileSystem, directory, identity, crc32)
+    this.#identity = identity
   }
 
   send(to: MemberId, lane: Lane, message: Uint8Array, version?: number): void {
@@ -138,10 +157,9 @@ export class GuardedTransport implements Transport {
   }
 
   #endRepair(): void {
-    const { fileSystem, directory, identity, crc32 } = this.#parts.files
     if (!isRedundant(this.#repair, this.#parts.durable)) return
     this.#repair = undefined
-    this.#write(() => writeIdentity(fileSystem, directory, { ...identity, repair: undefined }, crc32))
+    this.#write(() => this.#updateIdentity({ repair: undefined }))
   }
 
   #receive(from: MemberId, bytes: Uint8Array): void {

@@ -15,7 +15,7 @@ import {
   viewOf,
 } from '../log/record.js'
 import { readFile, replaceFile } from '../log/replace-file.js'
-import { segmentName, segmentNumbers } from '../log/segment.js'
+import { segmentNameIn, segmentNumbers } from '../log/segment.js'
 import { type ScannedBatch, SegmentScanner } from '../log/segment-scanner.js'
 import { readStore } from '../log/survey.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -46,8 +46,9 @@ export interface DamagedBatch extends BatchSite {
 /** The first batch that is unreadable but has kept a checksum to verify a repair against. Null if the log opens. */
 export async function nextPatch(files: MemberFiles): Promise<DamagedBatch | null> {
   if ((await readStore(files).catch(nullIfDamaged)) !== null) return null
-  for (const segment of segmentNumbers(await files.fileSystem.list(files.logDirectory))) {
-    const site = await findInvalidBatch(files, segment).catch(nullIfDamaged)
+  const names = await files.fileSystem.list(files.logDirectory)
+  for (const segment of segmentNumbers(names)) {
+    const site = await findInvalidBatch(files, segment, segmentNameIn(names, segment)).catch(nullIfDamaged)
     if (site === null) continue
     let from = 0
     const rebuilt = rebuild(site, files.crc32, (index) => void (from = index))
@@ -56,8 +57,12 @@ export async function nextPatch(files: MemberFiles): Promise<DamagedBatch | null
   return null
 }
 
-async function findInvalidBatch({ fileSystem, logDirectory, crc32 }: MemberFiles, segment: number): Promise<BatchSite | null> {
-  const handle = await fileSystem.open(`${logDirectory}/${segmentName(segment)}`, 'read')
+async function findInvalidBatch(
+  { fileSystem, logDirectory, crc32 }: MemberFiles,
+  segment: number,
+  name: string,
+): Promise<BatchSite | null> {
+  const handle = await fileSystem.open(`${logDirectory}/${name}`, 'read')
   try {
     const header = intactHeader(await handle.read(0, SECTOR_BYTES), handle.path, crc32)
     if (header?.segment !== segment || header.capacity !== (await handle.size())) return null
@@ -142,7 +147,7 @@ export async function patchBatch(
 ): Promise<boolean> {
   const batch = restoreBatch(damaged, sources, crc32)
   if (batch === null) return false
-  const name = segmentName(damaged.place.segment)
+  const name = segmentNameIn(await fileSystem.list(logDirectory), damaged.place.segment)
   await removeQuarantined(fileSystem, logDirectory)
   await replaceFile(fileSystem, logDirectory, name + QUARANTINE_SUFFIX, damaged.bytes)
   const repaired = new Uint8Array(damaged.bytes)

@@ -17,7 +17,7 @@ import {
   viewOf,
 } from '../log/record.js'
 import { readFile } from '../log/replace-file.js'
-import { decodeSegmentHeader, FIRST_BATCH_OFFSET, type SegmentHeader, segmentName, segmentNumbers } from '../log/segment.js'
+import { decodeSegmentHeader, FIRST_BATCH_OFFSET, type SegmentHeader, segmentNameIn, segmentNumbers } from '../log/segment.js'
 import { MAX_BATCH_BYTES } from '../log/segment-writer.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { Transport } from '../ports/transport.js'
@@ -56,8 +56,9 @@ export interface SalvagedSegment {
 
 /** Oldest first, one segment in memory at a time. */
 export async function* salvageSegments({ fileSystem, logDirectory, crc32, identity }: MemberFiles): AsyncGenerator<SalvagedSegment> {
-  for (const number of segmentNumbers(await fileSystem.list(logDirectory))) {
-    const path = `${logDirectory}/${segmentName(number)}`
+  const names = await fileSystem.list(logDirectory)
+  for (const number of segmentNumbers(names)) {
+    const path = `${logDirectory}/${segmentNameIn(names, number)}`
     const bytes = await readFile(fileSystem, path)
     const { salt = identity.incarnation >>> 0, capacity } = intactHeader(bytes, path, crc32) ?? {}
     const batches: BatchHeader[] = []

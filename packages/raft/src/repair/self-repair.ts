@@ -122,6 +122,7 @@ export class SelfRepair {
         positions,
         space,
         minPeerVersion,
+        useSafeNames: () => storage.useSafeNames(),
       })
     } catch (error) {
       await Promise.allSettled([storage.close()])

@@ -31,10 +31,11 @@ export class StagedSnapshot {
   }
 
   async install(description: SnapshotDescription): Promise<void> {
-    const { fileSystem, home } = this.#files
+    const { fileSystem, home, identity } = this.#files
     // A damaged snapshot at the same index is replaced atomically, whichever extension it has.
     const renamed = installedName(description, 'snapshot')
-    const name = (await fileSystem.exists(`${home}/${renamed}`)) ? renamed : installedName(description)
+    const isRenamed = identity.hasSafeNames === true || (await fileSystem.exists(`${home}/${renamed}`))
+    const name = isRenamed ? renamed : installedName(description)
     if (await fileSystem.exists(this.#path)) await fileSystem.rename(this.#path, `${home}/${name}`)
     await fileSystem.syncDirectory(home)
     for (const old of await fileSystem.list(home)) {

@@ -174,7 +174,7 @@ export async function trimLog(files: MemberFiles, state: DurableState | null, op
     { origin: HeadOrigin.installed, lastIndex, lastTerm, timeMs, hardState, configuration },
     plan,
   )
-  await quarantine(fileSystem, directory, (name) => isSegmentName(name) && name !== segmentName(plan.segment))
+  await quarantine(fileSystem, directory, (name) => isSegmentName(name) && name !== segmentName(plan.segment, identity.hasSafeNames))
   return true
 }
 

@@ -150,7 +150,8 @@ export class SnapshotTaker<Result> {
   take(): Promise<SnapshotMeta> {
     const index = this.#applyLoop.appliedIndex
     const latest = this.#storage.snapshots.latest
-    if (latest !== null && latest.index >= index) {
+    if (this.#storage.snapshots.isLatestLost === true) this.#mayReplace = true
+    else if (latest !== null && latest.index >= index) {
       // A snapshot at the applied index is whole, unless it refers to a state that a transfer delivered.
       if (this.#durable?.transfer === undefined) this.#whole.set(latest.index, latest.checksum)
       return Promise.resolve(latest)

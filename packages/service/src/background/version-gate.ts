@@ -22,14 +22,21 @@ const POLL_MS = 100
 export function refuseOlderMembers({ replica, machine, clock }: ServiceSettings, onRaised: () => void): { stop(): void } {
   let enforced = 1
   let timer: Timer | undefined
+  const raise = (): boolean => {
+    if (machine.clusterVersion <= enforced) return false
+    enforced = machine.clusterVersion
+    replica.setMinClusterVersion(enforced)
+    return true
+  }
   const enforce = (): void => {
-    if (machine.clusterVersion > enforced) {
-      enforced = machine.clusterVersion
-      replica.setMinClusterVersion(enforced)
-      onRaised()
-    }
+    if (raise()) onRaised()
     if (enforced < machine.maxClusterVersion) timer = clock.setTimer(POLL_MS, enforce)
   }
   enforce()
-  return { stop: () => timer?.cancel() }
+  const stop = (): void => {
+    timer?.cancel()
+    // The minimum also renames the files, which a member that ran for less than one poll would otherwise leave to clean-up jobs.
+    raise()
+  }
+  return { stop }
 }

@@ -55,7 +55,7 @@ export class DurableLog {
     this.snapshotIndex = 0
     this.snapshotTerm = 0
     for (const [name, file] of durable) {
-      if (name.endsWith('.log') && name.startsWith('wal-')) segments.push([Number(name.slice(4, 20)), file])
+      if (/^wal-\d+\.(?:log|wal)$/.test(name)) segments.push([Number(name.slice(4, 20)), file])
       else if (/\.snap(?:shot)?$/.test(name)) {
         const index = Number(name.slice(9, 25))
         if (index > this.snapshotIndex) {

@@ -103,12 +103,16 @@ export const bitFlip: Fault = (arena) => {
   restartSometimes(arena, victim)
 }
 
-/** The extension, or the whole name without one. Snapshots have two extensions. */
-const kindOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1).replace('snapshot', 'snap')
+/** The extension, or the whole name without one. Snapshots and segments have two extensions. */
+const kindOf = (name: string): string =>
+  name
+    .slice(name.lastIndexOf('.') + 1)
+    .replace('snapshot', 'snap')
+    .replace('wal', 'log')
 
 function placeOfFlip(arena: Arena, name: string, file: SimFile): number | null {
   const { random } = arena
-  if (!name.endsWith('.log')) return file.durable.size === 0 ? null : random.int(file.durable.size)
+  if (kindOf(name) !== 'log') return file.durable.size === 0 ? null : random.int(file.durable.size)
   if (random.bool(0.1)) return random.int(64)
   const provable = file.batches.slice(0, -1)
   if (provable.length === 0) return null
@@ -138,8 +142,8 @@ export const lostFile: Fault = (arena) => {
 /** The newest segment is missed only once the one before it was closed. */
 function isNoticed(victim: SimMember, name: string): boolean {
   if (kindOf(name) === 'snap') return true
-  if (!name.endsWith('.log')) return false
-  const logs = victim.disk.durableNames().filter((other) => other.endsWith('.log'))
+  if (kindOf(name) !== 'log') return false
+  const logs = victim.disk.durableNames().filter((other) => kindOf(other) === 'log')
   if (logs.at(-1) !== name) return true
   const before = logs.at(-2)
   return before !== undefined && victim.disk.durableFile(before)?.batches.at(-1)?.kind === 3

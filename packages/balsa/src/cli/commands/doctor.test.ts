@@ -34,7 +34,7 @@ describe('doctor on a stopped directory', () => {
   it.each([
     ['nothing', 0, /^ok .*all files are intact/],
     ['.seg', 1, /^problem .*CORRUPT.*\.seg is damaged.*\n +Next: Start the member: it repairs this from its own files/],
-    ['.log', 1, /^problem .*CORRUPT.*wal-.*\n +Next: Start the member: it repairs this/],
+    ['.wal', 1, /^problem .*CORRUPT.*wal-.*\n +Next: Start the member: it repairs this/],
   ])('with damage to %s gives advice and changes no file', async (ending, code, expected) => {
     const directory = mkdtempSync(join(tmpdir(), 'balsa-doctor-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))

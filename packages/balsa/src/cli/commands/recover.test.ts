@@ -157,7 +157,7 @@ describe('balsactl recover', () => {
       code: 1,
       err: expect.stringMatching(/NOT_RECOVERABLE: nothing is lost: 2 of 3 voters are here\nNext: Start them/),
     })
-    const file = await open(join(path, 'wal-0000000000000001.log'), 'r+')
+    const file = await open(join(path, 'wal-0000000000000001.wal'), 'r+')
     await file.write(Buffer.from('damage'), 0, 6, 20)
     await file.close()
     expect(await recover(['--data-dir', path])).toMatchObject({
