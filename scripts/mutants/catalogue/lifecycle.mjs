@@ -26,4 +26,16 @@ export const lifecycle = [
     patches: [['raft/member/lifecycle', 'this.#stopAnnouncing = await discovery.announceData();', ';']],
     swarm: ['growth'],
   },
+  {
+    key: 'TF1',
+    title: 'a member does not inspect its files while it runs',
+    patches: [['raft/member/watched-file', "return status.isAtPath ? null : 'unlinked';", 'return null;']],
+    swarm: ['touched'],
+  },
+  {
+    key: 'TF2',
+    title: 'the member goes on writing to a removed file after copying it back',
+    patches: [['raft/member/watched-file', '[spare, this.writer] = [this.writer, copy];', ';']],
+    swarm: ['touched'],
+  },
 ]

@@ -1,6 +1,6 @@
 /** Runs any state machine on the member lifecycle, with files and TCP. `Replica.open` and `replicate` load it on first use. */
 import { crc32, type DataDirectory, formatAddress, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
-import { nodePorts, viewJson, whenUnlocked } from '@balsa/host/internal'
+import { holdFile, nodePorts, viewJson, whenUnlocked } from '@balsa/host/internal'
 import {
   BalsaError,
   type Configuration,
@@ -92,6 +92,7 @@ async function start<Result, Query, Answer>(
     {
       ...ports,
       ...place,
+      holdFile,
       kind,
       reopens,
       signal,

@@ -137,8 +137,8 @@ describe('a handshake that does not fit', () => {
     ['another member expected', { expectedPeer: asMemberId(5) }, 'IDENTITY_MISMATCH', /1/, /5/],
     ["the node's own id", { memberId: one }, 'IDENTITY_MISMATCH', /1 itself/, /1/],
     ['an unknown member that says no address', { memberId: asMemberId(9) }, 'UNAVAILABLE', /no such member/, /9/],
-    ['newer versions only', { protocol: { min: 4, max: 5 } }, 'VERSION_MISMATCH', /1 to 3/, /4 to 5/],
-    ['older versions only', { protocol: { min: 0, max: 0 } }, 'VERSION_MISMATCH', /1 to 3/, /0 to 0/],
+    ['newer versions only', { protocol: { min: 98, max: 99 } }, 'VERSION_MISMATCH', /versions 1 to \d+$/, /98 to 99/],
+    ['older versions only', { protocol: { min: 0, max: 0 } }, 'VERSION_MISMATCH', /versions 1 to \d+$/, /0 to 0/],
   ])('%s is refused with the reason', async (_name, change, code, ours, theirs) => {
     const node = await victim()
     const client = knock(node).write(helloBytes({ ...goodHello, ...change }), message('must not arrive'))

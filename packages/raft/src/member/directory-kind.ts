@@ -31,7 +31,7 @@ export interface Label {
   readonly owner: string
 }
 
-const NAME = 'kind'
+export const LABEL_NAME = 'kind'
 const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ['store', 'a key/value store (balsad or openStore)'],
   ['replicate', 'a value of replicate()'],
@@ -51,11 +51,11 @@ export const describeKind = (kind: string): string => DESCRIPTIONS.get(kind) ?? 
 export function writeLabel({ fileSystem, directory, crc32 }: StoreOptions, label: Label): Promise<void> {
   const line = JSON.stringify(label)
   const encoder = new TextEncoder()
-  return replaceFile(fileSystem, directory, NAME, encoder.encode(`${line}\n${crc32(encoder.encode(line))}\n`))
+  return replaceFile(fileSystem, directory, LABEL_NAME, encoder.encode(`${line}\n${crc32(encoder.encode(line))}\n`))
 }
 
 async function readLabel({ fileSystem, directory, crc32 }: StoreOptions, { incarnation }: StoredIdentity): Promise<Label | null> {
-  const path = `${directory}/${NAME}`
+  const path = `${directory}/${LABEL_NAME}`
   if (!(await fileSystem.exists(path))) return null
   const [line = '', sum] = new TextDecoder().decode(await readFile(fileSystem, path)).split('\n')
   if (line === '' || sum !== String(crc32(new TextEncoder().encode(line)))) return null

@@ -6,4 +6,5 @@ export { isSingleNodeDirectory, REPLICATE_TAG, type StateKind } from './director
 export { atLeader, changesAtLeader, type LeaderCall, transfersAtLeader } from './leader-calls.js'
 export { Lifecycle } from './lifecycle.js'
 export type * from './options.js'
+export type { HeldFile } from './watched-file.js'
 export { StorageHealth, type StorageStatus } from './storage-health.js'

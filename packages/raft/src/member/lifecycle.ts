@@ -18,7 +18,9 @@ import { RECOVERY } from '../replica/recovery.js'
 import type { CloseOptions } from '../replica/replica.js'
 import { AddressKeeper, type AddressKeeperOptions } from './address-keeper.js'
 import { InvitedError } from './advice.js'
+import { FileWatch } from './file-watch.js'
 import { growthChanges } from './growth.js'
+import { LogReplacedError } from './lost-files.js'
 import type { LifecycleOptions, MemberFront } from './options.js'
 import { claimDirectory, type LabelStep } from './ownership.js'
 import { Run } from './run.js'
@@ -56,6 +58,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   superseded: Promise<unknown> = Promise.resolve()
   #options: LifecycleOptions<Parts, Front>
   readonly #repair: SelfRepair
+  readonly #files: FileWatch | null
   readonly #stop = new StopSignal()
   #label: LabelStep = () => Promise.resolve()
   /** Ends the responses to probes that precede the first transport. */
@@ -66,7 +69,8 @@ export class Lifecycle<Parts, Front extends MemberFront> {
 
   constructor(options: LifecycleOptions<Parts, Front>, health: StorageHealth = new StorageHealth(options.clock, options.logger)) {
     const { directory, crc32, clock, random, network, repair } = options
-    const fileSystem = waitingForDescriptors(options.fileSystem, health.descriptors)
+    this.#files = options.holdFile === undefined ? null : new FileWatch(options)
+    const fileSystem = waitingForDescriptors(this.#files ?? options.fileSystem, health.descriptors)
     this.health = health
     this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
     this.#options = { ...options, fileSystem }
@@ -117,7 +121,11 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   reopensAfter(error: unknown): boolean {
     const { reopens, discovery } = this.#options
     const rejoins = error instanceof InvitedError && error.keepsId && discovery?.findAgain !== undefined
-    return reopens !== false && !this.#stop.aborted && (isDamage(error) || isOutOfDescriptors(error) || rejoins)
+    return (
+      reopens !== false &&
+      !this.#stop.aborted &&
+      (isDamage(error) || isOutOfDescriptors(error) || error instanceof LogReplacedError || rejoins)
+    )
   }
 
   /** Resolves when the member takes part in consensus. Nothing stays open if it fails. */
@@ -180,7 +188,13 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   }
 
   async #openOnce(waits: boolean): Promise<{ readonly run: Run; readonly parts: Parts }> {
-    const run = new Run(this.#options, { health: this.health, repair: this.#repair, label: this.#label, beforeListen: this.#freePort })
+    const run = new Run(this.#options, {
+      health: this.health,
+      repair: this.#repair,
+      files: this.#files,
+      label: this.#label,
+      beforeListen: this.#freePort,
+    })
     if (waits && !this.#stop.aborted) this.health.startWaiting()
     try {
       const parts = await this.#options.open(run)

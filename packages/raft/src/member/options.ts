@@ -17,6 +17,7 @@ import type { Configuration, Identity, Member, MemberId } from '../types.js'
 import type { StartingPoint, StartPlan } from './bootstrap-decision.js'
 import type { ClusterView, PeerState } from './cluster-view.js'
 import type { KindOptions, StateKind } from './directory-kind.js'
+import type { HeldFile } from './watched-file.js'
 
 export type MemberLogger = Readonly<Record<'info' | 'warn' | 'error', (fields: object, message: string) => void>>
 
@@ -125,6 +126,8 @@ export interface MemberPorts extends KindOptions {
   readonly growth?: Growth | undefined
   /** Without it, the member does not notice a second cluster for its member list. */
   readonly discovery?: Discovery | undefined
+  /** Opens a second descriptor of a file of `fileSystem`. Without it, the member notices only the removal of its whole directory. */
+  readonly holdFile?: ((path: string) => HeldFile | null) | undefined
   readonly storage?: Pick<DurableStorageOptions, 'walDirectory' | 'segmentBytes' | 'cacheBytes'>
   readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>>
   /** Peers below this cluster version take no part in rollback detection. */

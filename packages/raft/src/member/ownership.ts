@@ -6,6 +6,7 @@ import { type StoreOptions, surveyStore } from '../log/survey.js'
 import { isDiskFull } from '../repair/disk-space.js'
 import { isDamage } from '../repair/files.js'
 import type { Configuration } from '../types.js'
+import { withAnnouncedAddress } from './announced-address.js'
 import { describePeer } from './cluster-view.js'
 import { requireKind, writeLabel } from './directory-kind.js'
 import type { MemberPorts } from './options.js'
@@ -72,7 +73,7 @@ export async function claimDirectory(ports: MemberPorts): Promise<LabelStep> {
     throw error
   })
   if (survey !== null) {
-    checkOwner(ports, survey.configuration)
+    checkOwner(ports, await withAnnouncedAddress(ports, survey.configuration))
     ports.checkDirectory?.(survey.configuration, stored)
     await refuseRivals(ports, survey.configuration)
   }

@@ -15,7 +15,11 @@ import { APPLIED_RECORD } from '../replica/recovery.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../types.js'
 import { directoryGone, diskReplaced, InvitedError, removed, type Subject } from './advice.js'
+import { withAnnouncedAddress } from './announced-address.js'
 import { type ClusterView, describePeer, viewOf } from './cluster-view.js'
+import { LABEL_NAME } from './directory-kind.js'
+import type { FileWatch } from './file-watch.js'
+import { isTemporary, LogReplacedError, lostFile, replaceLostFile } from './lost-files.js'
 import type { MemberPorts, Meters, PeerTransport, RunContext } from './options.js'
 import { checkOwner, type LabelStep } from './ownership.js'
 import { recordRivals, rivalError } from './rival-record.js'
@@ -36,6 +40,7 @@ interface Consensus {
 export interface RunParts {
   readonly health: StorageHealth
   readonly repair: SelfRepair
+  readonly files: FileWatch | null
   readonly label: LabelStep
   readonly beforeListen: () => Promise<void>
 }
@@ -58,6 +63,7 @@ export class Run implements RunContext {
   readonly #ports: MemberPorts
   readonly #health: StorageHealth
   readonly #repair: SelfRepair
+  readonly #files: FileWatch | null
   readonly #label: LabelStep
   readonly #beforeListen: () => Promise<void>
   readonly #subject: Subject
@@ -71,7 +77,8 @@ export class Run implements RunContext {
   #closeOptions: CloseOptions = {}
   #closing: Promise<void> | null = null
 
-  constructor(ports: MemberPorts, { health, repair, label, beforeListen }: RunParts) {
+  constructor(ports: MemberPorts, { health, repair, files, label, beforeListen }: RunParts) {
+    this.#files = files
     this.#beforeListen = beforeListen
     this.#label = label
     this.#ports = ports
@@ -80,6 +87,25 @@ export class Run implements RunContext {
     this.#subject = { ...ports, id: ports.identity.memberId }
     this.space = health.space
     this.fileSystem = waitingFileSystem(ports.fileSystem, health.space)
+    if (files !== null) this.#watchFiles(files)
+  }
+
+  #watchFiles(files: FileWatch): void {
+    const onDirectoryGone = (): void => {
+      if (this.#closing === null) this.fail(directoryGone(this.#subject))
+    }
+    files.start({ onDirectoryGone, onLost: (path) => this.#onLost(path), onFailed: this.fail })
+    this.onClose(() => files.stop())
+  }
+
+  async #onLost(path: string): Promise<void> {
+    if (isTemporary(path)) return
+    if (this.#consensus === null) return this.fail(lostFile(path))
+    const { clock, logger } = this.#ports
+    const error = await replaceLostFile(path, this.#consensus.replica, this.#consensus.storage, clock)
+    const isReplaced = error === null || error instanceof LogReplacedError
+    if (isReplaced) logger.warn({ file: path }, `repair: a new snapshot replaces ${path}, which another program had cut or overwritten`)
+    if (error !== null && !(isReplaced && this.#closing !== null)) this.fail(error)
   }
 
   get consensus(): Consensus {
@@ -173,8 +199,9 @@ export class Run implements RunContext {
     const storage = await DurableStorage.open({ ...files, ...ports.storage, ...initial, identity })
     const { recovered, tornAt } = storage
     try {
-      checkOwner(ports, recovered.configurations.at(-1)?.configuration ?? recovered.baseConfiguration)
+      checkOwner(ports, await withAnnouncedAddress(ports, recovered.configurations.at(-1)?.configuration ?? recovered.baseConfiguration))
       await this.#label(storage.incarnation)
+      this.#files?.watch(`${directory}/${LABEL_NAME}`)
     } catch (error) {
       this.#health.stopWaiting()
       await Promise.allSettled([storage.close()])
@@ -226,6 +253,8 @@ export class Run implements RunContext {
     this.#closeOptions = options
     if (this.#consensus === null) this.#health.stopWaiting()
     else if (transferLeadership) await this.#transferLeadership(this.#consensus)
+    // While the replica runs, it can still replace a lost file.
+    if (this.#files !== null) await this.#files.settle()
     const failures: unknown[] = []
     for (const step of this.#steps.toReversed()) {
       try {

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import { crc32, type DataDirectory, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
-import { nodePorts, whenUnlocked } from '@balsa/host/internal'
+import { holdFile, nodePorts, whenUnlocked } from '@balsa/host/internal'
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import {
@@ -92,6 +92,8 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
     {
       ...host,
       fileSystem,
+      // The paths of another file system need not be those of real files.
+      holdFile: options.fileSystem === undefined ? holdFile : undefined,
       kind: 'store',
       isStoreCommand,
       identity: { clusterId, memberId },

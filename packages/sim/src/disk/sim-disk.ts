@@ -1,4 +1,5 @@
 import { BalsaError, type SeededRandom } from '@balsa/raft'
+import type { HeldFile } from '@balsa/raft/internal'
 import { DurableLog } from './durable-log.js'
 import { type CrashLoss, type DiskVersion, SimFile } from './sim-file.js'
 
@@ -87,6 +88,16 @@ export class SimDisk {
 
   file(path: string): SimFile | undefined {
     return this.#directories.get(parentOf(path))?.live.get(nameOf(path))
+  }
+
+  hold(path: string): HeldFile | null {
+    const file = this.file(path)
+    if (file === undefined) return null
+    return {
+      status: (at) => ({ isAtPath: this.file(at) === file, size: file.live.size }),
+      read: (position, length) => file.read(position, length),
+      release: () => undefined,
+    }
   }
 
   exists(path: string): boolean {

@@ -1,6 +1,6 @@
 import type { FaultRates, Plan, Profile } from './plan.js'
 
-const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'replicated', 'model']
+const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'replicated', 'model']
 
 /** These profiles end with a repair drill or run an exclusive workload. Both need a fixed membership, one version and intact disks. */
 export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
@@ -27,6 +27,10 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
   }
   // Until it finds out, a diverged leader would send its state to a follower that needs a snapshot.
   if (profile === 'diverged') return { ...drill, snapshots: { ...plan.snapshots, trailingEntries: 50 } }
+  if (profile === 'touched') {
+    const snapshots = { maxLogBytes: 2000, trailingEntries: 5 }
+    return { ...drill, size: seed % 3 === 0 ? 1 : 3, snapshots, rates: { ...drill.rates, crash: 1, takeSnapshot: 0.5 } }
+  }
   // Without its first segment, a log cannot rebuild the state.
   return {
     ...drill,

@@ -24,6 +24,9 @@ const INPUTS = Object.keys({
 
 /** Rare states and moments that a batch of seeds should reach: the reachable part of the list that the simulator is specified by. */
 const STATES: readonly string[] = [
+  'file in use removed',
+  'file in use replaced',
+  'file in use cut',
   'single node grown',
   'growth with a slow opening',
   'two clusters before contact',

@@ -31,6 +31,7 @@ export const PROFILES = [
   'upgrade',
   'recreated',
   'growth',
+  'touched',
   'calm',
   'drills',
   'load',
@@ -234,11 +235,13 @@ const GATHER_TURNS = 4
 
 const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profile>(SHARES[profile] ?? 0).fill(profile))
 
+/** These take one seed in twenty each instead of a share, so that the other seeds stay what they were. */
+const BY_REMAINDER: Readonly<Record<number, Profile>> = { 13: 'growth', 18: 'touched' }
+
 export function drawPlan(seed: number, wanted: Profile): Plan {
   const random = new SeededRandom(seed)
   const drawn = wanted === 'swarm' ? random.pick(SWARM) : wanted
-  // Not a share, so that the other seeds stay what they were.
-  const profile = wanted === 'swarm' && seed % 20 === 13 ? 'growth' : drawn
+  const profile = (wanted === 'swarm' ? BY_REMAINDER[seed % 20] : undefined) ?? drawn
   return withFocus(withServiceLoad(drawProfile(random, seed, profile), random), NO_FAULTS)
 }
 

@@ -21,6 +21,7 @@ import { checkLiveness } from '../invariants/liveness.js'
 import { Authorization, GUEST } from '../invariants/authorization.js'
 import { checkMembersServe } from '../invariants/members-serve.js'
 import { checkDivergence, checkStateLoss } from '../invariants/repair-drills.js'
+import { checkTouchedFiles } from '../invariants/touched-files.js'
 import { VersionGate } from '../invariants/version-gate.js'
 import { violate } from '../invariants/violate.js'
 import { SimStreams } from '../network/sim-streams.js'
@@ -150,6 +151,7 @@ class Run {
       }),
       service: (life) => this.#exclusive?.serviceOf?.(life) ?? this.members.serviceOf(life),
       durableState: plan.durableState,
+      watchesFiles: plan.profile === 'touched',
       maxClusterVersionOf: (id) => this.members.maxVersionOf(id),
       observers: this.#observers(),
       maxInstantEvents: MAX_INSTANT_EVENTS,
@@ -268,6 +270,7 @@ class Run {
     this.#judge(values)
     await checkMembersServe(world, this.members)
     if (plan.profile === 'diverged') return checkDivergence(world, this.members, nemesis.random)
+    if (plan.profile === 'touched') return checkTouchedFiles(world, this.members, nemesis.random)
     if (plan.profile === 'refetch') return checkStateLoss(world, this.members, nemesis.random)
     const recreation = plan.service?.recreation ?? null
     if (recreation === null || world.members.some(({ lost }) => lost))

@@ -18,6 +18,7 @@ import {
 import { ObservedCore } from './observed-core.js'
 import { ObservedMachine } from './observed-machine.js'
 import type { AnyReplica, Life, SimMember } from './sim-member.js'
+import { Violation } from './violation.js'
 
 const PROBE_MS = 1
 const OPENING: PeerState = { type: 'starting', hasData: true }
@@ -92,6 +93,7 @@ export class SimProcess {
     const kind = world.options.durableState === true ? 'store' : (this.#life.service?.kind ?? 'replica')
     const log = (_fields: object, message: string): void => {
       world.options.log?.(message, id)
+      if (world.isObserved && message.includes('another program')) world.fail(new Violation('touched-files', `false alarm: ${message}`))
       for (const [start, what] of NOTES) if (message.startsWith(start)) this.#note(what)
     }
     const logger = { info: log, warn: log, error: log }
@@ -117,6 +119,7 @@ export class SimProcess {
       random: member.random.fork(),
       network: this.#network(),
       storage: world.options.storage,
+      holdFile: world.options.watchesFiles === true ? (path) => disk.hold(path) : undefined,
       repair: { ...repair.options(() => this.#life), onEvent: (event) => this.#onRepair(event) },
       open: (context) => this.#open(context),
       serve: (replica) => this.#serve(replica),

@@ -48,6 +48,8 @@ export interface WorldOptions {
   readonly probeLoss?: number
   /** Members treat their flags as `openStore` does its options: they wait for each other, grow, and look for a second cluster. */
   readonly discovery?: { readonly waitForAllMs: number; readonly aloneAfterMs: number }
+  /** Members watch their files. Such a member would undo the faults that damage the files of a running one. */
+  readonly watchesFiles?: boolean
   /** Receives the lifecycle's log messages. */
   readonly log?: (message: string, member: number) => void
   readonly settle?: Settle

@@ -1,0 +1,332 @@
+/**
+ * Notices when another program removes, replaces, cuts or overwrites a file that the member uses. Open files accept writes whatever has
+ * happened to them, so the member would otherwise go on acknowledging what no restart can find.
+ *
+ * All file operations of a member pass through this file system. During a run it holds a descriptor of every file that was opened, and
+ * inspects them once a second, before each opening, and after each failure.
+ *
+ *  - A removed or replaced file is copied back from that descriptor. Its syncs wait until it is durable again.
+ *  - A small file that was changed in place is rewritten from memory.
+ *  - For any other, the bytes are gone, and `onLost` must get the data from elsewhere.
+ *
+ * If no file is left at its path, the directory was removed, moved or replaced as a whole. It may now belong to another member, so nothing
+ * is written.
+ */
+import { BalsaError, messageOf } from '../errors.js'
+import type { Clock, Timer } from '../ports/clock.js'
+import type { FileHandle, FileSystem } from '../ports/file-system.js'
+import { isDiskFull, isOutOfDescriptors } from '../repair/disk-space.js'
+import type { MemberPorts } from './options.js'
+import { type HeldFile, parentOf, type Touch, WatchedFile } from './watched-file.js'
+
+const INTERVAL_MS = 1000
+/** Lets the other program finish: it may be removing the whole directory. */
+const SETTLE_MS = 250
+
+export interface FileWatchHandlers {
+  onDirectoryGone(): void
+  /** The file's bytes are gone. Never rejects. */
+  onLost(path: string): Promise<void>
+  /** A file could not be put back. */
+  onFailed(error: BalsaError): void
+}
+
+type Ports = Pick<MemberPorts, 'fileSystem' | 'directory' | 'logger' | 'holdFile'> & { readonly clock: Clock }
+
+export class FileWatch implements FileSystem {
+  readonly #ports: Ports
+  readonly #inner: FileSystem
+  readonly #files = new Map<string, WatchedFile>()
+  /** The paths that the member is renaming, replacing or removing. */
+  readonly #inFlight: string[] = []
+  /** Null between two runs. */
+  #handlers: FileWatchHandlers | null = null
+  #timer: Timer | null = null
+  #restoring: Promise<void> | null = null
+  #losses: Promise<unknown> = Promise.resolve()
+  #waitsOutShortages = true
+
+  constructor(ports: Ports) {
+    this.#ports = ports
+    this.#inner = ports.fileSystem
+  }
+
+  start(handlers: FileWatchHandlers): void {
+    this.#handlers = handlers
+    this.#waitsOutShortages = true
+    this.#tick()
+  }
+
+  #tick(): void {
+    this.#timer = this.#ports.clock.setTimer(INTERVAL_MS, () => {
+      this.#tick()
+      for (const file of this.#files.values()) this.#holdIfNeeded(file)
+      void this.#check()
+    })
+  }
+
+  /** Deals with whatever has been touched by now, without waiting for a shortage to pass. */
+  async settle(): Promise<void> {
+    this.#waitsOutShortages = false
+    await this.#restoring
+    await this.#check()
+    await this.#losses
+  }
+
+  async stop(): Promise<void> {
+    this.#timer?.cancel()
+    await this.settle()
+    this.#handlers = null
+    for (const file of this.#files.values()) this.#forget(file)
+  }
+
+  /** Adds a file that the run depends on but does not open. */
+  watch(path: string): WatchedFile | null {
+    const known = this.#files.get(path)
+    if (known !== undefined) return known
+    if (this.#handlers === null || this.#inFlight.includes(path)) return null
+    const file = new WatchedFile(path)
+    this.#files.set(path, file)
+    this.#holdIfNeeded(file)
+    return file
+  }
+
+  readonly #hold = (path: string): HeldFile | null => this.#ports.holdFile?.(path) ?? null
+
+  #holdIfNeeded(file: WatchedFile): void {
+    if (file.held !== null || file.busy > 0 || file.restoring !== null) return
+    file.held = this.#hold(file.path)
+    file.learn()
+  }
+
+  #forget(file: WatchedFile | undefined): void {
+    if (file === undefined) return
+    file.held?.release()
+    file.held = null
+    if (this.#files.get(file.path) === file) this.#files.delete(file.path)
+  }
+
+  /** Null if every file is as it should be. Never rejects. */
+  #check(): Promise<void> | null {
+    if (this.#restoring !== null || this.#handlers === null) return this.#restoring
+    const touched = [...this.#files.values()].filter((file) => file.inspect() !== null)
+    if (touched.length === 0) return null
+    const restoring = this.#restoreAll(touched, this.#handlers).finally(() => {
+      this.#restoring = null
+      for (const file of touched) file.restoring = null
+    })
+    for (const file of touched) file.restoring = restoring
+    this.#restoring = restoring
+    return restoring
+  }
+
+  async #restoreAll(touched: readonly WatchedFile[], handlers: FileWatchHandlers): Promise<void> {
+    const countUnlinked = (): number => [...this.#files.values()].filter((file) => file.inspect() === 'unlinked').length
+    for (let before = -1, now = countUnlinked(); now > before; [before, now] = [now, countUnlinked()]) await this.#sleep(SETTLE_MS)
+    const { directory } = this.#ports
+    const own = [...this.#files.values()].filter(({ path }) => parentOf(path) === directory)
+    if (own.length > 0 && own.every(({ held, path }) => held?.status(path)?.isAtPath === false)) {
+      for (const file of this.#files.values()) this.#forget(file)
+      return handlers.onDirectoryGone()
+    }
+    for (const file of touched) {
+      const touch = file.inspect()
+      if (touch === null) continue
+      try {
+        await this.#restore(file, touch, handlers)
+      } catch (cause) {
+        file.isIgnored = true
+        const message = `${file.path} was touched by another program, and cannot be written again: ${messageOf(cause)}`
+        handlers.onFailed(new BalsaError('IO_ERROR', message, { cause }))
+      }
+    }
+  }
+
+  async #restore(file: WatchedFile, touch: Touch, handlers: FileWatchHandlers): Promise<void> {
+    const { logger } = this.#ports
+    const { path } = file
+    const what = touch === 'unlinked' ? 'removed or replaced' : 'cut or overwritten'
+    logger.error({ file: path }, `repair: another program has ${what} ${path}; keep clean-up jobs away from the data directory`)
+    const isAtPath = file.held?.status(path)?.isAtPath === true
+    const canRestore = touch === 'unlinked' || file.canRewrite
+    const restore = () => (isAtPath ? file.rewrite(this.#inner).then(() => true) : file.relink(this.#inner, this.#hold))
+    if (!canRestore || !(await this.#patiently(restore))) {
+      file.isIgnored = true
+      this.#losses = Promise.all([this.#losses, handlers.onLost(path)])
+      return
+    }
+    // Some file systems do not keep the numbers of files apart.
+    file.isIgnored = file.inspect() === 'unlinked' && (await this.#inner.exists(path))
+    logger.warn({ file: path }, `repair: wrote ${path} again after another program had ${what} it; no data is lost`)
+  }
+
+  async #patiently<Result>(work: () => Promise<Result>): Promise<Result> {
+    for (;;) {
+      try {
+        return await work()
+      } catch (error) {
+        if (!this.#waitsOutShortages || !(isDiskFull(error) || isOutOfDescriptors(error))) throw error
+      }
+      await this.#sleep(INTERVAL_MS)
+    }
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#ports.clock.setTimer(ms, resolve))
+  }
+
+  /** Waits until the file is back, if it has been touched. */
+  async #intact(path: string): Promise<void> {
+    const file = this.#files.get(path)
+    if (file === undefined) return
+    while (file.restoring !== null || (this.#handlers !== null && file.inspect() !== null)) await (file.restoring ?? this.#check())
+  }
+
+  /** Repeats an operation that may have failed because its file or directory had just been removed. */
+  async #orAfterRestoring<Result>(operation: () => Promise<Result>): Promise<Result> {
+    try {
+      return await operation()
+    } catch (error) {
+      const restoring = this.#check()
+      if (restoring === null) throw error
+      await restoring
+      return operation()
+    }
+  }
+
+  async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
+    await this.#intact(path)
+    const handle = await this.#orAfterRestoring(() => this.#inner.open(path, mode))
+    if (mode === 'create') this.#forget(this.#files.get(path))
+    const file = this.watch(path)
+    if (file === null || mode === 'read') return handle
+    // Nothing is known about a file with two writers.
+    file.isIgnored ||= file.writer !== null
+    return file.writer === null ? new WritingHandle(file, handle) : handle
+  }
+
+  async exists(path: string): Promise<boolean> {
+    await this.#intact(path)
+    return this.#inner.exists(path)
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.#intact(to)
+    await this.#orAfterRestoring(async () => {
+      await this.#intact(from)
+      const file = this.#files.get(from)
+      await this.#unlinking(to, () =>
+        whileBusy(file, async () => {
+          await this.#changing(from, () => this.#inner.rename(from, to))
+          if (file === undefined || !this.#files.delete(from)) return
+          file.path = to
+          this.#files.set(to, file)
+        }),
+      )
+    })
+  }
+
+  async remove(path: string): Promise<void> {
+    await this.#intact(path)
+    await this.#unlinking(path, () => this.#inner.remove(path))
+  }
+
+  /** Releases the file first: Windows does not replace an open file, and elsewhere the last close would have to free its blocks. */
+  async #unlinking(path: string, operation: () => Promise<void>): Promise<void> {
+    const file = this.#files.get(path)
+    this.#forget(file)
+    try {
+      await this.#changing(path, operation)
+    } catch (error) {
+      if (file !== undefined && this.#handlers !== null) this.#files.set(path, file)
+      throw error
+    }
+  }
+
+  /** A reader that opens `path` meanwhile must not add it, or the member's own change would be undone. */
+  async #changing(path: string, operation: () => Promise<void>): Promise<void> {
+    this.#inFlight.push(path)
+    try {
+      await operation()
+    } finally {
+      this.#inFlight.splice(this.#inFlight.indexOf(path), 1)
+    }
+  }
+
+  list(directory: string): Promise<readonly string[]> {
+    return this.#orAfterRestoring(() => this.#inner.list(directory))
+  }
+
+  makeDirectory(directory: string): Promise<void> {
+    return this.#inner.makeDirectory(directory)
+  }
+
+  syncDirectory(directory: string): Promise<void> {
+    return this.#inner.syncDirectory(directory)
+  }
+}
+
+async function whileBusy(file: WatchedFile | undefined, work: () => Promise<void>): Promise<void> {
+  if (file === undefined) return work()
+  file.busy++
+  try {
+    await work()
+  } finally {
+    file.busy--
+  }
+}
+
+/** Follows the file when it is put back, and reports nothing durable before that. */
+class WritingHandle implements FileHandle {
+  readonly path: string
+  readonly readSync?: (position: number, into: Uint8Array) => number
+  readonly #file: WatchedFile
+  readonly #first: FileHandle
+  #isClosed = false
+
+  constructor(file: WatchedFile, handle: FileHandle) {
+    this.path = handle.path
+    this.#file = file
+    this.#first = handle
+    file.opened(handle)
+    if (handle.readSync !== undefined) this.readSync = (position, into) => this.#current.readSync?.(position, into) ?? 0
+  }
+
+  /** After the close it is a closed handle, which refuses every call. */
+  get #current(): FileHandle {
+    return (this.#isClosed ? null : this.#file.writer) ?? this.#first
+  }
+
+  #whenRestored<Result>(call: () => Promise<Result>): Promise<Result> {
+    return this.#file.restoring?.then(() => this.#whenRestored(call)) ?? call()
+  }
+
+  write(position: number, data: Uint8Array): void {
+    this.#file.write(this.#current, position, data)
+  }
+
+  datasync(): Promise<void> | null {
+    return this.#file.restoring === null ? this.#current.datasync() : this.#whenRestored(async () => void (await this.#current.datasync()))
+  }
+
+  size(): Promise<number> {
+    return this.#whenRestored(() => this.#current.size())
+  }
+
+  read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
+    return this.#whenRestored(() => this.#current.read(position, length, memory))
+  }
+
+  truncate(size: number): Promise<void> {
+    return this.#whenRestored(() => whileBusy(this.#file, () => this.#current.truncate(size).finally(() => this.#file.learn())))
+  }
+
+  close(): Promise<void> {
+    return this.#whenRestored(() => {
+      const handle = this.#current
+      if (!this.#isClosed) this.#file.closed()
+      this.#isClosed = true
+      return handle.close()
+    })
+  }
+}

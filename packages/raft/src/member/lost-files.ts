@@ -1,0 +1,58 @@
+/** What a running member does when another program has destroyed the bytes of one of its files. */
+import { BalsaError } from '../errors.js'
+import type { DurableStorage } from '../log/durable-storage.js'
+import { isSegmentName } from '../log/segment.js'
+import { isInstalledName } from '../log/snapshot-store.js'
+import type { Clock } from '../ports/clock.js'
+import type { Replica } from '../replica/replica.js'
+import type { SnapshotMeta } from '../types.js'
+
+/** How long the log stands still for its last entries to be committed and applied. */
+const APPLY_TIMEOUT_MS = 3000
+const POLL_MS = 10
+
+/** The files are whole again, but the replica still expects the entries of the old log. */
+export class LogReplacedError extends BalsaError {
+  constructor(path: string) {
+    super('IO_ERROR', `another program has cut or overwritten ${path}; a snapshot has replaced the log`, {
+      hint: 'Open the member again: no data is lost. Keep clean-up jobs away from the data directory.',
+    })
+  }
+}
+
+export const lostFile = (path: string, cause?: unknown): BalsaError =>
+  new BalsaError('CORRUPT', `${path} was cut or overwritten by another program`, { cause })
+
+/** Temporary files are dealt with under their final name, if they get one. */
+export const isTemporary = (path: string): boolean => path.endsWith('.tmp') || path.endsWith('.part')
+
+/**
+ * Writes the state that is in memory in place of a lost snapshot or log. Returns the error that must end the run, or null if it can go on.
+ * With CORRUPT, self-repair takes over.
+ */
+export async function replaceLostFile(path: string, replica: Replica, storage: DurableStorage, clock: Clock): Promise<BalsaError | null> {
+  const name = path.slice(path.lastIndexOf('/') + 1)
+  try {
+    if (isInstalledName(name)) {
+      if (storage.snapshots.markLost(path)) await replica.takeSnapshot()
+      return null
+    }
+    if (!isSegmentName(name)) return lostFile(path)
+    // A failure reaches the replica through its waiting writes, so it must already ask for the repair.
+    const take = (index: number) => snapshotThrough(index, replica, clock).catch((cause: unknown) => Promise.reject(lostFile(path, cause)))
+    await storage.replaceLog(take, new LogReplacedError(path))
+    return lostFile(path)
+  } catch (cause) {
+    return cause instanceof LogReplacedError ? cause : lostFile(path, cause)
+  }
+}
+
+async function snapshotThrough(index: number, replica: Replica, clock: Clock): Promise<SnapshotMeta> {
+  const untilMs = clock.now() + APPLY_TIMEOUT_MS
+  while (replica.status().appliedIndex < index) {
+    if (clock.now() >= untilMs || replica.status().state !== 'running')
+      throw new BalsaError('CORRUPT', `the log was cut or overwritten before entry ${index} was applied`)
+    await new Promise<void>((resolve) => clock.setTimer(POLL_MS, resolve))
+  }
+  return replica.takeSnapshot()
+}

@@ -1,0 +1,172 @@
+/** One file in use: what the member knows about its contents, and how it puts the file back. file-watch.ts decides when. */
+import { syncOrFail } from '../log/spare-pool.js'
+import type { FileHandle, FileSystem } from '../ports/file-system.js'
+import { QUARANTINE_SUFFIX } from '../repair/files.js'
+
+/** A second descriptor of a file, which keeps its bytes readable after another program has removed or replaced it. No call throws. */
+export interface HeldFile {
+  /** Whether `path` leads to this file, and its size. Null if the disk does not say. */
+  status(path: string): { readonly isAtPath: boolean; readonly size: number } | null
+  /** Fewer bytes at the end of the file, and null if the read fails. */
+  read(position: number, length: number): Uint8Array | null
+  release(): void
+}
+
+/** `unlinked`: removed or replaced, with its bytes intact. `changed`: cut or overwritten in place. */
+export type Touch = 'unlinked' | 'changed'
+
+interface Piece {
+  readonly position: number
+  readonly bytes: Uint8Array
+}
+
+/** A file up to this size that is not being written is kept in memory. */
+const MAX_KEPT_BYTES = 64 * 1024
+/** So is a file that each write replaces as a whole, up to this size. */
+const MAX_RECORD_BYTES = 64
+const SAMPLE_BYTES = 32
+const COPY_BYTES = 1024 * 1024
+
+export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'))
+
+export class WatchedFile {
+  path: string
+  /** Null while the member removes or replaces the file, and if no descriptor was free. */
+  held: HeldFile | null = null
+  /** The member's own renames, removals and truncations in flight. */
+  busy = 0
+  /** Set from the moment that the file is found touched until it is back. */
+  restoring: Promise<void> | null = null
+  /** Set when nothing more can be done for this file, or learned from it. */
+  isIgnored = false
+  /** The handle that the member writes through. `relink` swaps it. */
+  writer: FileHandle | null = null
+  #size = 0
+  #contents: Uint8Array | null = null
+  /** The beginnings of the last two writes. In the log, the last is a sync marker that the next batch overwrites. */
+  #recent: Piece[] = []
+  /** Pieces from before the last inspection. An older copy of the file lacks them, whatever has been written to it since. */
+  #samples: Piece[] = []
+  /** The writes since a copy began. */
+  #journal: Piece[] | null = null
+
+  constructor(path: string) {
+    this.path = path
+  }
+
+  get canRewrite(): boolean {
+    return this.#contents !== null
+  }
+
+  /** Takes the file as it is now for correct. */
+  learn(): void {
+    const { held } = this
+    const size = held?.status(this.path)?.size
+    if (held === null || size === undefined) return
+    this.#size = size
+    const contents = this.writer === null && size <= MAX_KEPT_BYTES ? held.read(0, size) : null
+    this.#contents = contents
+    this.#recent = []
+    this.#samples = (contents === null ? [0, Math.max(0, size - SAMPLE_BYTES)] : []).flatMap((position) => {
+      const bytes = held.read(position, SAMPLE_BYTES)
+      return bytes === null ? [] : [{ position, bytes }]
+    })
+  }
+
+  opened(writer: FileHandle): void {
+    this.writer = writer
+    this.#contents = null
+  }
+
+  closed(): void {
+    this.writer = null
+    if (this.#size <= MAX_KEPT_BYTES && this.inspect() !== 'changed') this.learn()
+  }
+
+  write(writer: FileHandle, position: number, data: Uint8Array): void {
+    const isApart = (piece: Piece): boolean => piece.position >= position + data.length || piece.position + piece.bytes.length <= position
+    // Before the write, because one that fails may have changed any part of its range.
+    if (!this.#samples.every(isApart)) this.#samples = this.#samples.filter(isApart)
+    this.#recent = this.#recent.filter(isApart)
+    this.#contents = null
+    writer.write(position, data)
+    if (data.length === 0) return
+    if (position === 0 && data.length >= this.#size && data.length <= MAX_RECORD_BYTES) this.#contents = new Uint8Array(data)
+    this.#size = Math.max(this.#size, position + data.length)
+    if (this.#recent.push({ position, bytes: new Uint8Array(data.subarray(0, SAMPLE_BYTES)) }) > 2) this.#recent.shift()
+    this.#journal?.push({ position, bytes: new Uint8Array(data) })
+  }
+
+  inspect(): Touch | null {
+    const { held } = this
+    const status = this.busy > 0 || this.isIgnored ? null : held?.status(this.path)
+    if (held === null || status === null || status === undefined) return null
+    const contents = this.#contents
+    const pieces = contents === null ? [...this.#samples, ...this.#recent] : [{ position: 0, bytes: contents }]
+    const differs = ({ position, bytes }: Piece): boolean => {
+      const found = held.read(position, bytes.length)
+      return found !== null && !bytes.every((byte, at) => byte === found[at])
+    }
+    const isChanged = status.size < this.#size || (contents !== null && status.size > this.#size) || pieces.some(differs)
+    if (isChanged) return 'changed'
+    if (this.#recent.length > 1) this.#samples = [...this.#recent]
+    return status.isAtPath ? null : 'unlinked'
+  }
+
+  /** Writes the kept contents in place, because a reader may have the file open. */
+  async rewrite(fileSystem: FileSystem): Promise<void> {
+    const handle = await fileSystem.open(this.path, 'readwrite')
+    try {
+      const contents = this.#contents
+      if (contents === null) return
+      handle.write(0, contents)
+      await handle.truncate(contents.length)
+      await syncOrFail(handle)
+    } finally {
+      await handle.close()
+    }
+  }
+
+  /**
+   * Copies the file back to its path, and keeps whatever is there as `NAME.damaged`. The member goes on writing to the old file meanwhile.
+   * Those writes are repeated in the copy, which then takes its place. Returns false if the old file cannot be read. Can be repeated.
+   */
+  async relink(fileSystem: FileSystem, hold: (path: string) => HeldFile | null): Promise<boolean> {
+    const { path } = this
+    const temporary = `${path}.restored`
+    await fileSystem.makeDirectory(parentOf(path))
+    if (await fileSystem.exists(temporary)) await fileSystem.remove(temporary)
+    let spare = await fileSystem.open(temporary, 'create')
+    const copy = spare
+    const journal: Piece[] = []
+    this.#journal = journal
+    try {
+      if (!(await this.#copyTo(copy))) return false
+      await syncOrFail(copy)
+      if (await fileSystem.exists(path)) await fileSystem.rename(path, path + QUARANTINE_SUFFIX)
+      // Until the journal is replayed, the copy lacks only writes whose sync is still waiting.
+      await fileSystem.rename(temporary, path)
+      for (const { position, bytes } of journal) copy.write(position, bytes)
+      if (this.writer !== null) [spare, this.writer] = [this.writer, copy]
+      this.held?.release()
+      this.held = hold(path)
+    } finally {
+      this.#journal = null
+      await spare.close()
+    }
+    await fileSystem.syncDirectory(parentOf(path))
+    return true
+  }
+
+  async #copyTo(copy: FileHandle): Promise<boolean> {
+    for (let position = 0; position < this.#size; position += COPY_BYTES) {
+      const length = Math.min(COPY_BYTES, this.#size - position)
+      const bytes = this.#contents ?? this.held?.read(position, length)
+      if (bytes?.length !== length) return false
+      copy.write(position, bytes)
+      // Ends the time slice.
+      await copy.size()
+    }
+    return true
+  }
+}

@@ -1,0 +1,131 @@
+/** Another program removes, replaces or cuts the files of running members. The simulator's `touched` profile adds power losses. */
+import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { describe, expect, it } from 'vitest'
+import { ENTRY_POINTS, type EntryPoint, type Node, nodeSite } from './sites.js'
+
+const PATIENT = { timeout: 60_000 }
+const IN_USE = /^(?:identity|kind|applied|peers|wal-\d+\.\w+|snapshot-\d.*\.snap\w*|tables.(?:MANIFEST|.*\.seg))$/
+
+type NodeSite = Awaited<ReturnType<typeof nodeSite>>
+
+const namesOf = async (site: NodeSite, member: string, pattern: RegExp): Promise<string[]> =>
+  (await readdir(site.path(member), { recursive: true })).filter((name) => pattern.test(name))
+
+const TOUCHES = {
+  removed: (path: string) => rm(path),
+  replaced: (path: string) => writeFile(`${path}.new`, 'other').then(() => rename(`${path}.new`, path)),
+  cut: (path: string) => truncate(path, 0),
+}
+
+/** The member has a log and a snapshot, and has renamed them if it ever will. */
+async function startSingle(entryPoint: EntryPoint) {
+  const site = await nodeSite(entryPoint)
+  const options = entryPoint === 'openStore' || entryPoint === 'replicate' ? { single: true } : { alone: true }
+  const start = () => site.start('m1', options)
+  const first = await start()
+  await first.add()
+  await first.close()
+  // A `Replica` has no cluster version that would end the rollback to earlier releases.
+  if (entryPoint !== 'Replica') expect(await namesOf(site, 'm1', /\.(?:log|snap)$/)).toEqual([])
+  const node = await start()
+  await node.add()
+  return { site, node, start }
+}
+
+/** A call may fail while the member reopens. Returns the sum that was acknowledged. */
+async function addEventually(node: Node): Promise<number> {
+  let sum = 0
+  await expect.poll(async () => (sum = await node.add()), PATIENT).toBeGreaterThan(0)
+  return sum
+}
+
+const reported = (site: NodeSite, path: string) =>
+  expect.poll(
+    () =>
+      site
+        .log()
+        .split('\n')
+        .some((line) => /^repair: (?:wrote|a new snapshot)/.test(line) && line.includes(path)),
+    PATIENT,
+  )
+
+// Windows does not let another program replace or remove an open file in the same way.
+describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
+  it('writes each file of a single member again after it was removed or replaced', async () => {
+    const { site, node, start } = await startSingle(entryPoint)
+    const names = await namesOf(site, 'm1', IN_USE)
+    // One file stays, or the directory would count as emptied.
+    const paths = names.filter((name) => name !== 'kind').map((name) => site.path('m1', name))
+    expect(names).toContain('identity')
+    await Promise.all(paths.map((path, at) => TOUCHES[at % 2 === 0 ? 'removed' : 'replaced'](path)))
+    await node.add()
+    await reported(site, site.path('m1', 'wal-')).toBe(true)
+    await reported(site, site.path('m1', 'identity')).toBe(true)
+    expect(await node.add()).toBe(4)
+    await node.close()
+    expect(await (await start()).add()).toBe(5)
+    expect(site.log()).not.toContain('storage is corrupt')
+  })
+
+  it('replaces a cut log by a snapshot, and rewrites cut small files', async () => {
+    const { site, node, start } = await startSingle(entryPoint)
+    for (const name of await namesOf(site, 'm1', /^(?:identity|kind|applied|wal-.*)$/)) await TOUCHES.cut(site.path('m1', name))
+    await reported(site, site.path('m1', 'wal-')).toBe(true)
+    const sum = await addEventually(node)
+    expect(sum).toBeGreaterThanOrEqual(3)
+    await node.close()
+    expect(await (await start()).add()).toBe(sum + 1)
+    expect(site.log()).not.toContain('storage is corrupt')
+  })
+
+  it('loses nothing when the logs of all members are removed', async () => {
+    const site = await nodeSite(entryPoint)
+    const startAll = () => Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+    const nodes = await startAll()
+    for (const node of nodes) await node.add()
+    for (const name of ['m1', 'm2', 'm3']) {
+      if (entryPoint !== 'Replica') await expect.poll(() => namesOf(site, name, /\.log$/), PATIENT).toEqual([])
+      await site.loseLog(name)
+    }
+    await nodes[0].add()
+    // They have had no time to notice.
+    await Promise.all(nodes.map((node) => node.close()))
+    expect(await (await startAll())[1].add()).toBe(5)
+    expect(site.log()).not.toContain('storage is corrupt')
+  })
+})
+
+describe.skipIf(process.platform === 'win32')('a single node', () => {
+  it('notices a log that was overwritten in place with an older copy', async () => {
+    const { site, node, start } = await startSingle('replicate')
+    const [path = ''] = (await namesOf(site, 'm1', /^wal-/)).map((name) => site.path('m1', name)).slice(-1)
+    const old = await readFile(path)
+    await node.add()
+    await writeFile(path, old, { flag: 'r+' })
+    await reported(site, path).toBe(true)
+    await node.close()
+    expect(await (await start()).add()).toBe(4)
+  })
+
+  it('repairs a cut file of the storage engine', async () => {
+    const site = await nodeSite('balsad')
+    const first = await site.start('m1', { alone: true })
+    await first.add()
+    await first.close()
+    const node = await site.start('m1', { alone: true })
+    for (const name of await namesOf(site, 'm1', /\.seg$/)) await TOUCHES.cut(site.path('m1', name))
+    await expect.poll(() => site.log(), PATIENT).toMatch(/repair: (?:rebuilding|wrote)/)
+    expect(await addEventually(node)).toBe(2)
+  })
+
+  it('stops, and writes nothing, when its directory is replaced by a copy', async () => {
+    const { site, node } = await startSingle('replicate')
+    await cp(site.path('m1'), site.path('copy'), { recursive: true, filter: async (path) => !(await stat(path)).isSocket() })
+    const before = await site.files('copy')
+    await rename(site.path('m1'), site.path('moved'))
+    await rename(site.path('copy'), site.path('m1'))
+    expect(await node.stopped).toMatchObject({ code: 'DATA_DIRECTORY' })
+    const isData = (line: string) => IN_USE.test(line.split(' ')[0] ?? '')
+    expect((await site.files('m1')).filter(isData)).toEqual(before.filter(isData))
+  })
+})
