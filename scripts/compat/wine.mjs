@@ -13,6 +13,9 @@ const NODE = 'nodejs=22'
 /** Programs written in Rust, such as the bundler, need this library of Windows 10. Wine 8 has the function under its older name. */
 const BCRYPT_PRIMITIVES = 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n'
 
+/** Wine 8 fails a connection for which keep-alive was requested before it began, as `fetch` does. */
+const NO_KEEP_ALIVE = "process.noDeprecation = true; process.binding('tcp_wrap').TCP.prototype.setKeepAlive = () => 0\n"
+
 export class Wine {
   #directory
   #environment
@@ -30,6 +33,7 @@ export class Wine {
     await installed('x86_64-w64-mingw32-ld', ['binutils-mingw-w64-x86-64'])
     await succeed(['micromamba', 'create', '-qy', '-p', join(cwd, 'node'), '--platform', 'win-64', '-c', 'conda-forge', NODE])
     await succeed(['wine', 'winecfg', '-v', 'win10'], { env: this.#environment })
+    writeFileSync(join(cwd, 'wine/drive_c/no-keep-alive.cjs'), NO_KEEP_ALIVE)
     writeFileSync(join(cwd, 'bcrypt.def'), BCRYPT_PRIMITIVES)
     const library = 'wine/drive_c/windows/system32/bcryptprimitives.dll'
     await succeed(['x86_64-w64-mingw32-ld', '--shared', '-e', '0', '-o', library, 'bcrypt.def'], { cwd })
@@ -41,7 +45,7 @@ export class Wine {
     const descriptor = openSync(file, 'a')
     const child = spawn('wine', [join(this.#directory, 'node/node.exe'), ...args], {
       cwd,
-      env: { ...process.env, ...this.#environment, NODE_EXTRA_CA_CERTS: '' },
+      env: { ...process.env, ...this.#environment, NODE_EXTRA_CA_CERTS: '', NODE_OPTIONS: '--require=C:/no-keep-alive.cjs' },
       stdio: ['ignore', descriptor, descriptor],
       timeout: timeoutMs,
     })

@@ -70,14 +70,15 @@ else {
   test('whatever moment the process is killed at, the tables hold whole batches', async (context) => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-tables-'))
     let before = 0
-    for (let round = 1; round <= ROUNDS; round++) {
+    // On a busy machine a round may end before the first checkpoint, so more are needed to reach a replacement.
+    for (let round = 1; round <= ROUNDS || (before <= REPLACED_AT && round <= 10 * ROUNDS); round++) {
       const promised = await writeAndKill(directory, 20 + ((round * 37) % 180))
       const backend = await open(directory)
       const { appliedIndex } = backend
       assert.ok(appliedIndex >= promised && appliedIndex >= before, `found ${appliedIndex}, promised ${promised}, before ${before}`)
       const found = backend.page('current', { from: '', to: null }, 2 * KEYS)
       assert.deepEqual(new Map(found.map(({ key, value }) => [key, Buffer.from(value).toString()])), expected(appliedIndex))
-      assert.equal(Buffer.from(backend.get('meta', 'index') ?? []).toString(), valueOf(appliedIndex).toString())
+      assert.equal(Buffer.from(backend.get('meta', 'index') ?? []).toString(), appliedIndex === 0 ? '' : valueOf(appliedIndex).toString())
       await backend.close()
       context.diagnostic(`round ${round}: promised ${promised}, found ${appliedIndex}`)
       before = appliedIndex
