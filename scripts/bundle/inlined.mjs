@@ -60,15 +60,16 @@ export const SHARED_WORKER = {
   resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },
 }
 
-/** Reads the text in the thread itself, so that the application's thread does not have to. */
-const WORKER = `import { createRequire } from 'node:module'
+/** Runs in the thread. It unescapes the text itself, which is several times as fast as evaluating the literal. */
+const WORKER = `import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { compileFunction } from 'node:vm'
 
 const filename = fileURLToPath(new URL('${WORKER_SOURCE}', import.meta.url))
-const require = createRequire(filename)
-compileFunction(require(filename).workerSource(), ['exports', 'require', '__filename'], { filename })({}, require, filename)
-delete require.cache[filename]
+const unescaped = (text) => text.slice(text.indexOf('\`') + 1, text.lastIndexOf('\`')).replace(/\\\\(.)/g, '$1')
+const run = compileFunction(unescaped(readFileSync(filename, 'utf8')), ['exports', 'require', '__filename'], { filename })
+run({}, createRequire(filename), filename)
 `
 
 /**
@@ -79,6 +80,7 @@ export async function writeWorker(entry, libraries, folder) {
   // At the top level of a script, its declarations would replace globals.
   const script = `(() => {${await scriptOf({ input: entry, plugins: [libraries, STATIC_IMPORTS] })}\n})()`
   // A template literal keeps the lines, so stack traces point into this file.
-  writeFileSync(join(folder, WORKER_SOURCE), `exports.workerSource = () => \`${script.replace(/[\\`]|\$(?=\{)/g, '\\$&')}\`\n`)
+  const literal = `\`${script.replace(/[\\`]|\$(?=\{)/g, '\\$&')}\``
+  writeFileSync(join(folder, WORKER_SOURCE), `const source = ${literal}\nexports.workerSource = () => source\n`)
   writeFileSync(join(folder, 'member.worker.js'), WORKER)
 }
