@@ -131,7 +131,7 @@ it('writes a private backup from which a single node and then a cluster start ag
   await store.put('k', 'v')
   const path = join(directory, 'backup')
   expect(await store.backup(path)).toMatchObject({ path, revision: 2 })
-  expect((await stat(path)).mode & 0o077).toBe(0)
+  if (process.platform !== 'win32') expect((await stat(path)).mode & 0o077).toBe(0)
   await expect(store.backup(directory)).rejects.toMatchObject({ code: 'INVALID' })
   await expect(store.backup(join(directory, 'missing/backup'))).rejects.toMatchObject({ code: 'UNAVAILABLE' })
   await store.close()

@@ -4,6 +4,10 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { newDirectory } from '../storage/lmdb-backend.test-support.js'
 import { openDataDirectory } from './data-directory.js'
 
+const IS_WINDOWS = process.platform === 'win32'
+const NO_MODES = 'Windows has no file modes'
+const NO_LINKS = 'on Windows, symbolic links need a privilege'
+
 const modeOf = (path: string): number => fs.statSync(path).mode & 0o777
 
 async function warningsOf(path: string): Promise<string[]> {
@@ -24,20 +28,23 @@ async function volume(): Promise<{ readonly root: string; readonly modes: () => 
   return { root, modes: () => [...directories, ...files].map(modeOf) }
 }
 
-it('makes its own directory and files private again', async () => {
+it('makes its own directory and files private again', async ({ skip }) => {
+  skip(IS_WINDOWS, NO_MODES)
   const { root, modes } = await volume()
   expect(await warningsOf(root)).toEqual([])
   expect(modes()).toEqual([0o700, 0o700, 0o770, 0o600, 0o600])
 })
 
-it('keeps the mode of a directory that holds other files, and warns', async () => {
+it('keeps the mode of a directory that holds other files, and warns', async ({ skip }) => {
+  skip(IS_WINDOWS, NO_MODES)
   const { root, modes } = await volume()
   fs.writeFileSync(join(root, 'notes.txt'), '')
   expect(await warningsOf(root)).toEqual([expect.stringContaining('mode 2770')])
   expect(modes()).toEqual([0o770, 0o700, 0o770, 0o600, 0o600])
 })
 
-it("accepts another user's volume and warns about what it cannot restrict", async () => {
+it("accepts another user's volume and warns about what it cannot restrict", async ({ skip }) => {
+  skip(IS_WINDOWS, NO_MODES)
   const { root, modes } = await volume()
   const user = vi.spyOn(process as { geteuid: () => number }, 'geteuid').mockReturnValue(54_321)
   onTestFinished(() => user.mockRestore())
@@ -45,14 +52,16 @@ it("accepts another user's volume and warns about what it cannot restrict", asyn
   expect(modes()).toEqual([0o770, 0o770, 0o770, 0o660, 0o660])
 })
 
-it('neither creates nor changes a directory that is only inspected', async () => {
+it('neither creates nor changes a directory that is only inspected', async ({ skip }) => {
+  skip(IS_WINDOWS, NO_MODES)
   const { root, modes } = await volume()
   await (await openDataDirectory(root, { inspectOnly: true })).close()
   expect(modes()).toEqual([0o770, 0o770, 0o770, 0o660, 0o660])
   await expect(openDataDirectory(join(root, 'typo'), { inspectOnly: true })).rejects.toThrow('does not exist')
 })
 
-it('follows a symbolic link and shares the lock with its target', async () => {
+it('follows a symbolic link and shares the lock with its target', async ({ skip }) => {
+  skip(IS_WINDOWS, NO_LINKS)
   const [target, link] = [await newDirectory(), join(await newDirectory(), 'link')]
   fs.symlinkSync(target, link)
   const directory = await openDataDirectory(link)
@@ -61,15 +70,16 @@ it('follows a symbolic link and shares the lock with its target', async () => {
   await directory.close()
 })
 
-it.each([
-  ['dangling', 'symbolic link'],
-  ['file', 'not a directory'],
-  ['file/data', 'ENOTDIR'],
-])('refuses the path %s', async (name, reason) => {
+it.for([
+  ['dangling', /symbolic link/],
+  ['file', /not a directory/],
+  ['file/data', /ENOTDIR|not a directory/],
+] as const)('refuses the path %s', async ([name, reason], { skip }) => {
+  skip(IS_WINDOWS && name === 'dangling', NO_LINKS)
   const root = await newDirectory()
-  fs.symlinkSync(join(root, 'unmounted'), join(root, 'dangling'))
+  if (name === 'dangling') fs.symlinkSync(join(root, 'unmounted'), join(root, 'dangling'))
   fs.writeFileSync(join(root, 'file'), '')
-  await expect(warningsOf(join(root, name))).rejects.toMatchObject({ code: 'DATA_DIRECTORY', message: expect.stringContaining(reason) })
+  await expect(warningsOf(join(root, name))).rejects.toMatchObject({ code: 'DATA_DIRECTORY', message: expect.stringMatching(reason) })
 })
 
 it("keeps root from writing into another user's data", async ({ skip }) => {

@@ -105,7 +105,7 @@ describe('an answer that does not fit', () => {
     ['another member', answer(encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 1, incarnation: 22 })), 'IDENTITY_MISMATCH'],
     [
       'a version it was not offered',
-      answer(encodeWelcome({ clusterId: CLUSTER, memberId: two, protocol: 4, incarnation: 22 })),
+      answer(encodeWelcome({ clusterId: CLUSTER, memberId: two, protocol: 99, incarnation: 22 })),
       'VERSION_MISMATCH',
     ],
   ])('%s: the reason is told, and the next attempt comes late', async (_name, bytes, code) => {

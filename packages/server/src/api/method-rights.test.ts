@@ -14,8 +14,9 @@ describe('every method', () => {
     expect(callersOf('/new.Service/Method')).toBeNull()
   })
 
-  it('that anybody may call tells nothing that the page /status does not', () => {
+  it('that needs no login is one that etcd also serves without', () => {
     expect(paths.filter((path) => callersOf(path) === 'everybody' && !path.startsWith('/grpc.')).sort()).toEqual([
+      '/etcdserverpb.Auth/AuthStatus',
       '/etcdserverpb.Auth/Authenticate',
       '/etcdserverpb.Cluster/MemberList',
       '/etcdserverpb.Maintenance/Status',

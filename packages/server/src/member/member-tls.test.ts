@@ -51,7 +51,7 @@ it('tells what becomes of certificates that are replaced', async () => {
     const logger = { ...SILENT_LOGGER, info: tell, warn: tell }
     const given = { ...parts(), logger }
     const tls = await openMemberTls({ ...config, clientTlsSetting: { files: names, demandCertificate: false } }, given)
-    expect(lines).toEqual(['every user of this machine can read this key: chmod 600'])
+    expect(lines).toEqual(process.platform === 'win32' ? [] : ['every user of this machine can read this key: chmod 600'])
     for (const [name, line] of [
       ['client', /^reloaded the TLS files/],
       ['elsewhere', /keeping the previous ones: --cert-file .*: it is for DNS:elsewhere\.example, not for localhost/],

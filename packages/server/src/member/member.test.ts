@@ -320,7 +320,7 @@ describe('starting', () => {
     await expect(Member.start(options[0])).rejects.toMatchObject({
       code: 'LOCKED',
       family: 'fatal',
-      message: expect.stringContaining(`process ${process.pid}`),
+      message: expect.stringContaining(process.platform === 'win32' ? 'is in use' : `process ${process.pid}`),
     })
     expect(await ask(await client(members[0]), put(1, 'a'))).toMatchObject({ type: 'result' })
   })
@@ -360,7 +360,8 @@ describe('starting', () => {
   })
 })
 
-it('a member whose data directory is removed stops, instead of acknowledging what no restart would find', async () => {
+it('a member whose data directory is removed stops, instead of acknowledging what no restart would find', async ({ skip }) => {
+  skip(process.platform === 'win32', 'Windows refuses to remove a directory that is in use')
   await (await start(1)).ready()
   const member = cluster?.leader()
   await rm(member?.dataDir ?? '', { recursive: true })

@@ -32,7 +32,7 @@ describe('--etcd', () => {
     await balsactl('put', '--etcd', '--lease', lease, 'leased', 'y')
     expect((await balsactl('lease', 'revoke', '--etcd', lease)).out).toBe('revoked, 1 key deleted\n')
     expect((await balsactl('watch', '--etcd', '--rev', '2', '--limit', '2', 'a')).out).toBe('2\tput\ta\t1\n3\tput\ta\t12\n')
-    expect(await balsactl('lock', '--etcd', 'job', '--', 'true')).toMatchObject({ code: 0 })
+    expect(await balsactl('lock', '--etcd', 'job', '--', process.execPath, '-e', '')).toMatchObject({ code: 0 })
     expect(await balsactl('compact', '--etcd', '3')).toMatchObject({ code: 0 })
     expect(await balsactl('del', '--etcd', 'a')).toMatchObject({ code: 0, out: '1\n' })
   })

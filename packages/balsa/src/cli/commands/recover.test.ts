@@ -173,7 +173,9 @@ describe('balsactl recover', () => {
     )
     expect(await recover(['--data-dir', running.dataDir])).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/LOCKED: .* is in use by process \d+\nNext: .*Stop it/),
+      err: expect.stringMatching(
+        `LOCKED: .* is in use${process.platform === 'win32' ? '' : ` by process ${process.pid}`}\nNext: .*Stop it`,
+      ),
     })
   })
 })
