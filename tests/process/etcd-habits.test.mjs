@@ -41,6 +41,35 @@ test("a backup in etcd's format, restored without a name, starts under the deplo
   assert.match(migrated.err + migrated.out, /the source has authentication, but the target has none.*both are equal/s)
 })
 
+test('a member takes a new name at a new peer URL only after the cluster has announced the move', async (t) => {
+  const cwd = scratch(t)
+  const place = async (/** @type {string} */ name) => ({ name, dataDir: name, url: await freeUrl(), peer: await freeUrl() })
+  const [a, b, c] = [await place('a'), await place('b'), await place('c')]
+  const moved = { ...(await place('d')), dataDir: 'c' }
+  const start = (/** @type {typeof a} */ { name, dataDir, url, peer }, third = c) =>
+    balsad(cwd, [
+      ...[`--name=${name}`, `--data-dir=${dataDir}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peer}`],
+      `--initial-cluster=${[a, b, third].map((member) => `${member.name}=${member.peer}`).join()}`,
+    ])
+  const [, , third] = await Promise.all([start(a), start(b), start(c)])
+  /** @returns {Promise<{ ID: string, name: string }[]>} */
+  const members = async () => (await call(a.url, 'cluster/member/list', {})).members
+  const ID = (await members()).find(({ name }) => name === 'c')?.ID
+  await third.end()
+  await assert.rejects(start(moved, moved), /belongs to member c, this is member d/)
+  const update = () => call(a.url, 'cluster/member/update', { ID, peerURLs: [moved.peer] }).catch(() => false)
+  await until(update, { what: 'the member update', intervalMs: 200 })
+  await start(moved, moved)
+  await until(async () => (await members()).find((member) => member.ID === ID)?.name === 'd', { what: 'the new name' })
+})
+
+test('the gateway names the limit that a higher --max-request-bytes is lowered to', async (t) => {
+  const { url } = await single(scratch(t), '--max-request-bytes=33554432')
+  const body = JSON.stringify({ key: btoa('k'), value: Buffer.alloc(11e6).toString('base64') })
+  const response = await fetch(`${url}/v3/kv/put`, { method: 'POST', body })
+  assert.match(await response.text(), /request is too large \(the limit is 10485760 bytes/)
+})
+
 test("no empty store is started beside etcd's default directory", async (t) => {
   const cwd = scratch(t)
   mkdirSync(join(cwd, 'default.etcd/member/wal'), { recursive: true })
