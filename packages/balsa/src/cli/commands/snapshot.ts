@@ -136,6 +136,7 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
       identity: { clusterId, memberId },
       incarnation: drawId(new NodeRandom()),
       configuration: foundingConfiguration(members),
+      clusterVersion: isValue ? 1 : clusterVersion,
       state: { index: Math.max(1, saved.head.appliedIndex), timeMs: saved.head.timeMs, chunks },
     })
   } finally {
