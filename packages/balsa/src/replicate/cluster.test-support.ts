@@ -78,7 +78,7 @@ export async function simulate<State extends object>(
   programOf: (member: number) => Definition<State, Commands<State>>,
   { isHeldBack = () => false, backup, ...options }: Options = {},
 ) {
-  const running = new Map<number, { assembly: Assembly; instance?: Instance; clock?: Clock }>()
+  const running = new Map<number, { assembly: Assembly; maxVersion: number; instance?: Instance; clock?: Clock }>()
   const errors: string[] = []
   const keptAside: { member: number; state: unknown }[] = []
   const logger = { info: () => undefined, error: (fields: object, message: string) => errors.push(`${message} ${JSON.stringify(fields)}`) }
@@ -95,7 +95,7 @@ export async function simulate<State extends object>(
         keptAside.push({ member, state: copy.data.state })
       }
       const assembly = assemble(program, { pause, keepAside, onMistake })
-      running.set(member, { assembly })
+      running.set(member, { assembly, maxVersion: program.maxClusterVersion })
       const machine = assembly.newMachine()
       const [run, restore] = [machine.run.bind(machine), machine.restore.bind(machine)]
       machine.run = (...args) => processes.guard(() => run(...args))
@@ -106,10 +106,12 @@ export async function simulate<State extends object>(
       return machine
     },
     opened: (replica, ports) => {
-      const limited = (version: number | null) => (version !== null && isHeldBack() ? 2 : version)
+      // The simulated transport always announces the latest version.
+      const limited = (version: number | null, members: readonly number[]) =>
+        version && Math.min(isHeldBack() ? 2 : version, ...members.map((id) => running.get(id)?.maxVersion ?? version))
       const [ofPeer, ofAll] = [replica.peerVersion.bind(replica), replica.supportedClusterVersion.bind(replica)]
-      replica.peerVersion = (id) => limited(ofPeer(id))
-      replica.supportedClusterVersion = () => limited(ofAll())
+      replica.peerVersion = (id) => limited(ofPeer(id), [id])
+      replica.supportedClusterVersion = () => limited(ofAll(), [...running.keys()])
       const own = running.get(replica.id)
       if (own)
         Object.assign(own, {
