@@ -23,6 +23,7 @@ import { nodeSupervisor } from './node-supervisor.js'
 import { type Commands, type Definition, readProgram } from './program.js'
 import type { Unsubscribe } from './subscriptions.js'
 
+/** Options of {@link replicate}. A single node needs only `dataDir`, `initial` and `commands`. */
 export interface ReplicateOptions<State, Defined> extends ClusterOptions, OperatingOptions, Definition<State, Defined> {
   /** How long a command or read may take, retries included. Default 30,000; Infinity for no limit. */
   readonly timeoutMs?: number

@@ -12,14 +12,18 @@ import { decodeValue, isObject } from './values.js'
 type AtMember = CallOptions & { readonly member?: number }
 type AnyCluster = TestCluster<unknown, unknown, unknown>
 
+/** Options of `testCluster` for the `initial` and `commands` of `replicate`. */
 export interface ReplicatedTestOptions<State, Defined>
   extends Definition<State, Defined>,
     Omit<TestClusterOptions<unknown, unknown, unknown>, 'machine' | 'fingerprint' | 'opened'> {}
 
 /** A test cluster for the `initial` and `commands` of `replicate`. Calls go to the leader unless they name a member. */
 export interface ReplicatedTestCluster<State, Defined> extends Omit<AnyCluster, 'propose' | 'read' | 'query' | 'call'> {
+  /** Runs a command, and advances virtual time until it has a result. */
   readonly commands: CommandCalls<Defined>
+  /** The commands, sent to a given member or with another timeout. */
   commandsWith(options: AtMember): CommandCalls<Defined>
+  /** Returns what `reader` selects from the state, linearizably. Advances virtual time until the read is done. */
   read<Value>(reader: (state: State) => Value, options?: AtMember): Promise<Value>
   /** Reads what one member has applied, without letting time pass. */
   query<Value>(member: number, reader: (state: State) => Value): Value

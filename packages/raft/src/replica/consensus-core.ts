@@ -6,11 +6,17 @@ import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } fro
 
 /** The leader's view of one peer. */
 export interface PeerProgress {
+  /** The peer's id. */
   readonly id: MemberId
+  /** The peer's role in the configuration. */
   readonly role: PeerRole
+  /** The replication mode: `probe` finds the index where the logs match, and `snapshot` sends the whole state. */
   readonly state: 'probe' | 'replicate' | 'snapshot'
+  /** The highest log index that the peer is known to have on disk. */
   readonly matchIndex: LogIndex
+  /** The next log index to send to the peer. */
   readonly nextIndex: LogIndex
+  /** When the leader last heard from the peer, on the leader's clock. */
   readonly lastContactMs: number
   /** The peer's latest report on its disk and event loop. */
   readonly health: Health

@@ -18,6 +18,7 @@ import type { APPLIED_RECORD } from './recovery.js'
 import { DEFAULT_SLOWNESS, type SlownessPolicy } from './slowness.js'
 import type { SnapshotPolicy } from './snapshot-taking.js'
 
+/** Limits on a replica's commands, reads and snapshot transfers. */
 export interface ReplicaLimits extends ProposalLimits, ApplyLimits {
   /** Reads that wait for confirmation, for the state machine, or for other reads. */
   readonly maxPendingReads: number
@@ -27,11 +28,15 @@ export interface ReplicaLimits extends ProposalLimits, ApplyLimits {
 
 type FirstCommand = (context: { readonly index: LogIndex }) => Uint8Array | null
 
+/** Options of the portable `Replica.open`. */
 export interface ReplicaOptions<Result, Query, Answer> {
+  /** This member's id. */
   readonly id: MemberId
   /** Which cluster and member the storage belongs to; checked against `id`. */
   readonly identity?: Identity
+  /** The source of time and timers. */
   readonly clock: Clock
+  /** The source of randomness. */
   readonly random: Random
   /** The replica takes ownership: it starts and closes the transport. */
   readonly transport: Transport
@@ -41,7 +46,9 @@ export interface ReplicaOptions<Result, Query, Answer> {
   readonly stateMachine: StateMachine<Result, Query, Answer>
   /** Raft settings: timeouts, pre-vote and sizes. */
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
+  /** When to take a snapshot, and how much of the log to keep. */
   readonly snapshots?: Partial<SnapshotPolicy>
+  /** Limits on commands, reads and snapshot transfers. */
   readonly limits?: Partial<ReplicaLimits>
   /**
    * A leader whose disk or event loop stays slow transfers leadership to a healthy voter. Enabled by default, with thresholds far above a

@@ -1,6 +1,7 @@
 import { BalsaError } from '../errors.js'
 import type { CallOptions } from './calls.js'
 
+/** Options of a replica's reads. */
 export interface ReadOptions extends CallOptions {
   /**
    * - `linearizable` (default): sees everything that was committed before the read began.
@@ -12,7 +13,9 @@ export interface ReadOptions extends CallOptions {
   readonly maxStaleMs?: number
 }
 
+/** The result of `Replica.readWithAge`. */
 export interface AgedAnswer<Answer> {
+  /** What the state machine returned. */
   readonly answer: Answer
   /** The result reflects every write committed more than this long ago. 0 for a linearizable read, Infinity if unknown. */
   readonly ageMs: number

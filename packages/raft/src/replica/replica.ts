@@ -35,6 +35,7 @@ import { type AgedAnswer, type ReadOptions, requireReadOptions, tooStale } from 
 
 export type { PeerReplication, ReplicaStatus } from './status.js'
 
+/** Options of {@link Replica.close}. */
 export interface CloseOptions {
   /** How long to wait for pending commands and reads, in ms; 0 stops at once. Default: one election timeout. */
   readonly timeoutMs?: number
@@ -42,11 +43,13 @@ export interface CloseOptions {
   readonly transferLeadership?: boolean
 }
 
+/** Options of {@link Replica.changeMembership}. */
 export interface ChangeOptions extends CallOptions {
   /** Skip the check that a majority of the new voters is reachable. */
   readonly force?: boolean
 }
 
+/** A state that {@link Replica.waitFor} can wait for. */
 export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up'
 
 /** Such a command would be mistaken for one with a session header. */
@@ -131,6 +134,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     }
   }
 
+  /** This member's id. */
   get id(): MemberId {
     return this.#driver.core.id
   }
@@ -334,27 +338,27 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return this.#state === 'running' ? this.#driver.taker.take() : Promise.reject(this.#stopped())
   }
 
-  /** The same as in `status()`, but cheaper. */
+  /** This member's Raft role, without the cost of `status()`. */
   get role(): Role {
     return this.#driver.core.role
   }
 
-  /** The same as in `status()`, but cheaper. */
+  /** This member's Raft term, without the cost of `status()`. */
   get term(): Term {
     return this.#driver.core.term
   }
 
-  /** The same as in `status()`, but cheaper. */
+  /** The number of commands that wait for their result, without the cost of `status()`. */
   get pendingProposals(): number {
     return this.#driver.proposals.pending + this.#driver.forwardSender.pending
   }
 
-  /** The same as in `status()`, but cheaper. */
+  /** The number of reads that wait, without the cost of `status()`. */
   get pendingReads(): number {
     return this.#driver.reads.pending
   }
 
-  /** The same as in `status()`, but cheaper. */
+  /** The leader's id, or null if none is known, without the cost of `status()`. */
   get leaderId(): MemberId | null {
     return this.#driver.core.leaderId
   }
@@ -394,6 +398,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     this.#driver.track(snapshots.dropLegacyExtension().catch((error: unknown) => this.#driver.fail(error)))
   }
 
+  /** Returns this member's view of itself and the cluster. */
   status(): ReplicaStatus {
     const { core, applyLoop, reads, stalls, droppedMessages } = this.#driver
     const { lastIndex } = core

@@ -2,6 +2,7 @@ import type { Role } from '../core/effects.js'
 import type { Configuration, LogIndex, MemberId, Term } from '../types.js'
 import type { PeerProgress } from './consensus-core.js'
 
+/** The leader's view of replication to one peer. */
 export interface PeerReplication extends PeerProgress {
   /** Entries that this peer is not known to have on disk. */
   readonly lag: number
@@ -11,24 +12,35 @@ export interface PeerReplication extends PeerProgress {
 
 /** How this member sees itself and the cluster, at one moment. */
 export interface ReplicaStatus {
+  /** Whether the replica runs, or how it stopped. */
   readonly state: 'running' | 'closing' | 'closed' | 'failed'
+  /** This member's id. */
   readonly id: MemberId
+  /** This member's Raft role. */
   readonly role: Role
+  /** This member's Raft term. */
   readonly term: Term
+  /** The leader's id, or null if this member knows no leader. */
   readonly leaderId: MemberId | null
+  /** The highest log index that this member knows to be committed. */
   readonly commitIndex: LogIndex
-  /** Everything up to here is in the state machine. */
+  /** The highest log index that the state machine has applied. */
   readonly appliedIndex: LogIndex
+  /** The index of the first entry in the log. */
   readonly firstIndex: LogIndex
+  /** The index of the last entry in the log. */
   readonly lastIndex: LogIndex
-  /** 0 when there is no snapshot. */
+  /** The last log index that the newest snapshot covers, or 0 without one. */
   readonly snapshotIndex: LogIndex
+  /** The active membership. */
   readonly configuration: Configuration
-  /** Empty unless this member leads. */
+  /** The replication progress of each peer. Empty unless this member leads. */
   readonly peers: readonly PeerReplication[]
   /** Bytes of log that a snapshot taken now would free. */
   readonly logBytes: number
+  /** The number of commands that wait for their result. */
   readonly pendingProposals: number
+  /** The number of reads that wait. */
   readonly pendingReads: number
   /** Messages of peers that were malformed or not for this member, since the start. */
   readonly droppedMessages: number
