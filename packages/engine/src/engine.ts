@@ -35,6 +35,8 @@ import { TablesReader } from './tree/tables-reader.js'
 export interface EngineOptions extends EngineFiles {
   /** Free bytes on the disk, or null if unknown. Reclamation uses at most half of them. */
   readonly freeBytes?: (() => Promise<number | null>) | undefined
+  /** Opens a state whose segments may be missing or short. The caller must do nothing with it but `replace` it. */
+  readonly toleratesDamage?: boolean | undefined
   /** Called with the duration of each checkpoint, once it is durable. */
   readonly onCheckpoint?: ((ms: number) => void) | undefined
   /** Called after each pass that has emptied segments. */
@@ -97,7 +99,11 @@ export class Engine extends ReadThrough implements Backend {
       if (engine !== null) engine.#fail(error)
     })
     const found = await findManifest(context)
-    const state = await State.open(context, found ?? (await createDirectory(context)))
+    const state = await State.open(
+      context,
+      found ?? (await createDirectory(context)),
+      options.toleratesDamage === true ? 'salvage' : 'write',
+    )
     try {
       engine = new Engine(options, state, found === null ? [] : await removeLeftovers(context, found))
       return engine

@@ -23,6 +23,12 @@ export async function withSalvage<Result>(files: EngineFiles, use: (salvage: Sal
   }
 }
 
+/** For a state whose entries are all readable: whether a start refuses it all the same, because a file is short. */
+async function hasLostGarbage(files: EngineFiles): Promise<boolean> {
+  const stored = await StoredState.open(files)
+  return stored !== null && (await thenClose(stored.verify(), stored).catch(nullIfDamaged)) === null
+}
+
 /**
  * If only old revisions are damaged, rewrites the tables without them. Returns the revision to which that compacts the history, or null.
  * Only for the sole member of a cluster, because its state then differs from that of any peer.
@@ -34,9 +40,10 @@ export async function dropDamagedHistory(
   const files = tablesIn(dataDir, fileSystem)
   try {
     return await withSalvage(files, async (salvage) => {
-      if (!(await salvage.losesOnlyHistory(commandsAfter({ ...files, directory: dataDir }, salvage.appliedIndex)))) return null
+      const tail = commandsAfter({ ...files, directory: dataDir }, salvage.appliedIndex)
+      if (!(await (salvage.losses.length === 0 ? hasLostGarbage(files) : salvage.losesOnlyHistory(tail)))) return null
       if (!dryRun) {
-        const engine = await Engine.open(files)
+        const engine = await Engine.open({ ...files, toleratesDamage: true })
         await thenClose(salvage.copyTo(engine), engine)
       }
       return salvage.compactedRevision

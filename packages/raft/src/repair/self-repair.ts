@@ -6,6 +6,7 @@
  *  - `rebuild` (rebuild.ts) computes the state again from the local log or snapshot.
  *  - `trim` (trim.ts) drops damaged entries that a single node has already applied.
  *  - `compact` lets the state machine of a single node drop damaged data that its current state does not need.
+ *  - `reopen` changes no file. The damage hit only what a single node wrote after its last checkpoint, which a start replays from the log.
  *  - `fetch` (fetch.ts) keeps the log and copies the state of any healthy peer.
  *  - `reset` (fence.ts) starts over with an empty log. Files are set aside only after a majority has proved that it works without them.
  */
@@ -15,7 +16,7 @@ import { BalsaError } from '../errors.js'
 import type { DurableStorage } from '../log/durable-storage.js'
 import { findIdentity, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
-import type { StoreOptions } from '../log/survey.js'
+import { type StoreOptions, surveyStore } from '../log/survey.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { DurableState } from '../ports/state-machine.js'
 import type { Transport } from '../ports/transport.js'
@@ -33,7 +34,7 @@ import { NO_ENTRIES, RepairSession } from './session.js'
 import type { StateDamage, StatePatcher } from './state-patcher.js'
 import { trimLog } from './trim.js'
 
-export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'compact' | 'fetch' | 'reset'
+export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'compact' | 'reopen' | 'fetch' | 'reset'
 
 export type RepairEvent =
   | { readonly type: 'damaged'; readonly error: BalsaError }
@@ -49,6 +50,8 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly withState?: <Result>(use: (state: DurableState | null) => Promise<Result>) => Promise<Result>
   /** Drops damaged history from the closed state of a single node, and returns whether the rest is intact. */
   readonly dropDamagedHistory?: () => Promise<boolean>
+  /** Reads the whole closed state, and returns its applied index or null if there is none. Throws CORRUPT. */
+  readonly verifyState?: () => Promise<number | null>
   /** Whether the member is configured as one of several. Counts only if the log no longer tells. */
   readonly expectsPeers?: boolean
   readonly maxClusterVersion?: number | undefined
@@ -185,6 +188,7 @@ export class SelfRepair {
     if (!isLost && !hasPeers && (await this.#withSpace(() => this.#trim(files), signal))) return 'trim'
     const { dropDamagedHistory } = options
     if (!isLost && !hasPeers && dropDamagedHistory && (await this.#withSpace(dropDamagedHistory, signal))) return 'compact'
+    if (!isLost && isAlone && (await this.#isIntactAtRest(files).catch(nullIfDamaged)) === true) return 'reopen'
     if (isAlone) throw unrepairable(damage, 'there is no other member', dropDamagedHistory ? SALVAGE_HINT : RESTORE_HINT)
     const log = isLost ? null : await findIntactLog(files)
     const transport = createTransport(identity, peers)
@@ -202,6 +206,14 @@ export class SelfRepair {
       await session.close()
     }
     throw unrepairable(damage, 'the healthy members are not a majority', isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT)
+  }
+
+  /** Whether the checkpoint and the log verify, and continue each other. */
+  async #isIntactAtRest(files: MemberFiles): Promise<boolean> {
+    const applied = (await this.#options.verifyState?.()) ?? null
+    if (applied === null) return false
+    const { snapshotIndex, lastIndex } = await surveyStore(files)
+    return snapshotIndex <= applied && applied <= lastIndex
   }
 
   async #trim(files: MemberFiles): Promise<boolean> {

@@ -1,5 +1,5 @@
 /** The store's tables in a member: how they are opened, observed and set aside by a repair. */
-import { type DataDirectory, openTables, ValuePatcher } from '@balsa/host'
+import { type DataDirectory, openTables, ValuePatcher, verifyTables } from '@balsa/host'
 import { dropDamagedHistory, quarantineTables } from '@balsa/host/internal'
 import { type Backend, KvStateMachine } from '@balsa/kv'
 import type { Clock, FileSystem } from '@balsa/raft'
@@ -36,6 +36,7 @@ export const tableRepairs = (fileSystem: FileSystem, path: string): MemberPorts[
   statePatcher: new ValuePatcher(path),
   quarantineState: () => quarantineTables(path, fileSystem),
   dropDamagedHistory: async () => (await dropDamagedHistory(path, { fileSystem })) !== null,
+  verifyState: async () => (await verifyTables(path))?.appliedIndex ?? null,
   withState: async (use) => {
     const { directory, backend } = await openTables(borrowed(path), { fileSystem })
     try {

@@ -1,0 +1,80 @@
+/** A single node whose log no longer reaches back to its first entry tries everything before it gives up. */
+import { cp, mkdtemp, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { openStore } from 'balsa'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+
+const PATIENT = { timeout: 60_000 }
+const OLD = 'the first revision'
+let root = ''
+
+beforeAll(async () => {
+  root = await mkdtemp(join(tmpdir(), 'balsa-single-'))
+  const dataDir = join(root, 'source')
+  await using store = await openStore({ dataDir, maxLogBytes: 1_000_000, deadlineMs: PATIENT.timeout })
+  await store.put('large', Buffer.alloc(1_000_000, OLD))
+  const hasFirstSegment = async () => (await readdir(dataDir)).some((name) => name.startsWith('wal-0000000000000001.'))
+  while (await hasFirstSegment()) await store.put('large', Buffer.alloc(1_000_000, 'x'))
+  await store.put('large', 'small')
+  await store.put('other', 'kept')
+}, 120_000)
+
+afterAll(() => rm(root, { recursive: true, force: true }))
+
+async function copyOfSource() {
+  const dataDir = await mkdtemp(join(root, 'copy-'))
+  await cp(join(root, 'source'), dataDir, { recursive: true })
+  const warnings: string[] = []
+  const ignore = () => undefined
+  const logger = { debug: ignore, info: ignore, warn: (_: object, message: string) => void warnings.push(message), error: ignore }
+  const start = async () => {
+    const store = await openStore({ dataDir, logger, deadlineMs: PATIENT.timeout })
+    onTestFinished(() => store.close())
+    return store
+  }
+  return { dataDir, warnings, start }
+}
+
+/** The data file that holds `text`, and where. */
+async function find(dataDir: string, text: string) {
+  for (const name of (await readdir(join(dataDir, 'tables'))).filter((each) => each.endsWith('.seg'))) {
+    const path = join(dataDir, 'tables', name)
+    const offset = (await readFile(path)).indexOf(text)
+    if (offset >= 0) return { path, offset }
+  }
+  throw new Error(`no data file holds "${text}"`)
+}
+
+it.each([
+  ['missing', (path: string) => rm(path)],
+  ['short', async (path: string) => truncate(path, Math.floor((await stat(path)).size / 2))],
+])('compacts past the old revisions in a %s file', async (_, damage) => {
+  const { dataDir, warnings, start } = await copyOfSource()
+  await damage((await find(dataDir, OLD)).path)
+  const store = await start()
+  expect(warnings.join()).toContain('compacted the history')
+  expect([(await store.get('large'))?.text(), (await store.get('other'))?.text()]).toEqual(['small', 'kept'])
+  await expect(store.get('large', { revision: 2 })).rejects.toMatchObject({ code: 'COMPACTED' })
+})
+
+it('replays the log after damage to a value that no checkpoint has', async () => {
+  const { dataDir, warnings, start } = await copyOfSource()
+  const store = await start()
+  // A checkpoint can come between the put and the damage on a slow machine. The test then takes another value.
+  const manifest = () => readFile(join(dataDir, 'tables', 'MANIFEST'))
+  for (let attempt = 0; !warnings.join().includes('replaying the log'); attempt++) {
+    const [key, text] = [`fresh/${attempt}`, `<value ${attempt}>`]
+    const value = Buffer.alloc(600_000, text)
+    const before = await manifest()
+    await store.put(key, value)
+    await expect.poll(() => find(dataDir, text), PATIENT).toBeDefined()
+    const { path, offset } = await find(dataDir, text)
+    if (!before.equals(await manifest())) continue
+    await using file = await open(path, 'r+')
+    await file.write('!', offset + 1000)
+    await expect.poll(async () => (await store.get(key))?.text() === value.toString(), PATIENT).toBe(true)
+    expect(warnings.join()).toContain('replaying the log')
+  }
+  expect((await store.get('other'))?.text()).toBe('kept')
+})
