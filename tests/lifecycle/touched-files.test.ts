@@ -1,7 +1,9 @@
 /** Another program removes, replaces or cuts the files of running members. The simulator's `touched` profile adds power losses. */
 import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { SILENT_LOGGER } from '@balsa/server'
+import { Replica, replicate } from 'balsa'
 import { describe, expect, it } from 'vitest'
-import { ENTRY_POINTS, type EntryPoint, type Node, nodeSite } from './sites.js'
+import { Counter, ENTRY_POINTS, type EntryPoint, type Node, nodeSite } from './sites.js'
 
 const PATIENT = { timeout: 60_000 }
 const IN_USE = /^(?:identity|kind|applied|peers|wal-\d+\.\w+|snapshot-\d.*\.snap\w*|tables.(?:MANIFEST|.*\.seg))$/
@@ -107,6 +109,46 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect(await (await start()).add()).toBe(4)
   })
 
+  it('takes a new snapshot when a large one is cut, although nothing is written', async () => {
+    const site = await nodeSite('replicate')
+    const warnings: string[] = []
+    const ignore = () => undefined
+    const logger = { debug: ignore, info: ignore, warn: (_: object, message: string) => void warnings.push(message), error: ignore }
+    const commands = { set: (state: { text: string }, text: string) => void (state.text = text) }
+    const open = () => replicate({ dataDir: site.path('m1'), logger, snapshots: { maxLogBytes: 1 }, initial: { text: '' }, commands })
+    const first = await open()
+    await first.commands.set('x'.repeat(200_000))
+    await first.close()
+    await using second = await open()
+    const [path = ''] = (await namesOf(site, 'm1', /^snapshot-\d/)).map((name) => site.path('m1', name))
+    await TOUCHES.cut(path)
+    // An entry after the start can cause a snapshot by itself.
+    const sizes = async () =>
+      Promise.all((await namesOf(site, 'm1', /^snapshot-\d/)).map(async (name) => (await stat(site.path('m1', name))).size))
+    await expect.poll(async () => Math.min(...(await sizes())), PATIENT).toBeGreaterThan(200_000)
+    await second.close()
+    await using third = await open()
+    expect(await third.read(({ text }) => text.length)).toBe(200_000)
+    expect(warnings.join()).not.toContain('repaired by')
+  })
+
+  it('leaves the files alone once it has stopped after a fatal error', async () => {
+    const site = await nodeSite('Replica')
+    const members = { m1: site.members.m1 }
+    const replica = await Replica.open({ id: 'm1', members, dataDir: site.path('m1'), stateMachine: new Counter(), logger: SILENT_LOGGER })
+    await replica.waitFor('caught-up')
+    await replica.propose(Uint8Array.of(1))
+    for (const name of await namesOf(site, 'm1', /^wal-/)) await TOUCHES.cut(site.path('m1', name))
+    // Without a factory it cannot reopen.
+    expect(await replica.closed).toMatchObject({ code: 'IO_ERROR', hint: expect.stringContaining('Open the member again') })
+    await rm(site.path('m1', 'applied'))
+    await replica.close()
+    expect(await namesOf(site, 'm1', /^applied$/)).toEqual([])
+    await using again = await Replica.open({ id: 'm1', members, dataDir: site.path('m1'), stateMachine: new Counter() })
+    await again.waitFor('caught-up')
+    expect((await again.propose(Uint8Array.of(1))).result).toBe(2)
+  })
+
   it('repairs a cut file of the storage engine', async () => {
     const site = await nodeSite('balsad')
     const first = await site.start('m1', { alone: true })
@@ -119,8 +161,11 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
   })
 
   it('stops, and writes nothing, when its directory is replaced by a copy', async () => {
-    const { site, node } = await startSingle('replicate')
-    await cp(site.path('m1'), site.path('copy'), { recursive: true, filter: async (path) => !(await stat(path)).isSocket() })
+    const { site, node: first, start } = await startSingle('replicate')
+    await first.close()
+    await cp(site.path('m1'), site.path('copy'), { recursive: true })
+    const node = await start()
+    await node.add()
     const before = await site.files('copy')
     await rename(site.path('m1'), site.path('moved'))
     await rename(site.path('copy'), site.path('m1'))

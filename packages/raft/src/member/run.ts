@@ -74,6 +74,7 @@ export class Run implements RunContext {
   #recording: Promise<void> | null = null
   /** A failure that came before the replica existed. */
   #earlyFailure: BalsaError | null = null
+  #filesStopped: Promise<void> | undefined
   #closeOptions: CloseOptions = {}
   #closing: Promise<void> | null = null
 
@@ -95,7 +96,13 @@ export class Run implements RunContext {
       if (this.#closing === null) this.fail(directoryGone(this.#subject))
     }
     files.start({ onDirectoryGone, onLost: (path) => this.#onLost(path), onFailed: this.fail })
-    this.onClose(() => files.stop())
+    this.onClose(() => this.#stopWatchingFiles())
+  }
+
+  /** Must have ended before the member counts as stopped: the files may then belong to another process. */
+  #stopWatchingFiles(): Promise<void> | undefined {
+    this.#filesStopped ??= this.#files?.stop()
+    return this.#filesStopped
   }
 
   async #onLost(path: string): Promise<void> {
@@ -233,6 +240,7 @@ export class Run implements RunContext {
     const { replica } = this.consensus
     const reason = await replica.closed
     if (this.#recording !== null) await this.#recording
+    if (this.#files !== null) await this.#stopWatchingFiles()
     // Closing ends the wait for a shortage. Nothing was acknowledged that depends on the abandoned write.
     if (reason === null || (this.#closing !== null && isShortage(reason))) return null
     const { fileSystem, directory } = this.#ports

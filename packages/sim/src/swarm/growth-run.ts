@@ -82,7 +82,7 @@ export class GrowthRun {
     const isCut = !isTimely && random.bool(0.7)
     const spreadMs = isTimely || isCut ? WAIT_FOR_ALL_MS - 1000 : 3 * WAIT_FOR_ALL_MS
     for (const member of world.members) this.#startAfter(member, random.pick([0, 1, 1]) * random.next() * spreadMs)
-    if (random.bool(0.3)) this.#openSlowly(world.member(1))
+    if (isTimely && random.bool()) this.#openSlowly(world.member(1))
     if (isTimely) return this.#checkGrown(written)
     const side = world.members.filter(({ id }) => id === 1 || (id === 5 && random.bool()))
     if (isCut) this.#cut(side)
@@ -124,7 +124,7 @@ export class GrowthRun {
   /** The opening outlasts the wait of the others. */
   #openSlowly({ diskConditions }: SimMember): void {
     Object.assign(diskConditions, { slowCallRate: 1, slowCallMs: 2000 })
-    this.#later(2 * WAIT_FOR_ALL_MS, () => (diskConditions.slowCallRate = 0))
+    this.#later(4 * WAIT_FOR_ALL_MS, () => (diskConditions.slowCallRate = 0))
     this.world.coverage.hit('growth with a slow opening')
   }
 
