@@ -173,7 +173,7 @@ describe('self-repair', { timeout: 60_000 }, () => {
       await cutShort(place, '.snapshot')
     }
     expect(warned()).toMatch(/storage is corrupt.*repaired by a rebuild/)
-    await cutShort(place, '.log')
+    await cutShort(place, '.wal')
     // The second attempt finds the directory unlocked.
     for (let attempt = 0; attempt < 2; attempt++) await expect(open(place, { add })).rejects.toThrow('there is no other member')
   })
@@ -206,7 +206,7 @@ describe('self-repair', { timeout: 60_000 }, () => {
     await older.close()
     expect(await older.closed).toBeNull()
 
-    await cutShort(place('c'), '.log')
+    await cutShort(place('c'), '.wal')
     expect(await (await start('c')).commands.add(1)).toBe(3)
     expect(await a.read(({ n }) => n)).toBe(3)
     expect(warned().match(/repaired by a reset/g)).toHaveLength(2)
