@@ -73,7 +73,8 @@ for (const [format, file] of Object.entries({ cjs: 'app.cjs', esm: 'app.mjs' }))
     write(
       'app.js',
       `import { openStore } from 'balsa'
-      process.once('worker', () => console.log('thread'))
+      // The threads for disk work have a small heap.
+      process.on('worker', ({ resourceLimits }) => resourceLimits.maxYoungGenerationSizeMb !== 1 && console.log('thread'))
       openStore({ clientAddress: '${members.b}', ...JSON.parse(process.argv[2]) }).then(() => console.log('open'))`,
     )
     const transform = format === 'cjs' ? { define: { 'import.meta.url': 'undefined' } } : {}

@@ -4,6 +4,7 @@ import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
 
+/** Options of {@link connect}. */
 export interface ConnectOptions {
   /** Client addresses of one or more members, for example `127.0.0.1:2379`. */
   readonly endpoints: readonly string[]

@@ -2,14 +2,18 @@
 import { resolve } from 'node:path'
 import { resolveDirectory, restrictAccess } from './directory-access.js'
 import { lockDirectory } from './directory-lock.js'
+import { fileThreads } from './file-threads.js'
+import { inTurn } from './system-lock.js'
 
+/** A data directory that this process has locked. */
 export interface DataDirectory {
-  /** Absolute. */
+  /** The absolute path. */
   readonly path: string
-  /** Frees the lock. */
+  /** Releases the lock. */
   close(): Promise<void>
 }
 
+/** Options of {@link openDataDirectory}. */
 export interface DataDirectoryOptions {
   /** Waits between two attempts when two processes start at the same moment. Default: setTimeout. For tests. */
   readonly pause?: (ms: number) => Promise<void>
@@ -29,7 +33,8 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
   const close = await lockDirectory(directory, options.pause ?? ((ms) => new Promise((wake) => setTimeout(wake, ms))))
   try {
     if (!inspectOnly) for (const warning of await restrictAccess(directory)) onWarning(warning)
-    return { path: directory, close }
+    const stopThreads = fileThreads()?.hold()
+    return { path: directory, close: stopThreads === undefined ? close : inTurn(close, stopThreads) }
   } catch (error) {
     await close()
     throw error

@@ -187,7 +187,7 @@ async function makeMissing(calls: FileCalls, directory: string, hasParent = fals
 }
 
 interface System {
-  readonly calls?: FileCalls
+  readonly calls?: FileCalls | undefined
   readonly clock?: RetryClock
 }
 
@@ -235,6 +235,7 @@ export class NodeFileSystem implements FileSystem {
     return (await attempt('list', directory, () => this.#calls.readdir(directory))).sort()
   }
 
+  /** Whether a file or directory has this path. */
   async exists(path: string): Promise<boolean> {
     try {
       await this.#calls.lstat(path)
@@ -260,6 +261,7 @@ export class NodeFileSystem implements FileSystem {
     await attempt('rename', `${from} to ${to}`, () => this.#change(from, () => this.#calls.rename(from, to)))
   }
 
+  /** Deletes a file. */
   async remove(path: string): Promise<void> {
     await attempt('remove', path, () => this.#change(path, () => this.#calls.unlink(path)))
   }
@@ -278,6 +280,7 @@ export class NodeFileSystem implements FileSystem {
     }
   }
 
+  /** Makes the directory's created, renamed and removed names durable. */
   async syncDirectory(directory: string): Promise<void> {
     // Windows refuses to flush a directory handle; NTFS journals directory changes.
     if (process.platform === 'win32') return

@@ -1,5 +1,6 @@
 import type { MemberPorts } from '@balsa/raft/internal'
-import { NodeFileSystem } from '../fs/node-file-system.js'
+import { fileThreads } from '../fs/file-threads.js'
+import { fileSystemOn } from '../fs/node-file-system.js'
 import { crc32 } from '../runtime/crc32.js'
 import { NodeClock } from '../runtime/node-clock.js'
 import { NodeRandom } from '../runtime/node-random.js'
@@ -11,7 +12,7 @@ export const nodePorts = (
 ): Pick<MemberPorts, 'directory' | 'fileSystem' | 'crc32' | 'clock' | 'random'> & { readonly bootId: string } => ({
   bootId: bootId(),
   directory,
-  fileSystem: new NodeFileSystem(),
+  fileSystem: fileSystemOn({ calls: fileThreads()?.calls }),
   crc32,
   clock: new NodeClock(),
   random: new NodeRandom(),

@@ -10,6 +10,7 @@ export interface TlsOptions {
   readonly ca?: string | Uint8Array
   /** This side's certificate, followed by any intermediate certificates. */
   readonly cert?: string | Uint8Array
+  /** The private key of `cert`. */
   readonly key?: string | Uint8Array
 }
 

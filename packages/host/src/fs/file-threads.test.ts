@@ -1,0 +1,80 @@
+import { closeSync, constants, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Worker } from 'node:worker_threads'
+import { fileSystemConformance } from '@balsa/raft/conformance'
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
+import { newDirectory } from '../storage/lmdb-backend.test-support.js'
+import { FileThreads } from './file-threads.js'
+import { fileSystemOn } from './node-file-system.js'
+
+/** Creates a file and syncs it, which starts a thread. */
+async function syncedFile({ calls }: FileThreads, directory: string) {
+  const handle = await fileSystemOn({ calls }).open(join(directory, 'file'), 'create')
+  handle.write(0, Buffer.from('abc'))
+  await handle.datasync()
+  return handle
+}
+
+function watchWorkers(): Worker[] {
+  const workers: Worker[] = []
+  const add = (worker: Worker): void => void workers.push(worker)
+  process.on('worker', add)
+  onTestFinished(() => void process.off('worker', add))
+  return workers
+}
+
+describe('NodeFileSystem on its own threads conforms to FileSystem', () => {
+  const threads = new FileThreads()
+  const release = threads.hold()
+  afterAll(release)
+  const fixture = async () => {
+    await (await syncedFile(threads, await newDirectory())).close()
+    return { fileSystem: fileSystemOn({ calls: threads.calls }), directory: await newDirectory(), dispose: async () => undefined }
+  }
+  for (const { name, run } of fileSystemConformance(fixture)) it(name, run)
+})
+
+it('starts no thread unless a directory is open, and ends its threads with the last one', async () => {
+  const [threads, workers] = [new FileThreads(), watchWorkers()]
+  await (await syncedFile(threads, await newDirectory())).close()
+  expect(workers).toEqual([])
+  const [first, second] = [threads.hold(), threads.hold()]
+  await (await syncedFile(threads, await newDirectory())).close()
+  await first().then(first)
+  expect(workers[0]?.threadId).toBeGreaterThan(0)
+  await second()
+  expect(new Set(workers.map(({ threadId }) => threadId))).toEqual(new Set([-1]))
+})
+
+it('leaves open files alone when its threads end', async () => {
+  const threads = new FileThreads()
+  const release = threads.hold()
+  await (await syncedFile(threads, await newDirectory())).close()
+  const handle = await syncedFile(threads, await newDirectory())
+  await release()
+  expect(await handle.size()).toBe(3)
+  await handle.close()
+})
+
+it('reports a failed fsync with its code', async () => {
+  const threads = new FileThreads()
+  onTestFinished(threads.hold())
+  await expect(threads.calls.fdatasync(2 ** 30)).rejects.toMatchObject({ code: 'EBADF' })
+})
+
+it("uses Node's pool if no thread can start", async () => {
+  const [threads, directory] = [new FileThreads('throw new Error()'), await newDirectory()]
+  onTestFinished(threads.hold())
+  await (await syncedFile(threads, directory)).close()
+  expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('abc')
+})
+
+it('fails an fsync whose thread ends, instead of repeating it', async () => {
+  const threads = new FileThreads(
+    `const { parentPort, workerData } = require('node:worker_threads'); parentPort.postMessage(null); Atomics.wait(workerData, 0, 0)`,
+  )
+  onTestFinished(threads.hold())
+  const descriptor = await threads.calls.open(join(await newDirectory(), 'file'), constants.O_CREAT | constants.O_RDWR, 0o600)
+  await expect(threads.calls.fdatasync(descriptor)).rejects.toMatchObject({ code: 'ECANCELED' })
+  closeSync(descriptor)
+})

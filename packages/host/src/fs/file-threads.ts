@@ -1,0 +1,216 @@
+/**
+ * Threads for a member's disk work. Node's thread pool is shared with the application, even from a worker, so a burst of password hashes
+ * there would delay every fsync of the log.
+ *
+ * The threads exist only while a data directory is open. The first starts with the first fsync, and more start when calls have to wait.
+ * Until then, and where workers are not available, the calls go to Node's pool.
+ */
+import { closeSync, openSync } from 'node:fs'
+import { Worker } from 'node:worker_threads'
+import { isRestricted } from '../runtime/permissions.js'
+import { type FileCalls, POOL_CALLS } from './file-calls.js'
+
+/** As many as Node's pool has: the log's fsync must not wait for those of a checkpoint. */
+const MAX_THREADS = 4
+const GROW_AFTER_MS = 5
+
+/** No flags and no environment, so that the application's preloads do not run. */
+const WORKER_OPTIONS = {
+  eval: true,
+  name: 'balsa-files',
+  execArgv: [],
+  env: {},
+  resourceLimits: { maxYoungGenerationSizeMb: 1 },
+}
+
+/** A thread sleeps on the first number of a shared cell. The hot call, fdatasync, needs no message: the second number is its descriptor. */
+const Request = { none: 0, message: 1, fdatasync: 2 } as const
+
+const THREAD_SOURCE = `
+const { parentPort, receiveMessageOnPort, workerData: cell } = require('node:worker_threads')
+const fs = require('node:fs')
+function run([name, ...args]) {
+  if (name === 'read') {
+    const bytes = new Uint8Array(args[1])
+    const count = fs.readSync(args[0], bytes, 0, bytes.length, args[2])
+    return parentPort.postMessage({ result: bytes.subarray(0, count) }, [bytes.buffer])
+  }
+  const result = fs[name + 'Sync'](...args)
+  parentPort.postMessage({ result: name.endsWith('stat') ? { size: result.size, mode: result.mode } : result })
+}
+parentPort.postMessage(null)
+for (;;) {
+  Atomics.wait(cell, 0, ${Request.none})
+  const request = Atomics.exchange(cell, 0, ${Request.none})
+  try {
+    if (request === ${Request.message}) run(receiveMessageOnPort(parentPort).message)
+    else if (request === ${Request.fdatasync}) parentPort.postMessage(fs.fdatasyncSync(Atomics.load(cell, 1)) ?? null)
+  } catch (error) {
+    parentPort.postMessage({ failure: { message: error.message, code: error.code } })
+  }
+}`
+
+type Name = Exclude<keyof FileCalls, 'allowsBlockingSync' | 'open' | 'close'>
+type Response = { readonly result?: unknown; readonly failure?: { readonly message: string; readonly code: unknown } } | null
+
+interface Job {
+  readonly message: readonly [Name, ...unknown[]]
+  readonly resolve: (result: unknown) => void
+  readonly reject: (error: unknown) => void
+  /** Makes the call in Node's pool instead. */
+  readonly fallBack: () => void
+}
+
+interface Thread {
+  readonly worker: Worker
+  readonly cell: Int32Array
+  job: Job | 'starting' | null
+}
+
+export class FileThreads {
+  readonly calls: FileCalls = this.#makeCalls()
+  readonly #source: string
+  readonly #threads = new Set<Thread>()
+  readonly #queue: Job[] = []
+  #holders = 0
+  #cannotStart = false
+  #growth: ReturnType<typeof setTimeout> | null = null
+
+  /** `source` is for tests. */
+  constructor(source = THREAD_SOURCE) {
+    this.#source = source
+  }
+
+  /** Allows threads until the returned function is called. */
+  hold(): () => Promise<void> {
+    this.#holders++
+    let isHeld = true
+    return () => {
+      if (isHeld) this.#holders--
+      isHeld = false
+      return this.#stopIfUnused()
+    }
+  }
+
+  #makeCalls(): FileCalls {
+    const routed =
+      <Key extends Name>(name: Key) =>
+      (...args: Parameters<FileCalls[Key]>) =>
+        this.#call([name, ...args], () => Reflect.apply(POOL_CALLS[name], undefined, args) as Promise<never>)
+    return {
+      allowsBlockingSync: true,
+      // Never in a file thread: at its exit a worker closes every descriptor that it has opened and not closed itself, even if another
+      // thread has closed it and the number is in use again. `trackUnmanagedFds` cannot turn that off in a worker's worker.
+      open: async (path, flags, mode) => (this.#threads.size > 0 ? openSync(path, flags, mode) : POOL_CALLS.open(path, flags, mode)),
+      close: async (descriptor) => (this.#threads.size > 0 ? closeSync(descriptor) : POOL_CALLS.close(descriptor)),
+      read: async (descriptor, into, position) => {
+        const inPool = (): Promise<number> => POOL_CALLS.read(descriptor, into, position)
+        const result = await this.#call<number | Uint8Array>(['read', descriptor, into.length, position], inPool)
+        if (typeof result === 'number') return result
+        into.set(result)
+        return result.length
+      },
+      fdatasync: (descriptor) => {
+        if (this.#threads.size === 0 && this.#holders > 0) this.#start()
+        return this.#call(['fdatasync', descriptor], () => POOL_CALLS.fdatasync(descriptor))
+      },
+      fsync: routed('fsync'),
+      fstat: routed('fstat'),
+      ftruncate: routed('ftruncate'),
+      stat: routed('stat'),
+      lstat: routed('lstat'),
+      access: routed('access'),
+      readdir: routed('readdir'),
+      mkdir: routed('mkdir'),
+      rename: routed('rename'),
+      unlink: routed('unlink'),
+    }
+  }
+
+  #call<Result>(message: Job['message'], inPool: () => Promise<Result>): Promise<Result> {
+    if (this.#threads.size === 0) return inPool()
+    return new Promise((resolve, reject) => {
+      this.#queue.push({ message, resolve: resolve as Job['resolve'], reject, fallBack: () => resolve(inPool()) })
+      this.#dispatch()
+    })
+  }
+
+  #dispatch(): void {
+    for (const thread of this.#threads) {
+      const job = thread.job === null ? this.#queue.shift() : undefined
+      if (job !== undefined) give(thread, job)
+    }
+    if (this.#queue.length === 0) {
+      if (this.#growth !== null) clearTimeout(this.#growth)
+      this.#growth = null
+    } else if (this.#threads.size < MAX_THREADS && ![...this.#threads].some(({ job }) => job === 'starting')) {
+      this.#growth ??= setTimeout(() => {
+        this.#growth = null
+        this.#start()
+      }, GROW_AFTER_MS)
+    }
+  }
+
+  #start(): void {
+    if (this.#cannotStart) return
+    try {
+      const cell = new Int32Array(new SharedArrayBuffer(8))
+      const options = { ...WORKER_OPTIONS, workerData: cell }
+      // For `new Worker(variable)`, Turbopack compiles every file in this folder as a possible worker.
+      const thread: Thread = { worker: Reflect.construct(Worker, [this.#source, options]) as Worker, cell, job: 'starting' }
+      this.#threads.add(thread)
+      thread.worker.on('message', (response: Response) => this.#finish(thread, response))
+      thread.worker.on('error', () => undefined).on('exit', () => this.#lose(thread))
+    } catch {
+      this.#cannotStart = true
+    }
+  }
+
+  #finish(thread: Thread, response: Response): void {
+    const { job } = thread
+    thread.job = null
+    if (job !== null && job !== 'starting') {
+      if (response?.failure !== undefined) job.reject(Object.assign(new Error(response.failure.message), response.failure))
+      else job.resolve(response?.result)
+    }
+    this.#dispatch()
+    // An idle thread must not keep the process alive.
+    if (thread.job === null && this.#threads.has(thread)) thread.worker.unref()
+    if (this.#holders === 0) void this.#stopIfUnused()
+  }
+
+  /** A call in flight is not repeated: it may have been an fsync that failed. */
+  #lose(thread: Thread): void {
+    if (!this.#threads.delete(thread)) return
+    this.#cannotStart = true
+    if (thread.job !== null && thread.job !== 'starting')
+      thread.job.reject(Object.assign(new Error('the thread ended'), { code: 'ECANCELED' }))
+    if (this.#threads.size === 0) for (const job of this.#queue.splice(0)) job.fallBack()
+    this.#dispatch()
+  }
+
+  async #stopIfUnused(): Promise<void> {
+    const threads = [...this.#threads]
+    const isBusy = this.#queue.length > 0 || threads.some(({ job }) => job !== null && job !== 'starting')
+    if (this.#holders > 0 || isBusy) return
+    this.#threads.clear()
+    await Promise.all(threads.map(({ worker }) => worker.terminate()))
+  }
+}
+
+function give(thread: Thread, job: Job): void {
+  const { worker, cell } = thread
+  const [name, descriptor] = job.message
+  thread.job = job
+  if (name === 'fdatasync') Atomics.store(cell, 1, descriptor as number)
+  else worker.postMessage(job.message)
+  Atomics.store(cell, 0, name === 'fdatasync' ? Request.fdatasync : Request.message)
+  Atomics.notify(cell, 0)
+  worker.ref()
+}
+
+/** Null where the threads could not use this thread's descriptors, or could not fsync. */
+export const fileThreads = (): FileThreads | null =>
+  isRestricted() || 'bun' in process.versions || 'deno' in process.versions ? null : (shared ??= new FileThreads())
+
+let shared: FileThreads | undefined

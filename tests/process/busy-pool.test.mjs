@@ -1,0 +1,47 @@
+// @ts-check
+/** An application that occupies every thread of Node's pool does not hold up its store. */
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { appDirectory } from './apps.mjs'
+
+const OPTIONS = { timeout: 120_000, skip: process.platform === 'win32' && 'needs a FIFO' }
+
+/** Each defines `write(value)` and `close()`. @type {Record<string, string>} */
+const PROGRAMS = {
+  'a single node': `const store = await balsa.openStore({ dataDir })
+    const [write, close] = [(value) => store.put('key', value), () => store.close()]`,
+  'a cluster member': `const store = await balsa.openStore({ dataDir, ...place })
+    const [write, close] = [(value) => store.put('key', value), () => store.close()]`,
+  replicate: `const app = await balsa.replicate({ dataDir, ...place, initial: { value: '' }, commands: { set: (state, value) => void (state.value = value) } })
+    const [write, close] = [(value) => app.commands.set(value), () => app.close()]`,
+}
+
+for (const [name, program] of Object.entries(PROGRAMS)) {
+  test(`${name} writes across log segments while the pool is blocked`, OPTIONS, async (context) => {
+    const { directory, members, write, start } = await appDirectory(context)
+    execFileSync('mkfifo', [join(directory, 'fifo')])
+    write(
+      'app.js',
+      `import * as fs from 'node:fs'
+      import * as balsa from 'balsa'
+      const [dataDir, place] = ['data', { id: 'a', members: { a: '${members.a}' } }]
+      ${program}
+      // Opening a FIFO blocks until its other end is opened.
+      const blocked = Array.from({ length: 4 }, () => fs.promises.open('fifo'))
+      let isPoolFree = false
+      fs.stat('.', () => (isPoolFree = true))
+      try {
+        for (let round = 0; round < 80; round++) await write(String(round).padEnd(500_000, 'x'))
+        console.log('written', isPoolFree)
+      } finally {
+        fs.openSync('fifo', 'w')
+      }
+      for (const handle of await Promise.all(blocked)) await handle.close()
+      await close()`,
+    )
+    const app = start(['app.js'], { UV_THREADPOOL_SIZE: '4', UV_USE_IO_URING: '0' })
+    assert.deepEqual([await app.exited, app.output()], [0, 'written false\n'])
+  })
+}
