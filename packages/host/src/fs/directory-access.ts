@@ -15,7 +15,7 @@ const OPEN_TO_OTHERS = 0o077
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
 const OWN_ENTRY =
-  /^(?:(?:applied|identity|kind|peers|peer-positions)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
+  /^(?:(?:applied|identity|kind|other-cluster|peers|peer-positions)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
 const VOLUME_ENTRY =
   /^(?:lost\+found|\.(?:snapshots?|zfs|DS_Store|fseventsd|Trashes|Spotlight-V100)|System Volume Information|\$RECYCLE\.BIN)$/
 
@@ -59,6 +59,15 @@ async function requirePermissions(path: string): Promise<void> {
   requireNetwork('listen on the socket that locks its data directory')
 }
 
+/** Windows reports a path below a file as missing. */
+async function requireNoFileAbove(path: string): Promise<void> {
+  for (let above = dirname(path); above !== dirname(above); above = dirname(above)) {
+    const stats = await fs.stat(above).catch(() => null)
+    if (stats?.isDirectory() === false) throw unusable(path, `${above} is not a directory`, 'Check the path.')
+    if (stats !== null) return
+  }
+}
+
 /** Returns the directory to work in. A symbolic link is resolved once, so changing it later cannot redirect a running member. */
 export async function resolveDirectory(path: string, { create }: { readonly create: boolean }): Promise<string> {
   if (isRestricted()) await requirePermissions(path)
@@ -67,7 +76,10 @@ export async function resolveDirectory(path: string, { create }: { readonly crea
     throw unusable(path, messageOf(cause), 'Check the path and its permissions.')
   })
   if (found === null && !create) throw unusable(path, 'it does not exist', "Pass the member's --data-dir.")
-  if (found === null) await new NodeFileSystem().makeDirectory(path)
+  if (found === null) {
+    await requireNoFileAbove(path)
+    await new NodeFileSystem().makeDirectory(path)
+  }
   const stats = await fs.stat(path).catch((cause: unknown) => {
     throw unusable(path, `the symbolic link cannot be followed (${String(codeOf(cause))})`, 'Mount or create its target.')
   })

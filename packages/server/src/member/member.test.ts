@@ -364,6 +364,7 @@ it('a member whose data directory is removed stops, instead of acknowledging wha
   skip(process.platform === 'win32', 'Windows refuses to remove a directory that is in use')
   await (await start(1)).ready()
   const member = cluster?.leader()
-  await rm(member?.dataDir ?? '', { recursive: true })
+  // The member may create a file meanwhile.
+  await rm(member?.dataDir ?? '', { recursive: true, maxRetries: 5 })
   expect(await member?.stopped).toMatchObject({ code: 'DATA_DIRECTORY', message: expect.stringContaining('while the member ran') })
 })
