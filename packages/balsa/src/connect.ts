@@ -1,5 +1,6 @@
 import { Client, EtcdStore, type Login } from '@balsa/client'
 import { crc32, dialerFor, formatAddress, NodeClock, NodeRandom, parseAddress, requireTls, type TlsOptions } from '@balsa/host'
+import { requireNetwork } from '@balsa/host/internal'
 import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
@@ -64,6 +65,7 @@ export async function connect(options: ConnectOptions): Promise<Client | EtcdSto
   if (secure === 0 && (tls ?? tlsFiles) !== undefined)
     throw new BalsaError('INVALID', 'connect: the tls option requires https:// endpoints')
   if (tls !== undefined) requireTls(tls, 'INVALID')
+  requireNetwork('connect to a cluster')
   const credentials = new ClientCredentials(tls, tlsFiles)
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
   const clock = new NodeClock()

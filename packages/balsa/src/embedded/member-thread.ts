@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client'
 import { crc32, NodeClock } from '@balsa/host'
-import { withoutPreloads } from '@balsa/host/internal'
+import { mayStartWorkers, withoutPreloads } from '@balsa/host/internal'
 import type { LocalChannel } from '@balsa/kv'
 import { BalsaError, type Connection, type ConnectionHandlers } from '@balsa/raft'
 import type { MemberHandle } from './managed-store.js'
@@ -14,6 +14,9 @@ import { type FromMember, fromPlain, portConnection, readPort, type ThreadCall, 
 const NO_WORKER =
   'openStore cannot find its worker file, so the member runs on this thread, where a blocked event loop can cause elections. ' +
   'Import the built package, or pass worker: false.'
+const WORKER_NOT_ALLOWED =
+  '--permission allows no worker, so the member runs on this thread, where a blocked event loop can cause elections. ' +
+  'Add --allow-worker, or pass worker: false.'
 
 /** Null in an application's own bundle, which lacks the file, and as CommonJS also `import.meta.url`. */
 function workerFile(): URL | null {
@@ -60,8 +63,8 @@ export class MemberThread implements MemberHandle {
 
   static async open(settings: StoreSettings, context: OpenContext, useWorker: boolean): Promise<MemberThread> {
     const { port1: control, port2: remote } = new MessageChannel()
-    const worker = useWorker ? await startWorker(remote) : null
-    if (useWorker && worker === null) context.warn(NO_WORKER)
+    const worker = useWorker && mayStartWorkers() ? await startWorker(remote) : null
+    if (useWorker && worker === null) context.warn(mayStartWorkers() ? NO_WORKER : WORKER_NOT_ALLOWED)
     if (worker === null) (await import('./serve-member.js')).serveMember(remote)
     const thread = new MemberThread(control, worker, context)
     const abort = (): void => thread.#send({ type: 'abort' })

@@ -5,7 +5,7 @@
 import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:crypto'
 import type { compileFunction } from 'node:vm'
 import { type MessagePort, Worker } from 'node:worker_threads'
-import { withoutPreloads } from '@balsa/host/internal'
+import { mayStartWorkers, notPermitted, withoutPreloads } from '@balsa/host/internal'
 import { type AuthState, bytesEqual } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { networkOf } from '../base/remote.js'
@@ -132,6 +132,8 @@ export class Passwords {
     if (Buffer.byteLength(job.password) > MAX_PASSWORD_BYTES)
       return Promise.reject(new BalsaError('TOO_LARGE', `passwords are limited to ${MAX_PASSWORD_BYTES} bytes`))
     if (signal?.aborted === true) return Promise.reject(abandoned())
+    if (!mayStartWorkers())
+      return Promise.reject(new BalsaError('UNAVAILABLE', notPermitted('hash passwords in a thread', '--allow-worker').message))
     return new Promise((resolve, reject) => {
       const [owner, waiting] = [networkOf(from), { job, resolve, reject, forget: () => signal?.removeEventListener('abort', giveUp) }]
       // Clients give up and ask again: checked for nobody, what they had asked before would keep all of them out for ever.
