@@ -131,6 +131,41 @@ test('no single sector holds both copies of the manifest or of a branch', async 
   }
 })
 
+describe.each(['first', 'second'])('the %s copy of the manifest', (which) => {
+  const MANIFEST = 'state/MANIFEST'
+
+  /** Replaces that copy with one from `stale`, and checks the state before and after the scrub has rewritten it. */
+  async function expectWhole(fileSystem: MemoryFileSystem, stale: Uint8Array, content: string) {
+    const half = fileSystem.contents(MANIFEST).length / 2
+    expect(stale.length).toBe(2 * half)
+    const handle = await fileSystem.open(MANIFEST, 'readwrite')
+    handle.write(which === 'first' ? 0 : half, stale.subarray(0, half))
+    const engine = await open(fileSystem)
+    expect(dump(engine)).toBe(content)
+    await engine.verify()
+    await engine.close()
+    const healed = fileSystem.contents(MANIFEST)
+    expect(healed.subarray(0, healed.length / 2)).toEqual(healed.subarray(healed.length / 2))
+    expect(dump(await open(fileSystem))).toBe(content)
+  }
+
+  test.each([1, 60])('may be stale by %i batches', async (batches) => {
+    const { fileSystem } = await closedStore()
+    const stale = fileSystem.contents(MANIFEST).slice()
+    const engine = await open(fileSystem)
+    await fill(engine, new SeededRandom(8), batches)
+    const content = dump(engine)
+    await engine.close()
+    await expectWhole(fileSystem, stale, content)
+  })
+
+  test('may come from another store that is further ahead', async () => {
+    const [{ fileSystem, content }, other] = [await closedStore(), new MemoryFileSystem()]
+    await fill(await open(other), new SeededRandom(9), 50)
+    await expectWhole(fileSystem, other.contents(MANIFEST), content)
+  })
+})
+
 test('a transfer that was changed, cut or extended is refused and leaves nothing', async () => {
   const leader = await open((await closedStore()).fileSystem)
   const fileSystem = new MemoryFileSystem()

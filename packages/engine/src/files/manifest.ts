@@ -14,7 +14,7 @@ import { type BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import { type Context, corrupt, hasCode } from '../context.js'
 import { type Roots, readLink, writeLink } from '../tree/node.js'
 import { setU32, u32At } from './pointer.js'
-import type { SegmentInfo } from './segment.js'
+import { type SegmentInfo, segmentName } from './segment.js'
 
 export interface Manifest {
   readonly generation: number
@@ -93,7 +93,7 @@ function parse(reader: ByteReader): Manifest {
   return manifest
 }
 
-/** `isIntact` is false if one of the two copies is damaged. @throws CORRUPT if both are. */
+/** `isIntact` is false if one of the two copies is damaged or stale. @throws CORRUPT if neither can be used. */
 export async function readManifest(context: Context, name: string): Promise<Manifest & { readonly isIntact: boolean }> {
   const handle = await context.retry(() => context.fileSystem.open(context.path(name), 'read'))
   try {
@@ -111,12 +111,49 @@ export async function readManifest(context: Context, name: string): Promise<Mani
     const [manifest, spare] = copies.filter((copy) => copy !== null)
     if (manifest === undefined) throw corrupt(handle.path, failure?.message ?? 'wrong checksum')
     // A sector that was never written can still hold a copy of an earlier manifest.
-    if (spare !== undefined && !bytesEqual(encodeManifest(context, manifest), encodeManifest(context, spare)))
-      throw corrupt(handle.path, 'its two copies differ')
+    if (spare !== undefined && !bytesEqual(encodeManifest(context, manifest), encodeManifest(context, spare))) {
+      const chosen = await chooseCopy(context, [manifest, spare])
+      if (chosen === undefined) throw corrupt(handle.path, 'its two copies differ')
+      return { ...chosen, isIntact: false }
+    }
     return { ...manifest, isIntact: spare !== undefined }
   } finally {
     await handle.close()
   }
+}
+
+/**
+ * The newer of the copies that describe these files; a stale sector may even come from another store. One intact root proves that, and any
+ * other damage is left to the usual repair: falling back to the older copy would delete the newer one's segments.
+ */
+async function chooseCopy(context: Context, copies: readonly Manifest[]): Promise<Manifest | undefined> {
+  const candidates: { readonly manifest: Manifest; readonly missingFiles: number }[] = []
+  for (const manifest of copies) {
+    if (!(await hasIntactRoot(context, manifest))) continue
+    const paths = manifest.segments.map(({ id }) => context.path(segmentName(manifest.generation, id)))
+    const found = await Promise.all(paths.map((path) => context.fileSystem.exists(path)))
+    candidates.push({ manifest, missingFiles: found.filter((exists) => !exists).length })
+  }
+  // Reclamation writes the same state again, and then deletes files of the earlier copy.
+  return candidates.sort(
+    ({ manifest: a, missingFiles }, { manifest: b, missingFiles: others }) =>
+      b.generation - a.generation || b.appliedIndex - a.appliedIndex || missingFiles - others,
+  )[0]?.manifest
+}
+
+async function hasIntactRoot(context: Context, { generation, roots }: Manifest): Promise<boolean> {
+  for (const root of roots.filter((link) => link !== null)) {
+    const path = context.path(segmentName(generation, root.segment))
+    if (!(await context.fileSystem.exists(path))) continue
+    const handle = await context.retry(() => context.fileSystem.open(path, 'read'))
+    try {
+      for (const offset of [root.offset, root.offset + root.spacing])
+        if (context.crc32(await handle.read(offset, root.length)) === root.crc) return true
+    } finally {
+      await handle.close()
+    }
+  }
+  return false
 }
 
 /** Atomic and durable. The segments must be durable already. */
