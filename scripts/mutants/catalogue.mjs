@@ -8,6 +8,7 @@ import { deploys } from './catalogue/deploys.mjs'
 import { durability } from './catalogue/durability.mjs'
 import { elections } from './catalogue/elections.mjs'
 import { engine } from './catalogue/engine.mjs'
+import { host } from './catalogue/host.mjs'
 import { lifecycle } from './catalogue/lifecycle.mjs'
 import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
@@ -54,6 +55,7 @@ export const catalogue = [
   ...service,
   ...applications,
   ...deploys,
+  ...host,
 ]
 
 /** Entries in the list: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */
