@@ -352,7 +352,8 @@ describe('thousands of calls on one connection', () => {
     const session = connect(`http://127.0.0.1:${portOf(grpcListener)}`)
     sessions.push(session)
     session.on('error', () => {})
-    await new Promise((resolve) => session.once('remoteSettings', resolve))
+    // On Windows, Node's client can send resets ahead of its preface unless the server has acknowledged that.
+    await Promise.all(['remoteSettings', 'localSettings'].map((event) => new Promise((resolve) => session.once(event, resolve))))
     const watch = () => session.request({ ':method': 'POST', ':path': WATCH, 'content-type': 'application/grpc', te: 'trailers' })
     const kept = watch()
     const answered = new Promise((resolve, reject) => kept.once('data', resolve).once('error', reject))
