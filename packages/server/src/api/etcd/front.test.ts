@@ -348,12 +348,12 @@ describe('bad input', () => {
 })
 
 describe('thousands of calls on one connection', () => {
-  it('may be cancelled at once: the others go on', async () => {
+  it('may be cancelled at once: the others go on', async ({ skip }) => {
+    skip(process.platform === 'win32' && 'WINEPREFIX' in process.env, "under Wine, Node's client loses a write of thousands of frames")
     const session = connect(`http://127.0.0.1:${portOf(grpcListener)}`)
     sessions.push(session)
     session.on('error', () => {})
-    // On Windows, Node's client can send resets ahead of its preface unless the server has acknowledged that.
-    await Promise.all(['remoteSettings', 'localSettings'].map((event) => new Promise((resolve) => session.once(event, resolve))))
+    await new Promise((resolve) => session.once('remoteSettings', resolve))
     const watch = () => session.request({ ':method': 'POST', ':path': WATCH, 'content-type': 'application/grpc', te: 'trailers' })
     const kept = watch()
     const answered = new Promise((resolve, reject) => kept.once('data', resolve).once('error', reject))
