@@ -9,8 +9,8 @@ const POINT = { index: asIndex(7), term: asTerm(2), memberTerm: asTerm(3), isExa
 async function written() {
   const fileSystem = new MemoryFileSystem()
   await fileSystem.makeDirectory('/data')
-  const open = (options: Partial<AppliedRecordOptions> = {}) =>
-    AppliedRecord.open({ fileSystem, directory: '/data', crc32, incarnation: 1, bootId: 'first', ...options })
+  const open = (options: Partial<AppliedRecordOptions> = {}, lastIndex = 9) =>
+    AppliedRecord.open({ fileSystem, directory: '/data', crc32, incarnation: 1, bootId: 'first', ...options }, lastIndex)
   const record = await open()
   record.write(POINT)
   return { fileSystem, record, open }
@@ -30,13 +30,19 @@ describe('AppliedRecord', () => {
 
   it('is exact after a clean stop, but not after a power loss during the next run', async () => {
     const { fileSystem, record, open } = await written()
-    await record.close()
+    await record.close(9)
     await (await fileSystem.open('/data/applied', 'readwrite')).datasync()
     const next = await open({ bootId: 'second' })
     expect(next.recovered).toEqual(POINT)
     next.write({ ...POINT, index: asIndex(8) })
     fileSystem.crash()
     expect((await open({ bootId: 'third' })).recovered).toEqual({ ...POINT, isExact: false })
+  })
+
+  it('is not exact if the log has grown since the clean stop', async () => {
+    const { record, open } = await written()
+    await record.close(9)
+    expect((await open({}, 10)).recovered).toEqual({ ...POINT, isExact: false })
   })
 
   it('says nothing when it is corrupt', async () => {
@@ -49,7 +55,7 @@ describe('AppliedRecord', () => {
     const { fileSystem, record, open } = await written()
     fileSystem.failNext({ operation: 'write', code: 'ENOSPC' })
     record.write({ ...POINT, index: asIndex(8) })
-    await record.close()
+    await record.close(9)
     expect((await open()).recovered).toBeNull()
   })
 })

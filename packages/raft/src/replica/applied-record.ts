@@ -5,6 +5,7 @@
  * trusts the record only after a clean stop, or within the same boot. An older record is still a lower bound of the commit index.
  *
  *   u32 crc of the rest | u32 flags | u32 crc of the boot id | f64 incarnation | f64 index | f64 term | f64 the member's term then
+ *   | f64 the log's last index at a clean stop, which shows whether an earlier release has run since
  */
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
@@ -13,7 +14,7 @@ import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
 import { ByteWriter } from '../wire/bytes.js'
 
 const NAME = 'applied'
-const BYTES = 44
+const BYTES = 52
 const FLAG = { exact: 1, closed: 2 }
 
 export interface AppliedPoint {
@@ -56,10 +57,11 @@ export class AppliedRecord {
     this.#boot = options.crc32(writer.view())
   }
 
-  static async open(options: AppliedRecordOptions): Promise<AppliedRecord> {
+  /** `lastIndex` is that of the recovered log. */
+  static async open(options: AppliedRecordOptions, lastIndex: number): Promise<AppliedRecord> {
     const record = new AppliedRecord(options)
     try {
-      await record.#open()
+      await record.#open(lastIndex)
     } catch (error) {
       if (isDiskFull(error)) record.#remove()
       else throw await record.#release().then(() => error)
@@ -76,8 +78,9 @@ export class AppliedRecord {
   }
 
   /** Call it once the member shows nothing any more. */
-  async close(): Promise<void> {
+  async close(lastIndex: number): Promise<void> {
     try {
+      this.#view.setFloat64(44, lastIndex)
       this.#write(this.#last, FLAG.closed)
     } catch {
       // The next start takes this stop for a crash.
@@ -89,24 +92,25 @@ export class AppliedRecord {
     return `${this.#options.directory}/${NAME}`
   }
 
-  async #open(): Promise<void> {
+  async #open(lastIndex: number): Promise<void> {
     const { fileSystem, directory } = this.#options
     const exists = await fileSystem.exists(this.#path)
     const handle = await fileSystem.open(this.#path, exists ? 'readwrite' : 'create')
     this.#handle = handle
-    if (exists) this.recovered = this.#decode(await handle.read(0, BYTES))
+    if (exists) this.recovered = this.#decode(await handle.read(0, BYTES), lastIndex)
     // The flag of the last clean stop must not survive a power loss.
     this.write(this.recovered ?? UNKNOWN)
     await this.#handle?.datasync()
     if (!exists) await fileSystem.syncDirectory(directory)
   }
 
-  #decode(bytes: Uint8Array): AppliedPoint {
+  #decode(bytes: Uint8Array, lastIndex: number): AppliedPoint {
     const { crc32, incarnation, bootId } = this.#options
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     if (bytes.length < BYTES || view.getUint32(0) !== crc32(bytes.subarray(4)) || view.getFloat64(12) !== incarnation) return UNKNOWN
     const flags = view.getUint32(4)
-    const isLatest = (flags & FLAG.closed) !== 0 || (bootId !== undefined && view.getUint32(8) === this.#boot)
+    const isSameBoot = bootId !== undefined && view.getUint32(8) === this.#boot
+    const isLatest = (flags & FLAG.closed) === 0 ? isSameBoot : view.getFloat64(44) === lastIndex
     return {
       index: asIndex(view.getFloat64(20)),
       term: asTerm(view.getFloat64(28)),

@@ -41,7 +41,9 @@ export async function planRecovery(record: AppliedRecord | null, storage: Storag
   const point = record?.recovered ?? null
   const plan = { record, start, committed: null, shownIndex: point?.isExact === true ? point.index : Infinity }
   if (point === null) return { ...plan, shownIndex: record === null ? 0 : lastIndex }
-  if (point.index <= start.index) return plan
+  // An earlier release, which keeps no record, may have taken that snapshot and gone on.
+  if (point.index < start.index) return { ...plan, shownIndex: Math.max(plan.shownIndex, lastIndex) }
+  if (point.index === start.index) return plan
   // A member may apply an entry that only the others have synced.
   const [entry] = point.index <= lastIndex ? await storage.readEntries(point.index, point.index, 1) : []
   return entry?.term === point.term ? { ...plan, committed: point } : { ...plan, shownIndex: Infinity }
@@ -131,7 +133,7 @@ export class Recovery {
   }
 
   async close(): Promise<void> {
-    await this.#plan.record?.close()
+    await this.#plan.record?.close(this.#parts.driver.core.lastIndex)
   }
 
   /** Entries of this member's log, committed or not, beginning at `from`. Empty if they are gone. */

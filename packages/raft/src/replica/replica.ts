@@ -117,7 +117,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       const codec = typeof exactlyOnce === 'object' ? exactlyOnce : null
       const machine = resolved.exactlyOnce ? new SessionMachine(stateMachine, EXACTLY_ONCE_TAG, codec) : stateMachine
       const start = await startMachine(machine, storage)
-      if (recordOptions !== undefined) record = await AppliedRecord.open(recordOptions)
+      if (recordOptions !== undefined) record = await AppliedRecord.open(recordOptions, storage.recovered.lastIndex)
       const plan = await planRecovery(record, storage, start)
       const create = options.createCore ?? ((core, recovered, nowMs) => new RaftCore(core, recovered, nowMs))
       const recovered = { ...storage.recovered, tail: storage.takeTail(), appliedIndex: start.index }
@@ -129,7 +129,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       return replica
     } catch (error) {
       // Report the original error, not one from the cleanup.
-      await Promise.allSettled([transport.close(), storage.close(), record?.close()])
+      await Promise.allSettled([transport.close(), storage.close(), record?.close(storage.recovered.lastIndex)])
       throw error
     }
   }
