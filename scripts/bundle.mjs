@@ -68,8 +68,8 @@ export const entryPoints = () => [
 ]
 
 /**
- * Ships the types of `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so they are the same as those of a
- * copy that is installed beside `balsa`.
+ * Ships the types of `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so they are the same as those
+ * of a copy that is installed beside `balsa`.
  * @param {string} folder
  */
 function includeTypes(folder) {

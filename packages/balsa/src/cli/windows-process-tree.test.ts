@@ -1,0 +1,17 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { expect, it, vi } from 'vitest'
+import { WindowsProcessTree } from './windows-process-tree.js'
+
+// Other systems have no taskkill, so there this covers the fallback.
+it('ends the command, and leaves its id alone afterwards', async () => {
+  const child = spawn(process.execPath, ['-e', 'setTimeout(() => 0, 120_000)'], { stdio: 'ignore' })
+  const tree = new WindowsProcessTree(child)
+  const exited = once(child, 'exit')
+  tree.send('SIGTERM')
+  await exited
+  expect(child.exitCode).not.toBe(0)
+  const kill = vi.spyOn(child, 'kill')
+  tree.send('SIGKILL')
+  expect(kill).not.toHaveBeenCalled()
+})

@@ -1,0 +1,48 @@
+/** The public API says which names to use, and documents them. */
+import { readFileSync } from 'node:fs'
+import ts from 'typescript'
+import { expect, it } from 'vitest'
+import { createProgram, entries, exportsOf, isGenerated, membersOf } from '../../scripts/api/surface.mjs'
+
+/** These files describe a type in its own comment or in the file's header, and not each of its members. */
+const DESCRIBED_AS_A_WHOLE = /\/packages\/raft\/src\/(?:errors|types|ports\/[\w-]+|log\/storage|core\/(?:effects|messages))\.ts$/
+
+const program = createProgram()
+const checker = program.getTypeChecker()
+const exported = exportsOf(program)
+const written = entries().filter(({ file }) => !isGenerated(file))
+
+function statementsOf(file: string): readonly ts.ExportDeclaration[] {
+  return ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true).statements.filter(ts.isExportDeclaration)
+}
+
+it.each(written)('$name lists its exports', ({ file }) => {
+  expect(statementsOf(file).flatMap((node) => (node.exportClause === undefined ? [node.getText()] : []))).toEqual([])
+})
+
+it.each(written)('$name has the same deprecated names in its built declarations', ({ name, declarations }) => {
+  const built = statementsOf(declarations)
+    .flatMap(({ exportClause }) => (exportClause !== undefined && ts.isNamedExports(exportClause) ? [...exportClause.elements] : []))
+    .filter((specifier) => ts.getJSDocDeprecatedTag(specifier) !== undefined)
+  const expected = exported.filter(({ entry, isDeprecated }) => entry === name && isDeprecated)
+  expect(new Set(built.map((specifier) => specifier.name.text))).toEqual(new Set(expected.map((each) => each.name)))
+})
+
+it('a name is supported from every entry point that has it, or from none', () => {
+  const supported = new Set(exported.flatMap(({ symbol, isDeprecated }) => (isDeprecated ? [] : [symbol])))
+  expect(
+    exported.flatMap(({ entry, name, symbol, isDeprecated }) => (isDeprecated && supported.has(symbol) ? [`${entry} ${name}`] : [])),
+  ).toEqual([])
+})
+
+it('every supported name and its members have a doc comment', () => {
+  const isExempt = ({ declarations }: ts.Symbol): boolean =>
+    (declarations ?? []).map((node) => node.getSourceFile().fileName).some((file) => isGenerated(file) || DESCRIBED_AS_A_WHOLE.test(file))
+  const lacksComment = (symbol: ts.Symbol): boolean => !isExempt(symbol) && symbol.getDocumentationComment(checker).length === 0
+  const missing = exported
+    .filter(({ isDeprecated }) => !isDeprecated)
+    .flatMap(({ name, symbol }) =>
+      [symbol, ...membersOf(checker, symbol)].filter(lacksComment).map((each) => (each === symbol ? name : `${name}.${each.name}`)),
+    )
+  expect([...new Set(missing)]).toEqual([])
+}, 120_000)
