@@ -14,7 +14,7 @@ export default {
     'oxlint-tsgolint',
     '@typescript/native',
   ],
-  ignoreBinaries: ['openssl', 'cc', 'go', 'h2load', 'apt-get', 'etcd', 'chrt', 'taskset', 'chromium', 'pngquant'],
+  ignoreBinaries: ['mkfifo', 'unshare', 'openssl', 'cc', 'go', 'h2load', 'apt-get', 'etcd', 'chrt', 'taskset', 'chromium', 'pngquant'],
   workspaces: {
     '.': {
       entry: [

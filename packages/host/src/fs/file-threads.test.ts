@@ -31,7 +31,11 @@ describe('NodeFileSystem on its own threads conforms to FileSystem', () => {
     await (await syncedFile(threads, await newDirectory())).close()
     return { fileSystem: fileSystemOn({ calls: threads.calls }), directory: await newDirectory(), dispose: async () => undefined }
   }
-  for (const { name, run } of fileSystemConformance(fixture)) it(name, run)
+  for (const { name, run } of fileSystemConformance(fixture))
+    it(name, ({ skip }) => {
+      skip(process.platform === 'win32' && name.startsWith('an open file can be used'), 'Windows refuses to replace an open file')
+      return run()
+    })
 })
 
 it('starts no thread unless a directory is open, and ends its threads with the last one', async () => {

@@ -28,13 +28,18 @@ afterEach(() => fs.rmSync(directory, { recursive: true, force: true }))
 const fixture = async (): Promise<FileSystemFixture> => ({ fileSystem: new NodeFileSystem(), directory, dispose: async () => undefined })
 
 describe('NodeFileSystem conforms to FileSystem', () => {
-  for (const { name, run } of fileSystemConformance(fixture)) it(name, run)
+  for (const { name, run } of fileSystemConformance(fixture))
+    it(name, ({ skip }) => {
+      skip(process.platform === 'win32' && name.startsWith('an open file can be used'), 'Windows refuses to replace an open file')
+      return run()
+    })
 })
 
 const modeOf = (path: string): string => (fs.statSync(path).mode & 0o777).toString(8)
 
 describe('NodeFileSystem', () => {
-  it('makes files and directories for the owner only', async () => {
+  it('makes files and directories for the owner only', async ({ skip }) => {
+    skip(process.platform === 'win32', 'Windows has no file modes')
     const fileSystem = new NodeFileSystem()
     await fileSystem.makeDirectory(join(directory, 'a/b'))
     await (await fileSystem.open(join(directory, 'a/b/file'), 'create')).close()
@@ -58,7 +63,8 @@ describe('NodeFileSystem', () => {
     expect(await new NodeFileSystem().exists(join(directory, 'file', 'identity'))).toBe(false)
   })
 
-  it('does not follow a symbolic link to a file', async () => {
+  it('does not follow a symbolic link to a file', async ({ skip }) => {
+    skip(process.platform === 'win32', 'Windows has no O_NOFOLLOW')
     fs.writeFileSync(join(directory, 'target'), 'x')
     fs.symlinkSync(join(directory, 'target'), join(directory, 'link'))
     for (const mode of ['read', 'readwrite', 'create'] as const) {
@@ -147,7 +153,8 @@ async function writeEntries(
 }
 
 describe('DurableStorage on a real disk', () => {
-  it('finds everything again, in files for the owner only', async () => {
+  it('finds everything again, in files for the owner only', async ({ skip }) => {
+    skip(process.platform === 'win32', 'Windows has no file modes')
     const path = join(directory, 'data')
     const storage = await DurableStorage.open(optionsIn(path))
     await writeEntries(storage, 1, 500)

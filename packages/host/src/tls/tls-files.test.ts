@@ -1,4 +1,4 @@
-import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { copyFile, mkdtemp, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type BalsaError, ManualClock } from '@balsa/raft'
@@ -40,6 +40,19 @@ describe('TlsFiles', () => {
       code: 'CONFIG',
       message: expect.stringMatching(message),
     })
+  })
+
+  it('notices a copy that keeps the size and the modification time', async () => {
+    const write = async (text: string) => {
+      await writeFile(at('ca.pem'), `# ${text}\n${pem('ca.pem')}`)
+      await utimes(at('ca.pem'), 1e9, 1e9)
+      return (await stat(at('ca.pem'))).ctimeMs
+    }
+    const before = await write('old')
+    const files = await TlsFiles.read(names())
+    // File times advance in steps.
+    await vi.waitUntil(async () => (await write('new')) !== before, { timeout: 60_000 })
+    expect([await files.refresh(), files.current.ca]).toEqual([true, expect.stringContaining('# new')])
   })
 
   it('keeps its authorities while their file is half written', async () => {

@@ -150,10 +150,10 @@ export class TlsFiles implements TlsSource {
   }
 }
 
-/** What changes when a file is written or replaced. */
+/** What changes when a file is written or replaced. A copy may keep the size and the modification time, as on Windows. */
 async function stampOf({ files }: Part): Promise<string> {
   const stats = await Promise.all(files.map((file) => stat(file).catch(() => null)))
-  return stats.map((each) => (each === null ? '' : `${each.ino} ${each.size} ${each.mtimeMs}`)).join()
+  return stats.map((each) => (each === null ? '' : `${each.ino} ${each.size} ${each.mtimeMs} ${each.ctimeMs}`)).join()
 }
 
 function partsOf({ cert, key, ca, crl, outgoing }: TlsFileNames, check: Check): readonly Part[] {
