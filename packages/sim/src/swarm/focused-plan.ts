@@ -39,3 +39,13 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     storage: { ...plan.storage, segmentBytes: 4096 },
   }
 }
+
+/**
+ * No member may be lost for good before the cluster is re-created. Then each surviving client checks the history with a linearizable read,
+ * all at once, so the read limits must have room for them.
+ */
+export function recreated(plan: Plan, noFaults: FaultRates): Plan {
+  const core = { ...plan.core, maxPendingReads: Math.max(100, plan.core.maxPendingReads ?? 0) }
+  const limits = { ...plan.limits, maxPendingReads: Math.max(50, plan.limits.maxPendingReads) }
+  return { ...plan, core, limits, chaosMs: 3000, rates: { ...noFaults, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
+}

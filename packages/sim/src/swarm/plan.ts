@@ -4,7 +4,7 @@ import type { DiskConditions } from '../disk/disk-port.js'
 import type { CrashStyle } from '../disk/sim-disk.js'
 import { CALM_NETWORK, type NetworkConditions } from '../network/sim-network.js'
 import type { StreamConditions } from '../network/sim-streams.js'
-import { withFocus } from './focused-plan.js'
+import { recreated, withFocus } from './focused-plan.js'
 import { type ServicePlan, withServiceLoad } from './service-plan.js'
 
 export const PROFILES = [
@@ -260,7 +260,7 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   if (profile === 'churn') return churned(plan, random)
   if (profile === 'leases') return leased(plan, random)
   if (profile === 'drills') return { ...plan, chaosMs: 3000 }
-  if (profile === 'recreated') return recreated(plan)
+  if (profile === 'recreated') return recreated(plan, NO_FAULTS)
   // Few faults, so that permissions change often; these make members lag behind the changes.
   if (profile === 'access')
     return { ...plan, crashPerCall: 0, rates: { ...NO_FAULTS, clog: 0.5, partition: 0.1, crash: 0.2, transfer: 0.2 } }
@@ -269,16 +269,6 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   if (profile === 'late') return late(plan, random)
   if (profile === 'sessions') return shortSessions(plan, random)
   return profile === 'deposed' ? deposed(plan, random) : plan
-}
-
-/**
- * No member may be lost for good before the cluster is re-created. Then each surviving client checks the history with a linearizable read,
- * all at once, so the read limits must have room for them.
- */
-function recreated(plan: Plan): Plan {
-  const core = { ...plan.core, maxPendingReads: Math.max(100, plan.core.maxPendingReads ?? 0) }
-  const limits = { ...plan.limits, maxPendingReads: Math.max(50, plan.limits.maxPendingReads) }
-  return { ...plan, core, limits, chaosMs: 3000, rates: { ...NO_FAULTS, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
 }
 
 /** In two seeds of three slow leaders leave within a few election time-outs, or no run would be long enough to see it. */
