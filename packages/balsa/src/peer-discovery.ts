@@ -54,14 +54,18 @@ export async function announceWhileLocked<Result>(
 ): Promise<Result> {
   let answering: Promise<(() => Promise<void>) | null> | null = null
   const announce = async () => (cluster !== null && (await isSingleNodeDirectory(nodePorts(directory))) ? announceData(cluster) : null)
-  const timer = setTimeout(() => (answering = announce().catch(() => null)), LOCKED_FOR_MS)
+  const timer = setTimeout(() => void (answering = announce().catch(() => null)), LOCKED_FOR_MS)
   const stop = async (): Promise<void> => {
     clearTimeout(timer)
     const pending = answering
     answering = null
     await (await pending)?.()
   }
-  return lock(stop).finally(stop)
+  try {
+    return await lock(stop)
+  } finally {
+    await stop()
+  }
 }
 
 /** A minority that starts alone could meet another one, so a wait that the user has set holds for it too. */

@@ -48,8 +48,12 @@ export async function findStartingPoint(options: BootstrapOptions): Promise<Star
   const { initial, peers } = options
   // Without the lock, the port may be needed by the process that has it.
   const stopAnnouncing = peers.length > 0 && options.lock === undefined ? await options.announceData?.() : undefined
-  const found = await fromDirectory(options).finally(stopAnnouncing)
-  if (found !== null) return found
+  try {
+    const found = await fromDirectory(options)
+    if (found !== null) return found
+  } finally {
+    await stopAnnouncing?.()
+  }
   await refuseForeignData(options)
   return peers.length === 0 && !options.joins ? initial : discover(options)
 }
