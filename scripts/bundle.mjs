@@ -11,8 +11,8 @@
  *     worker-source.cjs         a member's thread, likewise in one piece, as text that survives an application's bundler
  *     member.worker.js          runs that text
  */
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join, sep } from 'node:path'
 import { linkEntries } from './bundle/chunks.mjs'
 import { COMMONJS, inlinedLibraries, isExternal, SHARED_WORKER, writeWorker } from './bundle/inlined.mjs'
 import { joinModules, OUTPUT } from './join-modules.mjs'
@@ -29,17 +29,34 @@ const OWN_ENTRIES = ['index', 'keyv']
 /** @param {string} folder @returns {Manifest} */
 const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
 
-/** The compiled modules of a package, without extension. Listed from src, because dist keeps removed ones. @param {string} folder */
-const modulesOf = (folder) =>
-  readdirSync(join(folder, 'src'), { recursive: true, encoding: 'utf8' })
-    .filter((path) => /(?<!\.d|\.test|\.test-support)\.ts$/.test(path))
-    .map((path) => path.slice(0, -'.ts'.length))
+/** The declaration files that the entry points import, directly or not. */
+function publicDeclarations() {
+  const modules = new Map(
+    lowerPackages().flatMap((folder) => {
+      const { name, exports } = manifestOf(folder)
+      return Object.entries(exports).map(([path, target]) => [name + path.slice(1), join(folder, target.default)])
+    }),
+  )
+  const declarationsOf = (/** @type {string} */ file) => file.replace(/\.js$/, '.d.ts')
+  const found = new Set(entryPoints().map(({ file }) => declarationsOf(file)))
+  for (const file of found) {
+    for (const [, name = ''] of readFileSync(file, 'utf8').matchAll(/(?:\bfrom |\bimport[ (])['"]([^'"]+)['"]/g)) {
+      const imported = name.startsWith('.') ? join(dirname(file), name) : modules.get(name)
+      // An example in a comment may import a file that does not exist.
+      if (imported !== undefined && existsSync(declarationsOf(imported))) found.add(declarationsOf(imported))
+    }
+  }
+  return [...found]
+}
 
-/** @param {string} folder @param {string} target */
-function copyDeclarations(folder, target) {
-  for (const path of modulesOf(folder)) {
-    mkdirSync(dirname(join(target, path)), { recursive: true })
-    copyFileSync(join(folder, 'dist', `${path}.d.ts`), join(target, `${path}.d.ts`))
+/** @param {readonly string[]} files @param {string} folder the package whose files are copied @param {string} target */
+function copyDeclarations(files, folder, target) {
+  const dist = join(folder, 'dist') + sep
+  mkdirSync(target, { recursive: true })
+  for (const file of files.filter((path) => path.startsWith(dist))) {
+    const copy = join(target, file.slice(dist.length))
+    mkdirSync(dirname(copy), { recursive: true })
+    copyFileSync(file, copy)
   }
 }
 
@@ -70,12 +87,12 @@ export const entryPoints = () => [
 /**
  * Ships the types of `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so they are the same as those
  * of a copy that is installed beside `balsa`.
- * @param {string} folder
+ * @param {readonly string[]} files @param {string} folder
  */
-function includeTypes(folder) {
+function includeTypes(files, folder) {
   const { name, version, exports } = manifestOf(folder)
   const types = join(TYPES, 'node_modules', name)
-  copyDeclarations(folder, join(types, 'dist'))
+  copyDeclarations(files, folder, join(types, 'dist'))
   // With `"module": "commonjs"`, TypeScript 5 ignores `exports`.
   const subpaths = Object.entries(exports).flatMap(([path, target]) => (path === '.' ? [] : [[path.slice(2), [target.types]]]))
   const typesVersions = { '*': Object.fromEntries(subpaths) }
@@ -110,8 +127,9 @@ export async function bundlePackage() {
   rmSync(BUNDLE, { recursive: true, force: true })
   mkdirSync(BUNDLE, { recursive: true })
   await Promise.all([writeLibraries(), joinModules(join(BALSA, 'dist/bin/balsad.js'), join(BUNDLE, 'balsad.js'))])
-  copyDeclarations(BALSA, TYPES)
+  const declarations = publicDeclarations()
+  copyDeclarations(declarations, BALSA, TYPES)
   writeFileSync(join(TYPES, 'package.json'), '{ "type": "commonjs" }')
-  for (const folder of lowerPackages()) includeTypes(folder)
+  for (const folder of lowerPackages()) includeTypes(declarations, folder)
   for (const entry of entryPoints()) writeEntryTypes(entry)
 }
