@@ -3,37 +3,37 @@
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const lifecycle = [
   {
-    key: 'GR1',
+    key: 'LG1',
     title: 'a growing node looks for another cluster only when it starts',
     patches: [['raft/member/rival-watch', 'this.#onVerdict = onVerdict;', '']],
     swarm: ['growth'],
   },
   {
-    key: 'GR2',
+    key: 'LG2',
     title: 'a restart forgets the other cluster',
     patches: [['raft/member/bootstrap', 'await requireRivalsGone(options, stored);', '']],
     swarm: ['growth'],
   },
   {
-    key: 'GR3',
+    key: 'LG3',
     title: 'a majority bootstraps without waiting for a silent member',
     patches: [['raft/member/bootstrap-decision', 'preferredMs: waitForAllMs', 'preferredMs: 0']],
     swarm: ['growth'],
   },
   {
-    key: 'GR4',
+    key: 'LG4',
     title: 'a node with data answers no probes while it opens',
     patches: [['raft/member/lifecycle', 'this.#stopAnnouncing = await discovery.announceData();', ';']],
     swarm: ['growth'],
   },
   {
-    key: 'TF1',
+    key: 'LF1',
     title: 'a member does not inspect its files while it runs',
     patches: [['raft/member/watched-file', "return status.isAtPath ? null : 'unlinked';", 'return null;']],
     swarm: ['touched'],
   },
   {
-    key: 'TF2',
+    key: 'LF2',
     title: 'the member goes on writing to a removed file after copying it back',
     patches: [['raft/member/watched-file', '[spare, this.writer] = [this.writer, copy];', ';']],
     swarm: ['touched'],

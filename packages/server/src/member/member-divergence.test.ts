@@ -71,7 +71,7 @@ it.each(['leader', 'follower'] as const)('a %s that the majority contradicts sto
   await expect(ownerAt(service)).rejects.toBeInstanceOf(BalsaError)
   await expect(backup.next()).rejects.toMatchObject({ code: 'CORRUPT' })
   await eventually(async () => (await owners()).every((owner) => owner === 'first'))
-  expect((await readdir(bad.dataDir)).some((name) => name.endsWith('.log.damaged'))).toBe(true)
+  expect((await readdir(bad.dataDir)).some((name) => name.endsWith('.wal.damaged'))).toBe(true)
   await eventually(() => cluster.members.every(({ divergence }) => divergence === null))
 })
 

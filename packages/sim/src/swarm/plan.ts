@@ -235,13 +235,13 @@ const GATHER_TURNS = 4
 
 const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profile>(SHARES[profile] ?? 0).fill(profile))
 
-/** These take one seed in twenty each instead of a share, so that the other seeds stay what they were. */
+/** Each takes about one seed in twenty instead of a share, so that other seeds stay what they were. Re-creations are too rare to yield. */
 const BY_REMAINDER: Readonly<Record<number, Profile>> = { 13: 'growth', 18: 'touched' }
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
   const random = new SeededRandom(seed)
   const drawn = wanted === 'swarm' ? random.pick(SWARM) : wanted
-  const profile = (wanted === 'swarm' ? BY_REMAINDER[seed % 20] : undefined) ?? drawn
+  const profile = (wanted === 'swarm' && drawn !== 'recreated' ? BY_REMAINDER[seed % 20] : undefined) ?? drawn
   return withFocus(withServiceLoad(drawProfile(random, seed, profile), random), NO_FAULTS)
 }
 
