@@ -72,7 +72,7 @@ test('one good state is enough, although the damaged members have the longer log
     await cluster.start(member)
     assert.deepEqual([await readAt(member, 'key'), await readAt(good, 'late')], [VALUE, 'only in two logs'])
     await logged(member, 'storage is corrupt')
-    assert.ok(!readdirSync(member.dataDir).some((name) => name.endsWith('.log.damaged')), `${member.name} has kept its log`)
+    assert.ok(!readdirSync(member.dataDir).some((name) => /^wal-.*\.damaged$/.test(name)), `${member.name} has kept its log`)
   }
 })
 

@@ -140,8 +140,8 @@ export const durability = [
     patches: [
       [
         'raft/log/segment-writer',
-        'await fileSystem.rename(path, this.#path(segment));\n        await fileSystem.syncDirectory(directory);',
-        'await fileSystem.rename(path, this.#path(segment));',
+        'await fileSystem.rename(path, this.#path(info));\n        await fileSystem.syncDirectory(directory);',
+        'await fileSystem.rename(path, this.#path(info));',
       ],
     ],
     swarm: ['disk', 'default', 'snapshots'],

@@ -38,4 +38,10 @@ export const lifecycle = [
     patches: [['raft/member/watched-file', '[spare, this.writer] = [this.writer, copy];', ';']],
     swarm: ['touched'],
   },
+  {
+    key: 'LF3',
+    title: 'the member takes its own removal of a file for that of another program',
+    patches: [['raft/member/file-watch', 'this.#forget(file);\n        try {', 'try {']],
+    swarm: ['touched'],
+  },
 ]
