@@ -149,6 +149,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
       return use(draft, this.#data.state as object)
     } finally {
       draft.rollBack()
+      draft.isClosed = true
       this.#isDrafting = false
     }
   }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { simulate } from './cluster.test-support.js'
 import { lateWriteHandler } from './late-writes.js'
+import { nodeSupervisor } from './node-supervisor.js'
 
 type State = { items: number[]; tags: Set<number> }
 
@@ -19,6 +20,22 @@ it.each([2, 4])(
     expect(errors).toEqual(maxClusterVersion === 2 ? [named, named, named] : [named])
   },
 )
+
+it('a late write of a command that was interrupted is dropped too', async () => {
+  const initial = { items: [0], tags: new Set<number>() }
+  const { instance, errors, states } = await simulate<State>(() => ({ initial, commands: { importAll } }), { size: 1 })
+  const { machine } = instance(1)
+  let hasStarted = false
+  const hang = (state: State): void => {
+    importAll(state, [1])
+    for (;;) hasStarted = true
+  }
+  for (let limitMs = 20; !hasStarted; limitMs *= 2) {
+    machine.withDraft((draft) => nodeSupervisor.runLimited(() => machine.runCode('hang', hang, draft), limitMs))
+  }
+  expect(await states()).toEqual([initial])
+  expect(errors).toContainEqual(expect.stringContaining('command "hang" changed the state after it had returned'))
+})
 
 it('a loop that waits for its late writes ends', () => {
   const write = lateWriteHandler('drain', () => undefined)

@@ -30,6 +30,8 @@ const SKIPS_PER_KEY = 8
 const isIndex = (key: unknown): boolean => String(Number(key) >>> 0) === key
 
 export class Draft implements Editor {
+  /** Set after the last rollback. An interrupted command never learns that it has ended, and nothing would undo its late writes. */
+  isClosed = false
   readonly #undo: (() => unknown)[] = []
   readonly #overlays = new Map<object, Overlay>()
 

@@ -129,8 +129,8 @@ class Transaction {
 
   /** False for a late write. Throws in a reader. */
   mayWrite(): boolean {
-    if (this.#isWritable) return true
-    const { onLateWrite } = this.context
+    const { draft, onLateWrite } = this.context
+    if (this.#isWritable && !draft.isClosed) return true
     if (onLateWrite !== undefined && !this.#isAsynchronous) {
       onLateWrite()
       return false
