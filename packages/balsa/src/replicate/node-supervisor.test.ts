@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util'
 import { SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { nodeSupervisor } from './node-supervisor.js'
@@ -16,8 +15,6 @@ it('passes on the result of code that ends in time', () => {
 it('the state is intact after a rollback, wherever the commands were interrupted', () => {
   const [random, state] = [new SeededRandom(1), fresh()]
   const before = encodeValue(state).join()
-  // Node.js loads this function on first use, and does not recover from an interruption of that.
-  isDeepStrictEqual(state, state)
   for (let round = 0; round < 150; round++) {
     const draft = new Draft()
     const forever = () => {

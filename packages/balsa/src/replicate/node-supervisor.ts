@@ -1,4 +1,5 @@
 /** Watches commands in a Node.js process. */
+import { isDeepStrictEqual } from 'node:util'
 import { type Context, createContext, Script } from 'node:vm'
 import type { Supervisor } from './member-context.js'
 
@@ -12,6 +13,8 @@ function exiting(code: number): void {
 
 export const nodeSupervisor: Supervisor = {
   runLimited(run, limitMs) {
+    // Transactions use this function. Node.js loads it on first use, and does not recover from an interruption of that.
+    isDeepStrictEqual({}, {})
     // The timeout of a script also ends the functions that it calls.
     sandbox ??= { script: new Script('run()'), context: createContext({}) }
     sandbox.context['run'] = run
