@@ -202,6 +202,11 @@ export class Instance {
 
   async #start(): Promise<void> {
     const context = this.#context
+    const { initialFlaw } = context.program
+    if (initialFlaw !== undefined) {
+      const hint = 'The state holds only the value that a getter has now, and lacks the other properties. Compute such values in read().'
+      context.ports.logger.error({ hint }, `initial: ${initialFlaw}`)
+    }
     await this.#announce()
     this.#isAnnounced = true
     this.onApplied()

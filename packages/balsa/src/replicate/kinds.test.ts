@@ -47,6 +47,18 @@ describe('in a cluster', () => {
     expect((await states()).map(({ value }) => Number(value))).toEqual([5000])
   })
 
+  it.each([
+    ['the getter or setter "port"', Object.defineProperty({}, 'port', { get: () => 80, enumerable: true }), { port: 80 }],
+    ['the non-enumerable property "__esModule"', Object.defineProperty({ port: 80 }, '__esModule', { value: true }), { port: 80 }],
+    ['a property on a Map', Object.assign(new Map([[1, 2]]), { id: 1 }), new Map([[1, 2]])],
+  ])('initial with %s is copied as earlier releases did, with a warning, and a command cannot store it', async (what, value, copy) => {
+    const program = { initial: { ...initial, value }, commands: { store: (state: State) => void (state.value = value) } }
+    const { call, errors, states } = await simulate<State>(() => program, { size: 1 })
+    await expect(call(1, 'store')).rejects.toThrow(what)
+    expect((await states())[0]?.value).toStrictEqual(copy)
+    expect(errors).toEqual([expect.stringContaining(`initial: cannot serialize ${what}`)])
+  })
+
   it('an argument that would lose a property is refused, and a large result is reported once', async () => {
     const { call, errors } = await simulate<State>(() => ({ initial, commands }), { size: 1 })
     await expect(call(1, 'put', Object.assign(new Map(), { id: 1 }))).rejects.toThrow('a property on a Map')

@@ -10,10 +10,6 @@ it.each([
   [{ migrations: { load: { run: () => 1, compatibel: true } } }, /migrations.load must be a function, or/],
   [{ migrations: { load: { compatible: true } as never } }, /migrations.load.run must be a synchronous/],
   [{ maxClusterVersion: 1 }, /at least 2/],
-  [
-    { initial: Object.defineProperty({}, 'count', { get: () => 1, enumerable: true }) },
-    /initial: cannot serialize the getter or setter "count"/,
-  ],
   [{ commands: {} }, /commands is missing or empty/],
   [{ commands: { load: async () => 1 } }, /commands.load must be a synchronous function/],
 ])('readProgram refuses an invalid definition (%#)', (wrong, message) => {

@@ -43,6 +43,8 @@ export interface Program {
   readonly initial: Uint8Array
   /** With its Buffers. */
   readonly exactInitial: Uint8Array
+  /** The first thing in `initial` that its copy lacks, such as a getter. Earlier releases accepted those, so it is only reported. */
+  readonly initialFlaw: string | undefined
   readonly commands: Commands<never>
   readonly migrations: ReadonlyMap<string, Migration>
   readonly maxClusterVersion: number
@@ -70,7 +72,7 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
   for (const [name, command] of Object.entries(commands)) requireFunction(`commands.${name}`, command)
   let encoded: Uint8Array
   try {
-    encoded = encodeWith(initial, { check: requireStorable, keepsBuffers: true })
+    encoded = encodeWith(initial, { keepsBuffers: true })
   } catch (error) {
     throw configError(`initial: ${messageOf(error)}`, error instanceof BalsaError ? error.hint : undefined)
   }
@@ -87,10 +89,20 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
   return {
     initial: encodeValue(initial),
     exactInitial: encoded,
+    initialFlaw: flawOf(initial),
     commands: { ...commands },
     migrations: new Map(Object.entries(migrations).map(([name, given]) => [name, readMigration(`migrations.${name}`, given)])),
     maxClusterVersion: Math.min(maxClusterVersion, LATEST_VERSION),
     maxEntryBytes: maxBytes,
+  }
+}
+
+function flawOf(initial: object): string | undefined {
+  try {
+    encodeWith(initial, { check: requireStorable })
+    return undefined
+  } catch (error) {
+    return messageOf(error)
   }
 }
 
