@@ -1,4 +1,4 @@
-import { closeSync, constants, readFileSync } from 'node:fs'
+import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import { fileSystemConformance } from '@balsa/raft/conformance'
@@ -58,6 +58,25 @@ it('leaves open files alone when its threads end', async () => {
   await release()
   expect(await handle.size()).toBe(3)
   await handle.close()
+})
+
+it('closes a file only after the calls that wait for it, which could otherwise reach the next file with its number', async () => {
+  const [threads, directory] = [new FileThreads(), await newDirectory()]
+  onTestFinished(threads.hold())
+  const handle = await fileSystemOn({ calls: threads.calls }).open(join(directory, 'file'), 'create')
+  handle.write(0, Buffer.from('abc'))
+  // The fsync starts the first thread, so all three wait.
+  const calls = Promise.allSettled([
+    handle.datasync(),
+    handle.read(0, 1).then((bytes) => Buffer.from(bytes).toString()),
+    handle.truncate(2),
+  ])
+  await handle.close()
+  const other = openSync(join(directory, 'other'), 'w+')
+  onTestFinished(() => closeSync(other))
+  writeSync(other, 'xyz')
+  expect(await calls).toEqual([undefined, 'a', undefined].map((value) => ({ status: 'fulfilled', value })))
+  expect(['file', 'other'].map((name) => readFileSync(join(directory, name), 'utf8'))).toEqual(['ab', 'xyz'])
 })
 
 it('reports a failed fsync with its code', async () => {

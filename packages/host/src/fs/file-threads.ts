@@ -59,6 +59,7 @@ interface Job {
   readonly reject: (error: unknown) => void
   /** Makes the call in Node's pool instead. */
   readonly fallBack: () => void
+  result?: Promise<unknown>
 }
 
 interface Thread {
@@ -102,7 +103,11 @@ export class FileThreads {
       // Never in a file thread: at its exit a worker closes every descriptor that it has opened and not closed itself, even if another
       // thread has closed it and the number is in use again. `trackUnmanagedFds` cannot turn that off in a worker's worker.
       open: async (path, flags, mode) => (this.#threads.size > 0 ? openSync(path, flags, mode) : POOL_CALLS.open(path, flags, mode)),
-      close: async (descriptor) => (this.#threads.size > 0 ? closeSync(descriptor) : POOL_CALLS.close(descriptor)),
+      close: async (descriptor) => {
+        // A call that still waits would otherwise reach the next file that gets this number.
+        await Promise.allSettled(this.#callsOn(descriptor))
+        return this.#threads.size > 0 ? closeSync(descriptor) : POOL_CALLS.close(descriptor)
+      },
       read: async (descriptor, into, position) => {
         const inPool = (): Promise<number> => POOL_CALLS.read(descriptor, into, position)
         const result = await this.#call<number | Uint8Array>(['read', descriptor, into.length, position], inPool)
@@ -129,10 +134,20 @@ export class FileThreads {
 
   #call<Result>(message: Job['message'], inPool: () => Promise<Result>): Promise<Result> {
     if (this.#threads.size === 0) return inPool()
-    return new Promise((resolve, reject) => {
-      this.#queue.push({ message, resolve: resolve as Job['resolve'], reject, fallBack: () => resolve(inPool()) })
+    let job!: Job
+    const result = new Promise<Result>((resolve, reject) => {
+      job = { message, resolve: resolve as Job['resolve'], reject, fallBack: () => resolve(inPool()) }
+      this.#queue.push(job)
       this.#dispatch()
     })
+    job.result = result
+    return result
+  }
+
+  /** The results of the calls on this descriptor that are queued or running. */
+  #callsOn(descriptor: number): Promise<unknown>[] {
+    const jobs = [...this.#queue, ...[...this.#threads].map(({ job }) => job)]
+    return jobs.flatMap((job) => (job !== null && job !== 'starting' && job.message[1] === descriptor ? (job.result ?? []) : []))
   }
 
   #dispatch(): void {
