@@ -2,7 +2,7 @@
 import { KeyObject, webcrypto, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import type { AddressInfo, Server, Socket } from 'node:net'
-import { connect, type ConnectionOptions, createServer } from 'node:tls'
+import { connect, type ConnectionOptions, createServer, type TLSSocket } from 'node:tls'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { NodeClock } from '../runtime/node-clock.js'
 import { reportedChain, RevocationCheck } from './peer-certificates.js'
@@ -28,7 +28,11 @@ interface Issued {
 let lastSerial = 0x10
 
 /** `sameKeyAs` makes a renewal. `startDays` counts from now; a certificate lasts two days. */
-async function issue(name: string, by: Issued | null, { sameKeyAs = null as Issued | null, startDays = -1 } = {}): Promise<Issued> {
+async function issue(
+  name: string,
+  by: Issued | null,
+  { sameKeyAs = null as Issued | null, startDays = -1, onlyForServers = false } = {},
+): Promise<Issued> {
   const keys = sameKeyAs?.keys ?? (await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']))
   const serial = canonicalSerial((++lastSerial).toString(16))
   const certificate = await x509.X509CertificateGenerator.create({
@@ -44,6 +48,7 @@ async function issue(name: string, by: Issued | null, { sameKeyAs = null as Issu
       name.endsWith('CA')
         ? new x509.BasicConstraintsExtension(true)
         : new x509.SubjectAlternativeNameExtension([{ type: 'ip', value: HOST }]),
+      ...(onlyForServers ? [new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth])] : []),
     ],
   })
   return { name, keys, serial, pem: `${certificate.toString('pem')}\n` }
@@ -161,17 +166,36 @@ it.each(['TLSv1.2', 'TLSv1.3'] as const)('does not resume a %s session from befo
   expect(await isGreeted(client(port, [issuing], { maxVersion, session }))).toBe(false)
 })
 
+/** The listener's side of a connection that OpenSSL has accepted. */
+async function verifiedSocket(sent: readonly Issued[]): Promise<TLSSocket> {
+  const plain = createServer({ ...showing(own), ca: root.pem, requestCert: true })
+  client(await portOf(plain), sent).on('error', ignore)
+  return (await once(plain, 'secureConnection'))[0]
+}
+
+const checkPathOnly = (socket: TLSSocket) =>
+  new RevocationCheck('client', 0).check(socket, reportedChain(socket), [new X509Certificate(root.pem)], new Set([issuing.serial]))
+
 it.each([
   [[issuing], 'is revoked'],
   [[expired, issuing], 'cannot be checked'],
   [[future, issuing], 'cannot be checked'],
   [[renewed], null],
 ])('requires a valid path once it has stopped listing all sent certificates (%#)', async (sent, reason) => {
-  const plain = createServer({ ...showing(own), ca: root.pem, requestCert: true })
-  client(await portOf(plain), sent).on('error', ignore)
-  const [socket] = await once(plain, 'secureConnection')
-  const outcome = new RevocationCheck(0).check(socket, reportedChain(socket), [new X509Certificate(root.pem)], new Set([issuing.serial]))
-  expect(outcome).toEqual(reason === null ? expect.any(Array) : expect.stringContaining(reason))
+  expect(checkPathOnly(await verifiedSocket(sent))).toEqual(reason === null ? expect.any(Array) : expect.stringContaining(reason))
+})
+
+it.each([
+  ['is no CA', () => issue('application', root)],
+  ['is a CA for servers only', () => issue('server CA', root, { onlyForServers: true })],
+])('finds no way around a revoked intermediate through a certificate that %s', async (_, issueSigner) => {
+  const signer = await issueSigner()
+  // OpenSSL skips the twin, which becomes valid while the other side delays the end of the handshake.
+  const twin = await issue('issuing CA', signer, { sameKeyAs: issuing, startDays: 0.25 })
+  const socket = await verifiedSocket([twin, signer, issuing])
+  const now = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + DAY_MS / 2)
+  onTestFinished(() => now.mockRestore())
+  expect(checkPathOnly(socket)).toEqual(expect.stringContaining('cannot be checked'))
 })
 
 it.each([

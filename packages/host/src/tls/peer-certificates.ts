@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
 import { findPath, isSignedBy } from './certificate-path.js'
+import { allowsPurpose } from './certificate-rules.js'
 import { canonicalSerial } from './revocation-list.js'
 
 /** The other side's certificate, followed by one issuer of each certificate's name, sent or trusted. Not a verified path. */
@@ -17,9 +18,11 @@ const LEAK_LIMIT_BYTES = 2 * 1024 * 1024
 
 /** Checks the connections of one listener or dialer. */
 export class RevocationCheck {
+  readonly #otherSide: 'client' | 'server'
   #leakBytesLeft: number
 
-  constructor(leakLimitBytes = LEAK_LIMIT_BYTES) {
+  constructor(otherSide: 'client' | 'server', leakLimitBytes = LEAK_LIMIT_BYTES) {
+    this.#otherSide = otherSide
     this.#leakBytesLeft = leakLimitBytes
   }
 
@@ -41,14 +44,19 @@ export class RevocationCheck {
     if (revocationAmong(shown, serials) === null) shown.push(...this.#sentIssuers(socket))
     let rejection = revocationAmong(shown, serials)
     if (rejection !== null || trusted === null) return rejection ?? shown
-    const allows = (certificate: X509Certificate): boolean => {
+    // OpenSSL may have verified another path, so this one must not lead through a certificate that has no right to issue.
+    const mayIssue = (certificate: X509Certificate): boolean =>
+      trusted.some(({ raw }) => raw.equals(certificate.raw))
+        ? certificate.ca || isRoot(certificate)
+        : certificate.ca && allowsPurpose(certificate, this.#otherSide)
+    const allows = (certificate: X509Certificate, depth: number): boolean => {
       const found = revocationAmong([leaf, certificate], serials)
       rejection ??= found
-      return found === null
+      return found === null && (depth === 0 || mayIssue(certificate))
     }
     const path = findPath(leaf, { trusted, sent: shown, nowMs: Date.now(), allows, pastAnchor: true })
     if (path !== null) return [...shown, ...path.slice(1)]
-    return rejection ?? 'the revocation list cannot be checked: the chain has a certificate that is expired or not yet valid'
+    return rejection ?? 'the revocation list cannot be checked: the chain has a certificate that is expired, not yet valid or not a CA'
   }
 
   /**

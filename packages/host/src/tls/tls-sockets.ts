@@ -93,9 +93,13 @@ function policyRejection(leaf: X509Certificate, { allowedNames, allowedHosts }: 
 type Gate = (socket: TLSSocket) => string | null
 
 /** Connections that pass are closed later if a reloaded list revokes one of their certificates. */
-function certificateGate(source: Dialing & Partial<Pick<TlsSource, 'onChange'>>, policy = () => source.policy): Gate {
+function certificateGate(
+  otherSide: 'client' | 'server',
+  source: Dialing & Partial<Pick<TlsSource, 'onChange'>>,
+  policy = () => source.policy,
+): Gate {
   const open = new Map<TLSSocket, readonly X509Certificate[]>()
-  const revocation = new RevocationCheck()
+  const revocation = new RevocationCheck(otherSide)
   let trusted: readonly X509Certificate[] | undefined
   source.onChange?.(() => {
     trusted = undefined
@@ -164,7 +168,7 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
     return { ...given, ...trust, ...protocolOptions(source.policy), secureOptions }
   }
   const judgedHere = new WeakSet<TLSSocket>()
-  const gate = certificateGate(source)
+  const gate = certificateGate('client', source)
   const server: TlsServer = createServer(
     {
       ...context(),
@@ -220,7 +224,7 @@ export function certificateNameOf(socket: Socket): string {
 /** Mutual TLS between members, unless the policy allows anonymous peers. */
 export function tlsPeerSockets(source: TlsSource): PeerSockets {
   const { anonymousPeers = false, skipPeerHostCheck = false, allowedNames } = source.policy ?? {}
-  const gate = certificateGate(source)
+  const gate = certificateGate('server', source)
   return {
     connect: (target, onReady) => connectTls(target, source, gate, onReady),
     createServer: (onConnection) => createTlsServer(source, { demandCertificate: !anonymousPeers }, onConnection),
@@ -238,6 +242,6 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
 export function dialerFor(clock: Clock, tls: Dialing | null): TcpDialer {
   if (tls === null) return new TcpDialer({ clock })
   // The allow lists of a client listener are about its clients, not about other servers.
-  const gate = certificateGate(tls, () => undefined)
+  const gate = certificateGate('server', tls, () => undefined)
   return new TcpDialer({ clock, connect: (target, onReady) => connectTls(target, tls, gate, onReady) })
 }
