@@ -110,7 +110,8 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
     onTestFinished(() => doorkeeper.close())
     service = new AuthService(etcdMember(store, { doorkeeper, clusterVersion: () => clusterVersion }))
     await call(UserAdd.path, { name: 'ann', password: 'old' })
-    const tokenAt = (passwordRevision: number) => jwtTokens.sign({ user: 'ann', passwordRevision, endsMs: Date.now() + 3_600_000 }) ?? ''
+    const tokenAt = (passwordRevision: number, user = 'ann') =>
+      jwtTokens.sign({ user, passwordRevision, endsMs: Date.now() + 3_600_000 }) ?? ''
     return { doorkeeper, tokenAt }
   }
 
@@ -122,12 +123,22 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
     ],
   ])('ends with %s, whatever revision it claims', async (_, change) => {
     const { doorkeeper, tokenAt } = await clusterAt(4)
-    const earlier = [2, 3, 4, 5, 1e9, Number.MAX_SAFE_INTEGER].map(tokenAt)
+    const earlier = [2, 3, 4, 5, 1e9, Number.MAX_SAFE_INTEGER].map((revision) => tokenAt(revision))
     for (const token of earlier) expect(doorkeeper.principalOf(token)).toBe('ann')
     await change()
     await call(RoleAdd.path, { name: 'later' })
     for (const token of earlier) expect(() => doorkeeper.principalOf(token)).toThrow('has a new password')
     expect(doorkeeper.principalOf(tokenAt(store.machine.guard.state.revision))).toBe('ann')
+  })
+
+  it('still admits new users at a fixed revision after changes that had no login token to end', async () => {
+    const { doorkeeper, tokenAt } = await clusterAt(4)
+    const add = (name: string) => call(UserAdd.path, { name, options: { noPassword: true } })
+    await add('bob')
+    await call(UserDelete.path, { name: 'bob' })
+    await expect(call(UserDelete.path, { name: 'mistyped' })).rejects.toThrow('user name not found')
+    await add('cy')
+    expect(doorkeeper.principalOf(tokenAt(1e9, 'cy'))).toBe('cy')
   })
 
   it('does not skip revisions while an earlier release may be a member', async () => {

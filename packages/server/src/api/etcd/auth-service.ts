@@ -142,9 +142,13 @@ export class AuthService {
   }
 
   /** Makes a change after which no earlier token of its user may work. */
-  async #endTokens(change: AuthChange): Answer {
+  async #endTokens(change: AuthChange & { readonly user: string }): Answer {
     const revision = this.#member.doorkeeper.revisionAboveTokens()
-    if (revision !== null && hasRule(this.#member.clusterVersion(), 'raisedAuthRevision'))
+    if (revision === null || !hasRule(this.#member.clusterVersion(), 'raisedAuthRevision')) return this.#change(change)
+    await this.#member.synchronise()
+    const user = this.#member.guard.state.users.get(change.user)
+    // A raise locks every later user out of an outside issuer that claims a fixed revision, so it needs a password to protect.
+    if (user !== undefined && (change.type === 'setPassword' || user.passwordHash.length > 0))
       await this.#change({ type: 'raiseRevision', revision })
     return this.#change(change)
   }
