@@ -14,7 +14,21 @@ export default {
     'oxlint-tsgolint',
     '@typescript/native',
   ],
-  ignoreBinaries: ['mkfifo', 'unshare', 'openssl', 'cc', 'go', 'h2load', 'apt-get', 'etcd', 'chrt', 'taskset', 'chromium', 'pngquant'],
+  ignoreBinaries: [
+    'mkfifo',
+    'unshare',
+    'openssl',
+    'cc',
+    'go',
+    'h2load',
+    'apt-get',
+    'etcd',
+    'chrt',
+    'taskset',
+    'chromium',
+    'pngquant',
+    'wine',
+  ],
   workspaces: {
     '.': {
       entry: [

@@ -1,5 +1,5 @@
 // @ts-check
-/** Tells whether a build is current, so that the commands that each begin with one do not repeat it, or rewrite files under running tests. */
+/** Tells whether a build is current, so that a command neither repeats it nor rewrites files under running tests. */
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

@@ -1,5 +1,5 @@
 // @ts-check
-/** The README's commands and examples with Windows' Node.js under Wine. The checkout is made from git's index, with Git for Windows' settings. */
+/** The README's commands and examples with Windows' Node.js under Wine. Git's index is checked out as on Windows. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../tests/docs/blocks.mjs'
@@ -29,8 +29,11 @@ export async function prepare(directory) {
 /** @param {{ checks: import('./checks.mjs').Checks, directory: string }} context */
 export async function run({ checks, directory }) {
   const [wine, checkout, app] = [new Wine(directory), join(directory, 'checkout'), join(directory, 'app')]
-  /** @param {string} what @param {() => Promise<unknown>} check */
-  const check = (what, check) => checks.check(what, () => check().finally(() => wine.stop()))
+  /** @param {string} what @param {() => Promise<unknown>} work */
+  const check = async (what, work) => {
+    await checks.check(what, work)
+    await wine.stop()
+  }
   await wine.install()
   await check("the README's store, as three instances", () => threeInstances(wine, app))
   await check("the README's counter", () => counter(wine, app))
