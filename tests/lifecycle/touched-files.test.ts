@@ -160,17 +160,21 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect(await addEventually(node)).toBe(2)
   })
 
-  it('stops, and writes nothing, when its directory is replaced by a copy', async () => {
-    const { site, node: first, start } = await startSingle('replicate')
-    await first.close()
-    await cp(site.path('m1'), site.path('copy'), { recursive: true })
-    const node = await start()
-    await node.add()
-    const before = await site.files('copy')
-    await rename(site.path('m1'), site.path('moved'))
-    await rename(site.path('copy'), site.path('m1'))
-    expect(await node.stopped).toMatchObject({ code: 'DATA_DIRECTORY' })
-    const isData = (line: string) => IN_USE.test(line.split(' ')[0] ?? '')
-    expect((await site.files('m1')).filter(isData)).toEqual(before.filter(isData))
-  })
+  it.each(['replicate', 'openStore'] as const)(
+    'of %s stops, and writes nothing, when a copy replaces its directory',
+    async (entryPoint) => {
+      const { site, node: first, start } = await startSingle(entryPoint)
+      await first.close()
+      await cp(site.path('m1'), site.path('copy'), { recursive: true })
+      const node = await start()
+      await node.add()
+      const before = await site.files('copy')
+      await rename(site.path('m1'), site.path('moved'))
+      await rename(site.path('copy'), site.path('m1'))
+      expect(await node.stopped).toMatchObject({ code: 'DATA_DIRECTORY' })
+      await node.close()
+      const isData = (line: string) => IN_USE.test(line.split(' ')[0] ?? '')
+      expect((await site.files('m1')).filter(isData)).toEqual(before.filter(isData))
+    },
+  )
 })

@@ -9,10 +9,11 @@
  *  - A small file that was changed in place is rewritten from memory.
  *  - For any other, the bytes are gone, and `onLost` must get the data from elsewhere.
  *
- * If no file is left at its path, the directory was removed, moved or replaced as a whole. It may now belong to another member, so nothing
- * is written.
+ * If no file is left at its path, the directory was removed, moved or replaced as a whole. It may now belong to another member, so every
+ * later change is refused.
  */
 import { BalsaError, messageOf } from '../errors.js'
+import { IDENTITY_NAME } from '../log/identity-file.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { isDiskFull, isOutOfDescriptors } from '../repair/disk-space.js'
@@ -45,6 +46,8 @@ export class FileWatch implements FileSystem {
   #restoring: Promise<void> | null = null
   #losses: Promise<unknown> = Promise.resolve()
   #waitsOutShortages = true
+  /** Outlasts the run, whose last checkpoint follows `stop`. */
+  #isGone = false
 
   constructor(ports: Ports) {
     this.#ports = ports
@@ -84,7 +87,7 @@ export class FileWatch implements FileSystem {
   watch(path: string): WatchedFile | null {
     const known = this.#files.get(path)
     if (known !== undefined) return known
-    if (this.#handlers === null || this.#inFlight.includes(path)) return null
+    if (this.#handlers === null || this.#isGone || this.#inFlight.includes(path)) return null
     const file = new WatchedFile(path)
     this.#files.set(path, file)
     this.#holdIfNeeded(file)
@@ -124,8 +127,9 @@ export class FileWatch implements FileSystem {
     const countUnlinked = (): number => [...this.#files.values()].filter((file) => file.inspect() === 'unlinked').length
     for (let before = -1, now = countUnlinked(); now > before; [before, now] = [now, countUnlinked()]) await this.#sleep(SETTLE_MS)
     const { directory } = this.#ports
-    const own = [...this.#files.values()].filter(({ path }) => parentOf(path) === directory)
+    const own = [...this.#files.values()].filter(({ held, path }) => held !== null && parentOf(path) === directory)
     if (own.length > 0 && own.every(({ held, path }) => held?.status(path)?.isAtPath === false)) {
+      this.#isGone = true
       for (const file of this.#files.values()) this.#forget(file)
       return handlers.onDirectoryGone()
     }
@@ -194,9 +198,18 @@ export class FileWatch implements FileSystem {
     }
   }
 
+  #requireDirectory(path: string): void {
+    if (this.#isGone) throw new BalsaError('IO_ERROR', `cannot change ${path}: ${this.#ports.directory} was removed, moved or replaced`)
+  }
+
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
+    // A new file would be at its path in any directory, and make that one pass for the member's own.
+    if (mode === 'create') await this.#intact(`${this.#ports.directory}/${IDENTITY_NAME}`)
     await this.#intact(path)
-    const handle = await this.#orAfterRestoring(() => this.#inner.open(path, mode))
+    const handle = await this.#orAfterRestoring(() => {
+      if (mode !== 'read') this.#requireDirectory(path)
+      return this.#inner.open(path, mode)
+    })
     if (mode === 'create') this.#forget(this.#files.get(path))
     const file = this.watch(path)
     if (file === null || mode === 'read') return handle
@@ -233,6 +246,7 @@ export class FileWatch implements FileSystem {
 
   /** Releases the file first: Windows does not replace an open file, and elsewhere the last close would have to free its blocks. */
   async #unlinking(path: string, operation: () => Promise<void>): Promise<void> {
+    this.#requireDirectory(path)
     const file = this.#files.get(path)
     this.#forget(file)
     try {
@@ -257,8 +271,9 @@ export class FileWatch implements FileSystem {
     return this.#orAfterRestoring(() => this.#inner.list(directory))
   }
 
-  makeDirectory(directory: string): Promise<void> {
-    return this.#inner.makeDirectory(directory)
+  async makeDirectory(directory: string): Promise<void> {
+    this.#requireDirectory(directory)
+    await this.#inner.makeDirectory(directory)
   }
 
   syncDirectory(directory: string): Promise<void> {

@@ -1,0 +1,62 @@
+/** The watch on real files, without a member. `settle` stands for the inspection that runs once a second. */
+import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { NodeClock, NodeFileSystem } from '@balsa/host'
+import { holdFile } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { SILENT_LOGGER } from '@balsa/server'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { replaceFile } from '../../packages/raft/src/log/replace-file.js'
+import { FileWatch } from '../../packages/raft/src/member/file-watch.js'
+
+async function watching(hold: (path: string) => ReturnType<typeof holdFile> = holdFile) {
+  const root = await mkdtemp(`${tmpdir()}/balsa-watch-`)
+  const directory = `${root}/data`
+  const fileSystem = new NodeFileSystem()
+  const watch = new FileWatch({ fileSystem, directory, clock: new NodeClock(), logger: SILENT_LOGGER, holdFile: hold })
+  onTestFinished(() => watch.stop().then(() => rm(root, { recursive: true })))
+  const events: string[] = []
+  watch.start({
+    onDirectoryGone: () => void events.push('gone'),
+    onLost: async (path) => void events.push(`lost ${path.slice(directory.length + 1)}`),
+    onFailed: ({ code }) => void events.push(code),
+  })
+  const write = (name: string, text: string) => replaceFile(watch, directory, name, Buffer.from(text))
+  await mkdir(directory)
+  for (const name of ['identity', 'peers']) await write(name, 'own')
+  const contents = async () =>
+    Promise.all((await readdir(directory)).sort().map(async (name) => `${name}: ${await readFile(`${directory}/${name}`, 'utf8')}`))
+  return { root, directory, fileSystem, watch, events, write, contents }
+}
+
+// Windows does not let another program replace or remove an open file in the same way.
+describe.skipIf(process.platform === 'win32')('the file watch', () => {
+  it('does not bring back a removed directory that lacked one of the watched files', async () => {
+    const { root, directory, watch, events } = await watching()
+    watch.watch(`${directory}/kind`)
+    await rm(directory, { recursive: true })
+    await watch.settle()
+    expect(await readdir(root)).toEqual([])
+    expect(events).toEqual(['gone'])
+  })
+
+  it('changes nothing in a directory that has taken the place of its own, before or after it has noticed', async () => {
+    const { root, directory, watch, events, write, contents } = await watching()
+    await cp(directory, `${root}/other`, { recursive: true })
+    for (const name of ['identity', 'peers']) await writeFile(`${root}/other/${name}`, 'other')
+    await rename(directory, `${root}/moved`)
+    await rename(`${root}/other`, directory)
+    const outcomeOf = (change: Promise<unknown>) => change.then(String, ({ code }: BalsaError) => code)
+    const outcomes = [
+      await outcomeOf(write('peers', 'newer')),
+      await outcomeOf(watch.open(`${directory}/peers`, 'readwrite').then((handle) => handle.close())),
+      await outcomeOf(watch.rename(`${directory}/peers`, `${directory}/renamed`)),
+      await outcomeOf(watch.remove(`${directory}/identity`)),
+      await outcomeOf(watch.makeDirectory(`${directory}/tables`)),
+    ]
+    expect(await readdir(directory)).toEqual(['identity', 'peers'])
+    expect(await contents()).toEqual(['identity: other', 'peers: other'])
+    expect(new Set(outcomes)).toEqual(new Set(['IO_ERROR']))
+    expect(events).toEqual(['gone'])
+  })
+})
