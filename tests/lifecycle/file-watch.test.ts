@@ -1,5 +1,5 @@
 /** The watch on real files, without a member. `settle` stands for the inspection that runs once a second. */
-import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { NodeClock, NodeFileSystem } from '@balsa/host'
 import { holdFile } from '@balsa/host/internal'
@@ -58,5 +58,18 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(await contents()).toEqual(['identity: other', 'peers: other'])
     expect(new Set(outcomes)).toEqual(new Set(['IO_ERROR']))
     expect(events).toEqual(['gone'])
+  })
+
+  it('reports a cut temporary file again under its final name', async () => {
+    const { directory, watch, events } = await watching()
+    const handle = await watch.open(`${directory}/snapshot.tmp`, 'create')
+    handle.write(0, Buffer.alloc(1000, 'a'))
+    await truncate(`${directory}/snapshot.tmp`, 0)
+    await watch.settle()
+    for (const position of [1000, 2000]) handle.write(position, Buffer.alloc(1000, 'b'))
+    await handle.close()
+    await watch.rename(`${directory}/snapshot.tmp`, `${directory}/snapshot`)
+    await watch.settle()
+    expect(events).toEqual(['lost snapshot.tmp', 'lost snapshot'])
   })
 })

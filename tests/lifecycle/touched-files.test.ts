@@ -1,7 +1,7 @@
 /** Another program removes, replaces or cuts the files of running members. The simulator's `touched` profile adds power losses. */
 import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { SILENT_LOGGER } from '@balsa/server'
-import { Replica, replicate } from 'balsa'
+import { openStore, Replica, replicate } from 'balsa'
 import { describe, expect, it } from 'vitest'
 import { Counter, ENTRY_POINTS, type EntryPoint, type Node, nodeSite } from './sites.js'
 
@@ -130,6 +130,28 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     await using third = await open()
     expect(await third.read(({ text }) => text.length)).toBe(200_000)
     expect(warnings.join()).not.toContain('repaired by')
+  })
+
+  it('replaces a log segment that was cut while it was a spare', async () => {
+    const site = await nodeSite('openStore')
+    const lines: string[] = []
+    const note = (_: object, message: string) => void lines.push(message)
+    const logger = { debug: () => undefined, info: note, warn: note, error: note }
+    const open = () => openStore({ dataDir: site.path('m1'), logger, deadlineMs: PATIENT.timeout })
+    await using store = await open()
+    const writeUntil = async (pattern: RegExp) => {
+      while ((await namesOf(site, 'm1', pattern)).length === 0) await store.put('large', Buffer.alloc(1_000_000))
+    }
+    await writeUntil(/^spare-/)
+    const [spare = ''] = (await namesOf(site, 'm1', /^spare-/)).map((name) => site.path('m1', name))
+    await expect.poll(async () => (await stat(spare)).size, PATIENT).toBe(16 * 1024 * 1024)
+    await TOUCHES.cut(spare)
+    await writeUntil(/^wal-0+[2-9]\./)
+    await store.put('last', 'kept')
+    await store.close()
+    await using again = await open()
+    expect((await again.get('last'))?.text()).toBe('kept')
+    expect(lines.join()).not.toContain('storage is corrupt')
   })
 
   it('leaves the files alone once it has stopped after a fatal error', async () => {

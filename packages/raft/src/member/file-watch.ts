@@ -156,6 +156,7 @@ export class FileWatch implements FileSystem {
     const restore = () => (isAtPath ? file.rewrite(this.#inner).then(() => true) : file.relink(this.#inner, this.#hold))
     if (!canRestore || !(await this.#patiently(restore))) {
       file.isIgnored = true
+      file.isLost = true
       this.#losses = Promise.all([this.#losses, handlers.onLost(path)])
       return
     }
@@ -233,6 +234,8 @@ export class FileWatch implements FileSystem {
           await this.#changing(from, () => this.#inner.rename(from, to))
           if (file === undefined || !this.#files.delete(from)) return
           file.path = to
+          // The loss of a temporary file matters only now, so the next inspection reports it again.
+          if (file.isLost) file.isIgnored = false
           this.#files.set(to, file)
         }),
       )

@@ -39,6 +39,8 @@ export class WatchedFile {
   restoring: Promise<void> | null = null
   /** Set when nothing more can be done for this file, or learned from it. */
   isIgnored = false
+  /** Some of its bytes are gone, although later writes may hide that. */
+  isLost = false
   /** The handle that the member writes through. `relink` swaps it. */
   writer: FileHandle | null = null
   #size = 0
@@ -55,7 +57,7 @@ export class WatchedFile {
   }
 
   get canRewrite(): boolean {
-    return this.#contents !== null
+    return this.#contents !== null && !this.isLost
   }
 
   /** Takes the file as it is now for correct. */
@@ -108,7 +110,7 @@ export class WatchedFile {
       return found !== null && !bytes.every((byte, at) => byte === found[at])
     }
     const isChanged = status.size < this.#size || (contents !== null && status.size > this.#size) || pieces.some(differs)
-    if (isChanged) return 'changed'
+    if (isChanged || this.isLost) return 'changed'
     if (this.#recent.length > 1) this.#samples = [...this.#recent]
     return status.isAtPath ? null : 'unlinked'
   }
