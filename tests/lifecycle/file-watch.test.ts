@@ -5,7 +5,7 @@ import { NodeClock, NodeFileSystem } from '@balsa/host'
 import { holdFile } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { SILENT_LOGGER } from '@balsa/server'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { replaceFile } from '../../packages/raft/src/log/replace-file.js'
 import { FileWatch } from '../../packages/raft/src/member/file-watch.js'
 
@@ -71,5 +71,20 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     await watch.rename(`${directory}/snapshot.tmp`, `${directory}/snapshot`)
     await watch.settle()
     expect(events).toEqual(['lost snapshot.tmp', 'lost snapshot'])
+  })
+
+  it('leaves no partial copy on a full disk', async () => {
+    const { directory, fileSystem, watch, events } = await watching()
+    const open = fileSystem.open.bind(fileSystem)
+    vi.spyOn(fileSystem, 'open').mockImplementation(async (path, mode) => {
+      const write = (): never => {
+        throw new BalsaError('DISK_FULL', `write ${path}: no space left (ENOSPC)`)
+      }
+      return Object.assign(await open(path, mode), { write })
+    })
+    await rm(`${directory}/peers`)
+    await watch.settle()
+    expect(events).toEqual(['IO_ERROR'])
+    expect(await readdir(directory)).toEqual(['identity'])
   })
 })

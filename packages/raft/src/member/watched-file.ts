@@ -142,9 +142,11 @@ export class WatchedFile {
     const copy = spare
     const journal: Piece[] = []
     this.#journal = journal
+    let isComplete = false
     try {
       if (!(await this.#copyTo(copy))) return false
       await syncOrFail(copy)
+      isComplete = true
       if (await fileSystem.exists(path)) await fileSystem.rename(path, path + QUARANTINE_SUFFIX)
       // Until the journal is replayed, the copy lacks only writes whose sync is still waiting.
       await fileSystem.rename(temporary, path)
@@ -155,6 +157,8 @@ export class WatchedFile {
     } finally {
       this.#journal = null
       await spare.close()
+      // A partial copy would keep the last free space from the other files.
+      if (!isComplete) await fileSystem.remove(temporary)
     }
     await fileSystem.syncDirectory(parentOf(path))
     return true
