@@ -1,4 +1,5 @@
 /** The watch on real files, without a member. `settle` stands for the inspection that runs once a second. */
+import { type BigIntStats, lstatSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { NodeClock, NodeFileSystem } from '@balsa/host'
@@ -86,5 +87,16 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     await watch.settle()
     expect(events).toEqual(['IO_ERROR'])
     expect(await readdir(directory)).toEqual(['identity'])
+  })
+
+  it('notices only removals on a file system whose inode numbers differ from call to call', async () => {
+    let inode = 0n
+    const lstat = (path: string): BigIntStats => Object.assign(lstatSync(path, { bigint: true }), { ino: inode++ })
+    const { directory, watch, events, contents } = await watching((path) => holdFile(path, lstat))
+    await watch.settle()
+    expect(events).toEqual([])
+    await rm(`${directory}/peers`)
+    await watch.settle()
+    expect(await contents()).toEqual(['identity: own', 'peers: own'])
   })
 })

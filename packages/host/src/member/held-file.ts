@@ -2,7 +2,7 @@
  * The descriptors with which a member watches its files. The calls are synchronous: like writes, they touch only what the kernel has
  * cached, and they must not wait behind the application in the thread pool.
  */
-import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs'
+import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs'
 import type { HeldFile } from '@balsa/raft/internal'
 import { codeOf } from '../runtime/code-of.js'
 
@@ -14,26 +14,32 @@ function orNull<Result>(call: () => Result): Result | null {
   }
 }
 
-function isSameFile(path: string, { dev, ino }: { readonly dev: bigint; readonly ino: bigint }): boolean {
+type Lstat = (path: string) => BigIntStats
+
+/** On Windows, `lstat` and `fstat` can report different devices for one file. */
+const isSameFile = (a: BigIntStats, b: BigIntStats): boolean => a.ino === b.ino && (a.dev === b.dev || process.platform === 'win32')
+
+function fileAt(path: string, lstat: Lstat): BigIntStats | null {
   try {
-    const found = lstatSync(path, { bigint: true })
-    // On Windows, the two calls can report different devices for one file.
-    return found.ino === ino && (found.dev === dev || process.platform === 'win32')
+    return lstat(path)
   } catch (error) {
-    if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return false
+    if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return null
     throw error
   }
 }
 
 /** Null if the file cannot be opened. */
-export function holdFile(path: string): HeldFile | null {
+export function holdFile(path: string, lstat: Lstat = (at) => lstatSync(at, { bigint: true })): HeldFile | null {
   const descriptor = orNull(() => openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK))
   if (descriptor === null) return null
+  // Where the numbers differ from the start, they prove nothing: every file would count as replaced, and the member would stop.
+  const hasUnstableNumbers = orNull(() => !isSameFile(lstat(path), fstatSync(descriptor, { bigint: true }))) === true
   return {
     status: (at) =>
       orNull(() => {
         const stats = fstatSync(descriptor, { bigint: true })
-        return { isAtPath: isSameFile(at, stats), size: Number(stats.size) }
+        const found = fileAt(at, lstat)
+        return { isAtPath: found !== null && (hasUnstableNumbers || isSameFile(found, stats)), size: Number(stats.size) }
       }),
     read: (position, length) =>
       orNull(() => {
