@@ -121,7 +121,7 @@ export async function perform(cluster: Cluster, action: Action): Promise<void> {
 
 /** Avoids a file's last batch, where recovery cannot tell corruption from a torn write. */
 function corruptionOf({ disk }: SimMember): (() => void) | null {
-  const segments = disk.durableNames().filter((name) => name.endsWith('.log'))
+  const segments = disk.durableNames().filter((name) => /\.(?:log|wal)$/.test(name))
   for (const name of segments.sort().reverse()) {
     const file = disk.durableFile(name)
     const batch = file?.batches.slice(0, -1).findLast(({ records }) => records[0]?.type === 'entry')
