@@ -5,7 +5,7 @@
  *     1        0.1.0    9         2               3
  *     2        0.2.0    9, 10     3               4
  *     3        0.3.0    9 to 11   4               5
- *     4        0.4.0    9 to 11   5               6
+ *     4        0.4.0    9 to 12   5               6
  *
  * version-rules.ts in the raft package names the rules of each version.
  */
