@@ -6,25 +6,25 @@ const CERTIFICATES = ['packages/host/src/tls/peer-certificates.test.ts']
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const host = [
   {
-    key: 'HO1',
+    key: 'Z1',
     title: 'only the chain that Node.js reports is checked against the revocation list',
     patches: [['host/tls/peer-certificates', 'shown.push(...this.#sentIssuers(socket))', 'shown.push()']],
     tests: CERTIFICATES,
   },
   {
-    key: 'HO2',
+    key: 'Z2',
     title: 'the environment can turn off a given CA',
     patches: [['host/tls/tls-options', 'rejectUnauthorized: true,', '']],
     tests: CERTIFICATES,
   },
   {
-    key: 'HO3',
+    key: 'Z3',
     title: 'a JWT that claims a future revision outlives a password change',
     patches: [['server/auth/doorkeeper', 'isBounded && passwordRevision > state.revision', 'false']],
     tests: ['packages/server/src/api/etcd/auth-service.test.ts'],
   },
   {
-    key: 'HO4',
+    key: 'Z4',
     title: 'the older of two valid manifests is used',
     patches: [['engine/files/manifest', 'b.appliedIndex - a.appliedIndex', 'a.appliedIndex - b.appliedIndex']],
     tests: ['packages/engine/src/damage.test.ts'],
