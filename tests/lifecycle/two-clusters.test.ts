@@ -2,6 +2,7 @@
 import { Socket } from 'node:net'
 import { PeerPort } from '@balsa/host'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { run } from '../../packages/balsa/src/cli/cli.test-support.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite } from './sites.js'
 
 const PATIENT = { timeout: 60_000 }
@@ -49,6 +50,28 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
     const joining = ['m2', 'm3'].map((name) => site.start(name, { join: true, openTimeoutMs: 3000 }).catch(() => null))
     expect(await (await site.start('m1')).add()).toBe(2)
     await Promise.all(joining)
+  })
+
+  it('lets a recovered member serve beside its old cluster, but not beside a new one', async () => {
+    const site = await nodeSite(entryPoint)
+    const old = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+    for (const node of old) await node.add()
+    // A member meets another when they connect, which a write does not need.
+    const views = () => Promise.all(Object.values(site.members).map(async (address) => (await fetch(`http://${address}/members`)).text()))
+    await expect.poll(async () => (await views()).join().match(/"met":true/g)?.length, PATIENT).toBe(6)
+    await Promise.all(old.map((node) => node.close()))
+    const recover = ['recover', '--data-dir', site.path('m1'), '-o', 'json']
+    const { clusterId } = JSON.parse((await run(recover)).out) as { clusterId: string }
+    expect(await run([...recover, '--yes', clusterId])).toMatchObject({ code: 0 })
+
+    const revived = await bootstrapOthers(site)
+    const m1 = await site.start('m1')
+    expect(await m1.add()).toBe(4)
+    await Promise.all([m1, ...revived].map((node) => node.close()))
+
+    await Promise.all([site.erase('m2'), site.erase('m3')])
+    expect(await (await bootstrapOthers(site))[0].add()).toBe(1)
+    await expect(site.start('m1')).rejects.toMatchObject(ANOTHER_CLUSTER)
   })
 
   it('waits for all members when told to', async () => {

@@ -5,7 +5,7 @@ import type { Peer } from './bootstrap-decision.js'
 import { growthChanges } from './growth.js'
 import type { Discovery, MemberPorts } from './options.js'
 import { recordRivals, rivalError } from './rival-record.js'
-import { isProvisional, judge, peersToAsk, type Standing, type Verdict } from './rivals.js'
+import { isLastVoter, isProvisional, judge, peersToAsk, type Standing, type Verdict } from './rivals.js'
 
 const INTERVAL_MS = 1000
 /** A peer that has just called may be reopening its port. */
@@ -29,6 +29,11 @@ export class RivalWatch {
   /** Whether this member stops if it finds another cluster. */
   get yields(): boolean {
     return isProvisional(this.#ports, this.#standing().configuration)
+  }
+
+  /** Whether this member can serve without the listed peers, and so must ask them first. */
+  get servesAlone(): boolean {
+    return this.yields || isLastVoter(this.#ports, this.#standing().configuration)
   }
 
   /** Calls `onVerdict` at most once. */

@@ -65,10 +65,12 @@ it.each([
 })
 
 it('does not stop a recovered member for the cluster that it was recovered from', () => {
-  const recovered = { ...portsOf(a, 5), growth: undefined }
+  const recovered = standing([a], [], { removed: [b.id, c.id] })
   for (const met of [true, undefined])
-    expect(judge(recovered, standing([a]), [at(b, { members: listed('voter', met, a, b, c) })])).toBeNull()
-  expect(judge(recovered, standing([a]), [at(b, bootstrapped)])).toMatchObject({ type: 'rival' })
+    for (const role of ['voter', 'learner'])
+      expect(judge(portsOf(a, 5), recovered, [at(b, { members: listed(role, met, a, b, c) })])).toBeNull()
+  expect(judge(portsOf(a, 5), recovered, [at(b, { members: listed('voter', false, b) })])).toBeNull()
+  expect(judge(portsOf(a, 5), recovered, [at(b, bootstrapped)])).toMatchObject({ type: 'rival' })
 })
 
 it('invites a member without an election into the cluster that lists it', () => {
@@ -81,5 +83,6 @@ it('asks only peers that can be in another cluster', () => {
   expect(peersToAsk(ports, growing)).toEqual([b, c])
   expect(peersToAsk(ports, { ...standing([grown, b, c]), hasMet: (id) => id === b.id })).toEqual([c])
   expect(peersToAsk(ports, { ...standing([grown, b], [c]), hasMet: (id) => id === b.id })).toEqual([])
-  expect(peersToAsk(ports, standing([grown], [], { removed: [b.id, c.id] }))).toEqual([])
+  expect(peersToAsk(ports, standing([grown], [], { removed: [b.id, c.id] }))).toEqual([b, c])
+  expect(peersToAsk(ports, standing([grown, member('d', 4)], [], { removed: [b.id, c.id] }))).toEqual([])
 })

@@ -6,6 +6,9 @@
  * not provisional. Members of a provisional cluster stop when they find the other. Releases up to 0.3.0 do not, and say so by omitting
  * `yields`; then the bootstrapped cluster stops instead.
  *
+ * A recovered member has removed the others, so it is not provisional. It stops for a cluster that has never met it, and never for the
+ * one that it was recovered from.
+ *
  * Only a response from a listed address counts. Unless this member is a growing single node, the other cluster must also list it by name
  * and address, so a node of an unrelated cluster stops nothing.
  */
@@ -44,6 +47,10 @@ export function isProvisional({ identity, discovery }: RivalPorts, { members, vo
   return voters.length > 0 && removed.length === 0 && 2 * voting.length <= listed.size + 1
 }
 
+/** Whether this member is the only voter after removals, as `recover` leaves it. */
+export const isLastVoter = ({ identity }: RivalPorts, { voters, removed }: Configuration): boolean =>
+  removed.length > 0 && voters.length === 1 && voters.includes(identity.memberId)
+
 /** Whether this member is a single node that no listed member has joined as a voter yet. */
 export const isGrowing = (ports: RivalPorts, configuration: Configuration): boolean =>
   ports.growth !== undefined && isProvisional(ports, configuration) && configuration.voters.every((id) => id === ports.identity.memberId)
@@ -52,7 +59,7 @@ export const isGrowing = (ports: RivalPorts, configuration: Configuration): bool
 export function peersToAsk(ports: RivalPorts, standing: Standing): readonly ListedPeer[] {
   const { configuration, established } = standing
   const { peers } = ports.discovery
-  if (!established || isProvisional(ports, configuration)) return peers
+  if (!established || isProvisional(ports, configuration) || isLastVoter(ports, configuration)) return peers
   const unmet = configuration.members.filter(({ id }) => configuration.voters.includes(id) && !standing.hasMet(id))
   return peers.filter(({ name }) => unmet.some((member) => member.name === name))
 }
@@ -93,6 +100,8 @@ export function judge(ports: RivalPorts, standing: Standing, peers: readonly Pee
   })
   const inviting = expecting.filter(({ entry }) => entry.role === 'learner')
   if (!standing.established) return inviting[0] === undefined ? null : { type: 'invited', peer: inviting[0], id: inviting[0].entry.id }
+  const strangers = expecting.filter(({ entry }) => entry.met === false)
+  if (isLastVoter(ports, configuration)) return rivalry(ports, strangers)
   return rivalry(ports, isProvisional(ports, configuration) ? expecting : inviting.filter(({ state }) => state.yields !== true))
 }
 

@@ -193,7 +193,7 @@ export class Run implements RunContext {
    * together at least one sees the other.
    */
   async refuseRivals(): Promise<void> {
-    const verdict = this.#rivals?.yields === true ? await this.#rivals.check() : null
+    const verdict = this.#rivals?.servesAlone === true ? await this.#rivals.check() : null
     if (verdict?.type === 'rival') throw this.#errorFor(verdict)
   }
 
