@@ -18,6 +18,8 @@ const PROBE_TIMEOUT_MS = 2000
 const WAIT_FOR_ALL_MS = 20_000
 /** The rest of `openTimeoutMs` is left for the first election. */
 const WAIT_SHARE = 2 / 3
+/** An election takes up to two election timeouts, and a split vote needs another. */
+const ELECTION_TIMEOUTS = 4
 /** By then a member of a cluster that holds the directory also holds the port. */
 const LOCKED_FOR_MS = 1000
 
@@ -26,6 +28,8 @@ export interface Search extends Pick<BootstrapOptions, 'kind' | 'directory' | 'a
   readonly logger: Logger | undefined
   /** Whether the caller can reopen the member with another cluster id. */
   readonly mayRejoin?: boolean
+  /** Set if the first election must also fit into `openTimeoutMs`. */
+  readonly electionTimeoutMs?: number | undefined
 }
 
 export interface Place extends StartingPoint {
@@ -68,9 +72,14 @@ export async function announceWhileLocked<Result>(
   }
 }
 
+/** When the default wait for all members ends at the latest. */
+export const hurryAfterMs = (openTimeoutMs: number, electionTimeoutMs = 0): number =>
+  Math.min(WAIT_SHARE * openTimeoutMs, openTimeoutMs - ELECTION_TIMEOUTS * electionTimeoutMs)
+
 /** A minority that starts alone could meet another one, so a wait that the user has set holds for it too. */
-function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs, opening }: Search) {
-  if (given === undefined || joins) return { waitForAllMs: WAIT_FOR_ALL_MS, hurryAfterMs: WAIT_SHARE * opening.timeoutMs }
+function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs, opening, electionTimeoutMs }: Search) {
+  if (given === undefined || joins)
+    return { waitForAllMs: WAIT_FOR_ALL_MS, hurryAfterMs: hurryAfterMs(opening.timeoutMs, electionTimeoutMs) }
   return { waitForAllMs: given, aloneAfterMs: Math.max(aloneAfterMs, given) }
 }
 

@@ -35,7 +35,7 @@ async function start(
   let place: Place
   try {
     await onLocked()
-    place = await findPlace(settings.cluster, search)
+    place = await findPlace(settings.cluster, { ...search, electionTimeoutMs: settings.tuning.electionTimeoutMs })
   } finally {
     await lock.close()
   }

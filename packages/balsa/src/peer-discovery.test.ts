@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest'
+import { hurryAfterMs } from './peer-discovery.js'
+
+it.each([
+  [30_000, undefined, 20_000],
+  [30_000, 1000, 20_000],
+  [30_000, 5000, 10_000],
+  [6000, 1000, 2000],
+  [Infinity, 1000, Infinity],
+])('leaves time for the first election: openTimeoutMs %d, electionTimeoutMs %s', (openTimeoutMs, electionTimeoutMs, expected) =>
+  expect(hurryAfterMs(openTimeoutMs, electionTimeoutMs)).toBe(expected),
+)
