@@ -2,12 +2,12 @@ import { expect, it } from 'vitest'
 import { foundingConfiguration } from '../index.js'
 import { asMemberId, type Configuration } from '../types.js'
 import { withAnnouncedAddress } from './announced-address.js'
-import type { PeerState } from './cluster-view.js'
+import type { ClusterView, PeerState } from './cluster-view.js'
 import type { Discovery, MemberNetwork } from './options.js'
 
 const members = ['a', 'b', 'c'].map((name, at) => ({ id: asMemberId(at + 1), name, address: `${name}:1`, clientAddress: '' }))
 const ownAddress = (configuration: Configuration) => configuration.members[0]?.address
-const running = (address: string, clusterId = 7, secondName = 'b'): PeerState => ({
+const running = (address: string, clusterId = 7, secondName = 'b'): PeerState & ClusterView => ({
   type: 'running',
   clusterId,
   kind: 'store',
@@ -15,12 +15,14 @@ const running = (address: string, clusterId = 7, secondName = 'b'): PeerState =>
   members: members.map((member, at) => ({ ...member, role: 'voter', ...[{ address }, { name: secondName }][at] })),
 })
 
-async function start(name: string, state: PeerState) {
+const DOWN: PeerState = { type: 'unreachable', reason: 'down' }
+
+async function start(name: string, state: PeerState, atOldAddress: PeerState = DOWN) {
   const asked: string[] = []
   const discovery: Discovery = {
     peers: [],
     addresses: ['new:1'],
-    probe: async (address) => (asked.push(address), address === 'c:1' ? state : { type: 'unreachable', reason: 'down' }),
+    probe: async (address) => (asked.push(address), { 'a:1': atOldAddress, 'c:1': state }[address] ?? DOWN),
     announceData: async () => async () => undefined,
   }
   const network = { mayRename: (configuration) => ownAddress(configuration) === 'new:1' } as MemberNetwork
@@ -34,6 +36,15 @@ it.each([
   ['is of another cluster', running('new:1', 8), 'a:1'],
   ['has another member with the new name', running('new:1', 7, 'd'), 'a:1'],
   ['is starting', { type: 'starting' } as const, 'a:1'],
-])('a peer that %s', async (_name, state, address) => expect(await start('d', state)).toEqual({ address, asked: ['b:1', 'c:1'] }))
+])('a peer that %s', async (_name, state, address) => expect(await start('d', state)).toEqual({ address, asked: ['a:1', 'b:1', 'c:1'] }))
+
+it('takes the directory for a copy while the member still runs at its old address', async () => {
+  const moved = running('new:1')
+  const addressWith = async (atOldAddress: PeerState) => (await start('d', moved, atOldAddress)).address
+  expect(await addressWith(moved)).toBe('a:1')
+  expect(await addressWith(running('a:1', 8))).toBe('new:1')
+  const successor = moved.members.map((member) => (member.name === 'b' ? { ...member, address: 'a:1' } : member))
+  expect(await addressWith({ ...moved, members: successor })).toBe('new:1')
+})
 
 it('does not probe while the name stays', async () => expect(await start('a', running('new:1'))).toEqual({ address: 'a:1', asked: [] }))

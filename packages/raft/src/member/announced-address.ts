@@ -4,7 +4,7 @@ import type { MemberPorts } from './options.js'
 /**
  * A member that was down while the cluster changed its peer address still has the old one in its log, so under a new name it looks like
  * a copy of another member's directory. Returns the logged configuration, with the new address if a running peer lists the member there.
- * Probes only if the name would be refused.
+ * If the member still responds at the old address, this directory is a copy. Probes only if the name would be refused.
  */
 export async function withAnnouncedAddress(
   { identity, name, network, discovery }: Pick<MemberPorts, 'identity' | 'name' | 'network' | 'discovery'>,
@@ -18,10 +18,15 @@ export async function withAnnouncedAddress(
   })
   const accepted = discovery.addresses.find((address) => network?.mayRename?.(movedTo(address)) === true)
   if (accepted === undefined || network?.mayRename?.(logged) === true) return logged
-  const peers = new Set([...logged.members.filter((member) => member !== own), ...discovery.peers].map(({ address }) => address))
+  const addresses = new Set([...logged.members, ...discovery.peers].map(({ address }) => address))
   const isSame = discovery.sameAddress ?? Object.is
-  for (const state of await Promise.all([...peers].map((address) => discovery.probe(address)))) {
-    if (state.type !== 'running' || state.clusterId !== identity.clusterId) continue
+  const responses = await Promise.all([...addresses].map(async (address) => ({ address, state: await discovery.probe(address) })))
+  const running = responses.flatMap(({ address, state }) =>
+    state.type === 'running' && state.clusterId === identity.clusterId ? [{ address, state }] : [],
+  )
+  const atOld = running.find(({ address }) => address === own.address)?.state
+  if (atOld?.members.some(({ id, address }) => id !== own.id && isSame(address, own.address)) === false) return logged
+  for (const { state } of running) {
     if (state.members.some((member) => member.id !== own.id && member.name === name)) continue
     const listed = state.members.find(({ id }) => id === own.id)
     if (listed !== undefined && isSame(listed.address, accepted)) return movedTo(accepted)
