@@ -83,6 +83,13 @@ it('starts over after a conversion was killed', async () => {
   expect(readdirSync(directory).sort()).toEqual(['in', 'out'])
 })
 
+it('keeps a backup that has the name of the temporary file', async () => {
+  writeFileSync(at('out.part'), gunzipSync(GZIPPED))
+  const ran = await run(['snapshot', 'convert', at('out.part'), at('out')])
+  expect(readdirSync(directory)).toEqual(['out.part'])
+  expect(ran).toMatchObject({ code: 2, err: expect.stringContaining('temporary file') })
+})
+
 it('says that only a store can move to etcd', async () => {
   const value = await replicate({ dataDir: at('value'), initial: { n: 0 }, commands: { add: (state) => ++state.n } })
   await value.backup(at('in'))

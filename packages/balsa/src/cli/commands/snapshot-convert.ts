@@ -1,5 +1,5 @@
 /** `balsactl snapshot convert`: a backup in etcd's format, for `etcdutl snapshot restore`. */
-import { lstat, open, rename, rm } from 'node:fs/promises'
+import { lstat, open, realpath, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { NodeFileSystem } from '@balsa/host'
 import { type AuthState, KvStateMachine } from '@balsa/kv'
@@ -37,6 +37,8 @@ export async function convert(source: string, target: string, flags: ConvertFlag
     const saved = await readSaved(source)
     if (saved.isReplicatedValue === true)
       throw new UsageError(`${source} is a backup of replicate(), which has no keys; only a store can move to etcd`)
+    if ((await realpath(source)) === (await realpath(partial).catch(() => null)))
+      throw new UsageError(`${source} has the name of the temporary file for ${target}; rename it, or choose another target`)
     // A killed conversion leaves this file. A new one is created, because its owner could read the password hashes in the old one.
     await rm(partial, { force: true })
     const file = await open(partial, 'wx', 0o600)
