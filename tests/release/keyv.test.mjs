@@ -165,6 +165,18 @@ test('a key that only looks like that of another namespace stays where it is', a
   for (const keyv of owners) assert.equal(await keyv.get('users:1'), 1)
 })
 
+for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 }))
+  test(`keys without a prefix stay in their namespace beside one that has it: ${name}`, async (t) => {
+    const { open, old } = await setUp(t)
+    await open(Keyv, 'users').set('1', 'own')
+    await (Keyv === Keyv5 ? open : old)(Keyv5, 'app', { useKeyPrefix: false }).set('users:1', 'cached')
+    const app = open(Keyv, 'app', { useKeyPrefix: false })
+    await app.set('app:config', 1)
+    assert.deepEqual([await open(Keyv, 'users').get('1'), await app.get('users:1')], ['own', 'cached'])
+    await open(Keyv, 'app', { useKeyPrefix: false }).clear()
+    assert.deepEqual([await open(Keyv, 'users').get('1'), await app.get('users:1')], ['own', undefined])
+  })
+
 test('Keyv 6 may join the adapter of Keyv 5, but not the reverse', async (t) => {
   const { store } = await setUp(t)
   const on = (adapter) => [new Keyv5({ store: adapter, namespace: 'a' }), new Keyv6({ store: adapter, namespace: 'b' })]

@@ -4,7 +4,7 @@ import { BalsaError, checkOptions } from '@balsa/raft'
 import { classUnderConstruction, isCalledBy } from './keyv/call-stack.js'
 import { Entries, inBatches } from './keyv/entries.js'
 import { areasOf, sharedAreasOf, splitBridged } from './keyv/layout.js'
-import { collectMisplaced, evictMisplaced } from './keyv/misplaced.js'
+import { collectMisplaced, evictMisplaced, markIfUnprefixed, markUnprefixed } from './keyv/misplaced.js'
 
 /** Options of {@link KeyvBalsa}. */
 export interface KeyvBalsaOptions {
@@ -13,6 +13,18 @@ export interface KeyvBalsaOptions {
 }
 
 const OWN_ADAPTER = 'Give each Keyv instance its own `new KeyvBalsa(store)`. The adapters can share the store.'
+
+/** Runs `work` once for each namespace, and again after a failure. */
+function once(started: Map<string, Promise<void>>, namespace: string, work: () => Promise<void>): Promise<void> {
+  const running =
+    started.get(namespace) ??
+    work().catch((error: unknown) => {
+      started.delete(namespace)
+      throw error
+    })
+  started.set(namespace, running)
+  return running
+}
 
 /**
  * A storage adapter for Keyv 5 and 6. Give each Keyv instance its own adapter; they can all share one store.
@@ -41,6 +53,7 @@ export class KeyvBalsa extends EventEmitter {
   /** The class through which every Keyv 6 instance but the first calls the adapter. */
   #bridge: string | null = null
   readonly #collected = new Map<string, Promise<void>>()
+  readonly #marked = new Map<string, Promise<void>>()
 
   constructor(store: Namespace, options: KeyvBalsaOptions = {}) {
     super()
@@ -138,15 +151,16 @@ export class KeyvBalsa extends EventEmitter {
 
   async #entries(namespace: string): Promise<Entries> {
     if (this.#shared.size > 0) return new Entries(this.#root, sharedAreasOf(namespace, this.#shared))
-    if (namespace !== '') {
-      const collecting = this.#collected.get(namespace) ?? collectMisplaced(this.#root, namespace)
-      this.#collected.set(namespace, collecting)
-      await collecting.catch((error: unknown) => {
-        this.#collected.delete(namespace)
-        throw error
-      })
-    }
+    if (namespace !== '') await once(this.#collected, namespace, () => collectMisplaced(this.#root, namespace))
     return new Entries(this.#root, areasOf(namespace, this.#major ?? 5))
+  }
+
+  /** Keeps keys without Keyv 5's prefix from being moved to another namespace. Must precede the write of `key`. */
+  async #mark(namespace: string, key: string): Promise<void> {
+    if (namespace === '' || this.#shared.size > 0) return
+    if (this.#major === 6) await once(this.#marked, namespace, () => markIfUnprefixed(this.#root, namespace))
+    else if (key.includes(':') && !key.startsWith(`${namespace}:`))
+      await once(this.#marked, namespace, () => markUnprefixed(this.#root, namespace))
   }
 
   /** Returns the serialized value, or undefined if there is none. */
@@ -173,6 +187,7 @@ export class KeyvBalsa extends EventEmitter {
     const isBridged = this.#isBridged()
     const place = this.#locate(key, isBridged)
     const entries = await this.#entries(place.namespace)
+    await this.#mark(place.namespace, String(place.key))
     const ttlMs = Math.max(1, Math.ceil(this.#major === 6 && !isBridged ? expiry - Date.now() : expiry))
     await entries.put(place.key, value, expiry === 0 || !Number.isFinite(expiry) ? {} : { ttlMs })
     return true

@@ -7,6 +7,7 @@
  *     /KEY        without a namespace
  *     /NS::KEY    Keyv 6 on release 0.2.0; read and deleted, but never written
  *     %/KEY       without a namespace, if KEY could be mistaken for the line above. No encoded namespace is "%".
+ *     %%/NS       not an entry: it records that NS has keys of the form NS/KEY (misplaced.ts)
  */
 
 /** An entry is stored at `prefix + key`. */

@@ -3,7 +3,8 @@
  * adapter, they are moved to `NS/NS:KEY`.
  *
  * `LAST/NS:KEY` could also be the key `NS:KEY` of an instance with `useKeyPrefix: false`. So entries leave only a folder that also holds
- * a `LAST/LAST:` key, which shows that its owner adds the prefix.
+ * a `LAST/LAST:` key, which shows that its owner adds the prefix. Such a key can also come from an upgrade to Keyv 6, or from the
+ * application's own choice of keys, so an adapter that knows better marks its folder before it writes there.
  */
 import type { KeyValue, Namespace, Selection } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
@@ -40,9 +41,27 @@ async function listFolders(store: Namespace): Promise<string[]> {
   return folders
 }
 
+const markOf = (folder: string): string => `%%/${folder.slice(0, -1)}`
+
 async function ownerAddsPrefix(store: Namespace, folder: string): Promise<boolean> {
   const owner = namespaceOf(folder)
-  return owner !== null && (await firstKey(store, { prefix: `${folder}${owner}:` })) !== undefined
+  if (owner === null || (await firstKey(store, { prefix: `${folder}${owner}:` })) === undefined) return false
+  return (await store.get(markOf(folder))) === null
+}
+
+/** Records that the keys in the folder of `namespace` are its own, whatever they start with. */
+export async function markUnprefixed(store: Namespace, namespace: string): Promise<void> {
+  await store.put(markOf(folderOf(namespace)), '').catch(ignoreDenied)
+}
+
+/** For Keyv 6, whose first entry would otherwise make those of Keyv 5 with `useKeyPrefix: false` look misplaced. */
+export async function markIfUnprefixed(store: Namespace, namespace: string): Promise<void> {
+  const folder = folderOf(namespace)
+  const mark = async (): Promise<void> => {
+    const [any, prefixed] = await Promise.all([folder, `${folder}${namespace}:`].map((prefix) => firstKey(store, { prefix })))
+    if (any !== undefined && prefixed === undefined) await markUnprefixed(store, namespace)
+  }
+  await mark().catch(ignoreDenied)
 }
 
 /** Keeps the entry's TTL, and keeps a later write at either place. */
@@ -90,7 +109,7 @@ export async function collectMisplaced(store: Namespace, namespace: string): Pro
 /** Moves other namespaces' entries out of the folder of `namespace`, before that is cleared. */
 export async function evictMisplaced(store: Namespace, namespace: string): Promise<void> {
   const folder = folderOf(namespace)
-  if (!(await ownerAddsPrefix(store, folder))) return
+  if ((await ownerAddsPrefix(store, folder).catch(ignoreDenied)) !== true) return
   const targetOf = (place: string): string | null => {
     const key = place.slice(folder.length)
     const owner = key.slice(0, Math.max(0, key.indexOf(':')))
