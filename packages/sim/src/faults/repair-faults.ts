@@ -51,7 +51,7 @@ const isPlainCluster = ({ world, plan }: Arena): boolean =>
 
 /** Entries that begin a batch, extend the log, and have a durable batch behind them. */
 function* entrySites({ disk }: SimMember): Generator<{ file: SimFile; offset: number; index: number; term: number }> {
-  for (const name of disk.durableNames().filter((each) => each.endsWith('.log'))) {
+  for (const name of disk.durableNames().filter((each) => /\.(?:log|wal)$/.test(each))) {
     const file = disk.durableFile(name)
     for (let at = 1; file !== undefined && at < file.batches.length - 2; at++) {
       const before = file.batches[at - 1]?.records.at(-1)
