@@ -29,7 +29,6 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/raft/src/member/advice.ts', 'tests/lifecycle'],
   ['packages/raft/src/member/bootstrap.ts', 'tests/lifecycle'],
   ['packages/raft/src/member/growth.ts', 'tests/lifecycle'],
-  ['packages/raft/src/member/file-watch.ts', 'tests/lifecycle'],
   ['packages/raft/src/member/lost-files.ts', 'tests/lifecycle'],
   ['packages/raft/src/member/rival-record.ts', 'tests/lifecycle'],
   ['packages/raft/src/member/rival-watch.ts', 'tests/lifecycle'],
