@@ -43,7 +43,6 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/host/src/member/peer-probes.ts', 'tests/lifecycle'],
   ['packages/server/src/member/replica-metrics.ts', 'tests/lifecycle'],
   ['packages/sim/src/world/sim-process.ts', 'tests/lifecycle'],
-  ['packages/balsa/src/peer-discovery.ts', 'tests/lifecycle'],
   ['packages/balsa/src/replica/node-member.ts', 'tests/lifecycle'],
   ['packages/balsa/src/replica/operating-options.ts', 'tests/lifecycle'],
   ['packages/balsa/src/replica/replica-front.ts', 'tests/lifecycle'],
