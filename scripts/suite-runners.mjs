@@ -17,6 +17,9 @@ import { root, run, tool } from './processes.mjs'
 
 export const minutes = 60_000
 
+/** Simulations allocate fast, and spend less time in the garbage collector with a larger young generation. */
+export const NODE = [process.execPath, '--max-semi-space-size=64']
+
 /** Test files with real processes mostly wait for timers and disks, so more of them than there are cores run at once. */
 const LANES = Math.min(8, availableParallelism() + 1)
 
@@ -44,7 +47,7 @@ export function vitest(filters, options = {}) {
     const report = join(folder, 'report.json')
     try {
       const reporters = ['--reporter=dot', '--reporter=json', `--outputFile.json=${report}`]
-      const command = [tool('vitest'), 'run', '--passWithNoTests', ...reporters, ...filters]
+      const command = [...NODE, tool('vitest'), 'run', '--passWithNoTests', ...reporters, ...filters]
       const { exitCode, output } = await run(command, { deadlineMs, background })
       return countVitest(readReport(report), exitCode, output, mayBeEmpty)
     } finally {

@@ -5,7 +5,7 @@
  */
 import { randomInt } from 'node:crypto'
 import { SLOW_TESTS } from './slow-tests.mjs'
-import { minutes, nodeTest, program, vitest } from './suite-runners.mjs'
+import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
 
 /**
  * @typedef {object} Suite
@@ -22,7 +22,7 @@ const SOAK = { deadlineMs: 12 * 60 * minutes }
 const NO_EXTRA_CAS = { NODE_EXTRA_CA_CERTS: '' }
 
 /** @param {string} name @param {...string} args */
-const script = (name, ...args) => [process.execPath, `scripts/${name}.mjs`, ...args]
+const script = (name, ...args) => [...NODE, `scripts/${name}.mjs`, ...args]
 
 /** @param {string} path */
 const hasVirtualTime = (path) => /^packages\/(raft|sim)\//.test(path)
@@ -32,7 +32,8 @@ const BUILD = { name: 'build', run: program(script('build')) }
 /** `npm test`: every package, and the course suites. Needs only Node.js. @type {readonly Suite[]} */
 export const quickSuites = [
   BUILD,
-  { name: 'lab', overlaps: true, run: program(script('lab', '--quiet', '--no-build'), BACKGROUND) },
+  // Not in the background: it has one thread, and would run on alone after the unit tests.
+  { name: 'lab', overlaps: true, run: program(script('lab', '--quiet', '--no-build'), { deadlineMs: 20 * minutes }) },
   {
     name: 'unit',
     run: vitest(['packages/', ...SLOW_TESTS.map((path) => `--exclude=${path.replace(/\/$/, '/**')}`)], { deadlineMs: 20 * minutes }),
