@@ -44,18 +44,18 @@ export const quickSuites = [
 export const fullSuites = [
   BUILD,
   { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '60'), BACKGROUND) },
-  { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 15 * minutes }) },
-  {
-    name: 'unit-slow',
-    run: vitest([...SLOW_TESTS.filter((path) => !hasVirtualTime(path)), `--testTimeout=${5 * minutes}`], { deadlineMs: 25 * minutes }),
-  },
-  { name: 'integration', run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**'], { deadlineMs: 15 * minutes }) },
-  // Only now: each of their steps has a limit of ten minutes, and unit tests leave them hardly any time.
-  { name: 'mutants', overlaps: true, run: program(script('mutants', '--no-build', '--quick'), BACKGROUND) },
   {
     name: 'unit-virtual',
     overlaps: true,
-    run: vitest([...SLOW_TESTS.filter(hasVirtualTime), `--testTimeout=${10 * minutes}`], BACKGROUND),
+    run: vitest([...SLOW_TESTS.filter(hasVirtualTime), `--testTimeout=${BACKGROUND.deadlineMs}`], BACKGROUND),
+  },
+  // Not in the background, where its steps would reach their limit of ten minutes.
+  { name: 'mutants', overlaps: true, run: program(script('mutants', '--no-build', '--quick'), { deadlineMs: 25 * minutes }) },
+  { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 15 * minutes }) },
+  { name: 'integration', overlaps: true, run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**'], { deadlineMs: 25 * minutes }) },
+  {
+    name: 'unit-slow',
+    run: vitest([...SLOW_TESTS.filter((path) => !hasVirtualTime(path)), `--testTimeout=${5 * minutes}`], { deadlineMs: 35 * minutes }),
   },
   { name: 'release', overlaps: true, run: nodeTest('tests/release') },
   { name: 'docs', overlaps: true, run: nodeTest('tests/docs') },

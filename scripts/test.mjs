@@ -42,7 +42,7 @@ let failed = 0
 const running = new Set()
 /** @type {{ file: string, elapsedMs: number }[]} */
 const times = []
-/** Printed last, where a log that is cut still has it. */
+/** Repeated below the list of times, where a log that is cut still has it. */
 let failures = ''
 
 /** @param {import('./suites.mjs').Suite} suite */
@@ -51,8 +51,9 @@ async function runAndReport(suite) {
   running.add(suite.name)
   const { skipped = [], ...counts } = await runSuite(suite)
   running.delete(suite.name)
-  if (verbose) console.log(`\n${counts.output.trimEnd()}\n`)
-  else if (counts.failed > 0) failures += `\nFailures of ${suite.name}:\n${(counts.failures ?? counts.output).trimEnd()}\n`
+  const failure = counts.failed > 0 ? `\nFailures of ${suite.name}:\n${(counts.failures ?? counts.output).trimEnd()}\n` : ''
+  if (verbose || failure !== '') console.log(verbose ? `\n${counts.output.trimEnd()}\n` : failure)
+  failures += failure
   const verdict = counts.failed > 0 ? 'FAIL' : counts.passed === 0 ? 'none' : 'ok  '
   const elapsed = seconds(performance.now() - started)
   console.log(
@@ -80,4 +81,4 @@ if (showsTimes)
     console.log(`${seconds(elapsedMs).padStart(9)}  ${file}`)
 // Not process.exit: what is still on its way to a pipe must arrive.
 process.exitCode = failed > 0 || passed === 0 ? 1 : 0
-console.log(`${failures}\n${passed} passed, ${failed} failed`)
+console.log(`${showsTimes ? failures : ''}\n${passed} passed, ${failed} failed`)
