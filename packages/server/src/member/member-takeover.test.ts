@@ -167,7 +167,15 @@ describe('tables that do not belong to the log', () => {
     const back = await Member.start(optionsOf(cluster, at))
     cluster.members[at] = back
     const { replica } = back
-    expect(await replica.closed).toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('diverged') })
-    await eventually(() => back.replica !== replica && back.status().keys === 200)
+    const seen: { closed?: unknown; stopped?: unknown } = {}
+    void replica.closed.then((error) => (seen.closed = error))
+    void back.stopped.then((error) => (seen.stopped = error))
+    // Polled as a whole, so that a timeout shows how far the member has come.
+    const progress = () => ({ ...seen, isReopened: back.replica !== replica, keys: back.status().keys })
+    await expect.poll(progress, { timeout: 120_000 }).toEqual({
+      closed: expect.objectContaining({ code: 'CORRUPT', message: expect.stringContaining('diverged') }),
+      isReopened: true,
+      keys: 200,
+    })
   })
 })
