@@ -24,6 +24,8 @@ export default defineConfig({
     // Files share their worker's modules: to load and compile them anew for each took a quarter of the time. So no `vi.mock`.
     isolate: false,
     testTimeout: 120_000,
+    // Hooks start real clusters, which takes more than the default of ten seconds on a busy machine.
+    hookTimeout: 120_000,
     setupFiles: ['tests/equal-bytes.ts', 'tests/property-seed.ts'],
   },
 })
