@@ -7,7 +7,7 @@ import type { Discovery, MemberNetwork } from './options.js'
 
 const members = ['a', 'b', 'c'].map((name, at) => ({ id: asMemberId(at + 1), name, address: `${name}:1`, clientAddress: '' }))
 const ownAddress = (configuration: Configuration) => configuration.members[0]?.address
-const running = (address: string, clusterId = 7, secondName = 'b'): PeerState & ClusterView => ({
+const running = (address: string, clusterId = 7, secondName = 'b'): { type: 'running' } & ClusterView => ({
   type: 'running',
   clusterId,
   kind: 'store',
