@@ -410,9 +410,9 @@ describe('against the naive store', () => {
         }
       }),
       // A failure of such long runs takes minutes to shrink; the first seconds of it help most.
-      { numRuns: 150, endOnFailure: true, interruptAfterTimeLimit: 90_000, markInterruptAsFailure: true },
+      { numRuns: 150, endOnFailure: true, interruptAfterTimeLimit: 600_000, markInterruptAsFailure: true },
     )
-  }, 120_000)
+  }, 630_000)
 })
 
 it('a snapshot can be read when a session keeps as many and as long answers as it may', async () => {

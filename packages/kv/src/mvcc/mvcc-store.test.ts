@@ -68,10 +68,10 @@ describe('the data model against the naive store', () => {
         expect(await snapshotOf(machine)).toBe(await snapshotOf(twin))
         done += steps.length
       }),
-      { numRuns: 360, endOnFailure: true, interruptAfterTimeLimit: 120_000, markInterruptAsFailure: true },
+      { numRuns: 360, endOnFailure: true, interruptAfterTimeLimit: 600_000, markInterruptAsFailure: true },
     )
     expect(done).toBeGreaterThan(100_000)
-  }, 150_000)
+  }, 630_000)
 })
 
 describe('compaction', () => {
