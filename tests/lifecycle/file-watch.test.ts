@@ -89,6 +89,17 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(await readdir(directory)).toEqual(['identity'])
   })
 
+  it('removes a file that another program removes at the same moment, and reports any other failure', async () => {
+    const { directory, fileSystem, watch, events, contents } = await watching()
+    const remove = fileSystem.remove.bind(fileSystem)
+    const spy = vi.spyOn(fileSystem, 'remove').mockImplementationOnce((path) => rm(path).then(() => remove(path)))
+    await watch.remove(`${directory}/peers`)
+    spy.mockRejectedValueOnce(new BalsaError('IO_ERROR', 'refused'))
+    await expect(watch.remove(`${directory}/identity`)).rejects.toThrow('refused')
+    await watch.settle()
+    expect([events, await contents()]).toEqual([[], ['identity: own']])
+  })
+
   it('notices only removals on a file system whose inode numbers differ from call to call', async () => {
     let inode = 0n
     const lstat = (path: string): BigIntStats => Object.assign(lstatSync(path, { bigint: true }), { ino: inode++ })

@@ -244,7 +244,12 @@ export class FileWatch implements FileSystem {
 
   async remove(path: string): Promise<void> {
     await this.#intact(path)
-    await this.#unlinking(path, () => this.#inner.remove(path))
+    await this.#unlinking(path, () =>
+      this.#inner.remove(path).catch(async (error: unknown) => {
+        // Another program may have removed it first.
+        if (await this.#inner.exists(path).catch(() => true)) throw error
+      }),
+    )
   }
 
   /** Releases the file first: Windows does not replace an open file, and elsewhere the last close would have to free its blocks. */
