@@ -244,12 +244,13 @@ export class FileWatch implements FileSystem {
 
   async remove(path: string): Promise<void> {
     await this.#intact(path)
-    await this.#unlinking(path, () =>
-      this.#inner.remove(path).catch(async (error: unknown) => {
-        // Another program may have removed it first.
-        if (await this.#inner.exists(path).catch(() => true)) throw error
-      }),
-    )
+    try {
+      await this.#unlinking(path, () => this.#inner.remove(path))
+    } catch (error) {
+      if (this.#isGone || (await this.#inner.exists(path).catch(() => true))) throw error
+      // Another program has removed it first.
+      this.#forget(this.#files.get(path))
+    }
   }
 
   /** Releases the file first: Windows does not replace an open file, and elsewhere the last close would have to free its blocks. */
