@@ -56,6 +56,23 @@ describe('openDataDirectory', () => {
     await second.close()
   })
 
+  it('waits for a released lock that a child process still holds', async ({ skip }) => {
+    skip(process.platform !== 'linux', 'needs flock(1)')
+    const child = spawn('flock', [root, 'cat'], { stdio: ['pipe', 'pipe', 'inherit'] })
+    children.push(child)
+    child.stdin.write('locked')
+    await once(child.stdout, 'data')
+    let pausedMs = 0
+    const pause = async (ms: number) => {
+      pausedMs += ms
+      if (pausedMs < 500 || child.stdin.writableEnded) return
+      child.stdin.end()
+      await once(child, 'exit')
+    }
+    await (await openDataDirectory(root, { pause })).close()
+    expect(pausedMs).toBeGreaterThanOrEqual(500)
+  })
+
   it('says that the disk is full when there is no room for the lock', async ({ skip }) => {
     skip(process.platform === 'darwin', 'on macOS the lock needs no socket')
     const listen = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server) {

@@ -15,6 +15,7 @@ import { createHash } from 'node:crypto'
 import { realpath } from 'node:fs/promises'
 import { BalsaError } from '@balsa/raft'
 import { codeOf } from '../runtime/code-of.js'
+import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
 import { Claims, listen, newClaimName, pidOf } from './lock-claim.js'
 import { fileError } from './node-file-system.js'
 import { inTurn, lockOnUnix, lockOnWindows, type Release, type SystemLock } from './system-lock.js'
@@ -24,9 +25,10 @@ const LONGEST_PAUSE_MS = 40
 
 /** @throws LOCKED, DATA_DIRECTORY or DISK_FULL. */
 export async function lockDirectory(directory: string, pause: (ms: number) => Promise<void>): Promise<Release> {
+  const forkPauses = [...FORK_PAUSES_MS]
   for (let attempt = 1; ; attempt++) {
     try {
-      const release = await (process.platform === 'win32' ? tryOnWindows(directory) : tryOnUnix(directory))
+      const release = await (process.platform === 'win32' ? tryOnWindows(directory) : tryOnUnix(directory, pause, forkPauses))
       let released: Promise<void> | undefined
       // A descriptor must not be closed twice: its number may belong to another file by then.
       return () => (released ??= release())
@@ -59,13 +61,20 @@ async function tryOnWindows(directory: string): Promise<Release> {
   })
 }
 
-async function tryOnUnix(directory: string): Promise<Release> {
+/** Consumes `forkPauses`, which all attempts share. */
+async function tryOnUnix(directory: string, pause: (ms: number) => Promise<void>, forkPauses: number[]): Promise<Release> {
   const claims = await Claims.in(directory)
   return holding(claims.close, async () => {
     // Saves a process that waits for the directory from starting a helper at every attempt.
     for (const other of await claims.list()) if (await claims.accepts(other)) throw locked(directory, other)
     const own = newClaimName()
-    const lock = await lockOnUnix(directory, claims.pathOf(own))
+    let lock = await lockOnUnix(directory, claims.pathOf(own))
+    // A lock without a claim may have been released already.
+    while (lock.state === 'busy' && forkPauses.length > 0 && (await claims.list()).length === 0) {
+      await lock.release()
+      await pause(forkPauses.shift() ?? 0)
+      lock = await lockOnUnix(directory, claims.pathOf(own))
+    }
     return holding(lock.release, async () => {
       if (lock.state === 'busy') throw locked(directory, (await claims.list())[0])
       const release = await claims.make(own, lock)

@@ -1,8 +1,16 @@
+import { once } from 'node:events'
 import { createServer } from 'node:net'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { setImmediate } from 'node:timers/promises'
+import { Worker } from 'node:worker_threads'
+import { pickPort } from 'test-ports'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { listenAt } from './sockets.js'
 
 const servers = [createServer(), createServer()] as const
+const SPAWNER = `(function next() {
+  require('node:child_process').execFile(process.execPath, ['--version'], next)
+  require('node:worker_threads').parentPort.postMessage(null)
+})()`
 
 describe('listenAt', () => {
   afterEach(() => servers.forEach((server) => server.close()))
@@ -23,10 +31,37 @@ describe('listenAt', () => {
     await listenAt(second, { host: '127.0.0.1', port: 0 }, 'clients')
   })
 
+  it('gets a port that it has just closed while another thread starts processes', async () => {
+    const spawner = new Worker(SPAWNER, { eval: true })
+    onTestFinished(async () => void (await spawner.terminate()))
+    const at = { host: '127.0.0.1', port: await pickPort() }
+    let spawned = 0
+    spawner.on('message', () => spawned++)
+    while (spawned < 10) {
+      const server = createServer()
+      await listenAt(server, at, 'peers')
+      await setImmediate()
+      expect(server.address()).toMatchObject({ port: at.port })
+      await new Promise((resolve) => server.close(resolve))
+    }
+  })
+
+  it('stops retrying when the caller closes the server', async () => {
+    const [first, second] = servers
+    const at = { host: '127.0.0.1', port: await pickPort() }
+    await listenAt(first, at, 'peers')
+    const listening = listenAt(second, at, 'peers')
+    await once(second, 'error')
+    second.close()
+    first.close()
+    await expect(listening).rejects.toMatchObject({ code: 'CONFIG' })
+    expect(second.listening).toBe(false)
+  })
+
   it('lets thousands of connections wait to be accepted', async () => {
     const [server] = servers
     const listen = vi.spyOn(server, 'listen')
     await listenAt(server, { host: '127.0.0.1', port: 0 }, 'clients')
-    expect(listen.mock.calls[0]).toMatchObject([{ backlog: 4096 }, expect.any(Function)])
+    expect(listen.mock.calls[0]).toMatchObject([{ backlog: 4096 }])
   })
 })

@@ -1,9 +1,13 @@
 import { lookup } from 'node:dns/promises'
+import { once } from 'node:events'
 import { lstat, unlink } from 'node:fs/promises'
 import { connect, createServer, isIP, type ListenOptions, type Server, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
 import { formatAddress, type HostPort, type ListenAddress } from './address.js'
 import type { DataDirectory } from '../fs/data-directory.js'
+import { codeOf } from '../runtime/code-of.js'
+import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
 
 /** Of every connection. Keep-alive finds an other side that is gone when there is no traffic at all; with traffic, pings are sooner. */
 export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }
@@ -46,14 +50,26 @@ export async function listenAt(server: Server, at: ListenAddress, whom: 'peers' 
   }
 }
 
-const listen = (server: Server, options: ListenOptions): Promise<void> =>
-  new Promise((resolve, reject) => {
-    server.once('error', reject)
-    server.listen({ ...options, exclusive: true, backlog: BACKLOG }, () => {
-      server.removeListener('error', reject)
-      resolve()
-    })
-  })
+/** Retries while the port is in use, until the caller closes `server`. A starting member closes and reopens its port several times. */
+async function listen(server: Server, options: ListenOptions): Promise<void> {
+  const caller = new AbortController()
+  const abort = (): void => caller.abort()
+  server.once('close', abort)
+  try {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        await once(server.listen({ ...options, exclusive: true, backlog: BACKLOG }), 'listening')
+        return
+      } catch (error) {
+        const pauseMs = FORK_PAUSES_MS[attempt]
+        if (codeOf(error) !== 'EADDRINUSE' || pauseMs === undefined) throw error
+        await sleep(pauseMs, undefined, { signal: caller.signal }).catch(() => Promise.reject(error as Error))
+      }
+    }
+  } finally {
+    server.off('close', abort)
+  }
+}
 
 /** As in etcd. Where localhost resolves to ::1 first, clients of 127.0.0.1 would otherwise be refused. */
 async function preferIpv4(name: string): Promise<string> {
