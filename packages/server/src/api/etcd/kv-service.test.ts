@@ -136,7 +136,7 @@ describe('very many pairs', () => {
     await clock.settled(kv.rangeStream(decodeRangeRequest(encodeRangeRequest(all)), sink))
     const parts = sink.messages.map(({ rangeResponse }) => encodeRangeResponse(rangeResponse))
     expect(decodeRangeResponse(Buffer.concat(parts))).toEqual(await range(all))
-    expect([parts.length, turns.mock.calls.length]).toEqual([11, 10])
+    expect([parts.length, turns.mock.calls.length]).toEqual([6, 5])
   })
 
   it('are refused, however they are asked for, while others take all the memory that there is for them', async () => {

@@ -12,12 +12,14 @@ import type {
   TxnRequest,
   TxnResponseInit,
 } from '@balsa/proto/etcdserverpb'
+import type { KeyValueInit } from '@balsa/proto/mvccpb'
 import { EncodedAnswer, type Endpoint, serverStream, type Sink, unary } from './endpoint.js'
 import { etcdError, statusOfCode } from './errors.js'
 import { maxTxnFields, statusOfRefusal } from './limits.js'
 import type { EtcdMember } from './member.js'
 import { decodedRange, encodeReadTxn, weightIn } from './long-txn.js'
-import { encodePairs, rangeResponse, rangeToModel, resultOf } from './range.js'
+import { readInChunks } from './range-chunks.js'
+import { encodePairs, pairOfEntry, rangeResponse, rangeToModel, resultOf } from './range.js'
 import {
   deleteResponse,
   deleteToModel,
@@ -36,6 +38,8 @@ const SHORT_RANGE_PAIRS = 4
 const SHORT_TXN_WEIGHT = 4096
 /** Of all long answers that are being made: whoever asks for more, beside others, hears that there are too many requests. */
 const MAX_ANSWERS_BYTES = 2 ** 31
+
+type RangeSink = Sink<{ readonly rangeResponse: RangeResponseInit }>
 
 const isLong = ({ rangeEnd, limit, countOnly }: RangeRequest): boolean =>
   rangeEnd.length > 0 && !countOnly && (limit <= 0 || limit > SHORT_RANGE_PAIRS)
@@ -109,18 +113,37 @@ export class KvService {
     return rangeResponse(this.#member.header(answer.revision), resultOf(answer))
   }
 
-  /** The same answer in parts; the last one has header, count and `more`. */
-  rangeStream(request: RangeRequest, sink: Sink<{ readonly rangeResponse: RangeResponseInit }>): Promise<void> {
+  /** The same answer in chunks. The last message has the header, `count` and `more`. A stream holds one chunk at a time. */
+  async rangeStream(request: RangeRequest, sink: RangeSink): Promise<void> {
+    const range = rangeToModel(request)
+    const answer =
+      range.sortTarget === 'key' && !range.countOnly
+        ? await readInChunks(this.#member, range, request.serializable, sink, (entries) => this.#sendChunk(entries, sink))
+        : await this.#sendSorted(request, sink)
+    const { header, more, count } = this.#found(answer)
+    sink.send({ rangeResponse: { header, more, count } })
+  }
+
+  #sendChunk(entries: readonly KeyEntry[], sink: RangeSink): Promise<void> {
+    return this.#whileHeld((hold) => {
+      hold(entries.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0))
+      return this.#sendPairs(entries.map(pairOfEntry), sink)
+    })
+  }
+
+  /** An order other than by key is known only when every pair has been read. */
+  #sendSorted(request: RangeRequest, sink: RangeSink): Promise<RangeAnswer> {
     return this.#whileHeld(async (hold) => {
       const { answer, pieces } = await this.#scanEncoded(request, hold, sink)
-      for (const piece of pieces) {
-        if (!sink.send({ rangeResponse: { kvs: decodeRangeResponse(piece).kvs } })) await sink.writable()
-        await this.#member.turns.next()
-        if (sink.cancelled !== null) throw sink.cancelled
-      }
-      const { header, more, count } = this.#found(answer)
-      sink.send({ rangeResponse: { header, more, count } })
+      for (const piece of pieces) await this.#sendPairs(decodeRangeResponse(piece).kvs, sink)
+      return answer
     })
+  }
+
+  async #sendPairs(kvs: readonly KeyValueInit[], sink: RangeSink): Promise<void> {
+    if (!sink.send({ rangeResponse: { kvs } })) await sink.writable()
+    await this.#member.turns.next()
+    if (sink.cancelled !== null) throw sink.cancelled
   }
 
   /** Throws what the request alone refuses it for. */

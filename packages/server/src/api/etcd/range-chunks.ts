@@ -1,0 +1,50 @@
+/**
+ * Reads a range in key order as a series of chunks, all at one revision. The next chunk is read only when the caller asks for it, and
+ * nothing is pinned in between. So, as in etcd, a compaction past that revision fails the rest of the range.
+ */
+import { type KeyEntry, keyFromString, type KeyRange, type QueryCaller, type RangeAnswer, type RangeRequest, restOf } from '@balsa/kv'
+import { rethrow } from './errors.js'
+import type { EtcdMember } from './member.js'
+import { resultOf } from './range.js'
+
+/** A chunk ends with the pair that brings it to this size, so it stays below the 4 MiB that gRPC clients accept by default. */
+const CHUNK_BYTES = 1024 * 1024
+/** A chunk is encoded in one time slice. */
+const CHUNK_PAIRS = 1000
+
+const isFiltered = ({ minModRevision, maxModRevision, minCreateRevision, maxCreateRevision }: RangeRequest): boolean =>
+  minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0
+
+/** Passes each chunk to `send` and waits for it. Returns the answer without entries. Rejects with GrpcError. */
+export async function readInChunks(
+  member: EtcdMember,
+  request: RangeRequest,
+  serializable: boolean,
+  caller: QueryCaller,
+  send: (entries: readonly KeyEntry[]) => Promise<void>,
+): Promise<RangeAnswer> {
+  let { revision } = request
+  let storeRevision = 0
+  const read = async (part: Partial<RangeRequest>) => {
+    const query = { type: 'scan', request: { ...request, ...part, revision }, maxBytes: CHUNK_BYTES, caller } as const
+    // After the first read this member has the revision, so the others need no ReadIndex round.
+    const answer = await (await member.read(query, serializable || storeRevision > 0)).answer.catch(rethrow)
+    storeRevision ||= answer.revision
+    revision ||= answer.revision
+    return resultOf(answer)
+  }
+  const limit = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit
+  let sent = 0
+  let more = true
+  for (let rest: KeyRange | null = request; rest !== null && more && sent < limit; ) {
+    const chunk = await read({ key: rest.key, rangeEnd: rest.rangeEnd, limit: Math.min(CHUNK_PAIRS, limit - sent), counted: false })
+    const last = chunk.entries.at(-1)
+    more = chunk.more
+    if (last === undefined) break
+    sent += chunk.entries.length
+    rest = restOf(request, keyFromString(last.key), request.descending)
+    await send(chunk.entries)
+  }
+  const count = more || isFiltered(request) ? (await read({ countOnly: true })).count : sent
+  return { type: 'range', revision: storeRevision, refusal: null, result: { entries: [], more, count } }
+}
