@@ -34,6 +34,14 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   readonly deadlineMs?: number
   /** The log size that triggers a snapshot, in bytes; -1 = never. Default 64 MiB. */
   readonly maxLogBytes?: number
+  /** The disk space for old revisions, in bytes; at least 1 MiB. Default: 2 GiB, or no limit with `autoCompaction`. */
+  readonly maxHistoryBytes?: number
+  /** The history to keep: a period of at least a second, or a number of revisions. Default: 15 minutes and 100,000 revisions. */
+  readonly autoCompaction?:
+    | { readonly mode: 'periodic'; readonly retentionMs: number }
+    | { readonly mode: 'revision'; readonly retention: number }
+  /** The size of keys and history, in bytes, above which writes that add data fail with NO_SPACE. Default, 0 or -1: no quota. */
+  readonly quotaBackendBytes?: number
   /** The most conditions, and the most operations per branch, in a transaction. At most 1024. Default 128. */
   readonly maxTxnOperations?: number
   /** `host:port` at which this instance serves `connect`, `balsactl`, the etcd API, metrics and the console. Default: none. */
@@ -55,7 +63,7 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
 }
 
 const CLUSTER_ONLY = ['id', 'members', 'joinAs', 'join', 'listen', 'secret', 'previousSecret', 'tls', 'tlsFiles', 'clusterToken'] as const
-const TUNING = ['maxLogBytes', 'maxTxnOperations', 'maxClusterVersion', 'insecure'] as const
+const TUNING = ['maxLogBytes', 'maxHistoryBytes', 'maxTxnOperations', 'maxClusterVersion', 'insecure'] as const
 
 const OPTIONS: OptionKinds<OpenStoreOptions> = {
   dataDir: 'string',
@@ -66,6 +74,9 @@ const OPTIONS: OptionKinds<OpenStoreOptions> = {
   openTimeoutMs: 'number',
   deadlineMs: 'number',
   maxLogBytes: 'number',
+  maxHistoryBytes: 'number',
+  autoCompaction: 'object',
+  quotaBackendBytes: 'number',
   maxTxnOperations: 'number',
   clientAddress: 'string',
   clientListen: 'string',
@@ -82,6 +93,11 @@ const HEARTBEATS_PER_TIMEOUT = 5
 /** A single node has no rival, so a short timeout only makes it open sooner. */
 const SINGLE_NODE_TIMING = { electionTimeoutMs: 50, heartbeatIntervalMs: 25 }
 
+const MIN_HISTORY_BYTES = 1024 * 1024
+const MIN_RETENTION_MS = 1000
+
+type SpaceLimits = Pick<MemberOptions, 'autoCompaction' | 'quotaBackendBytes'>
+
 /** Validated options as plain data, which can be sent to a worker thread. */
 export interface StoreSettings {
   readonly dataDir: string
@@ -95,7 +111,7 @@ export interface StoreSettings {
   } | null
   readonly openTimeoutMs: number
   readonly waitForDataDirMs: number | undefined
-  readonly tuning: Pick<MemberOptions, (typeof TUNING)[number] | 'electionTimeoutMs' | 'heartbeatIntervalMs'>
+  readonly tuning: Pick<MemberOptions, (typeof TUNING)[number] | keyof SpaceLimits | 'electionTimeoutMs' | 'heartbeatIntervalMs'>
 }
 
 /** Throws INVALID, CONFIG or DATA_DIRECTORY. */
@@ -118,8 +134,35 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
       ...(electionTimeoutMs === undefined
         ? {}
         : { electionTimeoutMs, heartbeatIntervalMs: Math.ceil(electionTimeoutMs / HEARTBEATS_PER_TIMEOUT) }),
+      ...readSpaceLimits(options),
       ...Object.fromEntries(TUNING.filter((name) => options[name] !== undefined).map((name) => [name, options[name]])),
     },
+  }
+}
+
+function requireInteger(name: string, value: number | undefined, min: number): number {
+  if (value !== undefined && Number.isSafeInteger(value) && value >= min) return value
+  throw new BalsaError('INVALID', `openStore: ${name} must be an integer of at least ${min}, not ${value}`)
+}
+
+/** The ranges are those of balsad's flags. Infinity also means no limit. */
+function readSpaceLimits({ maxHistoryBytes, autoCompaction, quotaBackendBytes = 0 }: OpenStoreOptions): SpaceLimits {
+  if (maxHistoryBytes !== undefined && maxHistoryBytes !== Infinity) requireInteger('maxHistoryBytes', maxHistoryBytes, MIN_HISTORY_BYTES)
+  const hasQuota = quotaBackendBytes !== Infinity && requireInteger('quotaBackendBytes', quotaBackendBytes, -1) > 0
+  return { ...(hasQuota ? { quotaBackendBytes } : {}), autoCompaction: autoCompaction === undefined ? null : readRetention(autoCompaction) }
+}
+
+function readRetention(setting: NonNullable<MemberOptions['autoCompaction']>): NonNullable<MemberOptions['autoCompaction']> {
+  const call = 'openStore: autoCompaction'
+  switch (setting.mode) {
+    case 'periodic':
+      checkOptions(call, setting, { mode: 'string', retentionMs: 'number' })
+      return { mode: 'periodic', retentionMs: requireInteger('autoCompaction.retentionMs', setting.retentionMs, MIN_RETENTION_MS) }
+    case 'revision':
+      checkOptions(call, setting, { mode: 'string', retention: 'number' })
+      return { mode: 'revision', retention: requireInteger('autoCompaction.retention', setting.retention, 1) }
+    default:
+      throw new BalsaError('INVALID', `${call}.mode must be 'periodic' or 'revision'`)
   }
 }
 

@@ -144,7 +144,7 @@ export class LeaderDuty {
     if (cutRevision <= this.#loggedCut.revision || clock.now() - this.#loggedCut.atMs < MINUTE_MS) return
     this.#loggedCut = { atMs: clock.now(), revision: cutRevision }
     const remedy = hasRule(clusterVersion, 'historyRetention')
-      ? 'raise --max-history-bytes to keep more'
+      ? 'raise --max-history-bytes (maxHistoryBytes) to keep more'
       : 'the limit is fixed until the cluster version is 2'
     logger?.warn(
       { compactedRevision: cutRevision, maxHistoryBytes: maxBytes },

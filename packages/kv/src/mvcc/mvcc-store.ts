@@ -102,7 +102,9 @@ export class MvccStore {
 
   /** When the leader should propose an `advance`, in cluster time, though nobody else writes; 0 = at once, null = never. */
   advanceAfter(timeMs: number): number | null {
-    if (this.#counters.sweepFrom !== null) return 0
+    const { sweepFrom, historyBytes, cluster, compactedRevision, revision } = this.#counters
+    // A new leader may have lowered the size limit, and only a command applies it.
+    if (sweepFrom !== null || (historyBytes > cluster.maxHistoryBytes && compactedRevision < revision)) return 0
     const deadline = this.#leases.earliestMs(this.backend, downtimeOf(this.#counters.cluster))
     if (deadline === null) return null
     return hasRule(this.#counters.cluster.version, 'leaseCheckpoints') ? Math.min(deadline + 1, timeMs + LEASE_CHECKPOINT_MS) : deadline + 1

@@ -1,0 +1,46 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { openStore } from '../open-store.js'
+import { type OpenStoreOptions, readStoreOptions } from './store-options.js'
+
+const MIB = 1024 * 1024
+const PATIENT = { timeout: 60_000 }
+
+it.each<[object, string]>([
+  [{ maxHistoryBytes: 1000 }, 'maxHistoryBytes must be an integer of at least 1048576'],
+  [{ quotaBackendBytes: -2 }, 'quotaBackendBytes must be an integer'],
+  [{ autoCompaction: '1h' }, 'autoCompaction must be of type object'],
+  [{ autoCompaction: { retentionMs: 5000 } }, "mode must be 'periodic' or 'revision'"],
+  [{ autoCompaction: { mode: 'periodic', retention: 5 } }, 'did you mean retentionMs'],
+  [{ autoCompaction: { mode: 'periodic', retentionMs: 5 } }, 'at least 1000'],
+  [{ autoCompaction: { mode: 'revision' } }, 'retention must be an integer'],
+])('refuses %o', (options, message) => {
+  expect(() => readStoreOptions({ dataDir: 'data', ...options })).toThrow(message)
+})
+
+it('applies the quota, and a lower history limit or a retention without a further write', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'balsa-limits-'))
+  onTestFinished(() => rm(dataDir, { recursive: true }))
+  const open = async (options: Partial<OpenStoreOptions>) => {
+    const store = await openStore({ dataDir, deadlineMs: PATIENT.timeout, ...options })
+    onTestFinished(() => store.close())
+    return store
+  }
+  const outcomeOf = (call: Promise<unknown>) => call.then(() => 'done').catch(({ code }: { code: string }) => code)
+  const revisions: number[] = []
+  let store = await open({ quotaBackendBytes: 2 * MIB })
+  const put = async () => revisions.push((await store.put('key', new Uint8Array(MIB / 2))).modRevision)
+  await Promise.all(Array.from({ length: 8 }, () => outcomeOf(put())))
+  await expect.poll(() => outcomeOf(store.put('other', '')), PATIENT).toBe('NO_SPACE')
+  await store.close()
+  store = await open({ maxHistoryBytes: MIB })
+  await expect.poll(() => outcomeOf(store.get('key', { revision: Math.min(...revisions) })), PATIENT).toBe('COMPACTED')
+  await expect.poll(() => outcomeOf(store.put('other', '')), PATIENT).toBe('done')
+  const { modRevision } = await store.put('other', '')
+  await store.put('other', 'newer')
+  await store.close()
+  store = await open({ autoCompaction: { mode: 'periodic', retentionMs: 1000 } })
+  await expect.poll(() => outcomeOf(store.get('other', { revision: modRevision })), PATIENT).toBe('COMPACTED')
+})
