@@ -1,7 +1,7 @@
-import { MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { ManualClock, MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { expect, test } from 'vitest'
 import type { Engine } from './engine.js'
-import { diskBytes, dump, forSeeds, idle, open, pathsOf, TINY } from './engine.test-support.js'
+import { diskBytes, dump, forSeeds, idle, open, pathsOf, stillClock, TINY } from './engine.test-support.js'
 
 /** The default proportions, 4,096 times smaller. */
 const SLACK_BYTES = 16_384
@@ -57,6 +57,21 @@ test('without free space nothing is copied, and a defragmentation is refused', a
   freeBytes = 200_000
   await engine.defragment()
   expect(engine.totalBytes).toBeLessThan(1.1 * engine.usedBytes)
+})
+
+test('reclamation that had no room resumes without a further write', async () => {
+  let freeBytes = 0
+  const timers = new ManualClock()
+  const clock = { ...stillClock(), setTimer: timers.setTimer.bind(timers) }
+  const engine = await open(new MemoryFileSystem(), { limits, clock, freeBytes: async () => freeBytes })
+  await churn(engine, new SeededRandom(1), 4 * KEYS)
+  await engine.flush()
+  await timers.advanceAsync(20_000)
+  const bytesBefore = engine.totalBytes
+  freeBytes = 1_000_000
+  await timers.advanceAsync(20_000)
+  await idle()
+  expect(engine.totalBytes).toBeLessThan(bytesBefore - SLACK_BYTES)
 })
 
 test('many restarts do not leave many files', async () => {

@@ -4,7 +4,7 @@
  * The shares below keep the files within twice the live bytes, plus a few times `slackBytes`: a pass starts at half the live bytes in
  * garbage, copies at most a fifth of them, and, once it is late, lets writers add less than it will free.
  */
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, type Timer } from '@balsa/raft'
 import { hasCode, stopped } from '../context.js'
 import type { Segment } from '../files/segment.js'
 import type { State } from '../state.js'
@@ -46,6 +46,7 @@ export class Reclaimer {
   #pass: Pass | null = null
   /** Jobs run one at a time. */
   #queue: Promise<unknown> = Promise.resolve()
+  #retry: Timer | null = null
   #isScheduled = false
   #hasConsidered = false
   #isLate = false
@@ -91,7 +92,13 @@ export class Reclaimer {
     this.#isScheduled = true
     const job = async (): Promise<void> => {
       this.#isScheduled = false
-      await this.#empty(await this.#affordable(this.#candidates()))
+      const candidates = this.#candidates()
+      const victims = await this.#affordable(candidates)
+      this.#retry?.cancel()
+      // A quiet store has no further checkpoint that would notice new free space.
+      if (victims.length === 0 && candidates.length > 0 && !this.#isStopped)
+        this.#retry = context.clock.setTimer(context.limits.maxDelayMs, () => this.consider())
+      await this.#empty(victims)
     }
     this.#enqueue(job).catch((error: unknown) => hasCode(error, 'STOPPED') || context.fail(error))
   }
@@ -189,6 +196,7 @@ export class Reclaimer {
 
   async stop(): Promise<void> {
     this.#isStopped = true
+    this.#retry?.cancel()
     this.#state.context.notify()
     await this.#queue
   }

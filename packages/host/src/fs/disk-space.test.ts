@@ -7,3 +7,8 @@ it('is a number where there is a directory, and unknown elsewhere', () => {
   expect(freeDiskBytes(tmpdir())).toBeGreaterThan(0)
   expect(freeDiskBytes(join(tmpdir(), 'balsa-there-is-none'))).toBeNull()
 })
+
+it('tells a full file system from one that reports no size', () => {
+  expect(freeDiskBytes('', () => ({ bavail: 0, blocks: 100, bsize: 4096 }))).toBe(0)
+  expect(freeDiskBytes('', () => ({ bavail: 0, blocks: 0, bsize: 4096 }))).toBeNull()
+})

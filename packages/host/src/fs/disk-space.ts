@@ -1,10 +1,13 @@
 import { statfsSync } from 'node:fs'
 
+type Statfs = (path: string) => { readonly bavail: number; readonly blocks: number; readonly bsize: number }
+
 /** Bytes that this process may still write to the file system of a directory; null when the system does not say. */
-export function freeDiskBytes(directory: string): number | null {
+export function freeDiskBytes(directory: string, statfs: Statfs = statfsSync): number | null {
   try {
-    const { bavail, bsize } = statfsSync(directory)
-    return bavail * bsize
+    const { bavail, blocks, bsize } = statfs(directory)
+    // A file system without a fixed size, such as ramfs or many on FUSE, reports zeros. That does not mean that it is full.
+    return blocks === 0 || bsize === 0 ? null : bavail * bsize
   } catch {
     return null
   }
