@@ -27,9 +27,9 @@ after(() => {
 })
 
 /** @param {string} path */
-function mount(path) {
+function mount(path, mebibytes = 200) {
   mkdirSync(path, { recursive: true, mode: 0o700 })
-  return spawnSync(MOUNT, ['-t', 'tmpfs', '-o', 'mode=700,size=200m', 'tmpfs', path]).status === 0 && mounted.push(path) > 0
+  return spawnSync(MOUNT, ['-t', 'tmpfs', '-o', `mode=700,size=${mebibytes}m`, 'tmpfs', path]).status === 0 && mounted.push(path) > 0
 }
 
 /** Takes all free space. Returns a function that frees it. @param {string} path */
@@ -215,4 +215,35 @@ test('balsad waits for space at start, live but not ready, and stops cleanly whi
   await cluster.start(member)
   await cluster.ready(member)
   assert.ok((await page('/v3/kv/range', { method: 'POST', body: '{"key":"aw=="}' })).includes(btoa(valueOf(1))))
+})
+
+test('history gives way on a small disk, and a store full of live keys can delete them, also after a restart', {
+  skip,
+}, async (context) => {
+  const dataDir = join(root, 'history')
+  mount(dataDir, 256)
+  /** @type {string[]} */
+  const warnings = []
+  const ignore = () => undefined
+  const logger = { debug: ignore, info: ignore, error: ignore, warn: (/** @type {object} */ _, text = '') => void warnings.push(text) }
+  const open = () => openStore({ dataDir, logger, deadlineMs: 60_000 })
+  let store = await open()
+  context.after(() => store.close())
+  const value = Buffer.alloc(MIB, 'x')
+  // A tmpfs can fill faster than any disk, so a write may be refused while the member frees space.
+  const put = (/** @type {string} */ key) => until(() => store.put(key, value).catch(() => null), { what: `space for ${key}` })
+  for (let at = 0; at < 300; at++) await put('same')
+  assert.match(warnings.join(), /compacted the history early/)
+  let count = 0
+  const fillWithKeys = async () => {
+    for (;;) await store.put(`key${count++}`, value)
+  }
+  await assert.rejects(fillWithKeys(), FULL)
+  await store.delete('key0')
+  await store.close()
+  store = await open()
+  await assert.rejects(fillWithKeys(), FULL)
+  for (let at = 1; at < count; at++) await store.delete(`key${at}`)
+  for (let at = 0; at < 30; at++) await put(`again${at}`)
+  assert.equal((await store.get('same'))?.value.length, MIB)
 })

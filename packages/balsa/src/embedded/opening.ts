@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
 import { type Logger, SILENT_LOGGER } from '@balsa/server'
+import { HISTORY_GAVE_WAY } from '@balsa/service/internal'
 
 /** How the opening of a member talks to its caller. */
 export interface OpenContext {
@@ -14,13 +15,16 @@ export interface OpenContext {
 export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
   warn: (_, message) => {
-    if (message.startsWith('repair:')) warn(message)
+    if (message.startsWith('repair:') || message === HISTORY_GAVE_WAY) warn(message)
   },
 })
 
 /** The default logger of a cluster member. It may wait long for peers or disk space, which must not happen silently. */
 export const errorsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
+  warn: (_, message) => {
+    if (message === HISTORY_GAVE_WAY) warn(message)
+  },
   error: (fields, message) => warn(`${message} ${JSON.stringify(fields)}`),
 })
 

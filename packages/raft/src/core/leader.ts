@@ -121,18 +121,21 @@ export function configurationChanged(state: CoreState): void {
   confirmReads(state, leadership)
 }
 
+const isAdmittedWhenFull = (state: CoreState, { type, payload }: Proposal): boolean =>
+  type === EntryType.command && state.options.disk?.admits?.(payload) === true
+
 export function propose(state: CoreState, leadership: Leadership, proposals: readonly Proposal[]): void {
   const full = fullDiskRefusal(state, leadership)
-  if (full !== null) {
-    for (const { ref } of proposals) state.proposalOutcome({ ref, refused: full, leaderId: state.id })
-    return
-  }
   const { logCacheBytes, maxUncommittedBytes } = state.options
   const accepted: Proposal[] = []
   let bytes = leadership.uncommittedBytes
   // Followers can commit without the leader's disk, but unwritten entries stay in memory. Written ones take at most half of this limit.
   const isDiskBehind = state.log.cacheBytes > 2 * (logCacheBytes + maxUncommittedBytes)
   for (const proposal of proposals) {
+    if (full !== null && !(full === 'NO_SPACE' && isAdmittedWhenFull(state, proposal))) {
+      state.proposalOutcome({ ref: proposal.ref, refused: full, leaderId: state.id })
+      continue
+    }
     // A proposal above the limit is accepted if nothing else is uncommitted. Otherwise it could never be appended.
     const overloaded = isDiskBehind || (bytes > 0 && bytes + proposal.payload.length > maxUncommittedBytes)
     const refused = overloaded

@@ -76,8 +76,11 @@ export interface CoreOptions {
   readonly retryMs?: number
   /** The minimum time between two appends to a follower that is caught up. Entries proposed meanwhile are batched. 0: no delay. */
   readonly appendIntervalMs?: number
-  /** While `isFull`, the member reports itself as slow; a leader refuses proposals and transfers leadership. Default: none (null). */
-  readonly disk?: { readonly isFull: boolean } | null
+  /**
+   * While `isFull`, the member reports itself as slow; a leader transfers leadership, and refuses all commands but those that the disk
+   * `admits`. Default: none (null).
+   */
+  readonly disk?: { readonly isFull: boolean; admits?(command: Uint8Array): boolean } | null
 }
 
 export type ResolvedCoreOptions = Required<CoreOptions>

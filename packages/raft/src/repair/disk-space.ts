@@ -14,7 +14,7 @@ export const isDiskFull = (error: unknown): error is BalsaError => error instanc
 /** What a client is told while the disk is full. */
 export const diskFullRefusal = (): BalsaError =>
   new BalsaError('NO_SPACE', 'write refused: the disk of the data directory is full, on this member or on one that the quorum needs', {
-    hint: 'Free space on that disk; balsactl doctor names the member. Writes resume automatically.',
+    hint: 'Free space on that disk, or delete keys; balsactl doctor names the member. Writes resume automatically.',
   })
 
 /** The process or the system is out of file descriptors. The failed call has had no effect. */
@@ -31,6 +31,7 @@ export class Shortage {
   readonly #onChange: (error: BalsaError | null) => void
   readonly #sleepers = new Set<() => void>()
   #blocked = 0
+  #declared = 0
   #waits = false
 
   /** `onChange` gets the error when the first operation is blocked, and null when the last one has succeeded. */
@@ -42,6 +43,21 @@ export class Shortage {
 
   get isFull(): boolean {
     return this.#blocked > 0
+  }
+
+  /** Whether an operation is waiting, as opposed to a shortage that was only declared. */
+  get isBlocked(): boolean {
+    return this.#blocked > this.#declared
+  }
+
+  /** Counts the resource as exhausted until the returned function is called, once. */
+  declare(error: BalsaError): () => void {
+    this.#declared++
+    if (this.#blocked++ === 0) this.#onChange(error)
+    return () => {
+      this.#declared--
+      if (--this.#blocked === 0 && this.#waits) this.#onChange(null)
+    }
   }
 
   /** True between `start` and `close`. At other times the error reaches the caller, so that neither a start nor a stop hangs. */
@@ -91,6 +107,9 @@ export class Shortage {
 }
 
 export class DiskSpace extends Shortage {
+  /** Whether a leader accepts this command although a disk is full. Set by a state machine that can free space. */
+  admits: (command: Uint8Array) => boolean = () => false
+
   /** `onChange` gets the error when the first write is blocked, and null when the last one has succeeded. */
   constructor(clock: Clock, onChange: (error: BalsaError | null) => void) {
     super(clock, onChange, isDiskFull)

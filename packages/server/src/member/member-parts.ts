@@ -14,6 +14,7 @@ import {
   waitingForDescriptors,
 } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
+import { DiskReserve } from '@balsa/service/internal'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
@@ -47,6 +48,7 @@ interface MemberHost {
   readonly logger: Logger
   readonly health: StorageHealth
   readonly directory: string
+  readonly reserve: DiskReserve
 }
 
 /** The components below the service: log, state machine, peer transport and replica. */
@@ -86,7 +88,10 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   const lock = await whenUnlocked(given, warn, () => whileOpening(() => lockDirectory(given, health)))
   const clients = hasClientPort(options) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
   if (hasPeerPort(options)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
-  const host = { ...ports, options, logger, health, directory: lock.path }
+  const reserve = new DiskReserve(fileSystem, lock.path, ports.random)
+  // After a crash, the start may need its space.
+  await reserve.release()
+  const host = { ...ports, options, logger, health, reserve, directory: lock.path }
   const newest: Newest = {}
   const lifecycle = new Lifecycle(
     {

@@ -1,7 +1,8 @@
-import { crc32, dialerFor } from '@balsa/host'
+import { crc32, dialerFor, freeDiskBytes } from '@balsa/host'
 import { type BalsaError, isDamage, type MembershipChange } from '@balsa/raft'
 import type { MemberFront, RunContext } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, MemberService, type Readiness } from '@balsa/service'
+import { DiskKeeper } from '@balsa/service/internal'
 import { Doorkeeper } from '../auth/doorkeeper.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
 import type { Parts } from './member-parts.js'
@@ -14,6 +15,8 @@ export class RunningMember implements MemberFront {
   readonly parts: Parts
   readonly service: MemberService
   readonly doorkeeper: Doorkeeper
+  /** Null if the caller supplied the state machine. */
+  readonly #disk: DiskKeeper | null
   #endpoint: ClientEndpoint | null = null
   #fatal: BalsaError | null = null
 
@@ -30,6 +33,7 @@ export class RunningMember implements MemberFront {
     })
     this.service = this.#createService()
     parts.hooks.service = this.service
+    this.#disk = parts.backend === undefined ? null : this.#keepDisk()
   }
 
   static async start(parts: Parts, context: RunContext): Promise<RunningMember> {
@@ -50,6 +54,7 @@ export class RunningMember implements MemberFront {
 
   stopping(error: BalsaError | null): void {
     this.#fatal ??= error
+    void this.#disk?.stop()
     this.service.beginShutdown()
   }
 
@@ -59,6 +64,7 @@ export class RunningMember implements MemberFront {
 
   async #close(): Promise<void> {
     this.service.beginShutdown()
+    await this.#disk?.stop()
     await this.#endpoint?.close()
     this.service.close()
     await this.doorkeeper.close()
@@ -77,10 +83,22 @@ export class RunningMember implements MemberFront {
     await this.#endpoint.listen()
   }
 
+  #keepDisk(): DiskKeeper {
+    const { clock, options, health, directory } = this.parts
+    return new DiskKeeper({
+      ...this.parts,
+      space: health.space,
+      freeBytes: () => freeDiskBytes(directory),
+      compact: (revision) =>
+        this.service.store.execute({ type: 'compact', stamp: null, revision }, { untilMs: clock.now() + options.requestTimeoutMs }),
+    })
+  }
+
   #createService(): MemberService {
     const { options, clock, random, replica, machine, metrics, logger, transport } = this.parts
     const { limits, warning } = withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, ...options.clientLimits }, openFileLimit())
     if (warning !== null && hasClientPort(options)) logger.warn({}, warning)
+    const isStuck = (): boolean => this.#disk?.isStuck ?? this.parts.health.space.isFull
     return new MemberService({
       ...options,
       replica,
@@ -90,7 +108,11 @@ export class RunningMember implements MemberFront {
       crc32,
       metrics,
       version: VERSION,
-      disk: this.parts.health.space,
+      disk: {
+        get isFull() {
+          return isStuck()
+        },
+      },
       authenticator: this.doorkeeper,
       clientLimits: limits,
       clientAddress: () => options.advertiseClient ?? this.clientAddress,
