@@ -131,14 +131,15 @@ describe('sessions', () => {
 
   it('are never asked to keep more answers than they can: one stuck write holds the others back', async () => {
     const cluster = new ScriptedCluster()
+    cluster.raiseVersion(4)
     const client = cluster.client({ attemptTimeoutMs: 50_000, maxInFlight: 100 })
     await cluster.settle(client.put('k', 'v'))
     let stuck = 0
-    cluster.script((request) => (kindOf(request) === 'append' ? (stuck++, 'ignore') : 'serve'))
+    cluster.script((request) => (kindOf(request) === 'append' ? (stuck++, 'executeMutely') : 'serve'))
     const slow = cluster.outcome(client.append('stuck', 'x', { deadlineMs: 20_000 }))
     const puts = Array.from({ length: 6000 }, (_, at) => cluster.outcome(client.put('k', `${at}`, { deadlineMs: 30_000 })))
     cluster.clock.advance(15_000)
-    expect(stats(cluster).sessionResults).toBe(4095)
+    expect(stats(cluster).sessionResults).toBe(4096)
     expect(await cluster.settle(slow)).toBe('OUTCOME_UNKNOWN unknown')
     const outcomes = await cluster.settle(Promise.all(puts))
     expect(outcomes.filter((outcome) => typeof outcome === 'string')).toEqual([])

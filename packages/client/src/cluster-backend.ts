@@ -1,4 +1,5 @@
 import { type BalsaError, type Clock, type Crc32, type Dialer, type ErrorCode, formatId, type Random } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type {
   Attempt,
   AttemptHandlers,
@@ -117,6 +118,10 @@ export class ClusterBackend implements StoreBackend {
   /** The highest that a member has announced with a response. */
   get clusterVersion(): number | undefined {
     return this.#clusterVersion
+  }
+
+  get checksOrder(): boolean {
+    return hasRule(this.#clusterVersion ?? 1, 'orderedWrites')
   }
 
   /** Configured members and those that hints have named. */

@@ -20,6 +20,7 @@ import {
   type DecodedRequest,
   type Credentials,
   decodeRequest,
+  encodeCommand,
   type KvAnswer,
   KvStateMachine,
   MAX_CLIENT_FRAME_BYTES,
@@ -271,6 +272,12 @@ export class ScriptedCluster {
   /** Makes every member react in this way. */
   script(script: (request: DecodedRequest) => Reaction): void {
     for (const member of this.members.values()) member.script = script
+  }
+
+  /** Call this before a client connects. */
+  raiseVersion(version: number): void {
+    this.execute(encodeCommand({ type: 'epoch', clusterVersion: version, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
+    for (const member of this.members.values()) member.welcome = { cluster: { version, maxVersion: version, epoch: { number: 1, id: 1 } } }
   }
 
   /** All members restart with empty state and the same cluster id. */

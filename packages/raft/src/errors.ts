@@ -42,6 +42,8 @@ export const ERROR_FAMILIES = {
   SESSION_LIMIT: 'refused',
   /** The sequence number is below `firstUnanswered`: the client has already acknowledged its result. */
   STALE_REQUEST: 'refused',
+  /** An earlier write of the session has not been applied yet. The store sends the write again by itself. */
+  OUT_OF_ORDER: 'refused',
   /** The condition of a conditional write does not hold. */
   COMPARE_FAILED: 'refused',
   /** The write's fencing token belongs to a lock or leadership that the client has lost. Stop the work that it protects. */

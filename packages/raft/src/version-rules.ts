@@ -59,6 +59,12 @@ export const RULE_VERSIONS = {
   guardedCommands: 4,
   /** The auth change `raiseRevision`, by which a password change ends JWTs that have no fingerprint. */
   raisedAuthRevision: 4,
+  /** A session's write can ask to be refused until the one before it has been applied. */
+  orderedWrites: 4,
+  /** The ranges of a transaction that writes skip expired keys. */
+  hiddenExpiredKeys: 4,
+  /** Native protocol: every member reports a watch's position on request. */
+  watchProgressRequests: 4,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

@@ -137,6 +137,7 @@ export class MemberService {
         propose: async (encoded) => ({ result: await store.execute(decodeCommand(encoded), { untilMs, encoded }) }),
         readWithAge: (query, mode) => store.readWithAge(query, { ...mode, untilMs }),
         watches: store.watches,
+        clusterVersion: () => this.#settings.machine.clusterVersion,
         closed: replica.closed.then((error) => error ?? new BalsaError('STOPPED', 'this member has stopped')),
       },
       clock,

@@ -192,7 +192,7 @@ describe('EmbeddedStore', () => {
     await settle(store.put('a', '1'))
     await settle(store.compact((await settle(store.put('a', '2'))).revision))
     const events = store.watch('a', { fromRevision: 2 })[Symbol.asyncIterator]()
-    clock.step()
+    clock.runDue()
     await new Promise((resolve) => setImmediate(resolve))
     async function theProgram(): Promise<void> {
       await events.next()

@@ -21,6 +21,8 @@ export interface EmbeddedReplica {
   readWithAge(query: KvQuery, options: ReadMode): Promise<{ readonly answer: KvAnswer; readonly ageMs: number }>
   /** Resolves to the fatal error when one stops it. Without it, watches do not learn of the failure. */
   readonly closed?: Promise<BalsaError | null>
+  /** Returns the applied cluster version. Without it, the store assumes that the state machine cannot check the order of writes. */
+  clusterVersion?(): number
 }
 
 export interface EmbeddedStoreOptions extends Omit<SessionStoreOptions, 'attemptTimeoutMs'> {
@@ -73,6 +75,10 @@ export class DirectChannel implements LocalChannel {
 
   get usable(): boolean {
     return this.#fatal === null
+  }
+
+  get cluster(): { readonly version: number } {
+    return { version: this.#replica.clusterVersion?.() ?? 1 }
   }
 
   request(request: StoreRequest, handlers: Parameters<LocalChannel['request']>[1]): Pick<Attempt, 'cancel'> {

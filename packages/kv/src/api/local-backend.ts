@@ -1,4 +1,5 @@
 import { BalsaError, type Clock, type Random } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest, WatchAttempt, WatchHandlers } from './calls/backend.js'
 import type { WatchRequest } from '../watch/types.js'
 
@@ -6,6 +7,8 @@ import type { WatchRequest } from '../watch/types.js'
 export interface LocalChannel {
   /** False once the channel has ended and should be replaced. */
   readonly usable: boolean
+  /** The cluster version that the member had applied at its last response, or later. */
+  readonly cluster?: { readonly version: number } | null
   request(
     request: StoreRequest,
     handlers: { onAnswer(answer: StoreAnswer): void; onError(error: BalsaError): void },
@@ -65,6 +68,10 @@ export class LocalBackend implements StoreBackend {
       this.#mayReopen = false
       this.#fatal = error
     })
+  }
+
+  get checksOrder(): boolean {
+    return hasRule(this.#channel?.cluster?.version ?? 1, 'orderedWrites')
   }
 
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {

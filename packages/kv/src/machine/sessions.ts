@@ -248,6 +248,8 @@ export class SessionTable {
     if (stamp.sequence < session.firstUnanswered) return { refused: 'STALE_REQUEST' }
     const answer = session.results.get(stamp.sequence)
     if (answer !== undefined) return { answer }
+    const isNext = stamp.sequence === session.firstUnanswered || session.results.has(stamp.sequence - 1)
+    if (stamp.isOrdered === true && !isNext) return { refused: 'OUT_OF_ORDER' }
     if (session.results.size >= this.#limits.sessionResults) return { refused: 'SESSION_LIMIT' }
     return this.#results < this.#limits.results || this.#endHoarder(session) ? 'execute' : { refused: 'SESSION_LIMIT' }
   }

@@ -25,6 +25,7 @@
  *     as            string user | u8 kind | body: any of these, asked for by a user ('' = by the members themselves)
  *     stamp         varint session (0 = none) | when there is one: varint sequence | varint firstUnanswered
  *
+ * A write with an ordered stamp has format 12, and the same kind and body as without one.
  * A command is always written in the oldest format that can express it, so that new clients work with old members. A member that meets
  * an unknown format or kind must stop: skipping the command would be a silent divergence.
  */
@@ -76,6 +77,8 @@ export interface WriteStamp {
   /** 1, 2, 3 ... within the session; the same for every attempt of one write. */
   readonly sequence: number
   readonly firstUnanswered: number
+  /** The write is refused with OUT_OF_ORDER while the one before it has no result and is not below `firstUnanswered`. */
+  readonly isOrdered?: boolean
 }
 
 /** What must hold for a compareAndPut to write. At least one of the two is given; both given must both hold. */
@@ -261,6 +264,7 @@ export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES
 /** The lowest cluster version whose members can apply the command. */
 export function requiredVersion(command: Command): number {
   const { type } = command
+  if ('stamp' in command && command.stamp?.isOrdered === true) return RULE_VERSIONS.orderedWrites
   if (type === 'clock' || isExpiringPut(command) || (type === 'txn' && hasTtl(command.txn))) return RULE_VERSIONS.keyExpiry
   if (type === 'auth' && command.change.type === 'raiseRevision') return RULE_VERSIONS.raisedAuthRevision
   if (type === 'acquire') return RULE_VERSIONS.lockCommand
@@ -395,15 +399,20 @@ export function decodeCommand(bytes: Uint8Array): Command {
   const user = first === Kind.as ? reader.string('user') : undefined
   const kind = user === undefined ? first : reader.u8('kind')
   if (kind === Kind.as) reader.fail('kind', 'one user in place of another')
+  const version = format - formatOf(0)
+  const isOrdered = version === RULE_VERSIONS.orderedWrites && kind !== Kind.auth
+  const command = decoderOf(isOrdered ? firstVersionOf(kind) : version)(reader, kind)
+  if (isOrdered && 'stamp' in command && command.stamp !== null) (command.stamp as { isOrdered?: boolean }).isOrdered = true
   // Each command has one format. A client's bytes enter the log as they are, so any other format would stop older members.
-  if (format === formatOf(4) && kind !== Kind.auth) throw unsupported(`command kind ${kind} in format ${format}`)
-  const decode = format === formatOf(2) ? decodeVersion2 : format === formatOf(3) ? decodeVersion3 : decodeBody
-  const command = decode(reader, kind)
-  if (kind === Kind.txn && format !== formatOf(requiredVersion(command))) throw unsupported(`this transaction in format ${format}`)
-  if (kind === Kind.auth && format !== formatOf(requiredVersion(command))) throw unsupported(`this auth change in format ${format}`)
+  if (version !== requiredVersion(command)) throw unsupported(`this ${command.type} command in format ${format}`)
   reader.end()
   return user === undefined ? command : { ...command, user }
 }
+
+const decoderOf = (version: number): typeof decodeBody => (version === 2 ? decodeVersion2 : version === 3 ? decodeVersion3 : decodeBody)
+
+/** The cluster version that introduced a kind. */
+const firstVersionOf = (kind: number): number => (kind >= Kind.expiringPut ? 3 : kind >= Kind.epoch ? 2 : 1)
 
 const unsupported = (subject: string): BalsaError =>
   new BalsaError('VERSION_MISMATCH', `${subject} is not supported by this release`, { hint: 'Upgrade all members of the cluster.' })

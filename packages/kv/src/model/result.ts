@@ -40,6 +40,7 @@ export const REFUSAL_CODES = [
   'NOT_GRANTED',
   'ROOT_REQUIRED',
   'FEATURE_UNAVAILABLE',
+  'OUT_OF_ORDER',
 ] as const satisfies readonly ErrorCode[]
 export type RefusalCode = (typeof REFUSAL_CODES)[number]
 

@@ -188,5 +188,5 @@ export class DowntimeCounter {
 /** The first expiring key waits too: a process that writes it and exits must leave the time in the log. */
 function setsTtl(command: Command | null): boolean {
   if (command?.type === 'increment') return command.ttlMs > 0
-  return (command?.type === 'put' || command?.type === 'txn') && hasRule(requiredVersion(command), 'keyExpiry')
+  return (command?.type === 'put' || command?.type === 'txn') && hasRule(requiredVersion({ ...command, stamp: null }), 'keyExpiry')
 }

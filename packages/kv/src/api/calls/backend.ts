@@ -80,6 +80,8 @@ export interface StoreBackend {
   readonly hasAdjustableLimits?: boolean
   /** The cluster version, if known. Calls avoid commands that need a higher one, instead of trying them first. */
   readonly clusterVersion?: number | undefined
+  /** Whether the cluster is known to check the order of a session's writes. Absent for a server that has no sessions. */
+  readonly checksOrder?: boolean
   /** Begins one attempt. At most one of the handlers is called, once; never before this returns. */
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt
   /** Begins one attempt of a watch; `credit`: bytes of events that may come. The handlers are never called before this returns. */

@@ -23,6 +23,10 @@ export interface CallOwner {
   blockedBy(call: Call): BalsaError | null
   /** The call's session has expired. It was certainly not applied when `again`, and waits for a stamp of another session. */
   sessionExpired(call: Call, session: ClientSession, again: boolean): void
+  /** An attempt has failed or timed out, and the call will be retried. */
+  attemptFailed(call: Call): void
+  /** The delay before the next attempt is over. The owner calls `retry`, now or later. */
+  retryDue(call: Call): void
 }
 
 /** More unanswered attempts of one call than this are not listened to any more, oldest first. */
@@ -98,6 +102,12 @@ export class Call {
     this.#try()
   }
 
+  /** Makes another attempt, optionally with a new encoding of the same request. */
+  retry(request: StoreRequest | null = this.#request): void {
+    this.#request = request
+    this.#try()
+  }
+
   /** Settles the call because everything ends. */
   stop(): void {
     this.#giveUp(
@@ -155,7 +165,8 @@ export class Call {
 
   #tryAgainIn(delayMs: number): void {
     this.#timer?.cancel()
-    this.#timer = this.#environment.clock.setTimer(delayMs, () => this.#try())
+    this.#timer = this.#environment.clock.setTimer(delayMs, () => this.#owner.retryDue(this))
+    this.#owner.attemptFailed(this)
   }
 
   #failed(id: number, error: BalsaError, retryAfterMs: number | null): void {
@@ -168,8 +179,10 @@ export class Call {
   }
 
   #answered(id: number, answer: StoreAnswer): void {
-    if (this.#done || !this.#attempts.delete(id)) return
     if (this.stamp !== null) this.stamp.session.used = true
+    const isEarly = answer.type === 'result' && answer.result.type === 'refused' && answer.result.code === 'OUT_OF_ORDER'
+    if (isEarly) return this.#failed(id, refusalError('OUT_OF_ORDER'), 0)
+    if (this.#done || !this.#attempts.delete(id)) return
     if (answer.type === 'result' && answer.result.type === 'refused') this.#refusedByStateMachine(answer.result)
     else this.#settle(() => this.#resolve(answer))
   }

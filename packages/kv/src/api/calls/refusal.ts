@@ -17,7 +17,7 @@ const TEXTS: Partial<Record<ErrorCode, readonly [message: string, hint: string |
   KEY_NOT_FOUND: ['cannot keep the value or lease of a key that does not exist', 'Create the key with a plain put first.'],
   NO_SPACE: [
     'the storage quota is exceeded: writes that add data are rejected',
-    'Delete keys and compact, or raise --quota-backend-bytes on all members; `balsactl alarm list` names the member.',
+    'Delete keys and compact, or raise --quota-backend-bytes (quotaBackendBytes) on all members; `balsactl alarm list` names the member.',
   ],
   CORRUPT_ALARM: [
     'the CORRUPT alarm is active: all writes are rejected',
@@ -33,6 +33,7 @@ const TEXTS: Partial<Record<ErrorCode, readonly [message: string, hint: string |
     'the user does not have permission for this operation',
     'An administrator can grant it with balsactl role grant and balsactl user grant-role.',
   ],
+  OUT_OF_ORDER: ['the write waits for an earlier write of this store', undefined],
   USER_EXISTS: ['the user already exists', undefined],
   USER_UNKNOWN: ['the user does not exist', undefined],
   ROLE_EXISTS: ['the role already exists', undefined],

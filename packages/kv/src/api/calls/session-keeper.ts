@@ -137,7 +137,13 @@ export class SessionKeeper {
   }
 
   #call(command: Uint8Array, options: CallOptions, resolve: (result: CommandResult) => void, reject: (error: BalsaError) => void): Call {
-    const owner: CallOwner = { finished: (call) => this.#running.delete(call), blockedBy: () => null, sessionExpired: () => undefined }
+    const owner: CallOwner = {
+      finished: (call) => this.#running.delete(call),
+      blockedBy: () => null,
+      sessionExpired: () => undefined,
+      attemptFailed: () => undefined,
+      retryDue: (call) => call.retry(),
+    }
     const resolveResult = (answer: StoreAnswer): void => {
       if (answer.type === 'result') resolve(answer.result)
       else reject(new BalsaError('MALFORMED', `a command was answered with ${answer.type}`))

@@ -41,7 +41,6 @@ import { jsonStore } from '../daily/json-store.js'
 import { namespaceOf } from '../daily/namespace.js'
 import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from '../daily/types.js'
 import { Updates } from '../daily/updates.js'
-import { MAX_SESSION_RESULTS } from '../../model/limits.js'
 import { canWrite, hasTtl, listRefusal, txnBytes, type TxnOperation } from '../../mvcc/txn.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { CommandResult } from '../../model/result.js'
@@ -83,6 +82,7 @@ import {
 } from './transactions.js'
 import type { SessionStoreOptions } from './store-options.js'
 import { WatchCall } from './watch-call.js'
+import { WriteQueue } from './write-queue.js'
 
 export type { SessionStoreOptions }
 
@@ -99,7 +99,8 @@ const WATCH_SILENCE_MS = 35_000
 const CLOSING_MS = 3000
 
 /** What a call wants to do when its turn comes, and the bytes that it holds. */
-type Work = { readonly request: StoreRequest; readonly bytes: number } | { readonly draft: Draft; readonly bytes: number }
+type Work = Read | { readonly draft: Draft; readonly bytes: number }
+type Read = { readonly request: StoreRequest; readonly bytes: number }
 
 type Resolve = (answer: StoreAnswer) => void
 type Reject = (error: BalsaError) => void
@@ -116,10 +117,9 @@ export class SessionStore implements Store {
   readonly #maxCalls: number
   readonly #maxCallBytes: number
   readonly #maxTxnOperations: number
-  readonly #waitingReads = new Map<Call, Work>()
-  readonly #waitingWrites = new Map<Call, Work>()
-  readonly #reads = new Map<Call, Work>()
-  readonly #writes = new Map<Call, Work>()
+  readonly #waitingReads = new Map<Call, Read>()
+  readonly #reads = new Map<Call, Read>()
+  readonly #writes: WriteQueue
   readonly #watches = new Set<WatchCall>()
   readonly #coordinator: Coordinator
   readonly #daily: DailyEnvironment
@@ -143,8 +143,10 @@ export class SessionStore implements Store {
     this.#maxTxnOperations = positive(options.maxTxnOperations ?? Number.POSITIVE_INFINITY, 'maxTxnOperations')
     this.#owner = {
       finished: (call, inVain) => this.#finished(call, inVain),
-      blockedBy: (call) => (this.#waitingWrites.has(call) ? this.#keeper.lastError : null),
+      blockedBy: (call) => this.#writes.blockedBy(call),
       sessionExpired: (call, session, again) => this.#sessionExpired(call, session, again),
+      attemptFailed: (call) => this.#writes.attemptFailed(call),
+      retryDue: (call) => this.#writes.retryDue(call),
     }
     const commands: Commands = {
       mayHave: (rule) => hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, rule),
@@ -158,6 +160,7 @@ export class SessionStore implements Store {
       onOpen: () => this.#pump(),
       onFailed: (error) => this.#refuseWaitingWrites(error),
     })
+    this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight)
     backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
   }
 
@@ -391,13 +394,10 @@ export class SessionStore implements Store {
 
   /** A request that is not part of the common interface, and takes no place in the session. `changes`: its outcome can be unknown. */
   protected ask(request: StoreRequest, options: CallOptions, changes = false): Promise<StoreAnswer> {
-    return this.#run(
-      request.type === 'status' ? 'status' : 'admin',
-      options,
-      false,
-      (resolve) => ({ work: { request, bytes: 0 }, answered: resolve }),
-      changes,
-    )
+    return this.#run(request.type === 'status' ? 'status' : 'admin', options, changes, (resolve) => ({
+      work: { request, bytes: 0 },
+      answered: resolve,
+    }))
   }
 
   #fail(error: BalsaError): void {
@@ -410,7 +410,7 @@ export class SessionStore implements Store {
   }
 
   #allCalls(): Call[] {
-    return [this.#waitingReads, this.#waitingWrites, this.#reads, this.#writes].flatMap((calls) => [...calls.keys()])
+    return [...this.#waitingReads.keys(), ...this.#reads.keys(), ...this.#writes.calls]
   }
 
   async #close(): Promise<void> {
@@ -421,7 +421,7 @@ export class SessionStore implements Store {
       const timer = clock.setTimer(CLOSING_MS, resolve)
       void this.#coordinator
         // A slow read must not keep others from a lock: only writes can need a lease.
-        .close(() => this.#idle(() => this.#waitingWrites.size + this.#writes.size))
+        .close(() => this.#idle(() => this.#writes.size))
         .then(() => this.#idle(() => this.#calls))
         .then(() => {
           timer.cancel()
@@ -482,9 +482,8 @@ export class SessionStore implements Store {
   #run<Result>(
     name: CallName,
     options: CallOptions,
-    isWrite: boolean,
+    changes: boolean,
     prepare: (resolve: (result: Result) => void, reject: Reject) => { work: Work; answered: Resolve },
-    changes = isWrite,
   ): Promise<Result> {
     return new Promise((resolve) => {
       this.#requireOpen(name)
@@ -496,7 +495,7 @@ export class SessionStore implements Store {
       const { work, answered } = prepare(resolve, reject)
       this.#admit(work)
       const call = new Call(this.#environment, this.#owner, changes, options, answered, reject)
-      if (isWrite) this.#waitingWrites.set(call, work)
+      if ('draft' in work) this.#writes.add(call, work.draft, work.bytes)
       else this.#waitingReads.set(call, work)
       this.#pump()
     })
@@ -504,7 +503,7 @@ export class SessionStore implements Store {
 
   /** Waiting or under way. */
   get #calls(): number {
-    return this.#waitingReads.size + this.#waitingWrites.size + this.#reads.size + this.#writes.size
+    return this.#waitingReads.size + this.#reads.size + this.#writes.size
   }
 
   #admit(work: Work): void {
@@ -518,54 +517,37 @@ export class SessionStore implements Store {
   }
 
   /** Begins whatever may begin now. */
-  #pump(): void {
-    for (const [call, work] of this.#waitingReads) {
-      if (this.#reads.size >= this.#maxInFlight || !('request' in work)) break
+  #pump(hasWritten = false): void {
+    for (const [call, read] of this.#waitingReads) {
+      if (this.#reads.size >= this.#maxInFlight) break
       this.#waitingReads.delete(call)
-      this.#reads.set(call, work)
-      call.begin(work.request)
+      this.#reads.set(call, read)
+      call.begin(read.request)
     }
-    for (const [call, work] of this.#waitingWrites) {
-      if (this.#writes.size >= this.#maxInFlight || !('draft' in work)) break
-      const session = this.#keeper.need()
-      if (session === null || session.span >= MAX_SESSION_RESULTS) break
-      this.#waitingWrites.delete(call)
-      this.#writes.set(call, work)
-      const sequence = session.nextSequence()
-      call.stamp = { session, sequence }
-      const stamp = { session: session.id, sequence, firstUnanswered: session.firstUnanswered }
-      call.begin({ type: 'write', command: encodeCommand({ ...work.draft, stamp }) })
-    }
+    this.#writes.pump(hasWritten)
   }
 
   #finished(call: Call, inVain: boolean): void {
-    for (const calls of [this.#reads, this.#writes, this.#waitingReads, this.#waitingWrites]) {
-      const work = calls.get(call)
-      if (work === undefined) continue
-      calls.delete(call)
-      this.#bytes -= work.bytes
-      break
-    }
-    if (this.#waitingWrites.size === 0) this.#keeper.needNone()
+    const writeBytes = this.#writes.remove(call)
+    this.#bytes -= writeBytes ?? (this.#reads.get(call) ?? this.#waitingReads.get(call))?.bytes ?? 0
+    if (writeBytes === null && !this.#reads.delete(call)) this.#waitingReads.delete(call)
     if (inVain) this.#environment.clock.defer(() => this.#pump())
-    else this.#pump()
+    else this.#pump(writeBytes !== null)
     this.#onFinished()
   }
 
   #sessionExpired(call: Call, session: ClientSession, again: boolean): void {
     this.#keeper.expired(session)
-    const work = this.#writes.get(call)
-    if (!again || work === undefined) return
-    this.#writes.delete(call)
-    this.#waitingWrites.set(call, work)
-    this.#pump()
+    if (!again) return
+    this.#writes.requeue(call)
+    this.#pump(true)
   }
 
   #refuseWaitingWrites(error: BalsaError): void {
     // These writes were never sent, whatever the failure says about the session's command.
     const refusal =
       error.family === 'refused' ? error : new BalsaError('UNAVAILABLE', `no session can be opened: ${error.message}`, { cause: error })
-    for (const call of [...this.#waitingWrites.keys()]) call.refuse(refusal)
+    for (const call of this.#writes.waiting) call.refuse(refusal)
   }
 }
 

@@ -1,0 +1,166 @@
+import process from 'node:process'
+import { asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
+import { describe, expect, it } from 'vitest'
+import { keyFromString, keyToString } from '../../backend/byte-string.js'
+import { KvStateMachine } from '../../machine/kv-state-machine.js'
+import { type Command, decodeCommand, encodeCommand } from '../../model/command.js'
+import type { CommandResult } from '../../model/result.js'
+import { EmbeddedStore } from '../embedded-store.js'
+
+/** What happens to a proposal: applied after so many ms, refused, applied with its response lost, or never heard of again. */
+type Route = number | 'refused' | 'unknown' | 'lost'
+
+/** A store on a state machine, with a scripted route between them. */
+async function setup(clusterVersion: number, seed = 1) {
+  const clock = new ManualClock()
+  const machine = new KvStateMachine()
+  const script = { route: (_value: string): Route => 1, skewMs: 0, sent: [] as string[] }
+  const apply = (command: Uint8Array): CommandResult => {
+    const timeMs = Math.floor(clock.now() + script.skewMs)
+    return machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs, command }])[0] as CommandResult
+  }
+  apply(encodeCommand({ type: 'epoch', clusterVersion, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
+  const propose = async (command: Uint8Array) => {
+    const decoded = decodeCommand(command)
+    const route = 'stamp' in decoded ? script.route(valueOf(decoded)) : 1
+    if ('stamp' in decoded) script.sent.push(valueOf(decoded))
+    await new Promise<void>((resolve) => route !== 'lost' && clock.setTimer(typeof route === 'number' ? route : 1, resolve))
+    if (route === 'refused') throw new BalsaError('NO_LEADER', 'scripted')
+    const result = apply(command)
+    if (route === 'unknown') throw new BalsaError('OUTCOME_UNKNOWN', 'scripted')
+    return { result }
+  }
+  const store = new EmbeddedStore(
+    {
+      propose,
+      watches: machine.watches,
+      readWithAge: async (query) => ({ answer: machine.query(query), ageMs: 0 }),
+      clusterVersion: () => machine.clusterVersion,
+    },
+    { clock, random: new SeededRandom(seed) },
+  )
+  await clock.settled(store.put('k', ''))
+  script.sent.length = 0
+  const value = (): string => keyToString(machine.query({ type: 'get', key: keyFromString('k') }).record?.value ?? new Uint8Array(0))
+  return { clock, store, script, value }
+}
+
+const valueOf = (command: Command): string => ('value' in command ? keyToString(command.value) : '')
+
+/** Takes each scripted route once. */
+const routes = (script: Record<string, Route[]>) => (value: string) => script[value]?.shift() ?? 1
+
+const codesOf = async (calls: readonly Promise<unknown>[]): Promise<string[]> =>
+  (await Promise.allSettled(calls)).map((outcome) => (outcome.status === 'fulfilled' ? 'ok' : (outcome.reason as BalsaError).code))
+
+describe('at cluster version 4', () => {
+  it('pipelines the writes of one key', async () => {
+    const { clock, store, script } = await setup(4)
+    script.route = () => 100
+    for (const value of 'abc') {
+      void store.put('k', value)
+      await clock.advanceAsync(1)
+    }
+    expect(script.sent).toEqual(['a', 'b', 'c'])
+  })
+
+  it.each<Route>([50, 'refused', 'unknown'])('keeps the order when the first write takes the route %s', async (route) => {
+    const { clock, store, script, value } = await setup(4)
+    script.route = routes({ a: [route] })
+    await clock.settled(Promise.all(['a', 'b', 'c'].map((part) => store.append('k', part))))
+    expect(value()).toBe('abc')
+  })
+
+  it('goes on after a write has timed out, and never applies that one later', async () => {
+    const { clock, store, script, value } = await setup(4)
+    script.route = routes({ b: [500] })
+    const calls = [store.append('k', 'a'), store.append('k', 'b', { deadlineMs: 100 }), store.append('k', 'c')]
+    expect(await clock.settled(codesOf(calls))).toEqual(['ok', 'OUTCOME_UNKNOWN', 'ok'])
+    await clock.advanceAsync(1000)
+    expect(value()).toBe('ac')
+  })
+
+  it('reports a write that timed out behind another as not applied', async () => {
+    const { clock, store, script, value } = await setup(4)
+    script.route = routes({ a: [500] })
+    const calls = [store.append('k', 'a'), store.append('k', 'b', { deadlineMs: 100 }), store.append('k', 'c')]
+    expect(await clock.settled(codesOf(calls))).toEqual(['ok', 'DEADLINE', 'ok'])
+    expect(value()).toBe('ac')
+  })
+
+  it('keeps the order when the session expires', async () => {
+    const { clock, store, script, value } = await setup(4)
+    script.skewMs = 100_000
+    script.route = routes({ a: [30], b: [20] })
+    const calls = ['a', 'b', 'c'].map((part) => store.append('k', part))
+    await clock.advanceAsync(10)
+    await clock.settled(Promise.all([...calls, store.append('k', 'd')]))
+    expect(value()).toBe('abcd')
+  })
+
+  it('needs a linear number of attempts after an outage', async () => {
+    const { clock, store, script } = await setup(4)
+    const untilMs = clock.now() + 3000
+    script.route = () => (clock.now() < untilMs ? 'refused' : 1)
+    await clock.settled(Promise.all(Array.from({ length: 200 }, (_, at) => store.put('k', `${at}`))))
+    expect(script.sent.length).toBeLessThan(2 * 200 + 20)
+  })
+
+  const seeds = process.env['BALSA_SEED'] === undefined ? [1, 2, 3, 4, 5, 6] : [Number(process.env['BALSA_SEED'])]
+  it.each(seeds)('applies every kind of write in order over random routes (BALSA_SEED=%i)', async (seed) => {
+    const { clock, store, script, value } = await setup(4, seed)
+    const random = new SeededRandom(seed)
+    script.route = () => (random.bool(0.8) ? 1 : random.pick<Route>([random.int(300), 'refused', 'unknown', 'lost']))
+    const revisions: number[] = []
+    const calls: Promise<unknown>[] = []
+    for (let at = 0; at < 60; at++) {
+      const options = { deadlineMs: 20 + random.int(600) }
+      const call = random.pick<() => Promise<{ readonly revision: number }>>([
+        () => store.append('k', `${at},`, options),
+        () => store.transaction({ success: [{ type: 'append', key: 'k', value: `${at},` }] }, options),
+        () => store.namespace('n/').put('k', 'v', options),
+        () => store.json().put('j', at, { ...options, ttlMs: 60_000 }),
+      ])()
+      calls.push(call.then(({ revision }) => (revisions[at] = revision)).catch(() => undefined))
+      if (random.bool(0.02)) script.skewMs += 100_000
+      if (random.bool(0.3)) await clock.advanceAsync(random.int(100))
+    }
+    await clock.settled(Promise.all(calls))
+    await clock.advanceAsync(1000)
+    for (const numbers of [revisions.filter(() => true), value().split(',').slice(0, -1).map(Number)]) {
+      expect(numbers.length).toBeGreaterThan(5)
+      expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b))
+    }
+  })
+})
+
+describe('below cluster version 4', () => {
+  it('sends the writes of one iteration together, and later ones when those have their results', async () => {
+    const { clock, store, script, value } = await setup(3)
+    script.route = routes({ a: [100], b: [100] })
+    const calls = [store.append('k', 'a'), store.append('k', 'b')]
+    await clock.advanceAsync(1)
+    calls.push(store.append('k', 'c'))
+    await clock.advanceAsync(50)
+    expect(script.sent).toEqual(['a', 'b'])
+    await clock.settled(Promise.all(calls))
+    expect(value()).toBe('abc')
+  })
+
+  it('retries a failed batch in order', async () => {
+    const { clock, store, script, value } = await setup(3)
+    script.route = routes({ a: ['refused', 'refused'], b: ['refused'], c: ['refused'] })
+    await clock.settled(Promise.all(['a', 'b', 'c'].map((part) => store.append('k', part))))
+    expect(value()).toBe('abc')
+  })
+
+  it('never applies a write that timed out after the next batch', async () => {
+    const { clock, store, script, value } = await setup(3)
+    script.route = routes({ a: [500] })
+    const first = codesOf([store.append('k', 'a', { deadlineMs: 100 })])
+    await clock.advanceAsync(1)
+    await clock.settled(store.append('k', 'b'))
+    await clock.advanceAsync(1000)
+    expect([await first, value()]).toEqual([['OUTCOME_UNKNOWN'], 'b'])
+  })
+})

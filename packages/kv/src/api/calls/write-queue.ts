@@ -1,0 +1,178 @@
+/**
+ * Sends a store's writes in the order of their calls.
+ *
+ * From cluster version 4, the state machine refuses a write until the one before it has a result or lies below `firstUnanswered`. Writes
+ * can therefore be pipelined over any route. A write that the client gives up is applied before the next one or never, because the next
+ * one passes it only by raising `firstUnanswered`, which makes it stale.
+ *
+ * Older clusters check nothing. For them, the writes of one event-loop iteration leave together, and the next batch waits for their
+ * results, so that only a leader change in the middle of a batch can reorder them.
+ *
+ * After a failure, new writes wait and only the oldest write retries. Each result then lets two more go, so a failure costs a number of
+ * attempts that is linear in the writes in flight.
+ */
+import type { BalsaError } from '@balsa/raft'
+import { encodeCommand, type WriteStamp } from '../../model/command.js'
+import { MAX_SESSION_RESULTS } from '../../model/limits.js'
+import type { StoreRequest } from './backend.js'
+import type { Call, CallEnvironment } from './call.js'
+import type { ClientSession } from './client-session.js'
+import type { Draft } from './commands.js'
+import type { SessionKeeper } from './session-keeper.js'
+
+const RETRIES_PER_RESULT = 2
+
+interface Write {
+  readonly draft: Draft
+  readonly bytes: number
+  /** The position among all calls of this store. */
+  readonly number: number
+  /** `failed`: it waits for its retry delay or, as the oldest write, for a result. `held`: its retry is due, but it is not the oldest. */
+  stage: 'waiting' | 'sent' | 'failed' | 'held'
+}
+
+export class WriteQueue {
+  readonly #environment: CallEnvironment
+  readonly #keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>
+  readonly #maxInFlight: number
+  #waiting = new Map<Call, Write>()
+  /** Writes of an expired session have returned to the end of `#waiting`. */
+  #needsSorting = false
+  /** In the order of their sequence numbers. All belong to `#session`. */
+  readonly #inFlight = new Map<Call, Write>()
+  /** How many of them are `failed` or `held`. */
+  #retrying = 0
+  #session: ClientSession | null = null
+  /** Changes only while no write is in flight: the state machine's check relies on the preceding write having passed it too. */
+  #isOrdered = false
+  #isBatchClosed = false
+  #nextNumber = 1
+
+  constructor(environment: CallEnvironment, keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>, maxInFlight: number) {
+    this.#environment = environment
+    this.#keeper = keeper
+    this.#maxInFlight = maxInFlight
+  }
+
+  get size(): number {
+    return this.#waiting.size + this.#inFlight.size
+  }
+
+  get waiting(): Call[] {
+    return [...this.#waiting.keys()]
+  }
+
+  get calls(): Call[] {
+    return [...this.#waiting.keys(), ...this.#inFlight.keys()]
+  }
+
+  add(call: Call, draft: Draft, bytes: number): void {
+    this.#waiting.set(call, { draft, bytes, number: this.#nextNumber++, stage: 'waiting' })
+  }
+
+  /** Returns the bytes that the call held, or null if it is not in this queue. */
+  remove(call: Call): number | null {
+    const write = this.#inFlight.get(call) ?? this.#waiting.get(call)
+    if (write === undefined) return null
+    if (!this.#inFlight.delete(call)) this.#waiting.delete(call)
+    this.#setStage(write, 'waiting')
+    if (this.#waiting.size === 0) this.#keeper.needNone()
+    return write.bytes
+  }
+
+  /** Takes back a write that its expired session has certainly not applied. */
+  requeue(call: Call): void {
+    const write = this.#inFlight.get(call)
+    if (write === undefined) return
+    this.#inFlight.delete(call)
+    this.#setStage(write, 'waiting')
+    this.#waiting.set(call, write)
+    this.#needsSorting = true
+  }
+
+  /** Why a waiting write has not been sent. */
+  blockedBy(call: Call): BalsaError | null {
+    return this.#waiting.has(call) ? (this.#oldest?.lastError ?? this.#keeper.lastError) : null
+  }
+
+  attemptFailed(call: Call): void {
+    const write = this.#inFlight.get(call)
+    if (write !== undefined) this.#setStage(write, 'failed')
+  }
+
+  retryDue(call: Call): void {
+    const write = this.#inFlight.get(call)
+    if (write === undefined) return call.retry()
+    if (call === this.#oldest) this.#retryOldest(call, write)
+    else this.#setStage(write, 'held')
+  }
+
+  /** Sends what may be sent now. `hasProgressed`: the cluster has just responded to a write. */
+  pump(hasProgressed = false): void {
+    if (this.#retrying > 0) this.#release(hasProgressed ? RETRIES_PER_RESULT : 0)
+    if (this.#retrying > 0 || this.#waiting.size === 0) return
+    const session = this.#keeper.need()
+    if (session === null) return
+    if (this.#inFlight.size === 0) this.#beginBatch(session)
+    if (session !== this.#session || this.#isBatchClosed) return
+    for (const [call, write] of this.#waiting) {
+      if (this.#inFlight.size >= this.#maxInFlight || session.span >= MAX_SESSION_RESULTS) break
+      this.#waiting.delete(call)
+      this.#inFlight.set(call, write)
+      write.stage = 'sent'
+      const sequence = session.nextSequence()
+      call.stamp = { session, sequence }
+      call.begin(this.#request(write, session, sequence))
+    }
+  }
+
+  get #oldest(): Call | undefined {
+    return this.#inFlight.keys().next().value
+  }
+
+  #beginBatch(session: ClientSession): void {
+    const { backend, clock } = this.#environment
+    if (this.#needsSorting) this.#waiting = new Map([...this.#waiting].sort(([, a], [, b]) => a.number - b.number))
+    this.#needsSorting = false
+    this.#session = session
+    this.#isOrdered = backend.checksOrder === true
+    this.#isBatchClosed = false
+    if (backend.checksOrder === false) clock.defer(() => (this.#isBatchClosed = !this.#isOrdered))
+  }
+
+  /** Retries the oldest write if it is held, and up to `limit` others, none ahead of one that still waits for its delay. */
+  #release(limit: number): void {
+    const oldest = this.#oldest
+    let left = limit
+    for (const [call, write] of this.#inFlight) {
+      if (call === oldest) {
+        if (write.stage === 'held') this.#retryOldest(call, write)
+      } else if (left === 0 || write.stage === 'failed') {
+        return
+      } else if (write.stage === 'held') {
+        left -= 1
+        this.#setStage(write, 'sent')
+        call.retry()
+      }
+    }
+  }
+
+  #retryOldest(call: Call, write: Write): void {
+    this.#setStage(write, 'failed')
+    // Otherwise the bytes stay the same, so that a member can match the retry with its pending proposal.
+    if (call.lastError?.code !== 'OUT_OF_ORDER' || call.stamp === null) return call.retry()
+    call.retry(this.#request(write, call.stamp.session, call.stamp.sequence))
+  }
+
+  #request({ draft }: Write, { id, firstUnanswered }: ClientSession, sequence: number): StoreRequest {
+    const stamp: WriteStamp = { session: id, sequence, firstUnanswered, isOrdered: this.#isOrdered }
+    return { type: 'write', command: encodeCommand({ ...draft, stamp }) }
+  }
+
+  #setStage(write: Write, stage: Write['stage']): void {
+    this.#retrying += Number(isRetrying(stage)) - Number(isRetrying(write.stage))
+    write.stage = stage
+  }
+}
+
+const isRetrying = (stage: Write['stage']): boolean => stage === 'failed' || stage === 'held'
