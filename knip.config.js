@@ -37,6 +37,7 @@ export default {
         'scripts/compat/runtime-smoke.mjs',
         'tests/release/record-fixtures.mjs',
         'bench/load/app.mjs',
+        'bench/load/app-calls.mjs',
         'bench/load/replicated-app.mjs',
         'bench/*.{ts,mjs}',
         'tests/**/*.test.{ts,mjs}',

@@ -3,7 +3,8 @@
  * npm run bench -- etcd [options]
  *
  * Balsa beside etcd as deployed: default settings, mutual TLS, a filled store, etcd's Go client balanced over all members, alternating
- * turns, with the other cluster paused.
+ * turns, with the other cluster paused. A workload's first 3 s are reported apart. Balsa then continues it up to 20 s, because V8
+ * compiles for that long; etcd is compiled ahead of time.
  * Needs Linux, curl, Debian's golang-go and golang-etcd-server-dev, and etcd on PATH or in ETCD_BIN.
  *
  *   --members N    of each cluster (3)
@@ -22,12 +23,13 @@ import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
 import { deployCluster, prepareLoad } from './load/deployed-cluster.mjs'
 import { median } from './load/median.mjs'
 import { ratioChart } from './load/ratio-chart.mjs'
+import { ETCD } from './load/servers.mjs'
 
 /** @import { Turn } from './load/deployed-cluster.mjs' */
 
 const ALL = 'put:1,put:64,get:1,get:64,update:1,update:64,list:4,lease:64,watched:8,batch:4,big:8'
 const TURN_SECONDS = 3
-const WARM_UP_SECONDS = 2
+const WARM_UP_SECONDS = 20
 const IDLE_MS = 10_000
 
 const flags = readFlags(import.meta.url, {
@@ -47,9 +49,7 @@ const workloads = flags.only.split(',')
 const unknown = workloads.find((workload) => !/^(put|get|update|list|lease|watched|batch|big):[1-9]\d*$/.test(workload))
 if (unknown !== undefined) refuse(`--only: ${unknown} is not a workload such as these: ${ALL}`)
 // etcd keeps all history by default, and would reach its default quota during the run.
-const rival = flags.beside
-  ? [process.execPath, resolve(flags.beside)]
-  : [process.env['ETCD_BIN'] ?? 'etcd', '--quota-backend-bytes=8500000000']
+const rival = flags.beside ? [process.execPath, resolve(flags.beside)] : [ETCD, '--quota-backend-bytes=8500000000']
 const [version] = execFileSync(rival[0] ?? '', [...rival.slice(1), '--version'], { encoding: 'utf8' }).split('\n')
 console.log(`Balsa / ${version}: ${size} members, ${keys} keys`)
 
@@ -76,20 +76,19 @@ async function alone(cluster, work) {
   return work().finally(() => cluster.pause())
 }
 
-/** @param {typeof balsa} cluster @param {string} name @param {number} round */
-const turn = (cluster, name, round) =>
-  alone(cluster, async () => {
-    if (round === 0) await cluster.load(name, WARM_UP_SECONDS)
-    return cluster.load(name, TURN_SECONDS)
-  })
+/** @param {typeof balsa} cluster @param {string} name */
+const turn = (cluster, name) => alone(cluster, () => cluster.load(name, TURN_SECONDS))
 
 /** @param {string} name */
 async function measure(name) {
+  const coldRatio = (await turn(balsa, name)).rate / (await turn(other, name)).rate
+  for (const cluster of flags.beside ? [balsa, other] : [balsa])
+    await alone(cluster, () => cluster.load(name, WARM_UP_SECONDS - TURN_SECONDS))
   /** @type {[Turn, Turn][]} */
   const turns = []
-  for (let round = 0; round < rounds; round++) turns.push([await turn(balsa, name, round), await turn(other, name, round)])
+  for (let round = 0; round < rounds; round++) turns.push([await turn(balsa, name), await turn(other, name)])
   const ratios = turns.map(([ours, theirs]) => ours.rate / theirs.rate)
-  const row = { name, ratio: median(ratios), min: Math.min(...ratios), max: Math.max(...ratios) }
+  const row = { name, coldRatio, ratio: median(ratios), min: Math.min(...ratios), max: Math.max(...ratios) }
   /** @param {keyof Turn} figure @param {(values: number[]) => number} [summarize] */
   const pair = (figure, digits = 0, summarize = median) =>
     [turns.map(([ours]) => ours[figure]), turns.map(([, theirs]) => theirs[figure])]
@@ -97,26 +96,30 @@ async function measure(name) {
       .join(' / ')
   const errors = pair('errors', 0, (values) => values.reduce((sum, value) => sum + value))
   const ratio = `${row.ratio.toFixed(2)} (${row.min.toFixed(2)}-${row.max.toFixed(2)})`
-  console.log(`| ${[name, ratio, pair('rate'), pair('p99', 1), pair('cpuUs'), pair('memoryMiB'), errors].join(' | ')} |`)
+  console.log(
+    `| ${[name, ratio, coldRatio.toFixed(2), pair('rate'), pair('p99', 1), pair('cpuUs'), pair('memoryMiB'), errors].join(' | ')} |`,
+  )
   return row
+}
+
+/** @param {readonly number[]} ratios */
+function summary(ratios) {
+  const mean = Math.exp(ratios.reduce((sum, ratio) => sum + Math.log(ratio), 0) / ratios.length)
+  return `geometric mean ${mean.toFixed(2)}, worst workload ${Math.min(...ratios).toFixed(2)}`
 }
 
 try {
   await Promise.all([balsa.ready(), other.ready()])
   if (flags.only === ALL) await measureIdle()
   other.pause()
-  for (const cluster of [balsa, other]) {
-    await alone(cluster, async () => {
-      await cluster.load('fill', 0)
-      await cluster.load('put:64', 10)
-      await cluster.load('get:64', 5)
-    })
-  }
-  console.log('| workload | rate ratio | ops/s | p99, ms | server CPU, µs/op | memory, MiB | errors |\n|---|---|---|---|---|---|---|')
+  for (const cluster of [balsa, other]) await alone(cluster, () => cluster.load('fill', 0))
+  console.log(
+    `| workload | rate ratio | in the first 3 s | ops/s | p99, ms | server CPU, µs/op | memory, MiB | errors |\n|${'---|'.repeat(8)}`,
+  )
   const rows = []
   for (const workload of workloads) rows.push(await measure(workload))
-  const mean = Math.exp(rows.reduce((sum, { ratio }) => sum + Math.log(ratio), 0) / rows.length)
-  console.log(`geometric mean ${mean.toFixed(2)}, worst workload ${Math.min(...rows.map(({ ratio }) => ratio)).toFixed(2)}`)
+  console.log(`warmed up: ${summary(rows.map(({ ratio }) => ratio))}`)
+  console.log(`in the first 3 s: ${summary(rows.map(({ coldRatio }) => coldRatio))}`)
   if (flags.chart !== undefined) await writeFile(flags.chart, ratioChart(rows))
 } finally {
   await Promise.all([balsa.close(), other.close()])

@@ -7,6 +7,8 @@ import { etcdFlags } from '../../scripts/compat/etcd-server.mjs'
 import { until } from '../../scripts/local-cluster.mjs'
 import { HOST, pickPorts } from '../../scripts/ports.mjs'
 
+export const ETCD = process.env['ETCD_BIN'] ?? 'etcd'
+
 /** Of the clock that /proc counts CPU time by. */
 const TICK_MS = 10
 
@@ -18,11 +20,11 @@ export function cpuMsOf(pid) {
 
 /** Members of etcd that have a leader; null when etcd is not on this machine. @param {string} directory @param {number} size */
 export async function startEtcd(directory, size) {
-  if ((await execute('sh', ['-c', 'command -v etcd'])).code !== 0) return null
+  if ((await execute('sh', ['-c', 'command -v "$0"', ETCD])).code !== 0) return null
   /** @type {import('../../scripts/compat/etcd-server.mjs').EtcdMember[]} */
   const members = []
   for (let at = 0; at < size; at++) members.push({ name: `e${at}`, ...(await pickPorts()) })
-  const children = members.map((member) => spawn('etcd', etcdFlags(directory, member, { cluster: members }), { stdio: 'ignore' }))
+  const children = members.map((member) => spawn(ETCD, etcdFlags(directory, member, { cluster: members }), { stdio: 'ignore' }))
   const ended = children.map((child) => new Promise((resolve) => child.once('close', resolve)))
   const leader = () =>
     until(
@@ -41,6 +43,7 @@ export async function startEtcd(directory, size) {
   return {
     name: 'etcd',
     pids: children.map(({ pid }) => pid ?? 0),
+    endpoints: members.map(({ client }) => `${HOST}:${client}`),
     leader,
     close: () => {
       for (const child of children) child.kill('SIGKILL')

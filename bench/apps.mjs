@@ -1,0 +1,154 @@
+// @ts-check
+/**
+ * npm run bench -- apps [options]
+ *
+ * Balsa beside what a Node.js application would use instead. Each side has three application processes that send at once, on loopback
+ * without TLS. The sides take alternating turns, and idle meanwhile.
+ * Needs etcd on PATH or in ETCD_BIN, and valkey-server on PATH or in VALKEY_BIN. It installs their clients from npm.
+ *
+ *   --only LIST    workloads, such as put:1,lock:32 (name:callers in each process)
+ *   --sides LIST   of openStore, connect, etcd, durable (Valkey) and default (Valkey); the first is compared with the others
+ *   --beside DIR   add the openStore of another built checkout as a side
+ *   --rounds N     turns of 1.5 s for each workload and side (3)
+ *   --warm-up N    seconds for each workload on Balsa's sides (7); the others, whose servers need no JIT compiler, get a third
+ */
+import { execFileSync, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { LocalCluster } from '../scripts/local-cluster.mjs'
+import { freePorts, HOST } from '../scripts/ports.mjs'
+import { root } from '../scripts/processes.mjs'
+import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
+import { median } from './load/median.mjs'
+import { ETCD, startEtcd } from './load/servers.mjs'
+import { startValkey, VALKEY } from './load/valkey.mjs'
+
+/** @import { App, Load } from './load/app-calls.mjs' */
+/** @typedef {{ name: string, isBalsa: boolean, apps: import('node:child_process').ChildProcess[] }} Side */
+
+const ALL = 'put:1,put:32,get:1,get:32,ttl:32,lock:1,lock:32,mirror:1'
+const SIDES = 'openStore,connect,etcd,durable,default'
+const CLIENTS = ['etcd3@1.1.2', 'ioredis@6.2.0']
+const TURN_SECONDS = 1.5
+const IDS = ['a', 'b', 'c']
+
+const flags = readFlags(import.meta.url, {
+  only: { type: 'string', default: ALL },
+  sides: { type: 'string', default: SIDES },
+  beside: { type: 'string' },
+  rounds: { type: 'string', default: '3' },
+  'warm-up': { type: 'string', default: '7' },
+})
+const [rounds, warmUpSeconds] = [wholeNumber('rounds', flags.rounds, 1), wholeNumber('warm-up', flags['warm-up'], 1)]
+const [workloads, names] = [flags.only.split(','), flags.sides.split(',')]
+if (!workloads.every((workload) => /^(put|get|ttl|lock|mirror):[1-9]\d*$/.test(workload))) refuse(`--only takes workloads such as ${ALL}`)
+if (!names.every((name) => SIDES.split(',').includes(name))) refuse(`--sides takes some of ${SIDES}`)
+if (names.includes('etcd')) printVersion(ETCD, 'ETCD_BIN')
+if (names.includes('durable') || names.includes('default')) printVersion(VALKEY, 'VALKEY_BIN')
+
+/** @param {string} program @param {string} setting */
+function printVersion(program, setting) {
+  try {
+    console.log(execFileSync(program, ['--version'], { encoding: 'utf8' }).split('\n')[0])
+  } catch {
+    refuse(`cannot run ${program}: install it from Debian or conda-forge, set ${setting}, or leave it out with --sides`)
+  }
+}
+
+const clients = join(root, 'node_modules/.cache/balsa-bench')
+if (names.some((name) => name !== 'openStore' && name !== 'connect')) {
+  await mkdir(clients, { recursive: true })
+  execFileSync('npm', ['install', '--prefix', clients, '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund', ...CLIENTS])
+}
+// On a real disk: the temporary folder may be in memory, where fsync costs nothing.
+const directory = await mkdtemp(join(root, '.bench-'))
+/** @type {(() => Promise<unknown>)[]} */
+const closers = []
+const failed = new AbortController()
+
+/** Starts a side's servers, and describes its applications. @param {string} name @returns {Promise<Omit<App, 'number'>[]>} */
+async function deploy(name) {
+  if (name === 'openStore' || name === 'beside') {
+    const members = Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
+    const from = name === 'beside' ? resolve(flags.beside ?? '') : root
+    return IDS.map((id) => ({ client: 'balsa', from, options: { dataDir: join(directory, `${name}-${id}`), id, members } }))
+  }
+  if (name === 'connect') {
+    const cluster = await LocalCluster.start({ directory })
+    closers.push(() => cluster.close())
+    return IDS.map(() => ({ client: 'balsa', from: root, options: { endpoints: cluster.endpoints } }))
+  }
+  if (name === 'etcd') {
+    const etcd = await startEtcd(directory, IDS.length)
+    if (etcd === null) throw new Error(`cannot find ${ETCD}`)
+    closers.push(etcd.close)
+    return IDS.map(() => ({ client: 'etcd', from: clients, options: { endpoints: etcd.endpoints } }))
+  }
+  const isDurable = name === 'durable'
+  const valkey = await startValkey(directory, isDurable)
+  closers.push(() => valkey.close())
+  return IDS.map(() => ({ client: 'valkey', from: clients, options: { endpoint: valkey.endpoint, isDurable } }))
+}
+
+/** @param {string} name @returns {Promise<Side>} */
+async function start(name) {
+  const described = await deploy(name)
+  const apps = described.map((app, number) => fork(join(root, 'bench/load/app-calls.mjs'), [JSON.stringify({ ...app, number })]))
+  for (const app of apps) {
+    const exited = once(app, 'exit').then(() => failed.abort())
+    closers.unshift(() => (app.kill('SIGKILL'), exited))
+  }
+  const side = { name, isBalsa: described[0]?.client === 'balsa', apps }
+  await turn(side)
+  return side
+}
+
+/** Without a load, waits for the start. @param {Side} side @param {Load} [load] */
+async function turn({ apps }, load) {
+  if (load !== undefined) for (const app of apps) app.send(load)
+  const reports = await Promise.all(apps.map(async (app) => (await once(app, 'message', { signal: failed.signal }))[0]))
+  const sum = (/** @type {string} */ field) => reports.reduce((total, report) => total + report[field], 0)
+  return { rate: sum('rate'), cpuUs: sum('cpuUs') / sum('calls') }
+}
+
+/** Prints a row, and returns the first side's rate divided by each other side's. @param {readonly Side[]} sides @param {string} workload */
+async function measure(sides, workload) {
+  const [work = '', callers] = workload.split(':')
+  // The others have no mirror. Their best is a pipelined read.
+  const loadOf = (/** @type {Side} */ { isBalsa }, /** @type {number} */ seconds) =>
+    work === 'mirror' && !isBalsa ? { work: 'get', callers: 32, seconds } : { work, callers: Number(callers), seconds }
+  for (const side of sides) await turn(side, loadOf(side, side.isBalsa && work !== 'mirror' ? warmUpSeconds : warmUpSeconds / 3))
+  const turns = sides.map(() => /** @type {{ rate: number, cpuUs: number }[]} */ ([]))
+  for (let round = 0; round < rounds; round++)
+    for (const [at, side] of sides.entries()) turns[at]?.push(await turn(side, loadOf(side, TURN_SECONDS)))
+  const [first = [], ...others] = turns
+  const ratios = others.map((other) => median(other.map(({ rate }, round) => (first[round]?.rate ?? 0) / rate)))
+  const rates = turns.map((each) => median(each.map(({ rate }) => rate)).toFixed(0))
+  const cpu = turns.map((each) => median(each.map(({ cpuUs }) => cpuUs)).toPrecision(4)).join(' / ')
+  console.log(`| ${[workload, ...rates, ...ratios.map((ratio) => ratio.toFixed(2)), cpu].join(' | ')} |`)
+  return ratios
+}
+
+try {
+  /** @type {Side[]} */
+  const sides = []
+  for (const name of flags.beside === undefined ? names : [...names, 'beside']) sides.push(await start(name))
+  const pairs = sides.slice(1).map(({ name }) => `${names[0]} / ${name}`)
+  const columns = ['calls/s', ...sides.map(({ name }) => name), ...pairs, 'CPU of the applications, µs per call']
+  console.log(`| ${columns.join(' | ')} |\n|${'---|'.repeat(columns.length)}`)
+  /** @type {number[][]} */
+  const rows = []
+  for (const workload of workloads) {
+    const ratios = await measure(sides, workload)
+    if (!workload.startsWith('mirror')) rows.push(ratios)
+  }
+  for (const [at, pair] of rows.length === 0 ? [] : pairs.entries()) {
+    const ratios = rows.map((row) => row[at] ?? Number.NaN)
+    const mean = Math.exp(ratios.reduce((sum, ratio) => sum + Math.log(ratio), 0) / ratios.length)
+    console.log(`${pair}, without the mirror: geometric mean ${mean.toFixed(2)}, worst workload ${Math.min(...ratios).toFixed(2)}`)
+  }
+} finally {
+  for (const close of closers) await close()
+  await rm(directory, { recursive: true, force: true })
+}

@@ -1,0 +1,106 @@
+// @ts-check
+/** One application process of bench/apps.mjs. It opens the client that its argument describes, and runs the loads that it is sent. */
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+/**
+ * @typedef {{ client: 'balsa' | 'etcd' | 'valkey', from: string, number: number, options: any }} App `from` is where the client resolves
+ * @typedef {{ work: string, callers: number, seconds: number }} Load
+ * @typedef {Record<string, (key: string) => unknown>} Calls
+ */
+
+const VALUE = 'x'.repeat(256)
+const HOUR_MS = 3_600_000
+const LOCK_MS = 10_000
+const KEYS = 1000
+/** Between these the event loop runs, so that the mirror keeps following the store. */
+const MIRROR_READS = 10_000
+
+/** @type {App} */
+const { client, from, number, options } = JSON.parse(process.argv[2] ?? '{}')
+const load = createRequire(join(from, 'package.json'))
+/** @type {any} */
+let store = null
+
+/** @returns {Promise<Calls>} */
+async function balsaCalls() {
+  const { connect, openStore } = load('balsa')
+  store = await ('endpoints' in options ? connect(options) : openStore(options))
+  return {
+    put: (key) => store.put(key, VALUE),
+    get: (key) => store.get(key),
+    ttl: (key) => store.put(key, VALUE, { ttlMs: HOUR_MS }),
+    lock: async (key) => (await store.lock(key, { ttlMs: LOCK_MS })).release(),
+  }
+}
+
+/** @returns {Promise<Calls>} */
+async function etcdCalls() {
+  const etcd = new (load('etcd3').Etcd3)({ hosts: options.endpoints })
+  const grant = async () => (await etcd.leaseClient.leaseGrant({ TTL: HOUR_MS / 1000 })).ID
+  const write = (/** @type {string} */ key) => etcd.put(key).value(VALUE)
+  return {
+    put: (key) => write(key).exec(),
+    get: (key) => etcd.get(key).buffer(),
+    ttl: (key) => grant().then((lease) => write(key).lease(lease).exec()),
+    lock: async (key) => (await etcd.lock(key).acquire()).release(),
+  }
+}
+
+/** @returns {Promise<Calls>} */
+async function valkeyCalls() {
+  const valkey = new (load('ioredis'))(options.endpoint, { enableAutoPipelining: true })
+  // It reconnects until the server listens. A later failure rejects a call.
+  valkey.on('error', () => undefined)
+  while (((await valkey.info('replication')).match(/state=online/g)?.length ?? 0) < (options.isDurable ? 2 : 0)) await sleep(100)
+  /** The writes of one event-loop iteration share one wait for an fsync on the primary and a replica. @type {Promise<unknown> | null} */
+  let barrier = null
+  const synced = () =>
+    (barrier ??= new Promise((resolve) => setImmediate(resolve)).then(() => {
+      barrier = null
+      return valkey.call('WAITAOF', 1, 1, 0)
+    }))
+  const write = (/** @type {Promise<unknown>} */ sent) => (options.isDurable ? Promise.all([sent, synced()]) : sent)
+  valkey.defineCommand('release', { numberOfKeys: 1, lua: "return redis.call('get',KEYS[1])==ARGV[1] and redis.call('del',KEYS[1]) or 0" })
+  return {
+    put: (key) => write(valkey.set(key, VALUE)),
+    get: (key) => valkey.getBuffer(key),
+    ttl: (key) => write(valkey.set(key, VALUE, 'PX', HOUR_MS)),
+    async lock(key) {
+      await write(valkey.set(key, number, 'PX', LOCK_MS, 'NX'))
+      await write(valkey.release(key, number))
+    },
+  }
+}
+
+const calls = await { balsa: balsaCalls, etcd: etcdCalls, valkey: valkeyCalls }[client]()
+let next = 0
+const nextKey = (/** @type {string} */ prefix) => `${prefix}/${number}/${next++ % KEYS}`
+
+/** @param {Load} load */
+async function timed({ work, callers, seconds }) {
+  const mirror = work === 'mirror' ? await store.mirror({ prefix: 'put/' }, { maxStaleMs: 5000 }) : null
+  const call = mirror === null ? calls[work] : () => readMirror(mirror)
+  const prefix = work === 'get' ? 'put' : work
+  const [startMs, first, cpu] = [performance.now(), next, process.cpuUsage()]
+  const caller = async () => {
+    while (performance.now() - startMs < 1000 * seconds) await call?.(nextKey(prefix))
+  }
+  await Promise.all(Array.from({ length: callers }, caller))
+  const { user, system } = process.cpuUsage(cpu)
+  const report = { calls: next - first, rate: (1000 * (next - first)) / (performance.now() - startMs), cpuUs: user + system }
+  await mirror?.close()
+  return report
+}
+
+/** @param {{ get(key: string): unknown }} mirror */
+function readMirror(mirror) {
+  for (let read = 1; read < MIRROR_READS; read++) if (mirror.get(nextKey('put')) === null) throw new Error('the mirror lacks a key')
+  return new Promise((resolve) => setImmediate(resolve))
+}
+
+for (let key = 0; key < KEYS; key += 50) await Promise.all(Array.from({ length: 50 }, () => calls['put']?.(nextKey('put'))))
+process.on('message', (given) => void timed(/** @type {Load} */ (given)).then((report) => process.send?.(report)))
+process.on('disconnect', () => process.exit())
+process.send?.({ calls: 0, rate: 0, cpuUs: 0 })
