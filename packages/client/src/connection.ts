@@ -7,6 +7,7 @@ import {
   type Crc32,
   type Dialer,
   FrameDecoder,
+  NumberMap,
   type Timer,
 } from '@balsa/raft'
 import {
@@ -122,8 +123,8 @@ export class ServerConnection {
   #connection: Connection | null = null
   readonly #decoder: FrameDecoder
   readonly #writer = new ByteWriter(4096)
-  /** Requests with an id, in the order of sending. An answered or refused one is gone. */
-  readonly #pending = new Map<number, Pending>()
+  /** Requests with an id. An answered or refused one is gone. */
+  #pending = new NumberMap<Pending>()
   /** Requests that wait for the welcome, or for the server's limit on requests under way. */
   readonly #waiting = new Set<Pending>()
   /** From when it is sent until the member says that it has ended. */
@@ -258,7 +259,8 @@ export class ServerConnection {
       this.#options.clock.defer(() => this.#fail(pending, error))
     } else {
       if (this.#pending.size + this.#waiting.size === 0) this.#lastProgressMs = this.#options.clock.now()
-      this.#waiting.add(pending)
+      if (this.#mayBypassQueue(request)) this.#send(pending)
+      else this.#waiting.add(pending)
       this.#sendWaiting()
     }
     return { cancel: () => this.#cancel(pending), workingMs: () => pending.workingMs }
@@ -329,6 +331,12 @@ export class ServerConnection {
     this.#writer.raw(CLIENT_MAGIC)
     writeRequest(this.#writer, { type: 'hello', protocol: CLIENT_PROTOCOL }, this.#options.crc32)
     this.#flush()
+  }
+
+  /** A Set that every request passes through makes the garbage collector promote them (see NumberMap). */
+  #mayBypassQueue(request: Unnumbered): boolean {
+    if (this.#welcome === null || this.#loginId !== 0 || this.#waiting.size > 0) return false
+    return this.#pending.size < this.#welcome.maxInFlight && (this.#options.filter?.admit(request) ?? true) === true
   }
 
   #sendWaiting(): void {
@@ -528,7 +536,7 @@ export class ServerConnection {
     // A reason that says nothing about the request itself, such as another cluster's welcome, still means that it was not sent.
     const unsent = reason.family === 'refused' ? reason : new BalsaError('UNAVAILABLE', reason.message, { cause: reason })
     const requests = [...this.#pending.values(), ...this.#waiting]
-    this.#pending.clear()
+    this.#pending = new NumberMap()
     this.#waiting.clear()
     this.#unflushed = []
     const watches = [...this.#watches.values(), ...this.#waitingWatches]
@@ -552,8 +560,10 @@ function requestError(endpoint: string, error: BalsaError): BalsaError {
 }
 
 /** A small value must not keep the whole received piece of the stream in memory. */
-function ownValue(response: ServerResponse & { readonly type: 'value' }): StoreAnswer {
-  return response.record === null ? response : { ...response, record: { ...response.record, value: response.record.value.slice() } }
+function ownValue({ revision, ageMs, record }: ServerResponse & { readonly type: 'value' }): StoreAnswer {
+  if (record === null) return { type: 'value', revision, ageMs, record }
+  const { createRevision, modRevision, version, lease, value } = record
+  return { type: 'value', revision, ageMs, record: { createRevision, modRevision, version, lease, value: value.slice() } }
 }
 
 export const commandBytes = (request: { readonly type: string; readonly command?: Uint8Array }): number => request.command?.length ?? 0
@@ -572,10 +582,11 @@ function numbered(request: Unnumbered, id: number): ClientRequest {
   switch (request.type) {
     case 'write':
       return { type: 'write', id, command: request.command }
+    // A spread comes last: V8 gives `{ ...request, id }` a new hidden class each time.
     case 'get':
     case 'query':
     case 'history':
-      return { ...request, id }
+      return { id, ...request }
     case 'status':
       return { type: 'status', id }
     case 'admin':

@@ -244,6 +244,11 @@ export function writeRecord(writer: ByteWriter, record: Omit<KeyRecord, 'value'>
   if (record.lease !== 0n) writeLease(writer, record.lease)
 }
 
+/** Not a spread, which in V8 gives each record a hidden class of its own. */
+export function withValue({ createRevision, modRevision, version, lease }: Omit<KeyRecord, 'value'>, value: Uint8Array): KeyRecord {
+  return { createRevision, modRevision, version, lease, value }
+}
+
 export function readRecord(reader: ByteReader): Omit<KeyRecord, 'value'> {
   const createRevision = reader.varint('createRevision')
   const modRevision = reader.varint('modRevision')
@@ -295,7 +300,7 @@ function readResponse(reader: ByteReader, depth: number): OperationOutcome {
     case Operation.put: {
       const record = readRecord(reader)
       const valueBytes = reader.varint('valueBytes')
-      const previous = reader.boolean('previous') ? { ...readRecord(reader), value: reader.bytes('value') } : null
+      const previous = reader.boolean('previous') ? withValue(readRecord(reader), reader.bytes('value')) : null
       return { type: 'put', record, valueBytes, previous }
     }
     case Operation.delete:

@@ -27,7 +27,7 @@ import {
   isErrorCode,
 } from '@balsa/raft'
 import type { KeyRecord } from '../mvcc/record.js'
-import { readRecord, writeRecord } from '../mvcc/txn-codec.js'
+import { readRecord, withValue, writeRecord } from '../mvcc/txn-codec.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'
 import { type AdminAnswer, readAdminAnswer, writeAdminAnswer } from './admin.js'
 import { type ClusterInfo, readClusterInfo, writeClusterInfo } from './history.js'
@@ -213,7 +213,7 @@ function readAnswer(reader: ByteReader, type: number): ServerResponse {
       const id = readId(reader)
       const revision = reader.varint('revision')
       const ageMs = readAge(reader)
-      const record = reader.boolean('present') ? { ...readKeyRecord(reader), value: reader.bytes('value') } : null
+      const record = reader.boolean('present') ? withValue(readKeyRecord(reader), reader.bytes('value')) : null
       return { type: 'value', id, revision, ageMs, record }
     }
     case ResponseType.status:

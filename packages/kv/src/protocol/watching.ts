@@ -11,7 +11,7 @@
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import type { KeyRecord } from '../mvcc/record.js'
-import { readRecord, writeRecord } from '../mvcc/txn-codec.js'
+import { readRecord, withValue, writeRecord } from '../mvcc/txn-codec.js'
 import type { StoreEvent, WatchRequest } from '../watch/types.js'
 
 /** A part of what is watched. */
@@ -91,4 +91,4 @@ function readEvent(reader: ByteReader): StoreEvent {
   return { type: isDelete ? 'delete' : 'put', key, record, previous, revision }
 }
 
-const readVersion = (reader: ByteReader): KeyRecord => ({ ...readRecord(reader), value: reader.bytes('value') })
+const readVersion = (reader: ByteReader): KeyRecord => withValue(readRecord(reader), reader.bytes('value'))

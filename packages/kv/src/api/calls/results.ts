@@ -26,7 +26,8 @@ export function valueOf(answer: StoreAnswer, key: Uint8Array): KeyValue | null {
 
 export function putResult(result: CommandResult): PutResult {
   if (result.type !== 'written') throw unfitting(result.type)
-  return { revision: result.metadata.modRevision, ...result.metadata, previous: result.previous }
+  const { createRevision, modRevision, version } = result.metadata
+  return { revision: modRevision, createRevision, modRevision, version, previous: result.previous }
 }
 
 export function appendResult(result: CommandResult): AppendResult {

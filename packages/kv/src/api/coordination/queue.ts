@@ -5,7 +5,7 @@
 import { BalsaError } from '@balsa/raft'
 import { bytesEqual } from '../../backend/byte-string.js'
 import { toBytes, toNumber } from '../calls/selection.js'
-import type { BytesLike, KeyValue } from '../key-value-store.js'
+import type { BytesLike, CallOptions, KeyValue } from '../key-value-store.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from './waiting.js'
@@ -84,15 +84,15 @@ async function tryOnce(
 ): Promise<Place | null> {
   let lease: KeptLease | null = null
   try {
-    const { signal } = waiting
-    const entered = await enterAtOnce(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), signal)
-    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, { signal }, true))
+    const call = waiting.callOptions
+    const entered = await enterAtOnce(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
+    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, call, true))
     const key = queueKey(prefix, lease.id)
-    const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, signal }))
+    const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
     const place = { lease, key, createRevision }
     if (entered?.isFirst !== true) await untilFirst(environment, prefix, place, waiting, waitMs)
     if (environment.isClosing) throw new BalsaError('STOPPED', 'the store is closed')
-    if (!waiting.signal.aborted && lease.remainingMs > 0) return place
+    if (!waiting.isOver && lease.remainingMs > 0) return place
   } catch (error) {
     if (!(error instanceof BalsaError)) throw error
     // Over etcd's interface a full store is no more than the cause of an unknown outcome.
@@ -117,7 +117,7 @@ async function enterAtOnce(
   prefix: Uint8Array,
   value: Uint8Array,
   ttlMs: number,
-  signal: AbortSignal,
+  call: CallOptions,
 ): Promise<{ readonly lease: KeptLease; readonly createRevision: number; readonly isFirst: boolean } | null> {
   const { commands, clock, random } = environment
   if (commands?.mayHave('lockCommand') !== true) return null
@@ -128,7 +128,7 @@ async function enterAtOnce(
   const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sentMs, true)
   try {
     const draft = { type: 'acquire', stamp: null, key: prefix, value, ttlMs, lease: id } as const
-    const { createRevision, isFirst } = await commands.write('lock', { signal }, acquireResult, () => draft)
+    const { createRevision, isFirst } = await commands.write('lock', call, acquireResult, () => draft)
     return { lease: keep(), createRevision, isFirst }
   } catch (error) {
     if (isUnavailable(error)) return null

@@ -9,7 +9,8 @@ export interface WaitingLimits {
 /** Joins whatever may end a wait into one signal, and knows which it was. To be closed. */
 export class Waiting {
   readonly #clock: Clock
-  readonly #controller = new AbortController()
+  /** Created on first use: a signal and its listeners are a large part of the cost of a free lock. */
+  #created: AbortController | null = null
   readonly #sources: (readonly [AbortSignal, () => void])[] = []
   readonly #timer: Timer | null
   #patience: Timer | null = null
@@ -23,6 +24,22 @@ export class Waiting {
     this.#timer = Number.isFinite(deadlineMs)
       ? clock.setTimer(deadlineMs, () => this.#controller.abort(new BalsaError('DEADLINE', `${this.what}: not within ${deadlineMs} ms`)))
       : null
+  }
+
+  get #controller(): AbortController {
+    this.#created ??= new AbortController()
+    return this.#created
+  }
+
+  get isOver(): boolean {
+    return this.#created?.signal.aborted === true
+  }
+
+  /** The options for a call that should end with this wait. They have no signal while nothing can end it. */
+  get callOptions(): { readonly signal?: AbortSignal } {
+    return this.#created === null && this.#sources.length === 0 && this.#timer === null && this.#patience === null
+      ? {}
+      : { signal: this.signal }
   }
 
   get signal(): AbortSignal {
