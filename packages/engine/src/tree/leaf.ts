@@ -25,6 +25,8 @@ const keyBytes = new Uint8Array(MAX_TABLE_KEY_BYTES)
 const keyViews: Uint8Array[] = Array.from({ length: 128 }, (_, length) => keyBytes.subarray(0, length))
 const decodedKey = (length: number): ByteString => keyToString(keyViews[length] ?? keyBytes.subarray(0, length))
 
+const start = new Position()
+
 export class Leaf {
   /** May be longer than `length`. */
   bytes: Uint8Array
@@ -90,6 +92,24 @@ export class Leaf {
       const length = this.#decodeKey(at)
       if (index < from) continue
       keys.push(decodedKey(length))
+      starts.push(at)
+    }
+    return { keys, starts }
+  }
+
+  /**
+   * Like `entries`, for at most `limit` entries with `from` <= key < `to`, in one pass. The first of them shares no more with its
+   * predecessor than `from` does, so `from` supplies that prefix and the entries before it need no decoding.
+   */
+  entriesFrom(from: ByteString, to: ByteString | null, limit: number): ReturnType<Leaf['entries']> {
+    const keys: ByteString[] = []
+    const starts: number[] = []
+    this.seek(from, start)
+    for (let at = 0; at < start.sharedBefore; at++) keyBytes[at] = from.charCodeAt(at)
+    for (let { at } = start; at < this.length && keys.length < limit; at = this.cellEnd(at)) {
+      const key = decodedKey(this.#decodeKey(at))
+      if (to !== null && key >= to) break
+      keys.push(key)
       starts.push(at)
     }
     return { keys, starts }

@@ -116,7 +116,7 @@ export class TablesReader implements TableReader {
 
   #walk(link: Link | null, from: ByteString, to: ByteString | null, visitor: Visitor): void {
     if (link === null) return
-    if (link.height === 0) return this.#walkLeaf(link, this.#rank(link, from), this.#rank(link, to), visitor)
+    if (link.height === 0) return this.#walkLeaf(link, from, to, visitor)
     const branch = this.nodes.branch(link)
     const first = childIndex(branch, from)
     const last = to === null ? branch.children.length - 1 : childIndex(branch, to)
@@ -126,13 +126,15 @@ export class TablesReader implements TableReader {
     }
   }
 
-  #walkLeaf(link: Link, from: number, to: number, visitor: Visitor): void {
-    const count = Math.min(to - from, visitor.left)
-    if (count <= 0) return
+  #walkLeaf(link: Link, from: ByteString, to: ByteString | null, visitor: Visitor): void {
+    if (visitor.left <= 0) return
     const leaf = this.nodes.leaf(link)
-    const { keys, starts } = visitor.reverse ? leaf.entries(to - count, to) : leaf.entries(from, from + count)
-    for (let step = 0; step < count && visitor.left > 0; step++) {
-      const index = visitor.reverse ? count - 1 - step : step
+    const end = visitor.reverse ? this.#rank(link, to) : 0
+    const { keys, starts } = visitor.reverse
+      ? leaf.entries(Math.max(this.#rank(link, from), end - visitor.left), end)
+      : leaf.entriesFrom(from, to, visitor.left)
+    for (let step = 0; step < keys.length && visitor.left > 0; step++) {
+      const index = visitor.reverse ? keys.length - 1 - step : step
       visitor.left -= 1
       visitor.visit(keys[index] as ByteString, leaf, starts[index] as number)
     }
