@@ -3,6 +3,8 @@ import type { Clock, Random } from '@balsa/raft'
 export interface SessionStoreOptions {
   readonly clock: Clock
   readonly random: Random
+  /** The clock on which mirrors age and hide expired keys. Default: `clock`. */
+  readonly mirrorClock?: Clock
   /** The default time limit of a call. Default 10,000 ms. */
   readonly deadlineMs?: number
   /** A call that gets no response for this long tries another member. Default: never. */
