@@ -9,6 +9,7 @@ import { CallLoops } from './call-loops.js'
 import { CounterWorkload } from './counter-workload.js'
 import { textOf } from './direct-client.js'
 import { LockWorkload } from './lock-workload.js'
+import { OrderWorkload } from './order-workload.js'
 
 /** Keys of this workload. */
 const ROOT = 's/'
@@ -69,6 +70,7 @@ export class StoreWorkload {
   readonly #thinkMs: number
   readonly #loops: CallLoops
   readonly #counter: CounterWorkload
+  readonly #order: OrderWorkload
   #next = 1
 
   constructor(world: World, random: SeededRandom, clients: readonly Client[], maxDrift: number, thinkMs: number) {
@@ -79,6 +81,7 @@ export class StoreWorkload {
     this.#random = random
     this.#clients = clients
     this.#locks = new LockWorkload(world, random.fork(), clients, Math.min(thinkMs, 400))
+    this.#order = new OrderWorkload(world, random.fork())
     this.#maxDrift = maxDrift
   }
 
@@ -90,6 +93,7 @@ export class StoreWorkload {
       this.#loops.repeat(this.#thinkMs, () => this.#lease(client))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#counter.increment(client, DEADLINE_MS))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#expiringKey(client))
+      this.#loops.repeat(2 * this.#thinkMs, () => this.#order.write(client))
       const seen = new Seen()
       this.#seen.push(seen)
       this.#watch(client, seen).catch((error: unknown) => this.#loops.failed(error))
@@ -147,6 +151,7 @@ export class StoreWorkload {
     })
     await this.#locks.finish()
     await this.#counter.audit(client, FINISH_MS)
+    await this.#order.audit(client, FINISH_MS)
     this.#world.coverage.hit('store workload finished')
   }
 

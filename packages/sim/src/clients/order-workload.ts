@@ -1,0 +1,73 @@
+import type { Client } from '@balsa/client'
+import { BalsaError, type SeededRandom } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
+import { violate } from '../invariants/violate.js'
+import { sleep } from '../world/waiting.js'
+import type { World } from '../world/world.js'
+
+const ROOT = 'o/'
+const DEADLINE_MS = 6000
+const MAX_WRITES = 8
+
+/**
+ * write-order: the writes that one client starts without awaiting them are applied in the order of its calls. That includes those that
+ * time out, if they are applied at all. Each series appends its numbers to a key of its own.
+ */
+export class OrderWorkload {
+  readonly #world: World
+  readonly #random: SeededRandom
+  /** The numbers that were acknowledged, by key. */
+  readonly #series = new Map<string, number[]>()
+  /** The clients that have seen a cluster version that checks the order. */
+  readonly #ordered = new Set<Client>()
+
+  constructor(world: World, random: SeededRandom) {
+    this.#world = world
+    this.#random = random
+  }
+
+  async write(client: Client): Promise<void> {
+    if (!this.#ordered.has(client)) return this.#checkVersion(client)
+    const random = this.#random
+    const name = `${this.#series.size}`
+    const acknowledged: number[] = []
+    this.#series.set(ROOT + name, acknowledged)
+    const calls: Promise<unknown>[] = []
+    for (let number = 0, count = 2 + random.int(MAX_WRITES - 1); number < count; number++) {
+      const options = { deadlineMs: random.bool(0.2) ? 1 + random.int(500) : DEADLINE_MS }
+      const value = `${number} `
+      const call = random.bool()
+        ? client.namespace(ROOT).append(name, value, options)
+        : client.transaction({ success: [{ type: 'append', key: ROOT + name, value }] }, options)
+      calls.push(
+        call.then(
+          () => acknowledged.push(number),
+          (error: unknown) => this.#failed(error),
+        ),
+      )
+      if (random.bool()) await sleep(this.#world, random.int(100))
+    }
+    await Promise.all(calls)
+  }
+
+  #failed(error: unknown): void {
+    if (!(error instanceof BalsaError) || error.family === 'fatal') this.#world.fail(error)
+  }
+
+  async #checkVersion(client: Client): Promise<void> {
+    const { clusterVersion = 1 } = await client.status({ deadlineMs: DEADLINE_MS })
+    if (hasRule(clusterVersion, 'orderedWrites')) this.#ordered.add(client)
+  }
+
+  async audit(client: Client, deadlineMs: number): Promise<void> {
+    const { entries } = await client.range({ prefix: ROOT }, { deadlineMs })
+    const texts = new Map(entries.map((entry) => [entry.keyText(), entry.text()]))
+    for (const [key, acknowledged] of this.#series) {
+      const applied = (texts.get(key) ?? '').split(' ').slice(0, -1).map(Number)
+      const isAscending = applied.every((number, at) => number > (applied[at - 1] ?? -1))
+      if (!isAscending || !acknowledged.every((number) => applied.includes(number)))
+        violate(this.#world, 'write-order', `${key} holds the writes [${applied.join(' ')}]; acknowledged: [${acknowledged.join(' ')}]`)
+      if (applied.length > 1) this.#world.coverage.hit('writes applied in order')
+    }
+  }
+}
