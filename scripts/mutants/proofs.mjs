@@ -61,6 +61,7 @@ export const PROOFS = {
   'one-cluster': 'LG1',
   'growth-keeps-data': 'LG3',
   'touched-files': 'LF3',
+  'wrong-clock-ignored': 'LW1',
   'rollback-detected': 'F5e',
   'survives-full-disk': 'F12c',
   'damage-is-repaired': 'L15',

@@ -1,5 +1,5 @@
 // @ts-check
-/** Growth, and files that are touched while a member runs. */
+/** Growth, files that are touched while a member runs, passing errors, wrong wall clocks, and interrupted repairs. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const lifecycle = [
   {
@@ -43,5 +43,31 @@ export const lifecycle = [
     title: 'the member takes its own removal of a file for that of another program',
     patches: [['raft/member/file-watch', 'this.#forget(file);\n        try {', 'try {']],
     swarm: ['touched'],
+  },
+  {
+    key: 'LP1',
+    title: 'a refused rename or removal is not retried',
+    patches: [['raft/ports/passing-errors', "codes: ['EPERM', 'EACCES', 'EBUSY']", 'codes: []']],
+    swarm: ['disk', 'snapshots'],
+  },
+  {
+    key: 'LP2',
+    title: 'a failed read is retried only for a moment',
+    patches: [['raft/ports/passing-errors', 'limitMs: 2000', 'limitMs: 10']],
+    swarm: ['snapshots', 'late'],
+  },
+  {
+    key: 'LW1',
+    title: 'a new leader trusts its own wall clock',
+    patches: [['service/background/downtime', 'await this.#agreedOffsetMs(ownMs)', 'ownMs']],
+    swarm: ['store'],
+  },
+  {
+    key: 'LR1',
+    title: 'a restart does not complete an interrupted log reset',
+    patches: [
+      ['raft/repair/self-repair', "this.#withSpace(() => resetLog(files, repair, options), signal).then(() => 'reset')", "'reset'"],
+    ],
+    swarm: ['repair'],
   },
 ]

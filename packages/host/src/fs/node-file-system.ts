@@ -1,10 +1,10 @@
 import * as fs from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { BalsaError, type FileHandle, type FileSystem } from '@balsa/raft'
+import { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock } from '@balsa/raft/internal'
 import { codeOf } from '../runtime/code-of.js'
 import { denialError, isDenial, isRestricted } from '../runtime/permissions.js'
 import { type FileCalls, handleCalls, isDirectory, isFile, POOL_CALLS } from './file-calls.js'
-import { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock, SYSTEM_CLOCK } from './passing-errors.js'
 import { SyncPlace } from './sync-place.js'
 
 const FILE_MODE = 0o600
@@ -17,6 +17,12 @@ const OPEN_FLAGS = {
   readwrite: O_RDWR | O_NOFOLLOW,
   create: O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW,
 } as const
+
+const SYSTEM_CLOCK: RetryClock = {
+  now: () => performance.now(),
+  sleep: (ms) => new Promise((wake) => setTimeout(wake, ms)),
+  block: (ms) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms),
+}
 
 function systemCode(error: unknown): string {
   const code = codeOf(error)

@@ -1,6 +1,7 @@
 import type { FileHandle, FileSystem, SeededRandom } from '@balsa/raft'
 import { type EventOwner, type Scheduler, USUAL_PATIENCE } from '../world/scheduler.js'
 import { asError } from '../world/violation.js'
+import { Refusals } from './refusals.js'
 import { ioError, type SimDisk } from './sim-disk.js'
 import { NOWHERE, sharedZeros, type SimFile } from './sim-file.js'
 
@@ -42,6 +43,8 @@ export interface DiskConditions {
   readErrorRate: number
   writeErrorRate: number
   syncErrorRate: number
+  /** These fail without any effect, with an error that passes. */
+  refused: readonly DiskOperation[]
   /** Every write fails with ENOSPC. */
   full: boolean
   /** The next write of the log says it is done and never reaches the platter, or lands elsewhere; see damage.ts. */
@@ -56,6 +59,8 @@ export interface DiskHooks {
   crashHere(operation: DiskOperation, moment: 0 | 1 | 2): boolean
   /** A call failed because a fault was drawn. */
   injected(operation: DiskOperation, code: 'EIO' | 'ENOSPC'): void
+  /** A call went on after it had been refused. */
+  outlasted(operation: DiskOperation): void
   /** Something became durable. */
   synced(): void
   damaged(kind: 'lostWrite' | 'misdirectedWrite', path: string, position: number): void
@@ -114,6 +119,7 @@ export class DiskPort implements FileSystem {
   readonly owner: EventOwner
   readonly disk: SimDisk
   readonly hooks: DiskHooks
+  readonly refusals: Refusals
   /** Syncs and slow calls under way. */
   busy = 0
   /** Of them, on the file of a snapshot that is being received. */
@@ -126,6 +132,7 @@ export class DiskPort implements FileSystem {
     this.owner = owner
     this.disk = disk
     this.hooks = hooks
+    this.refusals = new Refusals(this)
   }
 
   open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
@@ -170,6 +177,10 @@ export class DiskPort implements FileSystem {
     if (!owner.alive || hooks.crashHere(operation, 0)) return never()
     scheduler.activity++
     scheduler.unsettled = true
+    if (this.refusals.isRefused(operation)) {
+      const giveUp = (): Promise<T> => Promise.reject(ioError(operation, path, 'a passing error'))
+      return this.refusals.outlast(operation).then(() => this.call(operation, path, effect), giveUp)
+    }
     let result: T
     try {
       this.draw(operation, path)

@@ -19,6 +19,8 @@ export class SimRepair {
   storage: DurableStorage | null = null
   /** The life that is ending now is followed by another one in the same process. */
   isReopening = false
+  /** The current process has found damage, and has not repaired it yet. */
+  isRepairing = false
   readonly #member: SimMember
   #life: () => Life | null = () => null
   #hasRunAtVersion1 = false
@@ -57,6 +59,7 @@ export class SimRepair {
     const { tables } = this.#member
     const { maxClusterVersion } = life()
     this.#life = life
+    this.isRepairing = false
     this.#hasRunAtVersion1 ||= maxClusterVersion === 1
     return {
       maxClusterVersion,

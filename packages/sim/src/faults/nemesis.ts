@@ -12,6 +12,7 @@ import * as late from './late.js'
 import * as membership from './membership.js'
 import * as networkFaults from './network-faults.js'
 import * as processes from './process-faults.js'
+import { disturbSurroundings } from './surroundings.js'
 import type { Survival } from './survival.js'
 import { usurp } from './usurp.js'
 
@@ -47,6 +48,7 @@ export class Nemesis implements Arena {
       const rate = this.plan.rates[fault]
       if (rate > 0) this.#plan(fault, rate)
     }
+    disturbSurroundings(this)
     if (this.plan.profile === 'deposed') this.#deposeForEver()
   }
 
@@ -120,6 +122,7 @@ export class Nemesis implements Arena {
     this.healed++
     this.#stopped = true
     world.crashPerCall = 0
+    world.crashPerRepairCall = 0
     world.network.heal()
     world.network.conditions = { ...CALM_NETWORK }
     this.streams.heal()

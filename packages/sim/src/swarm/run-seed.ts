@@ -6,6 +6,7 @@ import { AccessWorkload } from '../clients/access-workload.js'
 import { DirectClient } from '../clients/direct-client.js'
 import { CallLoops } from '../clients/call-loops.js'
 import type { ExclusiveWorkload } from '../clients/exclusive-workload.js'
+import { LastingKeys } from '../clients/lasting-keys.js'
 import { ModelWorkload } from '../clients/model-workload.js'
 import { SessionWorkload } from '../clients/session-workload.js'
 import { EtcdWatcher } from '../clients/etcd-watcher.js'
@@ -13,6 +14,7 @@ import { Operator } from '../clients/operator.js'
 import { checkRecreation } from '../clients/recreation-workload.js'
 import { LocalReaders } from '../clients/local-readers.js'
 import { Nemesis } from '../faults/nemesis.js'
+import { drawSurroundings } from '../faults/surroundings.js'
 import { Survival } from '../faults/survival.js'
 import { checkExactlyOnce } from '../invariants/exactly-once.js'
 import { type Invariants, invariantsOf } from '../invariants/index.js'
@@ -242,6 +244,7 @@ class Run {
       activities.push(new StoreWorkload(world, world.random.fork(), clients, plan.maxDrift, plan.storeThinkMs))
       if (plan.profile === 'store' || plan.seed % 2 === 0) activities.push(new EtcdWatcher(world, members))
     }
+    if (drawSurroundings(plan).hasWrongClocks) activities.push(new LastingKeys(world, workload.openClient(141, Infinity)))
     return activities
   }
 

@@ -9,6 +9,8 @@ export interface ClockShape {
   readonly rate: number
   /** What a turn of the event loop costs, in virtual ms: grows while the member is slow. */
   turnMs: number
+  /** How far the wall clock is ahead. Default 0. */
+  wallErrorMs?: number
 }
 
 const WALL_START_MS = 1_800_000_000_000
@@ -35,9 +37,9 @@ export class MemberClock implements Clock {
     return reading > this.#floorMs ? reading : this.#floorMs
   }
 
-  /** Synchronized among all members, so it drifts against `now`. */
+  /** Follows virtual time, so it drifts against `now`. */
   wallMs(): number {
-    return WALL_START_MS + this.#scheduler.nowMs
+    return WALL_START_MS + this.#scheduler.nowMs + (this.#shape.wallErrorMs ?? 0)
   }
 
   /** The moment of virtual time at which this clock showed `readingMs`. */

@@ -33,6 +33,7 @@ export type AnyReplica = Replica<unknown, unknown, unknown>
 const STARTING_FACTOR = 10
 /** And in one that is made rarely. */
 const REMOVING_FACTOR = 10
+const CHANGES: ReadonlySet<DiskOperation> = new Set(['create', 'rename', 'remove', 'datasync', 'syncDirectory'])
 
 /** What runs in one life of a member on top of consensus. */
 export interface Service {
@@ -178,6 +179,7 @@ export class SimMember {
         world.coverage.hit(`disk ${operation} ${code}`)
         world.trace.add(world.nowMs, this.id, `disk ${code}`, 0, 0, 0, operation)
       },
+      outlasted: (operation) => world.coverage.hit(`retried ${operation}`),
       synced: () => {
         for (const tell of world.observers.synced) tell(this)
       },
@@ -245,8 +247,11 @@ export class SimMember {
     // But not every start, or members would hardly ever run.
     const starting = this.lives % 4 === 2 ? STARTING_FACTOR : 1
     const removing = operation === 'remove' ? REMOVING_FACTOR : 1
-    const rate = this.running ? world.crashPerCall * removing : Math.min(0.1, world.crashPerCall * starting * removing)
+    const usual = this.running ? world.crashPerCall * removing : Math.min(0.1, world.crashPerCall * starting * removing)
+    const isRepairStep = this.repair.isRepairing && CHANGES.has(operation)
+    const rate = isRepairStep ? Math.max(usual, world.crashPerRepairCall) : usual
     if (rate === 0 || !this.diskHooks.random.bool(rate)) return false
+    if (isRepairStep) world.coverage.hit(this.repair.isResetting ? 'crash during a log reset' : 'crash during a repair')
     world.coverage.hit(`crash ${['before', 'during', 'after'][moment]} ${operation}`)
     world.crash(this, `${['before', 'during', 'after'][moment]} ${operation}`)
     // Like every life that ends by itself: it comes back after a while.

@@ -186,6 +186,7 @@ export class SimProcess {
 
   #onRepair(event: RepairEvent): void {
     this.#note(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`)
+    this.#member.repair.isRepairing = event.type !== 'repaired'
     if (event.type === 'damaged') this.#nextLife(event.error)
   }
 

@@ -76,6 +76,7 @@ export const GOOD_DISK: DiskConditions = {
   readErrorRate: 0,
   writeErrorRate: 0,
   syncErrorRate: 0,
+  refused: [],
   full: false,
   nextWriteLost: false,
   nextWriteMisdirected: false,
@@ -101,6 +102,8 @@ export class World {
   readonly founding: Configuration
   /** Probability that a process dies at one moment of one storage call. */
   crashPerCall = 0
+  /** The same for each change that a repair makes on disk. */
+  crashPerRepairCall = 0
   /** Set when a hook threw inside of code that swallows errors. */
   #violation: Error | null = null
   #instantEvents = 0

@@ -1,8 +1,7 @@
 /**
- * Repeats file operations that failed without changing anything, for errors that tend to pass. Writes and fsyncs are never repeated: after
- * a failed fsync the system may have dropped the data, and would report success the next time.
+ * For adapters of the FileSystem port: repeats operations that failed without changing anything, for errors that tend to pass. Writes and
+ * fsyncs are never repeated: after a failed fsync the system may have dropped the data, and would report success the next time.
  */
-import { codeOf } from '../runtime/code-of.js'
 
 export interface RetryPolicy {
   readonly codes: readonly string[]
@@ -25,11 +24,7 @@ export interface RetryClock {
   block(ms: number): void
 }
 
-export const SYSTEM_CLOCK: RetryClock = {
-  now: () => performance.now(),
-  sleep: (ms) => new Promise((wake) => setTimeout(wake, ms)),
-  block: (ms) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms),
-}
+const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown } | null | undefined)?.code
 
 /** The retries of one file system. Each method is called after a first attempt has failed with `error`, and throws the last error. */
 export class Retries {

@@ -1,0 +1,66 @@
+/** What a member's machine does to it: wrong wall clocks, other programs that hold its files, and restarts in the middle of a repair. */
+import { SeededRandom } from '@balsa/raft'
+import type { DiskOperation } from '../disk/disk-port.js'
+import type { Plan } from '../swarm/plan.js'
+import type { Arena } from './fault.js'
+
+export interface Surroundings {
+  readonly hasWrongClocks: boolean
+  readonly hasPassingErrors: boolean
+  readonly crashPerRepairCall: number
+}
+
+/** Separates these draws from the other draws of a seed. */
+const STREAM = 0x5a5a_0000
+const MIN_CLOCK_ERROR_MS = 20_000
+/** About fifty years. */
+const MAX_CLOCK_ERROR_MS = 1.6e12
+/** Below the retry limit of each kind. */
+const READS_FAIL_MS = 1500
+const CHANGES_FAIL_MS = 5000
+
+export function drawSurroundings({ seed, calm, size, rates, profile, service }: Plan): Surroundings {
+  const random = new SeededRandom(seed + STREAM)
+  const draws = (share: number): boolean => random.bool(share) && !calm
+  return {
+    // The wrong clocks must stay a minority, and cluster version 1 has no use for them.
+    hasWrongClocks: draws(0.4) && size >= 3 && rates.change === 0 && service?.upgrade === false,
+    hasPassingErrors: draws(profile === 'disk' ? 0.7 : 0.2),
+    crashPerRepairCall: draws(0.5) ? random.pick([0.01, 0.04]) : 0,
+  }
+}
+
+export function disturbSurroundings(arena: Arena): void {
+  const { world, plan } = arena
+  const { hasWrongClocks, hasPassingErrors, crashPerRepairCall } = drawSurroundings(plan)
+  const random = new SeededRandom(plan.seed + 2 * STREAM)
+  const repeat = (meanPauseMs: number, fault: () => void): void =>
+    arena.later(2 * meanPauseMs * random.next(), () => {
+      fault()
+      repeat(meanPauseMs, fault)
+    })
+  world.crashPerRepairCall = crashPerRepairCall
+  if (hasPassingErrors) repeat(1000, () => refuseForAWhile(arena, random))
+  if (!hasWrongClocks) return
+  const minority = random.shuffle([...world.members]).slice(0, (plan.size - 1) >> 1)
+  repeat(1500, () => {
+    const victim = random.pick(minority)
+    const errorMs = Math.round(random.pick([1, 1, -1, 0]) * MIN_CLOCK_ERROR_MS * (MAX_CLOCK_ERROR_MS / MIN_CLOCK_ERROR_MS) ** random.next())
+    victim.clockShape.wallErrorMs = errorMs
+    world.coverage.hit('wall clock set')
+    world.trace.add(world.nowMs, victim.id, 'wall clock set', 0, 0, 0, `${errorMs} ms ahead`)
+  })
+}
+
+/** Gives the member no excuse to stop. */
+function refuseForAWhile(arena: Arena, random: SeededRandom): void {
+  const { world } = arena
+  const { id, diskConditions, life } = random.pick(world.members)
+  // Two refusals in a row could exceed the retry limit.
+  if (diskConditions.refused.length > 0 || (life?.port.refusals.pending ?? 0) > 0) return
+  const refused = random.pick<readonly DiskOperation[]>([['read'], ['rename', 'remove'], ['open', 'create', 'rename', 'remove']])
+  const forMs = random.next() * (refused.includes('read') ? READS_FAIL_MS : CHANGES_FAIL_MS)
+  diskConditions.refused = refused
+  world.trace.add(world.nowMs, id, 'fault refuses', 0, Math.round(forMs), 0, refused.join())
+  arena.later(forMs, () => (diskConditions.refused = []))
+}
