@@ -64,10 +64,8 @@ export const lifecycle = [
   },
   {
     key: 'LR1',
-    title: 'a restart does not complete an interrupted log reset',
-    patches: [
-      ['raft/repair/self-repair', "this.#withSpace(() => resetLog(files, repair, options), signal).then(() => 'reset')", "'reset'"],
-    ],
+    title: 'a log reset that is resumed after a restart forgets the term',
+    patches: [['raft/repair/self-repair', 'resetLog(files, repair, options)', 'resetLog(files, { ...repair, term: 1 }, options)']],
     swarm: ['repair'],
   },
 ]

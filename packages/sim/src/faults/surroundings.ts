@@ -2,7 +2,7 @@
 import { SeededRandom } from '@balsa/raft'
 import type { DiskOperation } from '../disk/disk-port.js'
 import type { Plan } from '../swarm/plan.js'
-import type { Arena } from './fault.js'
+import { type Arena, leaderOf } from './fault.js'
 
 export interface Surroundings {
   readonly hasWrongClocks: boolean
@@ -26,7 +26,7 @@ export function drawSurroundings({ seed, calm, size, rates, profile, service }: 
     // The wrong clocks must stay a minority, and cluster version 1 has no use for them.
     hasWrongClocks: draws(0.4) && size >= 3 && rates.change === 0 && service?.upgrade === false,
     hasPassingErrors: draws(profile === 'disk' ? 0.7 : 0.2),
-    crashPerRepairCall: draws(0.5) ? random.pick([0.01, 0.04]) : 0,
+    crashPerRepairCall: draws(profile === 'repair' ? 0.7 : 0.4) ? random.pick([0.01, 0.03]) : 0,
   }
 }
 
@@ -49,6 +49,10 @@ export function disturbSurroundings(arena: Arena): void {
     victim.clockShape.wallErrorMs = errorMs
     world.coverage.hit('wall clock set')
     world.trace.add(world.nowMs, victim.id, 'wall clock set', 0, 0, 0, `${errorMs} ms ahead`)
+    // Only a new leader's clock can count as downtime.
+    world.scheduler.unsettled = true
+    const leader = leaderOf(arena)?.life?.replica
+    if (random.bool()) leader?.transferLeadership(victim.id, { timeoutMs: 5000 }).catch(() => undefined)
   })
 }
 
