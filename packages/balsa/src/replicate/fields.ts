@@ -11,6 +11,9 @@ export interface Field {
 
 type Fields = Record<string, unknown>
 
+/** A UUID, a hash or a timestamp. Such a key differs at each start, so it is data. */
+const GENERATED_KEY = /^(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16,}|\d{10,})$/i
+
 /** A field comes before those inside it. */
 export function fieldsOf(initial: object): Field[] {
   const fields: Field[] = []
@@ -18,6 +21,7 @@ export function fieldsOf(initial: object): Field[] {
   const pending = new Map<unknown, readonly string[]>([[initial, []]])
   for (const [object, parent] of pending) {
     for (const [key, value] of isRecord(object) ? Object.entries(object) : []) {
+      if (GENERATED_KEY.test(key)) continue
       const path = [...parent, key]
       if (value !== undefined) fields.push({ id: JSON.stringify(path), parent, key })
       if (isRecord(value) && !pending.has(value)) pending.set(value, path)

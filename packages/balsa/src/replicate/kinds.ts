@@ -1,5 +1,5 @@
 /** Which objects can be serialized, and as what. */
-import { isDeepStrictEqual } from 'node:util'
+import { inspect, types } from 'node:util'
 import { BalsaError } from '@balsa/raft'
 
 export type Kind = 'date' | 'bytes' | 'buffer' | 'object' | 'bareObject' | 'array' | 'map' | 'set'
@@ -58,22 +58,57 @@ export function legacyKindOf(value: object): Kind {
   return BUILT_INS.get(name === 'Buffer' ? 'Uint8Array' : name) ?? refuseInstance(prototype)
 }
 
-/** Whether a Map, Set, Date or Uint8Array has been given a property. `Object.keys` would list every byte. */
-export const hasProperties = (object: object): boolean =>
-  ArrayBuffer.isView(object) ? !isDeepStrictEqual(object, (object as Uint8Array).subarray()) : Object.keys(object).length > 0
+const SHOWN = { maxArrayLength: 0, customInspect: false, depth: 0 }
+/** Above this length, listing every index of a Uint8Array costs more than printing it. */
+const MAX_LISTED_BYTES = 256
+
+/** Whether a Map, Set, Date or Uint8Array has been given a property. */
+export function hasProperties(object: object, countsHidden: boolean): boolean {
+  // Fake timers give each of their dates a hidden `constructor`.
+  if (types.isDate(object) && Reflect.ownKeys(object).every((key) => key === 'constructor')) return Object.keys(object).length > 0
+  const bytes = types.isUint8Array(object) ? object : null
+  if (bytes === null || bytes.length <= MAX_LISTED_BYTES)
+    return (countsHidden ? Reflect.ownKeys(object) : Object.keys(object)).length > (bytes?.length ?? 0)
+  const plain = Object.setPrototypeOf(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), prototypeOf(bytes)) as object
+  const options = { ...SHOWN, showHidden: countsHidden }
+  return inspect(bytes, options) !== inspect(plain, options)
+}
+
+/** The kind by the object's internal slots, whatever its prototype is. */
+function slotsOf(object: object): Kind {
+  if (Array.isArray(object)) return 'array'
+  if (ArrayBuffer.isView(object)) return 'bytes'
+  return types.isMap(object) ? 'map' : types.isSet(object) ? 'set' : types.isDate(object) ? 'date' : 'object'
+}
+
+function requireGenuine(object: object, kind: Kind): void {
+  if (kind === 'object' || slotsOf(object) === (kind === 'buffer' ? 'bytes' : kind === 'bareObject' ? 'object' : kind)) return
+  // The reactive collections of user interface libraries are proxies, and work.
+  if (!types.isProxy(object)) throw unserializable('an object with the prototype of another kind')
+}
+
+const hasContentsOnly = (kind: Kind): boolean => kind !== 'object' && kind !== 'bareObject' && kind !== 'array'
+
+export const refuseProperty = (object: object): BalsaError => unserializable(`a property on a ${classNameOf(prototypeOf(object) ?? {})}`)
 
 /** For an argument, which is copied at the call: a getter gives its value then. Throws INVALID. */
 export function requirePassable(object: object, kind: Kind): void {
-  if (kind === 'object' || kind === 'bareObject' || kind === 'array' || !hasProperties(object)) return
-  throw unserializable(`a property on a ${object.constructor.name}`)
+  requireGenuine(object, kind)
+  if (hasContentsOnly(kind) && hasProperties(object, false)) throw refuseProperty(object)
 }
 
 /** For a part of the state, which later commands must find as it was stored. Throws INVALID. */
 export function requireStorable(object: object, kind: Kind): void {
-  if (kind !== 'object' && kind !== 'bareObject') return requirePassable(object, kind)
-  for (const key of Object.getOwnPropertyNames(object)) {
+  requireGenuine(object, kind)
+  if (hasContentsOnly(kind)) {
+    if (hasProperties(object, true)) throw refuseProperty(object)
+    return
+  }
+  for (const key of Reflect.ownKeys(object)) {
+    if (typeof key === 'symbol') throw unserializable('a key of type symbol')
     const descriptor = Object.getOwnPropertyDescriptor(object, key) ?? {}
     if (!('value' in descriptor)) throw unserializable(`the getter or setter ${JSON.stringify(key)}`)
-    if (descriptor.enumerable !== true) throw unserializable(`the non-enumerable property ${JSON.stringify(key)}`)
+    if (descriptor.enumerable !== true && !(kind === 'array' && key === 'length'))
+      throw unserializable(`the non-enumerable property ${JSON.stringify(key)}`)
   }
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { simulate } from './cluster.test-support.js'
+import { simulate } from './simulation/simulate.js'
 import type { Commands, Definition } from './program.js'
 
 type State = Record<string, unknown>
@@ -34,6 +34,13 @@ describe('a new field of initial', () => {
     await call(2, 'drop', 'visits')
     for (const next of [{ initial: {} }, { initial }]) expect(await deploy(next)).toEqual(kept)
     expect([await call(3, 'mean'), errors]).toEqual([[0, NaN], []])
+  })
+
+  it('is not a key that each start generates', async () => {
+    const release = () => ({ initial: { users: { [crypto.randomUUID()]: { name: 'admin' } } } })
+    const first = release()
+    const { deploy, errors } = await deployed(first)
+    expect([await deploy(release()), errors]).toEqual([first.initial, []])
   })
 
   it('yields to a migration, and may reuse a name that an incompatible migration removed', async () => {

@@ -4,13 +4,13 @@
  */
 import { types } from 'node:util'
 import { BalsaError } from '@balsa/raft'
-import { hasProperties, kindOf, unserializable } from '../kinds.js'
+import { hasProperties, kindOf, refuseProperty, unserializable } from '../kinds.js'
 import { decodeValue, encodeWith, isObject, requirePrimitiveKey } from '../values.js'
 import { type Changes, encodeChanges, OPERATION, type Reached } from './changes.js'
 import { Draft } from './draft.js'
 import { isCollection } from './editor.js'
 import { detachThrown } from './thrown.js'
-import { collectionView, type Handle, handleOf, isLength, objectView, unsupported, wasBypassed } from './views.js'
+import { collectionView, Handle, handleOf, isLength, objectView, unsupported, wasBypassed, wasExtended } from './views.js'
 
 const READS_PER_REPORT = 4096
 
@@ -142,7 +142,7 @@ class Transaction {
 }
 
 /** One object of the state within one transaction. */
-class Node implements Handle, Reached {
+class Node extends Handle implements Reached {
   readonly target: object
   readonly parent: Node | null
   readonly key: unknown
@@ -153,6 +153,7 @@ class Node implements Handle, Reached {
   #assignments: Map<unknown, number> | undefined
 
   constructor(transaction: Transaction, target: object, parent: Node | null, key: unknown) {
+    super()
     this.#transaction = transaction
     this.target = target
     this.parent = parent
@@ -169,7 +170,7 @@ class Node implements Handle, Reached {
     else this.view = kind === 'bytes' ? new Uint8Array(target as Uint8Array) : Buffer.from(target as Uint8Array)
   }
 
-  get(key: unknown): unknown {
+  read(key: unknown): unknown {
     return this.#transaction.viewOf(this.draft.get(this.target, key), this, key)
   }
 
@@ -177,7 +178,7 @@ class Node implements Handle, Reached {
     return this.#transaction.viewOf((this.target as unknown[])[index], this, index)
   }
 
-  set(key: unknown, value: unknown): void {
+  write(key: unknown, value: unknown): void {
     const { target, draft } = this
     if (!this.#transaction.mayWrite()) return
     requirePrimitiveKey(key)
@@ -215,7 +216,7 @@ class Node implements Handle, Reached {
   compareView(): void {
     const { target, view, draft } = this
     if (isCollection(view) && wasBypassed(view)) unsupported()
-    if (hasProperties(view)) throw unserializable(`a property on a ${view.constructor.name}`)
+    if (isCollection(view) ? wasExtended(view) : hasProperties(view, true)) throw refuseProperty(view)
     if (types.isDate(target) && types.isDate(view) && !Object.is(target.getTime(), view.getTime())) {
       draft.setTime(target, view.getTime())
       this.#record(OPERATION.setTime, view.getTime())

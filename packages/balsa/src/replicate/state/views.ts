@@ -3,18 +3,6 @@ import { BalsaError } from '@balsa/raft'
 import type { Draft } from './draft.js'
 import type { Collection } from './editor.js'
 
-/** One container within one transaction. Values go in and out as the application sees them. */
-export interface Handle {
-  readonly target: object
-  readonly draft: Draft
-  get(key: unknown): unknown
-  /** The same as `get` for an array, but faster. */
-  element(index: number): unknown
-  set(key: unknown, value: unknown): void
-  delete(key: unknown): boolean
-  splice(start: number, count: number, items: unknown[]): unknown[]
-}
-
 export function unsupported(): never {
   throw new BalsaError('INVALID', 'replicated state cannot be frozen, given accessors or prototypes, or changed through a prototype', {
     hint: 'With immer, call setAutoFreeze(false). To work on a copy, use cloneState().',
@@ -67,50 +55,57 @@ const ARRAY_METHODS = new Map<unknown, (array: Handle, length: number, args: unk
   ],
 ])
 
-class ObjectTraps implements ProxyHandler<object> {
-  readonly #handle: Handle
-
-  constructor(handle: Handle) {
-    this.#handle = handle
-  }
+/**
+ * One container within one transaction. Values go in and out as the application sees them. It is also the handler of the container's proxy,
+ * which saves an allocation for every object that a search visits.
+ */
+export abstract class Handle implements ProxyHandler<object> {
+  abstract readonly target: object
+  abstract readonly draft: Draft
+  abstract read(key: unknown): unknown
+  /** The same as `read` for an array, but faster. */
+  abstract element(index: number): unknown
+  abstract write(key: unknown, value: unknown): void
+  abstract delete(key: unknown): boolean
+  abstract splice(start: number, count: number, items: unknown[]): unknown[]
 
   get(target: object, key: string | symbol, view: unknown): unknown {
-    const handle = this.#handle
-    if (key === HANDLE) return handle
-    const value = handle.get(key)
+    if (key === HANDLE) return this
+    const value = this.read(key)
     // `state.users[name].admin = true` must not reach Object.prototype.
-    if (value !== undefined || key === '__proto__' || handle.draft.has(target, key)) return value
+    if (value !== undefined || key === '__proto__' || this.draft.has(target, key)) return value
     const inherited = (Object.getPrototypeOf(target) as Record<PropertyKey, unknown> | null)?.[key]
     const method = ARRAY_METHODS.get(key)
     if (method === undefined || !Array.isArray(target)) return inherited
+    const call = (args: unknown[]): unknown => method(this, target.length, args, view)
     return function (this: unknown, ...args: unknown[]): unknown {
-      return this === view ? method(handle, target.length, args, view) : (inherited as Method).apply(this, args)
+      return this === view ? call(args) : (inherited as Method).apply(this, args)
     }
   }
 
   has(target: object, key: string | symbol): boolean {
     const prototype = Reflect.getPrototypeOf(target)
-    return this.#handle.draft.has(target, key) || (prototype !== null && key in prototype)
+    return this.draft.has(target, key) || (prototype !== null && key in prototype)
   }
 
   ownKeys(target: object): (string | symbol)[] {
-    return Reflect.ownKeys(this.#handle.draft.contentsOf(target))
+    return Reflect.ownKeys(this.draft.contentsOf(target))
   }
 
   getOwnPropertyDescriptor(target: object, key: string | symbol): PropertyDescriptor | undefined {
-    if (!this.#handle.draft.has(target, key)) return undefined
+    if (!this.draft.has(target, key)) return undefined
     const isOrdinary = !isLength(target, key)
-    return { value: this.#handle.get(key), writable: true, enumerable: isOrdinary, configurable: isOrdinary }
+    return { value: this.read(key), writable: true, enumerable: isOrdinary, configurable: isOrdinary }
   }
 
   set(_target: object, key: string | symbol, value: unknown): boolean {
-    this.#handle.set(key, value)
+    this.write(key, value)
     return true
   }
 
   deleteProperty(target: object, key: string | symbol): boolean {
     if (isLength(target, key)) return false
-    this.#handle.delete(key)
+    this.delete(key)
     return true
   }
 
@@ -129,7 +124,7 @@ class ObjectTraps implements ProxyHandler<object> {
 
 export const isLength = (target: object, key: unknown): boolean => key === 'length' && Array.isArray(target)
 
-export const objectView = (handle: Handle): object => new Proxy(handle.target, new ObjectTraps(handle))
+export const objectView = (handle: Handle): object => new Proxy(handle.target, handle)
 
 type View = Collection & { readonly [HANDLE]: Handle }
 
@@ -145,22 +140,22 @@ function iterate({ draft, target }: Handle, map: (key: unknown) => unknown): obj
   return Object.assign(Object.create(ITERATOR_PROTOTYPE) as object, { next })
 }
 
-const valueAt = (handle: Handle, key: unknown): unknown => (handle.target instanceof Set ? key : handle.get(key))
+const valueAt = (handle: Handle, key: unknown): unknown => (handle.target instanceof Set ? key : handle.read(key))
 const copyOf = (view: Collection): Collection => (view instanceof Map ? new Map(view.entries()) : new Set(view.keys()))
 
 function put(handle: Handle, view: View, key: unknown, value: unknown): View {
-  handle.set(key, value)
+  handle.write(key, value)
   return view
 }
 
 function getOrInsert(handle: Handle, key: unknown, compute: Method): unknown {
-  if (!handle.draft.has(handle.target, key)) handle.set(key, compute(key))
-  return handle.get(key)
+  if (!handle.draft.has(handle.target, key)) handle.write(key, compute(key))
+  return handle.read(key)
 }
 
 const COLLECTION_METHODS: Record<string, (handle: Handle, view: View, a: unknown, b: unknown) => unknown> = {
   has: ({ draft, target }, _view, key) => draft.has(target, key),
-  get: (handle, _view, key) => handle.get(key),
+  get: (handle, _view, key) => handle.read(key),
   set: put,
   add: (handle, view, key) => put(handle, view, key, undefined),
   getOrInsert: (handle, _view, key, value) => getOrInsert(handle, key, () => value),
@@ -222,3 +217,7 @@ export function collectionView(handle: Handle): object {
 
 /** Whether a call such as `Map.prototype.set.call(view)` has gone around the overrides. */
 export const wasBypassed = (view: Collection): boolean => Reflect.get(Object.getPrototypeOf(view) as object, 'size', view) !== 1
+
+/** Whether the view has a property besides its overrides and its handle. */
+export const wasExtended = (view: Collection): boolean =>
+  Reflect.ownKeys(view).length > (view instanceof Map ? MAP_OVERRIDES : SET_OVERRIDES).length + 1
