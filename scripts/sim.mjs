@@ -22,11 +22,11 @@ import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { build, tool } from './processes.mjs'
 import { onCore } from './sim/on-core.mjs'
+import { DEPLOY, runProfile } from './sim/profiles.mjs'
 import { makeWhole } from './sim/whole.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
 
-/** @typedef {import('@balsa/sim').SeedReport} SeedReport */
-/** @typedef {import('@balsa/sim').Profile} Profile */
+/** @typedef {import('./sim/profiles.mjs').Report} SeedReport */
 
 /**
  * A run keeps what it makes for a while: a larger nursery spares moving it twice. There is a process for each core: threads that help one
@@ -69,10 +69,11 @@ const values = readFlags(import.meta.url, {
   'no-build': { type: 'boolean', default: false },
 })
 
-if (!values['no-build']) await build([tool('tsc'), '-b', 'packages/sim'])
+if (!values['no-build']) await build([tool('tsc'), '-b', 'packages/balsa'])
 const { Coverage, expectedMarks, PROFILES, runSeed } = await import('../packages/sim/dist/index.js')
-const profile = /** @type {Profile} */ (values.profile)
-if (!PROFILES.includes(profile)) refuse(`no profile named ${values.profile}. Profiles: ${PROFILES.join(', ')}`)
+const { profile } = values
+const profiles = [...PROFILES, DEPLOY]
+if (!profiles.includes(profile)) refuse(`no profile named ${profile}. Profiles: ${profiles.join(', ')}`)
 
 if (values.measure !== undefined) await measure(values.measure)
 else if (values.replay === undefined) await batch(wholeNumber('from', values.from), wholeNumber('seeds', values.seeds))
@@ -109,7 +110,7 @@ function alone(file, call) {
 async function replay(seed) {
   /** @type {string[]} */
   const lines = []
-  const report = await runSeed(seed, { profile, globals: globalThis, onTrace: (line) => lines.push(line) })
+  const report = await runProfile(runSeed, seed, profile, (line) => lines.push(line))
   if (values.trace !== undefined) writeFileSync(values.trace, `${lines.join('\n')}\n`)
   if (report.violation === null) {
     const { size, virtualMs, events, operations, traceHash } = report

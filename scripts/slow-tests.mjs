@@ -15,7 +15,6 @@ export const SLOW_TESTS = [
   'packages/balsa/src/failed-storage.test.ts',
   'packages/balsa/src/migration.test.ts',
   'packages/balsa/src/node-replica.test.ts',
-  'packages/balsa/src/replicate/deploy-simulation.test.ts',
   'packages/balsa/src/replicate/replicate.test.ts',
   'packages/balsa/src/replicate/simulation.test.ts',
   'packages/balsa/src/users.test.ts',

@@ -1,5 +1,7 @@
 // @ts-check
 /** A process of the mutation runner: runs the seeds that it is sent, with or without a planted bug (see preload.mjs). */
+import { runProfile } from '../sim/profiles.mjs'
+
 /** @typedef {{ profile: string, seed: number, quiet: boolean }} Task */
 
 const { runSeed } = await import(new URL('../../packages/sim/dist/index.js', import.meta.url).href)
@@ -17,7 +19,7 @@ async function hunt({ profile, seed, quiet }) {
   // Where each of thousands of errors was made costs more than the rest of a run.
   Error.stackTraceLimit = quiet ? 0 : usualFrames
   const before = process.cpuUsage()
-  const { violation, traceHash } = await runSeed(seed, { profile, globals: globalThis })
+  const { violation, traceHash } = await runProfile(runSeed, seed, profile)
   const { user, system } = process.cpuUsage(before)
   const { invariant = null, message = '', tail = [] } = violation ?? {}
   process.send?.({ invariant, message, tail, traceHash, cpuMs: (user + system) / 1000 })

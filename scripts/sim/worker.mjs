@@ -1,27 +1,26 @@
 // @ts-check
 /** One process of `npm run sim`: runs the seeds that it is given, one at a time, with the simulator at the address that it is given. */
+import { runProfile } from './profiles.mjs'
 
 /** @type {typeof import('@balsa/sim')} */
 const { runSeed } = await import(process.argv[2] ?? '')
 
-/** @typedef {import('@balsa/sim').Profile} Profile */
-
 const usualFrames = Error.stackTraceLimit
 
-/** @param {number} seed @param {Profile} profile */
+/** @param {number} seed @param {string} profile */
 async function run(seed, profile) {
   // Clients under faults make thousands of errors, and where each was made costs more than the rest of it.
   Error.stackTraceLimit = 0
-  const report = await runSeed(seed, { profile, globals: globalThis })
+  const report = await runProfile(runSeed, seed, profile)
   if (report.violation === null) return report
   Error.stackTraceLimit = usualFrames
   const modules = await import('../../packages/sim/dist/index.js')
-  const replayed = await modules.runSeed(seed, { profile, globals: globalThis })
+  const replayed = await runProfile(modules.runSeed, seed, profile)
   // The replay only adds stack traces. It must never turn a failure into a pass.
   return replayed.violation === null ? report : replayed
 }
 
-process.on('message', (/** @type {{ seed: number, profile: Profile }} */ { seed, profile }) => {
+process.on('message', (/** @type {{ seed: number, profile: string }} */ { seed, profile }) => {
   run(seed, profile).then(
     (report) => process.send?.(report),
     (error) => {

@@ -5,6 +5,7 @@ import { readRecord } from '../../scripts/mutants/ledger.mjs'
 import { PROOFS } from '../../scripts/mutants/proofs.mjs'
 
 const sources = new URL('../../packages/sim/src/', import.meta.url)
+const DEPLOY_RUN = '../../balsa/src/replicate/simulation/deploy-run.ts'
 /** A hyphenated literal where the simulator names a check: an observer's name, or an argument of a call that reports a violation. */
 const CHECK_NAME = /(?:\bname = |(?:violate|Violation|#require|#succeeds)\(\s*(?:[\w.#]+,\s*)?)'([a-z]+(?:-[a-z]+)+|linearizability)'/g
 
@@ -12,7 +13,9 @@ function implementedChecks(): string[] {
   const files = readdirSync(sources, { recursive: true, encoding: 'utf8' }).filter((file) =>
     /^(?!lab|test-cluster|checker)[^.]+\.ts$/.test(file),
   )
-  const names = files.flatMap((file) => [...readFileSync(new URL(file, sources), 'utf8').matchAll(CHECK_NAME)].map(([, name = '']) => name))
+  const names = [...files, DEPLOY_RUN].flatMap((file) =>
+    [...readFileSync(new URL(file, sources), 'utf8').matchAll(CHECK_NAME)].map(([, name = '']) => name),
+  )
   return [...new Set(names)].sort()
 }
 

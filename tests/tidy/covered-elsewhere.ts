@@ -51,7 +51,7 @@ export const COVERED_ELSEWHERE: ReadonlyMap<string, string> = new Map<string, st
   ['packages/balsa/src/embedded/membership-requests.ts', 'cluster.test.ts beside it'],
   ['packages/balsa/src/embedded/save-backup.ts', 'cluster.test.ts beside it'],
   ['packages/balsa/src/replicate/backup-format.ts', 'replicate.test.ts beside it'],
-  ['packages/balsa/src/replicate/backup-state.ts', 'deploy-simulation.test.ts beside it, and tests/process/replicate.test.mjs'],
+  ['packages/balsa/src/replicate/backup-state.ts', 'the deploy profile of npm run sim, and tests/process/replicate.test.mjs'],
   ['packages/balsa/src/replicate/fields.ts', 'migrator.test.ts beside it'],
   ['packages/balsa/src/replicate/legacy/determinism.ts', 'test-cluster.test.ts in the folder above'],
   ['packages/host/src/member/boot-id.ts', 'tests/process/restarted-store.test.mjs'],

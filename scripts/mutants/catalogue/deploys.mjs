@@ -1,7 +1,6 @@
 // @ts-check
 /** Bugs in what a member shows after a restart, and in how `replicate()` handles deploys and bad commands. */
 
-const SIMULATION = ['packages/balsa/src/replicate/deploy-simulation.test.ts']
 const RECOVERY = ['packages/raft/src/replica/recovery.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -10,7 +9,7 @@ export const deploys = [
     key: 'Y1',
     title: 'a member trusts its applied index after a power loss',
     patches: [['raft/replica/applied-record', 'isExact: isLatest && (flags & FLAG.exact) !== 0', 'isExact: true']],
-    tests: SIMULATION,
+    swarm: ['deploy'],
   },
   {
     key: 'Y2',
@@ -22,36 +21,36 @@ export const deploys = [
     key: 'Y3',
     title: 'a subscription gets a previous value from before the restart',
     patches: [['balsa/replicate/subscriptions', 'isHidden ? subscription.last : previous', 'previous']],
-    tests: SIMULATION,
+    swarm: ['deploy'],
   },
   {
     key: 'Y4',
     title: 'a member that lacks a migration runs commands',
     patches: [['balsa/replicate/migrator', '!program.migrations.has(name))', 'false)']],
-    tests: SIMULATION,
+    swarm: ['deploy'],
   },
   {
     key: 'Y5',
     title: 'old code runs the calls of new code',
     patches: [['balsa/replicate/routing', '!migrations.every((name) => own.has(name))', 'false']],
-    tests: SIMULATION,
+    swarm: ['deploy'],
   },
   {
     key: 'Y6',
     title: 'a call that hung its runner is run by the next one without a limit',
     patches: [['balsa/replicate/suspects', 'if (connections > 0)', 'if (false)']],
-    tests: SIMULATION,
+    swarm: ['deploy'],
   },
   {
     key: 'Y7',
     title: 'a backup forgets the migrations that the state requires, and the fields that it has had',
     patches: [['balsa/replicate/command-machine', '...(schema && { schema }), ', '']],
-    tests: SIMULATION,
+    swarm: ['deploy'],
   },
   {
     key: 'Y8',
     title: 'a key that a command deleted comes back from initial',
     patches: [['balsa/replicate/migrator', 'addFields(fresh,', 'addFields(this.#fields,']],
-    tests: SIMULATION,
+    swarm: ['deploy'],
   },
 ]

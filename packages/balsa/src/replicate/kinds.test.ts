@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { simulate } from './cluster.test-support.js'
+import { simulate } from './simulation/simulate.js'
 import { kindOf, legacyKindOf } from './kinds.js'
 
 type State = { value: unknown; key: Uint8Array; nested: Map<number, Uint8Array[]> }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { simulate } from './cluster.test-support.js'
+import { simulate } from './simulation/simulate.js'
 import { lateWriteHandler } from './late-writes.js'
 import { nodeSupervisor } from './node-supervisor.js'
 

@@ -2,7 +2,7 @@
 import { BalsaError, SeededRandom } from '@balsa/raft'
 import { checkHistory, type Model, type Operation } from '@balsa/sim'
 import { expect, it } from 'vitest'
-import { simulate } from './cluster.test-support.js'
+import { simulate } from './simulation/simulate.js'
 
 type State = { chain: [call: number, token: number][]; ballast: Map<number, string> }
 type Input = { readonly type: 'append' | 'fail' | 'peek' | 'read'; readonly id: number }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { simulate } from './cluster.test-support.js'
+import { simulate } from './simulation/simulate.js'
 
 type State = { a: number[]; b: number[] }
 const program = () => ({ initial: { a: [], b: [] }, commands: { push: (state: State, key: keyof State, n: number) => state[key].push(n) } })

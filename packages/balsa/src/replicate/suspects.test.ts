@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { simulate } from './cluster.test-support.js'
+import { simulate } from './simulation/simulate.js'
 
 type State = { n: number }
 type Harm = 'hang' | 'exit' | 'kill'

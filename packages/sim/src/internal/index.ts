@@ -2,6 +2,7 @@
 export { invariantsOf } from '../invariants/index.js'
 export { MESSAGE_TYPES } from '../network/sim-network.js'
 export { SimStreams } from '../network/sim-streams.js'
+export { traceOf } from '../test-cluster/test-cluster.js'
 export { exactSettle } from '../world/exact-settle.js'
 export { KvMembers } from '../world/kv-members.js'
 export { MemberClock } from '../world/member-clock.js'

@@ -18,6 +18,7 @@ import { invariantsOf } from '../invariants/index.js'
 import { type NetworkConditions } from '../network/sim-network.js'
 import { converged, describeMembers } from '../swarm/convergence.js'
 import type { SimMember } from '../world/sim-member.js'
+import type { Trace } from '../world/trace.js'
 import { World } from '../world/world.js'
 import { SameAnswers } from './same-answers.js'
 import { SharedTime } from './shared-time.js'
@@ -66,6 +67,11 @@ const CLUSTER_ID = 1
 const SURVEY_EVERY_MS = 1000
 const RUN_PROMISES_EVERY_MS = 10
 
+const traces = new WeakMap<object, Trace>()
+
+/** The whole trace of a test cluster. Not a method, because the class is public. */
+export const traceOf = (cluster: TestCluster<unknown, unknown, unknown>): Trace => traces.get(cluster) as Trace
+
 /** A function that forgets its `return` would make all states equal. */
 function demandText(fingerprint: unknown): string {
   if (typeof fingerprint === 'string') return fingerprint
@@ -86,6 +92,7 @@ export class TestCluster<Result, Query, Answer> {
     this.#world = world
     this.#time = new SharedTime(world)
     this.seed = seed
+    traces.set(this, world.trace)
   }
 
   /** Starts all members and waits until they have a leader. INVALID (refused) for an impossible size. */

@@ -1,11 +1,11 @@
 /** Production instances in the simulator. Each start of a member may have another program, and all can be held at cluster version 2. */
 import type { Clock } from '@balsa/raft'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
-import { type Assembly, assemble, type Instance } from './instance.js'
-import type { InstanceReplica, Supervisor } from './member-context.js'
-import { type Commands, type Definition, readProgram } from './program.js'
-import { collect } from './state/slices.js'
-import { decodeValue } from './values.js'
+import { type Assembly, assemble, type Instance } from '../instance.js'
+import type { InstanceReplica, Supervisor } from '../member-context.js'
+import { type Commands, type Definition, readProgram } from '../program.js'
+import { collect } from '../state/slices.js'
+import { decodeValue } from '../values.js'
 
 type Options = Partial<TestClusterOptions<unknown, unknown, unknown>> & {
   readonly isHeldBack?: () => boolean
@@ -74,10 +74,27 @@ class Processes {
   }
 }
 
+export interface Simulation<State> {
+  readonly cluster: TestCluster<unknown, unknown, unknown>
+  /** What the members have logged as errors. */
+  readonly errors: string[]
+  readonly processes: Processes
+  /** The states of diverged members. */
+  readonly keptAside: { member: number; state: unknown }[]
+  readonly instance: (member: number) => Instance
+  readonly ready: () => Promise<void>
+  readonly follower: () => Promise<number>
+  /** Waits until commands run once, on the leader. */
+  readonly switched: () => Promise<void>
+  readonly call: (member: number, name: string, ...args: unknown[]) => Promise<unknown>
+  readonly restart: (member: number) => Promise<void>
+  readonly states: () => Promise<State[]>
+}
+
 export async function simulate<State extends object>(
   programOf: (member: number) => Definition<State, Commands<State>>,
   { isHeldBack = () => false, backup, ...options }: Options = {},
-) {
+): Promise<Simulation<State>> {
   const running = new Map<number, { assembly: Assembly; maxVersion: number; instance?: Instance; clock?: Clock }>()
   const errors: string[] = []
   const keptAside: { member: number; state: unknown }[] = []

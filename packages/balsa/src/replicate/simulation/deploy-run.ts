@@ -1,0 +1,258 @@
+/**
+ * The simulator's `deploy` profile: `replicate` under load, through rolling deploys, rollbacks, partitions, crashes, commands that hang
+ * and a restore from a backup. It is here because the simulator's package lies below this one. The bundle does not include it.
+ */
+import { BalsaError, messageOf, SeededRandom } from '@balsa/raft'
+import type { SeedReport } from '@balsa/sim'
+import { traceOf, Violation } from '@balsa/sim/internal'
+import type { Commands, Definition } from '../program.js'
+import { collect } from '../state/slices.js'
+import { type Simulation, simulate } from './simulate.js'
+
+/** Each call records the releases of its caller and its runner, and the oldest release that understood the state. */
+type State = { calls: [id: number, caller: number, runner: number, needed: number][]; needed: number } & Record<string, unknown>
+
+const LAST_RELEASE = 5
+const CALLS_PER_STEP = 8
+const TAIL = 60
+
+const lengthOf = ({ calls }: State): number => calls.length
+const releasesUpTo = (release: number): number[] => Array.from({ length: release }, (_, at) => at + 1)
+
+/** Every release adds a field and a migration. The odd ones are compatible. */
+function programOf(release: number, hang: () => void): Definition<State, Commands<State>> {
+  const all = releasesUpTo(release)
+  const migrationOf = (each: number) =>
+    each % 2 === 1 ? { run: () => undefined, compatible: true } : (state: State) => (state.needed = each)
+  const record = (state: State, id: number, caller: number): number => {
+    const hasField = caller === 0 || `field${caller}` in state
+    return hasField ? state.calls.push([id, caller, release, state.needed]) : -1
+  }
+  return {
+    initial: { calls: [], needed: 0, deleted: true, ...Object.fromEntries(all.map((each) => [`field${each}`, each])) },
+    migrations: Object.fromEntries(all.map((each) => [`migration${each}`, migrationOf(each)])),
+    commands: { record, hang, drop: (state) => delete state['deleted'] },
+  }
+}
+
+class DeployRun {
+  /** The first one that a callback has found. */
+  violation: Violation | null = null
+  /** The first cluster, and the one that was restored from its backup. */
+  readonly simulations: Simulation<State>[] = []
+  readonly acknowledged: number[] = []
+  readonly coverage: Record<string, number> = {}
+  readonly size: number
+  readonly #seed: number
+  readonly #onTrace: ((line: string) => void) | null
+  readonly #random: SeededRandom
+  readonly #releases = new Map<number, number>()
+  /** The most calls that each member has shown. */
+  readonly #shown = new Map<number, number>()
+  #simulation!: Simulation<State>
+  #nextId = 0
+
+  constructor(seed: number, onTrace: ((line: string) => void) | null) {
+    this.#onTrace = onTrace
+    this.#seed = seed
+    this.#random = new SeededRandom(seed)
+    this.size = this.#random.pick([3, 3, 5])
+  }
+
+  async play(): Promise<void> {
+    const random = this.#random
+    const restoredAfter = 1 + random.int(LAST_RELEASE - 1)
+    await this.#open()
+    await this.#simulation.call(1, 'drop')
+    for (const release of releasesUpTo(LAST_RELEASE)) {
+      await this.#deploy(release)
+      if (random.bool()) await this.#hang()
+      else await this.#restart(random.shuffle([...this.#simulation.cluster.members]))
+      if (release === restoredAfter) await this.#open(await this.#salvage())
+      if (this.violation !== null) throw this.violation
+    }
+    this.#judge(await this.#simulation.states())
+  }
+
+  #hit(mark: string): void {
+    this.coverage[mark] = (this.coverage[mark] ?? 0) + 1
+  }
+
+  #report(violation: Violation): void {
+    this.violation ??= violation
+  }
+
+  async #open(backup?: readonly Uint8Array[]): Promise<void> {
+    const random = this.#random
+    const programAt = (member: number) => programOf(this.#releases.get(member) ?? 0, () => this.#simulation.processes.hang(member))
+    this.#shown.clear()
+    this.#simulation = await simulate<State>(programAt, {
+      seed: this.#seed,
+      size: this.size,
+      network: { lossRate: random.pick([0, 0.01]), duplicateRate: random.pick([0, 0.1]), tailMs: random.pick([1, 10]) },
+      snapshots: { maxLogBytes: random.pick([1000, 3000, 30_000]), trailingEntries: 0 },
+      ...(backup && { backup }),
+    })
+    traceOf(this.#simulation.cluster).sink = this.#onTrace
+    this.simulations.push(this.#simulation)
+    if (backup !== undefined) this.#hit('replicate restored')
+  }
+
+  /** Member by member, in any order. A compatible release is sometimes rolled back on the way. */
+  async #deploy(release: number): Promise<void> {
+    for (const member of this.#random.shuffle([...this.#simulation.cluster.members])) {
+      const rollsBack = release % 2 === 1 && this.#random.bool(0.25)
+      if (rollsBack) this.#hit('replicate rolled back')
+      for (const next of rollsBack ? [release, release - 1, release] : [release]) {
+        this.#releases.set(member, next)
+        await this.#restart([member])
+        await this.#load()
+      }
+    }
+  }
+
+  /** The first member is asked for its state while the others are still down. */
+  async #restart([first = 1, ...others]: readonly number[]): Promise<void> {
+    const { cluster, instance, ready } = this.#simulation
+    const before = instance(first)
+    for (const member of [first, ...others]) cluster.crash(member)
+    cluster.restart(first)
+    await cluster.until(() => instance(first) !== undefined && instance(first) !== before)
+    instance(first).subscriptions.add(lengthOf, this.#checker(first, 'subscribe'))
+    this.#readStale(first)
+    await cluster.advance(others.length > 0 ? 3000 : 0)
+    for (const member of others) cluster.restart(member)
+    await ready()
+  }
+
+  async #load(): Promise<void> {
+    const { cluster, instance } = this.#simulation
+    const random = this.#random
+    const partitionAt = random.bool(0.2) ? random.int(CALLS_PER_STEP) : -1
+    const calls = []
+    for (let at = 0; at < CALLS_PER_STEP; at++) {
+      const [member, id] = [random.pick(cluster.members), ++this.#nextId]
+      const check = this.#checker(member, 'a result')
+      const call = instance(member).call('record', [id, this.#releases.get(member) ?? 0], { timeoutMs: 30_000 })
+      const succeeded = (length: unknown): void => {
+        if (length === -1) return this.#report(new Violation('initial-fields', `call ${id} ran before the field of its release was added`))
+        this.acknowledged.push(id)
+        check(length as number)
+      }
+      const failed = (error: unknown): void => this.#report(new Violation('serves-after-healing', `call ${id} failed: ${messageOf(error)}`))
+      calls.push(call.then(succeeded, failed))
+      this.#readStale(member)
+      if (at === partitionAt) cluster.partition(random.shuffle([...cluster.members]).slice(1))
+      await cluster.advance(random.int(10))
+    }
+    if (partitionAt >= 0) await cluster.advance(random.int(2000))
+    cluster.heal()
+    await this.#settle(Promise.all(calls))
+  }
+
+  async #hang(): Promise<void> {
+    const { cluster, instance, follower, processes } = this.#simulation
+    const call = instance(await follower()).call('hang', [], { timeoutMs: 4000 })
+    await this.#settle(call.catch(() => undefined))
+    await cluster.advance(500)
+    const harmed = processes.harmed.splice(0)
+    if (harmed.length > 1) throw new Violation('call-harms-one', `one call hung members ${harmed.join()}`)
+    if (harmed.length === 0) return
+    this.#hit('replicate command hung')
+    await this.#restart(harmed)
+  }
+
+  /** Crashes all members, and takes the backup from one that starts alone. */
+  async #salvage(): Promise<Uint8Array[]> {
+    const { cluster, instance } = this.#simulation
+    const member = await cluster.leader()
+    await cluster.converge()
+    await cluster.advance(100)
+    for (const each of cluster.members) cluster.crash(each)
+    const before = instance(member)
+    cluster.restart(member)
+    await cluster.until(() => instance(member) !== undefined && instance(member) !== before)
+    const backup = instance(member).backup({ consistency: 'stale' }, true)
+    return this.#settle(backup.then(({ state }) => collect(state)))
+  }
+
+  async #settle<Value>(work: Promise<Value>): Promise<Value> {
+    let isDone = false
+    void work.catch(() => undefined).then(() => (isDone = true))
+    await this.#simulation.cluster.until(() => isDone)
+    return work
+  }
+
+  #readStale(member: number): void {
+    const check = this.#checker(member, 'a stale read')
+    const read = this.#simulation.instance(member).read(lengthOf, { consistency: 'stale', timeoutMs: 5000 })
+    const refused = (error: unknown): void => {
+      if (!(error instanceof BalsaError)) this.#report(new Violation('no-unexplained-stop', `a stale read threw ${messageOf(error)}`))
+    }
+    read.then((length) => check(length as number), refused)
+  }
+
+  /** Returns a function for the lengths that the member shows from now on. */
+  #checker(member: number, route: string): (...lengths: number[]) => void {
+    const floor = this.#shown.get(member) ?? 0
+    return (...lengths) => {
+      if (Math.min(...lengths) < floor)
+        this.#report(new Violation('never-older', `${route} of member ${member} showed ${lengths.join()} after ${floor}`))
+      this.#shown.set(member, Math.max(this.#shown.get(member) ?? 0, ...lengths))
+    }
+  }
+
+  #judge(states: readonly State[]): void {
+    if (this.violation !== null) throw this.violation
+    const [state, ...others] = states
+    const { calls = [], ...fields } = state ?? {}
+    if (others.some((other) => JSON.stringify(other) !== JSON.stringify(state)))
+      throw new Violation('state-machine-safety', 'the members end with different states')
+    for (const [id, caller, runner, needed] of calls) {
+      if (runner < caller) throw new Violation('code-fits-caller', `release ${runner} ran call ${id} of release ${caller}`)
+      if (runner < needed) throw new Violation('code-fits-state', `release ${runner} ran call ${id} on the state of release ${needed}`)
+      if (caller < needed) this.#hit('replicate called by old code')
+    }
+    const sorted = (ids: readonly number[]): string => [...ids].sort((a, b) => a - b).join()
+    if (sorted(calls.map(([id]) => id)) !== sorted(this.acknowledged))
+      throw new Violation('exactly-once', `the state holds ${calls.length} calls, and ${this.acknowledged.length} were acknowledged`)
+    const expected = JSON.stringify({ needed: 4, ...Object.fromEntries(releasesUpTo(LAST_RELEASE).map((each) => [`field${each}`, each])) })
+    if (JSON.stringify(fields) !== expected) throw new Violation('initial-fields', `the fields are ${JSON.stringify(fields)}`)
+    const warning = this.#simulation.errors.find((error) => error.includes('initial has fields'))
+    if (warning !== undefined) throw new Violation('initial-fields', `a member has logged: ${warning}`)
+  }
+}
+
+/** Runs one seed. Never throws for what the run finds: the report says it. */
+export async function runDeploySeed(
+  seed: number,
+  onTrace?: (line: string) => void,
+): Promise<Omit<SeedReport, 'profile'> & { readonly profile: 'deploy' }> {
+  const run = new DeployRun(seed, onTrace ?? null)
+  const error: unknown = await run.play().then(
+    () => null,
+    (thrown: unknown) => run.violation ?? thrown,
+  )
+  const clusters = run.simulations.map(({ cluster }) => cluster)
+  const cause = error instanceof Error && error.cause instanceof Violation ? error.cause : error
+  return {
+    seed,
+    profile: 'deploy',
+    size: run.size,
+    calm: false,
+    violation:
+      error === null
+        ? null
+        : {
+            invariant: cause instanceof Violation ? cause.invariant : 'unexpected-error',
+            message: messageOf(cause),
+            stack: (cause instanceof Error ? cause.stack : undefined) ?? '',
+            tail: clusters.at(-1)?.trace(TAIL) ?? [],
+          },
+    virtualMs: clusters.reduce((sum, { nowMs }) => sum + nowMs, 0),
+    events: clusters.reduce((sum, cluster) => sum + traceOf(cluster).count, 0),
+    traceHash: clusters.map((cluster) => traceOf(cluster).hash).join('+'),
+    operations: { ok: run.acknowledged.length, fail: 0, unknown: 0 },
+    coverage: run.coverage,
+  }
+}

@@ -1,0 +1,25 @@
+// @ts-check
+/** Chooses what a seed runs: a profile of the simulator's package, or `deploy`, which needs `replicate` from the package above it. */
+
+export const DEPLOY = 'deploy'
+
+/** @typedef {typeof import('@balsa/sim').runSeed} RunSeed */
+/** @typedef {Omit<import('@balsa/sim').SeedReport, 'profile'> & { readonly profile: string }} Report */
+
+/** One default seed in twenty. @param {number} seed @param {string} profile */
+const isDeploy = (seed, profile) => profile === DEPLOY || (profile === 'swarm' && seed % 20 === 8)
+
+/**
+ * @param {RunSeed} runSeed @param {number} seed @param {string} profile @param {(line: string) => void} [onTrace]
+ * @returns {Promise<Report>}
+ */
+export async function runProfile(runSeed, seed, profile, onTrace) {
+  if (!isDeploy(seed, profile))
+    return runSeed(seed, {
+      profile: /** @type {import('@balsa/sim').Profile} */ (profile),
+      globals: globalThis,
+      ...(onTrace && { onTrace }),
+    })
+  const { runDeploySeed } = await import('../../packages/balsa/dist/replicate/simulation/deploy-run.js')
+  return runDeploySeed(seed, onTrace)
+}
