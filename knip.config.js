@@ -16,6 +16,7 @@ export default {
   ],
   ignoreBinaries: [
     'mkfifo',
+    'flock',
     'unshare',
     'openssl',
     'cc',

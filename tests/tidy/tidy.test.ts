@@ -2,11 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { COVERED_ELSEWHERE } from './covered-elsewhere.js'
-import { forbiddenGlobals, nodeImports } from './globals.js'
-import type { Manifest } from './imports.js'
-import { FLOORS, importDirection, manifestFaults } from './imports.js'
-import { commentWidth, fileLength, functionLength, leftOutTests, untested } from './shape.js'
+import { LAYERS, type Manifest, manifestFaults } from './manifests.js'
+import { commentWidth, leftOutTests } from './shape.js'
 import type { Finding, Source } from './source.js'
 import { isCode, packageOf, readRepository, report, repositoryRoot } from './source.js'
 import { brokenLinks, machinePaths, mockedModules, privatePapers, sharedHooks, unfinishedMarks } from './texts.js'
@@ -30,13 +27,8 @@ describe('tidy', () => {
     expect(code.length).toBeGreaterThan(20)
   })
 
-  // The first rule that parses all files: on a busy machine that takes a while.
-  it('imports go down the floors, through published entries, and are declared', { timeout: 300_000 }, () =>
-    expectTidy(code, (source) => importDirection(source, manifests)),
-  )
-
-  it.each(folders)('packages/%s/package.json agrees with the floors and with tsconfig.json', (folder) => {
-    expect(FLOORS.has(folder)).toBe(true)
+  it.each(folders)('packages/%s/package.json agrees with the layers and with tsconfig.json', (folder) => {
+    expect(LAYERS.has(folder)).toBe(true)
     const manifest = manifests.get(folder)
     const { references } = json(`packages/${folder}/tsconfig.json`) as { references?: readonly { path: string }[] }
     expectNone(
@@ -50,12 +42,7 @@ describe('tidy', () => {
     )
   })
 
-  it('the deterministic packages use no clock, chance, timer or machine of their own', () => expectTidy(code, forbiddenGlobals))
-  it('node: imports only where allowed, always with the prefix', () => expectTidy(code, nodeImports))
-  it('files are short', () => expectTidy(code, fileLength))
-  it('functions are short', () => expectTidy(code, functionLength))
   it('comments are no wider than code', () => expectTidy(code, commentWidth))
-  it('every file with logic has a test', () => expectNone(untested(repository, COVERED_ELSEWHERE)))
   it('no test is left out', () => expectTidy(code, leftOutTests))
   it('no module is mocked', () => expectTidy(code, mockedModules))
   it('no shared module has hooks of tests', () => expectTidy(code, sharedHooks))

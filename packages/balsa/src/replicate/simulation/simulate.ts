@@ -74,6 +74,13 @@ class Processes {
   }
 }
 
+interface Running {
+  readonly assembly: Assembly
+  readonly maxVersion: number
+  instance?: Instance
+  clock?: Clock
+}
+
 export interface Simulation<State> {
   readonly cluster: TestCluster<unknown, unknown, unknown>
   /** What the members have logged as errors. */
@@ -95,7 +102,7 @@ export async function simulate<State extends object>(
   programOf: (member: number) => Definition<State, Commands<State>>,
   { isHeldBack = () => false, backup, ...options }: Options = {},
 ): Promise<Simulation<State>> {
-  const running = new Map<number, { assembly: Assembly; maxVersion: number; instance?: Instance; clock?: Clock }>()
+  const running = new Map<number, Running>()
   const errors: string[] = []
   const keptAside: { member: number; state: unknown }[] = []
   const logger = { info: () => undefined, error: (fields: object, message: string) => errors.push(`${message} ${JSON.stringify(fields)}`) }
@@ -137,14 +144,18 @@ export async function simulate<State extends object>(
         })
     },
   })
+  const simulation = { cluster, errors, processes, keptAside, ...controlsOf<State>(cluster, running) }
+  await simulation.ready()
+  return simulation
+}
+
+function controlsOf<State>(
+  cluster: Simulation<State>['cluster'],
+  running: Map<number, Running>,
+): Omit<Simulation<State>, 'cluster' | 'errors' | 'processes' | 'keptAside'> {
   const instance = (member: number) => running.get(member)?.instance as Instance
   const ready = () => cluster.until(() => cluster.members.every((member) => running.get(member)?.instance?.isReady === true))
-  await ready()
   return {
-    cluster,
-    errors,
-    processes,
-    keptAside,
     instance,
     ready,
     follower: async () => ((await cluster.leader()) % cluster.members.length) + 1,

@@ -1,0 +1,43 @@
+/** The project's own rules in .oxlintrc.json fire on bad samples, and only where they apply. */
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { repositoryRoot } from './source.js'
+
+const calls = (count: number): string => 'void 0\n'.repeat(count)
+
+/** A file below packages/, its text, and the rule that it breaks. */
+const SAMPLES: readonly (readonly [string, string, string | null])[] = [
+  ['raft/src/*.ts', 'Date.now()', 'no-restricted-globals'],
+  ['kv/src/*.ts', 'globalThis.setTimeout(String, 1)', 'no-restricted-globals'],
+  ['sim/src/*.ts', 'Math.random()', 'no-restricted-properties'],
+  ['client/src/*.ts', "'a'.localeCompare('b')", 'no-restricted-properties'],
+  ['engine/src/*.ts', "export * from 'node:fs'", 'no-nodejs-modules'],
+  ['raft/src/*.test.ts', "import 'node:fs'\nDate.now()", null],
+  ['host/src/*.ts', "import 'node:fs'\nDate.now()", null],
+  ['host/src/*.ts', "import 'fs'", 'prefer-node-protocol'],
+  ['host/src/*.ts', calls(600), null],
+  ['host/src/*.ts', calls(601), 'max-lines'],
+  ['host/src/*.ts', `export function f() {\n${calls(69)}}`, 'max-lines-per-function'],
+  ['server/src/base/*.ts', "export type { A } from '../member/a.js'", 'no-restricted-imports'],
+  ['server/src/member/*.ts', "export type { A } from '../base/a.js'", null],
+]
+
+it('each lint rule reports its sample', () => {
+  const root = mkdtempSync(join(tmpdir(), 'balsa-lint-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  cpSync(join(repositoryRoot, '.oxlintrc.json'), join(root, '.oxlintrc.json'))
+  const expected = SAMPLES.flatMap(([pattern, text, rule], at) => {
+    const path = `packages/${pattern.replace('*', `sample${at}`)}`
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, path), text)
+    return rule === null ? [] : [`${path} ${rule}`]
+  })
+  const linter = join(repositoryRoot, 'node_modules/oxlint/bin/oxlint')
+  const { stdout } = spawnSync(process.execPath, [linter, '--format=json', 'packages'], { cwd: root, encoding: 'utf8' })
+  const { diagnostics } = JSON.parse(stdout) as { diagnostics: { filename: string; code: string }[] }
+  const found = diagnostics.map(({ filename, code }) => `${filename.replaceAll('\\', '/')} ${/\((.*)\)/.exec(code)?.[1]}`)
+  expect(found.sort()).toEqual(expected.sort())
+})
