@@ -13,6 +13,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/etcd-store.test.ts',
   'packages/balsa/src/expiring-keys.test.ts',
   'packages/balsa/src/failed-storage.test.ts',
+  'packages/balsa/src/jobs/scenarios.test.ts',
   'packages/balsa/src/migration.test.ts',
   'packages/balsa/src/node-replica.test.ts',
   'packages/balsa/src/replicate/replicate.test.ts',

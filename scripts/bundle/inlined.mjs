@@ -36,6 +36,13 @@ async function webSocketModule() {
     export const { WebSocketServer } = define({}, process.getBuiltinModule)`
 }
 
+/** The function is compiled when it is first called, so an application without schedules does not pay for it. */
+const cronerModule = () => `/*! croner\n${readFileSync(join(dirname(resolve('croner')), '../LICENSE'), 'utf8')}*/
+    export function loadCroner(module = {}, exports = {}) {
+      ${readFileSync(resolve('croner'), 'utf8')}
+      return module.exports
+    }`
+
 /** @param {string} name @param {string} text */
 const textModule = (name, text) => `export const ${name} = () => ${JSON.stringify(text)}`
 
@@ -50,6 +57,7 @@ export const inlinedLibraries = async () =>
   replacing(
     new Map([
       [WS, await webSocketModule()],
+      ['cron-library.js', cronerModule()],
       ['bcrypt-source.js', textModule('bcryptSource', readFileSync(resolve('bcryptjs'), 'utf8'))],
     ]),
   )

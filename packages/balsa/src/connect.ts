@@ -3,6 +3,7 @@ import { crc32, dialerFor, formatAddress, NodeClock, NodeRandom, parseAddress, r
 import { requireNetwork } from '@balsa/host/internal'
 import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
+import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
 
 /** Options of {@link connect}. */
@@ -69,7 +70,7 @@ export async function connect(options: ConnectOptions): Promise<Client | EtcdSto
   const credentials = new ClientCredentials(tls, tlsFiles)
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
   const clock = new NodeClock()
-  const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs }
+  const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs, jobs: NODE_JOB_PORTS }
   switch (protocol) {
     case 'balsa': {
       if (secure > 0 && secure < endpoints.length) throw new BalsaError('INVALID', 'cannot mix https:// and plain endpoints')

@@ -59,6 +59,20 @@ export {
   type UpdateOptions,
   type Updater,
 } from '@balsa/kv'
+export type {
+  AddedJob,
+  CronOptions,
+  Job,
+  JobInfo,
+  JobOptions,
+  Jobs,
+  Queue,
+  QueueCounts,
+  QueueOptions,
+  Tick,
+  Worker,
+  WorkOptions,
+} from '@balsa/kv'
 export type { Admin, Client, EtcdClient, EtcdStore, Login } from '@balsa/client'
 export type { TlsOptions } from '@balsa/host'
 export {

@@ -10,6 +10,20 @@ export type {
   LockOptions,
 } from './api/coordination/index.js'
 export type { GetManyOptions, IncrementOptions, JsonEvent, JsonStore, Namespace, Store, UpdateOptions, Updater } from './api/daily/types.js'
+export type {
+  AddedJob,
+  CronOptions,
+  Job,
+  JobInfo,
+  JobOptions,
+  Jobs,
+  Queue,
+  QueueCounts,
+  QueueOptions,
+  Tick,
+  Worker,
+  WorkOptions,
+} from './api/jobs/types.js'
 export {
   type AppendResult,
   type BytesLike,

@@ -10,6 +10,7 @@ import {
   type SessionStoreOptions,
 } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
+import { NODE_JOB_PORTS } from '../jobs/job-ports.js'
 import type { ManagementRequest } from './management.js'
 import { backupRequest, type MembershipCalls, membershipCalls } from './membership-calls.js'
 import type { OpenStoreOptions } from './store-options.js'
@@ -66,11 +67,11 @@ export class ManagedStore extends SessionStore {
   constructor(
     member: MemberHandle,
     options: Partial<OpenStoreOptions>,
-    session: Pick<SessionStoreOptions, 'clock' | 'sessionTtlMs'> = { clock: new NodeClock() },
+    session: Pick<SessionStoreOptions, 'clock' | 'sessionTtlMs' | 'jobs'> = { clock: new NodeClock() },
   ) {
     const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
     const ports = { ...session, random: new NodeRandom() }
-    super(new LocalBackend(member, ports), { ...ports, deadlineMs, maxTxnOperations })
+    super(new LocalBackend(member, ports), { jobs: NODE_JOB_PORTS, ...ports, deadlineMs, maxTxnOperations })
     this.#member = member
     this.#deadlineMs = deadlineMs
     this.#membership = membershipCalls({ deadlineMs, isClustered: options.members !== undefined }, (request) => this.#manage(request))

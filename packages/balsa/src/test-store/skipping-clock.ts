@@ -39,6 +39,10 @@ export class SkippingClock implements Clock {
     return this.#skippedMs + (this.#isRunning ? performance.now() : 0)
   }
 
+  get skippedMs(): number {
+    return this.#skippedMs
+  }
+
   /** Infinity without a timer. */
   get untilNextTimerMs(): number {
     return [...this.#timers].reduce((first, { dueMs }) => Math.min(first, dueMs), Infinity) - this.now()

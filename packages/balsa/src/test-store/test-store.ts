@@ -2,14 +2,25 @@ import { DEFAULT_TXN_OPERATIONS, MAX_LEASE_TTL_MS, MAX_SESSION_TTL_MS } from '@b
 import { BalsaError, checkOptions } from '@balsa/raft'
 import { ManagedStore } from '../embedded/managed-store.js'
 import { type OpenStoreOptions, requirePositiveLimits } from '../embedded/store-options.js'
+import { NODE_JOB_PORTS } from '../jobs/job-ports.js'
 import type { MemoryMember } from './memory-member.js'
+import { RunningHandlers } from './running-handlers.js'
 import { SkippingClock } from './skipping-clock.js'
 
 /** Options of {@link testStore}. */
-export type TestStoreOptions = Pick<OpenStoreOptions, 'deadlineMs' | 'maxTxnOperations'>
+export interface TestStoreOptions extends Pick<OpenStoreOptions, 'deadlineMs' | 'maxTxnOperations'> {
+  /** The date at which schedules and delayed jobs start out. It moves only with `advance`. Default: the current time. */
+  readonly now?: Date | number
+}
 
 /** An in-memory store for unit tests, with a clock that the test advances. */
 export interface TestStore extends ManagedStore {
+  /**
+   * Lets `ms` milliseconds pass (default 0). It runs the ticks, jobs and retries that fall due, each at its time, and expires keys and
+   * leases. It waits up to two real seconds for each handler; after that, time passes while the handler runs.
+   * @throws BalsaError INVALID unless `ms` is a finite number of at least 0; STOPPED if the store is closed.
+   */
+  advance(ms?: number): Promise<void>
   /** The clock on which keys and leases expire. */
   readonly clock: {
     /**
@@ -33,34 +44,44 @@ export interface TestStore extends ManagedStore {
  * await store.close()
  */
 export async function testStore(options: TestStoreOptions = {}): Promise<TestStore> {
-  checkOptions('testStore', options, { deadlineMs: 'number', maxTxnOperations: 'number' })
+  checkOptions('testStore', options, { deadlineMs: 'number', maxTxnOperations: 'number', now: 'any' })
+  const { now = Date.now() } = options
+  const startMs = typeof now === 'number' ? now : typeof now?.getTime === 'function' ? now.getTime() : Number.NaN
+  if (!(startMs >= 0 && startMs < Infinity)) throw new BalsaError('INVALID', 'testStore: now must be a valid Date, or a Unix time in ms')
   requirePositiveLimits('testStore', options)
   const { startMemoryMember } = await import('./memory-member.js')
   const member = await startMemoryMember(options.maxTxnOperations ?? DEFAULT_TXN_OPERATIONS)
   // The caller's side also follows real time. Otherwise a backoff or a lock's `waitMs` would hang the test.
   const caller = new SkippingClock('running')
-  const store = new ManagedStore(member, options, { clock: caller, sessionTtlMs: MAX_SESSION_TTL_MS })
+  const handlers = new RunningHandlers()
+  const clock = Object.assign(caller, { wallMs: () => startMs + caller.skippedMs })
+  const jobs = { ...NODE_JOB_PORTS, trackForTest: (handler: Promise<unknown>) => handlers.add(handler) }
+  const store = new ManagedStore(member, options, { clock, sessionTtlMs: MAX_SESSION_TTL_MS, jobs })
   let previous: Promise<unknown> = Promise.resolve()
   const advance = async (ms: number): Promise<void> => {
     if (!(Number.isFinite(ms) && ms >= 0 && ms <= MAX_LEASE_TTL_MS))
       throw new BalsaError('INVALID', `advance: ms must be a number from 0 to ${MAX_LEASE_TTL_MS}, not ${String(ms)}`)
-    const passing = previous.then(() => passTime(member, caller, ms))
+    const passing = previous.then(() => passTime(member, caller, handlers, ms))
     previous = passing.catch(() => undefined)
     await passing
   }
-  return Object.assign(store, { clock: { advance } })
+  return Object.assign(store, { advance: (ms = 0) => advance(ms), clock: { advance } })
 }
 
 /** Stops at each of the caller's timers, so that renewals are sent in time. */
-async function passTime(member: MemoryMember, caller: SkippingClock, ms: number): Promise<void> {
+async function passTime(member: MemoryMember, caller: SkippingClock, handlers: RunningHandlers, ms: number): Promise<void> {
+  const settle = async (): Promise<void> => {
+    do await SkippingClock.idle(member.clock, caller)
+    while (await handlers.wait())
+  }
   let leftMs = ms
-  await SkippingClock.idle(member.clock, caller)
+  await settle()
   do {
     const stepMs = Math.min(leftMs, Math.max(0, Math.ceil(caller.untilNextTimerMs)))
     leftMs -= stepMs
     member.clock.skip(stepMs)
     caller.skip(stepMs)
     await member.expire()
-    await SkippingClock.idle(member.clock, caller)
+    await settle()
   } while (leftMs > 0)
 }

@@ -41,6 +41,8 @@ import { jsonStore } from '../daily/json-store.js'
 import { namespaceOf } from '../daily/namespace.js'
 import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from '../daily/types.js'
 import { Updates } from '../daily/updates.js'
+import { JobService } from '../jobs/job-service.js'
+import type { Jobs } from '../jobs/types.js'
 import { canWrite, hasTtl, listRefusal, txnBytes, type TxnOperation } from '../../mvcc/txn.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { CommandResult } from '../../model/result.js'
@@ -110,6 +112,9 @@ type Reject = (error: BalsaError) => void
  * once, for the network client and for embedded use.
  */
 export class SessionStore implements Store {
+  readonly queue: Jobs['queue']
+  readonly cron: Jobs['cron']
+  readonly #jobs: JobService
   readonly #environment: CallEnvironment
   readonly #owner: CallOwner
   readonly #keeper: SessionKeeper
@@ -154,6 +159,10 @@ export class SessionStore implements Store {
     }
     this.#daily = { ...this.#environment, store: this, commands, random: options.random }
     this.#updates = new Updates(this.#daily)
+    this.#jobs = new JobService(this.#daily, options.jobs)
+    const jobs = this.#jobs.in(null)
+    this.queue = jobs.queue.bind(jobs)
+    this.cron = jobs.cron.bind(jobs)
     this.#coordinator = new Coordinator(this.#daily)
     const sessionTtlMs = positive(options.sessionTtlMs ?? DEFAULT_SESSION_TTL_MS, 'sessionTtlMs')
     this.#keeper = new SessionKeeper(this.#environment, options.random, sessionTtlMs, {
@@ -279,7 +288,7 @@ export class SessionStore implements Store {
   }
 
   namespace(prefix: BytesLike): Namespace {
-    return namespaceOf(this, prefix)
+    return namespaceOf(this, prefix, this.#jobs.in)
   }
 
   json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T> {
@@ -415,6 +424,8 @@ export class SessionStore implements Store {
 
   async #close(): Promise<void> {
     const { clock, backend } = this.#environment
+    const handingBack = this.#jobs.close()
+    if (handingBack !== null) await handingBack
     this.#state = 'closing'
     for (const watch of [...this.#watches]) watch.end(null)
     await new Promise<void>((resolve) => {

@@ -1,10 +1,13 @@
 import type { Clock, Random } from '@balsa/raft'
+import type { JobPorts } from '../jobs/types.js'
 
 export interface SessionStoreOptions {
   readonly clock: Clock
   readonly random: Random
   /** The clock on which mirrors age and hide expired keys. Default: `clock`. */
   readonly mirrorClock?: Clock
+  /** What queues and schedules need from the host. Without a calendar, `cron` throws UNSUPPORTED. */
+  readonly jobs?: JobPorts
   /** The default time limit of a call. Default 10,000 ms. */
   readonly deadlineMs?: number
   /** A call that gets no response for this long tries another member. Default: never. */

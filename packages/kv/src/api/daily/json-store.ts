@@ -33,7 +33,7 @@ export function jsonStore<T>(store: Namespace, parse: (value: unknown) => T = (v
   }
 }
 
-function stringify(value: unknown): string {
+export function stringify(value: unknown): string {
   try {
     const text = JSON.stringify(value, refuseLoss) as string | undefined
     if (text === undefined) throw new Error('it is undefined')

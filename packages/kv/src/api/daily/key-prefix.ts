@@ -11,6 +11,14 @@ import {
 
 const isOpenEnd = (end: Uint8Array): boolean => end.length === 1 && end[0] === 0
 
+const absoluteOperations = new WeakSet<Operation>()
+
+/** Marks an operation whose keys are complete, so that no namespace adds its prefix. */
+export function absolute(operation: Operation): Operation {
+  absoluteOperations.add(operation)
+  return operation
+}
+
 /** Adds a prefix to the keys of requests, and strips it from the keys of results. */
 export class KeyPrefix {
   readonly #bytes: Uint8Array
@@ -50,6 +58,7 @@ export class KeyPrefix {
   }
 
   #operation(operation: Operation): Operation {
+    if (absoluteOperations.has(operation)) return operation
     if (operation.type === 'transaction') return { type: 'transaction', ...this.transaction(operation) }
     if (operation.type === 'put' || operation.type === 'append') return { ...operation, key: this.key(operation.key) }
     return { ...operation, key: this.selection(operation.key) }

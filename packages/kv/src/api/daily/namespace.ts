@@ -1,5 +1,6 @@
 import { toTxn } from '../calls/transactions.js'
 import type { Coordination } from '../coordination/types.js'
+import type { Jobs } from '../jobs/types.js'
 import type { BytesLike, PutOptions } from '../key-value-store.js'
 import { toKeys } from './get-many.js'
 import { jsonStore } from './json-store.js'
@@ -7,12 +8,13 @@ import { KeyPrefix } from './key-prefix.js'
 import { mapIterable } from './map-iterable.js'
 import type { Namespace } from './types.js'
 
-export function namespaceOf(store: Namespace, name: BytesLike): Namespace {
+export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: KeyPrefix) => Jobs): Namespace {
   const prefix = new KeyPrefix(name)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     prefix.previous(await store.put(prefix.key(key), value, options))
   const view: Namespace = {
     ...coordinationOf(store, prefix),
+    ...jobsIn(prefix),
     get: async (key, options) => prefix.entry(await store.get(prefix.key(key), options)),
     async getMany(keys, options) {
       const prefixed = toKeys(keys).map((key) => prefix.join(key))
@@ -57,7 +59,7 @@ export function namespaceOf(store: Namespace, name: BytesLike): Namespace {
     revokeLease: (id, options) => store.revokeLease(id, options),
     keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
     leases: (options) => store.leases(options),
-    namespace: (inner) => namespaceOf(store, prefix.join(inner)),
+    namespace: (inner) => namespaceOf(store, prefix.join(inner), jobsIn),
     json: (parse) => jsonStore(view, parse),
   }
   return view

@@ -1,3 +1,4 @@
+import type { Jobs } from '../jobs/types.js'
 import type {
   BytesLike,
   CallOptions,
@@ -34,7 +35,7 @@ export interface GetManyOptions extends CallOptions {
 export type Updater = (current: KeyValue | null) => BytesLike | null | undefined | Promise<BytesLike | null | undefined>
 
 /** What `openStore` and `connect` return: a {@link KeyValueStore} with helpers for everyday tasks. */
-export interface Store extends KeyValueStore {
+export interface Store extends KeyValueStore, Jobs {
   /**
    * Makes a key expire `ttlMs` from now, without sending its value. Returns false if the key does not exist. Like a put, it takes a
    * revision, is seen by watchers, and replaces any lease that the key had.

@@ -1,0 +1,361 @@
+/** What goes wrong with queues and schedules in production: several instances, faults and deploys. */
+import type { CronOptions, Job, Operation } from '@balsa/kv'
+import type { BalsaError } from '@balsa/raft'
+import type { AppInstance } from '@balsa/sim/internal'
+import { describe, expect, it } from 'vitest'
+import { Deployment } from './instances.test-support.js'
+
+const append = (key: string, value: unknown): Operation => ({ type: 'append', key, value: `${String(value)} ` })
+const FAST = { ttlMs: 2000 }
+
+describe('a blocked event loop', () => {
+  const block = async (hasRival: boolean) => {
+    const site = new Deployment()
+    const outcomes: string[] = []
+    const work = (instance: AppInstance, name: string, blocks: boolean): unknown =>
+      instance.store.queue('q').work(async (job) => {
+        if (blocks) instance.freeze(10_000)
+        await instance.sleep(1)
+        const outcome = await job.commit([append('log', name)]).then(
+          () => 'committed',
+          (error: BalsaError) => error.code,
+        )
+        outcomes.push(`${name} ${outcome}`)
+      }, FAST)
+    const first = site.start()
+    work(first, 'first', true)
+    await site.done(first.store.queue('q').add(1, { deadlineMs: 10_000 }))
+    await site.until(() => first.paused)
+    if (hasRival) work(site.start(), 'second', false)
+    await site.pass(20_000)
+    return { outcomes, log: await site.read('log') }
+  }
+
+  it('is fenced if another worker has recovered the job', async () => {
+    expect(await block(true)).toEqual({ outcomes: ['second committed', 'first FENCED'], log: { '': 'second ' } })
+  })
+
+  it('commits if none has', async () => {
+    expect(await block(false)).toEqual({ outcomes: ['first committed'], log: { '': 'first ' } })
+  })
+})
+
+it('has a job exactly if its transaction committed, when the leader and then all members die', async () => {
+  const site = new Deployment()
+  const { world } = site
+  const instance = site.start()
+  const queue = instance.store.queue<number>('q')
+  queue.work((job) => job.commit([append(`done/${job.data}`, 'x')]), { concurrency: 4, ...FAST })
+  const outcomes = new Set<string>()
+  let n = 0
+  const produce = async (ms: number): Promise<void> => {
+    for (const endMs = world.nowMs + ms; world.nowMs < endMs; await site.pass(100)) {
+      void instance.store.transaction({ success: [append(`added/${++n}`, 'x'), queue.adding(n)] }).then(
+        () => outcomes.add('ok'),
+        (error: BalsaError) => outcomes.add(error.family),
+      )
+    }
+  }
+  await produce(3000)
+  for (const member of world.members.filter(({ life }) => life?.core?.role === 'leader')) world.crash(member, 'test')
+  await produce(4000)
+  for (const member of world.members.filter(({ running }) => running)) world.crash(member, 'test')
+  await produce(6000)
+  await site.pass(60_000)
+  for (const member of world.members) member.start()
+  await site.pass(10_000)
+  await produce(1000)
+  await site.pass(10_000)
+  const added = await site.read('added/')
+  expect(outcomes.size).toBeGreaterThan(1)
+  expect(added).toHaveProperty(String(n))
+  expect(await site.read('done/')).toEqual(added)
+})
+
+/** Starts instances of one schedule, and records the second of each tick and of its run. */
+function schedule(site: Deployment, defaults: CronOptions = {}) {
+  const originMs = site.wallMs
+  const ticks: number[] = []
+  const lateMs: number[] = []
+  const start = (pattern = '*/10 * * * * *', clockErrorMs = 0): AppInstance => {
+    const instance = site.start(clockErrorMs)
+    instance.store.cron('tick', pattern, { ...FAST, ...defaults }, ({ scheduledAt }) => {
+      ticks.push((scheduledAt.getTime() - originMs) / 1000)
+      lateMs.push(site.wallMs - scheduledAt.getTime())
+    })
+    return instance
+  }
+  return { ticks, lateMs, start, passTo: (second: number) => site.pass(originMs + 1000 * second - site.wallMs) }
+}
+
+describe('a missed tick', () => {
+  it('is enqueued once, whichever instance stops at it', async () => {
+    const { ticks, start, passTo } = schedule(new Deployment())
+    const instances = [start(), start(), start()]
+    for (const [at, instance] of instances.entries()) {
+      await passTo(10 * (at + 1) - 0.001)
+      instance.kill()
+      await passTo(10 * (at + 1) + 5)
+      start()
+    }
+    await passTo(45)
+    expect(ticks).toEqual([10, 20, 30, 40])
+  })
+
+  it.each([
+    ['latest', 45, [10, 40, 50]],
+    ['all', 45, [10, 20, 30, 40, 50]],
+    ['skip', 45, [10, 40, 50]],
+  ] as const)('follows the rule %s after all instances were down', async (missed, backAt, expected) => {
+    const { ticks, start, passTo } = schedule(new Deployment(), { missed })
+    const instances = [start(), start()]
+    await passTo(15)
+    for (const instance of instances) instance.kill()
+    await passTo(backAt)
+    start()
+    await passTo(55)
+    expect(ticks).toEqual(expected)
+  })
+
+  it('is dropped by the rule skip when it is over a minute late', async () => {
+    const { ticks, start, passTo } = schedule(new Deployment(undefined, 1), { missed: 'skip', ttlMs: 30_000 })
+    const first = start('*/2 * * * *')
+    await passTo(130)
+    first.kill()
+    await passTo(310)
+    start('*/2 * * * *')
+    await passTo(370)
+    expect(ticks).toEqual([120, 360])
+  })
+})
+
+describe('a wrong clock', () => {
+  it.each([2, 3])('fires nothing early among %i instances, even if it starts first', async (count) => {
+    const { ticks, lateMs, start, passTo } = schedule(new Deployment())
+    start(undefined, 3_600_000)
+    await passTo(4)
+    for (let at = 1; at < count; at++) start()
+    await passTo(45)
+    expect(ticks).toEqual([10, 20, 30, 40])
+    expect(Math.min(...lateMs)).toBeGreaterThanOrEqual(0)
+  })
+
+  it('delays nothing if it is slow and outvoted', async () => {
+    const { ticks, lateMs, start, passTo } = schedule(new Deployment())
+    for (const errorMs of [0, 0]) start(undefined, errorMs)
+    await passTo(4)
+    start(undefined, -3_600_000)
+    await passTo(35)
+    expect(ticks).toEqual([10, 20, 30])
+    expect(Math.max(...lateMs)).toBeLessThan(500)
+  })
+
+  it('does not stop the schedule for a year after it ran alone', async () => {
+    const { ticks, start, passTo } = schedule(new Deployment())
+    const wrong = start(undefined, 365 * 86_400_000)
+    await passTo(12)
+    wrong.kill()
+    start()
+    await passTo(35)
+    expect(ticks.slice(1)).toEqual([20, 30])
+  })
+
+  it('does not hold back the jobs that it adds', async () => {
+    const site = new Deployment()
+    const done: unknown[] = []
+    site
+      .start()
+      .store.queue('q')
+      .work((job) => done.push(job.data))
+    await site.done(site.start(3_600_000).store.queue('q').add(1, { deadlineMs: 10_000 }))
+    await site.pass(1000)
+    expect(done).toEqual([1])
+  })
+})
+
+describe('a change of daylight saving time in New York', () => {
+  const run = async (start: string, pattern: string, minutes: number, restartAt = Infinity): Promise<string[]> => {
+    const site = new Deployment(start, 1)
+    const ticks: string[] = []
+    const launch = (): AppInstance => {
+      const instance = site.start()
+      const options = { timeZone: 'America/New_York', ttlMs: 600_000 }
+      instance.store.cron('tick', pattern, options, (tick) => ticks.push(tick.scheduledAt.toISOString().slice(11, 16)))
+      return instance
+    }
+    const first = launch()
+    await site.pass(60_000 * Math.min(minutes, restartAt))
+    if (restartAt < minutes) {
+      await site.done(first.store.close())
+      launch()
+      await site.pass(60_000 * (minutes - restartAt))
+    }
+    return ticks
+  }
+
+  it('runs 02:30 once on the day without it', async () => {
+    expect(await run('2027-03-14T06:20:00Z', '30 2 * * *', 140, 45)).toEqual(['07:00'])
+  })
+
+  it('runs 01:30 once on the day with two, even after a restart in the repeated hour', async () => {
+    expect(await run('2027-11-07T05:20:00Z', '30 1 * * *', 80, 50)).toEqual(['05:30'])
+  })
+
+  it('does not pause a schedule of every 15 minutes', async () => {
+    expect(await run('2027-11-07T05:40:00Z', '*/15 * * * *', 85)).toEqual(['05:45', '06:00', '06:15', '06:30', '06:45', '07:00'])
+    expect(await run('2027-03-14T06:40:00Z', '*/15 * * * *', 40)).toEqual(['06:45', '07:00', '07:15'])
+  })
+})
+
+describe('a deploy', () => {
+  const startLong = async (site: Deployment) => {
+    const runs: { readonly job: Job<number>; readonly atMs: number }[] = []
+    const launch = () => {
+      const instance = site.start()
+      const queue = instance.store.queue<number>('q', { attempts: 1 })
+      const worker = queue.work(
+        (job) => {
+          runs.push({ job, atMs: site.world.nowMs })
+          return instance.sleep(job.data, job.signal)
+        },
+        { concurrency: 2, ttlMs: 5000 },
+      )
+      return { instance, queue, worker }
+    }
+    const first = launch()
+    await site.pass(3000)
+    await site.done(Promise.all([first.queue.add(2000), first.queue.add(3_600_000)]))
+    await site.until(() => runs.length === 2)
+    launch()
+    return { ...first, runs, atMs: site.world.nowMs }
+  }
+
+  it('waits for the grace period, then aborts handlers and hands their jobs back without using an attempt', async () => {
+    const site = new Deployment()
+    const { worker, queue, runs, atMs } = await startLong(site)
+    await site.done(worker.close({ graceMs: 3000 }))
+    await site.until(() => runs.length === 3)
+    expect(runs.map(({ job }) => [job.data, job.attempt, (job.signal.reason as BalsaError | undefined)?.code])).toEqual([
+      [2000, 1, undefined],
+      [3_600_000, 1, 'STOPPED'],
+      [3_600_000, 1, undefined],
+    ])
+    expect((runs[2]?.atMs ?? 0) - atMs).toBeCloseTo(3000, -3)
+    expect(await site.done(queue.get(runs[2]?.job.id ?? ''))).toMatchObject({ state: 'running', failures: 0, crashes: 0 })
+  })
+
+  it('hands jobs back when the store closes', async () => {
+    const site = new Deployment()
+    const { instance, worker, runs, atMs } = await startLong(site)
+    await site.done(instance.store.close())
+    expect(await site.done(worker.stopped)).toBeNull()
+    await site.until(() => runs.length === 4)
+    expect(site.world.nowMs - atMs).toBeLessThan(2000)
+  })
+
+  it('recovers the jobs of a killed instance after one TTL and a second', async () => {
+    const site = new Deployment()
+    const { instance, runs, atMs } = await startLong(site)
+    instance.kill()
+    await site.until(() => runs.length === 3)
+    expect(site.world.nowMs - atMs).toBeLessThan(5000 + 1000 + 500)
+  })
+
+  it('switches to the pattern of the newest instance, and back on a rollback', async () => {
+    const site = new Deployment()
+    const { ticks, start, passTo } = schedule(site)
+    start()
+    start()
+    await passTo(22)
+    const next = start('5-59/10 * * * * *')
+    await passTo(47)
+    await site.done(next.store.close())
+    await passTo(62)
+    expect(ticks).toEqual([10, 20, 25, 35, 45, 50, 60])
+  })
+})
+
+it('retries a job that kills its process and a voter alone, then sets it aside, and completes its neighbours', async () => {
+  const site = new Deployment()
+  const { world } = site
+  const crashes: string[][] = []
+  const launch = (at: number): void => {
+    const instance = site.start()
+    const running = new Set<string>()
+    const handler = async (job: Job<string>): Promise<void> => {
+      running.add(job.data)
+      await instance.sleep(job.data === 'poison' ? 100 : 300)
+      if (job.data !== 'poison') return void (await job.commit([append(`done/${job.data}`, 'x')]).finally(() => running.delete(job.data)))
+      crashes.push([...running])
+      instance.kill()
+      world.crash(world.member(at), 'test')
+      world.scheduler.after(1000, null, () => {
+        world.member(at).start()
+        launch(at)
+      })
+      await instance.sleep(1)
+    }
+    instance.store.queue<string>('q', { attempts: 1 }).work(handler, { concurrency: 8, ...FAST })
+  }
+  const queue = site.start().store.queue<string>('q')
+  await site.pass(3000)
+  const names = Array.from({ length: 20 }, (_, at) => `job${at}`)
+  const [poison] = await site.done(Promise.all(['poison', ...names].map((name) => queue.add(name))))
+  for (const at of [1, 2, 3]) launch(at)
+  await site.pass(60_000)
+  expect(crashes[0]?.length).toBeGreaterThan(1)
+  expect(crashes.slice(1)).toEqual([['poison'], ['poison']])
+  expect(await site.read('done/')).toEqual(Object.fromEntries(names.map((name) => [name, 'x '])))
+  expect(await site.done(queue.get(poison?.id ?? ''))).toMatchObject({ state: 'dead', crashes: 3, failures: 0 })
+  expect(site.warnings).toEqual([expect.stringContaining('the worker died')])
+})
+
+it('runs a group singly and in commit order through retries, and lets no group delay another', async () => {
+  const site = new Deployment()
+  const started: string[] = []
+  const running = new Set<string | null>()
+  // Their clocks disagree, so the order cannot come from the ids.
+  const instances = [site.start(0), site.start(-5000), site.start(5000)]
+  const queues = instances.map((instance) => instance.store.queue<string>('q', { backoffMs: 500, attempts: Infinity }))
+  await site.pass(3000)
+  const names = (group: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${group}${at}`)
+  for (const [group, count] of [
+    ['stuck', 2],
+    ['long', 30],
+    ['short', 2],
+  ] as const)
+    for (const [at, name] of names(group, count).entries()) await site.done(Promise.resolve(queues[at % 3]?.add(name, { group })))
+  for (const [at, instance] of instances.entries()) {
+    queues[at]?.work(async ({ data, group, attempt }) => {
+      if (running.has(group)) started.push('overlap')
+      running.add(group)
+      await instance.sleep(50)
+      running.delete(group)
+      if (data === 'stuck0' || (data === 'long3' && attempt < 3)) throw new Error('not yet')
+      started.push(data)
+    })
+  }
+  await site.pass(40_000)
+  expect(started.filter((name) => !name.startsWith('short'))).toEqual(names('long', 30))
+  expect(started.indexOf('short1')).toBeLessThan(5)
+})
+
+it('keeps a limit across instances', async () => {
+  const site = new Deployment()
+  let [running, most, done] = [0, 0, 0]
+  const queues = [site.start(), site.start(), site.start()].map((instance) => {
+    const queue = instance.store.queue('q', { limit: 5 })
+    const handler = async (): Promise<void> => {
+      most = Math.max(most, ++running)
+      await instance.sleep(100 + (done % 7) * 20)
+      running -= 1
+      done += 1
+    }
+    queue.work(handler, { concurrency: 4 })
+    return queue
+  })
+  await site.pass(3000)
+  await site.done(Promise.all(Array.from({ length: 60 }, async (_, at) => queues[at % 3]?.add(at))))
+  await site.until(() => done === 60)
+  expect(most).toBe(5)
+})

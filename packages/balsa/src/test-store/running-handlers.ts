@@ -1,0 +1,29 @@
+import timers from 'node:timers'
+
+// Taken now, because a test may install fake timers later.
+const { clearTimeout, setTimeout } = timers
+
+/** A handler that takes longer is probably waiting for its signal, or for the test. */
+const PATIENCE_MS = 2000
+
+/** The job handlers that `advance` waits for before it lets time pass. */
+export class RunningHandlers {
+  readonly #running = new Set<Promise<unknown>>()
+
+  /** `handler` never rejects. */
+  add(handler: Promise<unknown>): void {
+    this.#running.add(handler)
+    void handler.then(() => this.#running.delete(handler))
+  }
+
+  /** Resolves to false if no handler was running. It gives up on each handler only once. */
+  async wait(): Promise<boolean> {
+    const running = [...this.#running]
+    if (running.length === 0) return false
+    let timeout: NodeJS.Timeout | undefined
+    await Promise.race([Promise.all(running), new Promise((resolve) => (timeout = setTimeout(resolve, PATIENCE_MS)))])
+    clearTimeout(timeout)
+    for (const handler of running) this.#running.delete(handler)
+    return true
+  }
+}

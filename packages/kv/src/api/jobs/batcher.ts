@@ -1,0 +1,118 @@
+import { BalsaError, type Clock } from '@balsa/raft'
+import { hasCode } from '../daily/budget.js'
+import type { KeyValueStore, Operation, OperationResult } from '../key-value-store.js'
+
+export interface BatchItem {
+  /** Called when the item is sent, perhaps more than once. */
+  build(): Operation
+  /** Items of one group do not share a transaction, because their conditions would not see each other's writes. */
+  readonly group?: string | undefined
+  /** The exception: an item that has this may follow another that has it, and is then built by it. */
+  readonly follow?: (() => Operation) | undefined
+  /** The size of its payload. */
+  readonly bytes?: number
+}
+
+export interface BatchResult {
+  readonly result: OperationResult | undefined
+  readonly revision: number
+}
+
+interface Pending {
+  readonly item: BatchItem
+  resolve(result: BatchResult): void
+  reject(error: unknown): void
+}
+
+/** Half of the default limit on operations. Nested transactions get the other half. */
+const MAX_ITEMS = 64
+const MAX_BYTES = 256 * 1024
+
+/** Sends operations in order, as many in each transaction as have gathered while the previous one was in flight. */
+export class Batcher {
+  readonly #store: Pick<KeyValueStore, 'transaction'>
+  readonly #clock: Clock
+  readonly #deadlineMs: number
+  #queue: Pending[] = []
+  /** Items before this index have been sent. */
+  #head = 0
+  #maxItems = MAX_ITEMS
+  #sending: Promise<void> | null = null
+
+  /** `deadlineMs` is the store's default. */
+  constructor(store: Pick<KeyValueStore, 'transaction'>, clock: Clock, deadlineMs: number) {
+    this.#deadlineMs = deadlineMs
+    this.#store = store
+    this.#clock = clock
+  }
+
+  /** Resolves when the queue is empty. Null if it is empty now. */
+  get sending(): Promise<void> | null {
+    return this.#sending
+  }
+
+  send(item: BatchItem): Promise<BatchResult> {
+    return new Promise((resolve, reject) => {
+      this.#queue.push({ item, resolve, reject })
+      this.#sending ??= this.#sendAll()
+    })
+  }
+
+  async #sendAll(): Promise<void> {
+    do {
+      await new Promise<void>((resolve) => this.#clock.defer(resolve))
+      if (this.#queue.length > 0) await this.#sendBatch(...this.#take())
+      else this.#sending = null
+    } while (this.#sending !== null)
+  }
+
+  #take(): [Pending[], Operation[]] {
+    const batch: Pending[] = []
+    const operations: Operation[] = []
+    const groups = new Map<string, BatchItem>()
+    for (let bytes = 0; batch.length < this.#maxItems; this.#head++) {
+      const pending = this.#queue[this.#head]
+      if (pending === undefined) break
+      const { item } = pending
+      bytes += item.bytes ?? 0
+      const first = item.group === undefined ? undefined : groups.get(item.group)
+      const follow = first?.follow === undefined ? undefined : item.follow
+      if ((bytes > MAX_BYTES && batch.length > 0) || (first !== undefined && follow === undefined)) break
+      if (item.group !== undefined) groups.set(item.group, item)
+      batch.push(pending)
+      operations.push(follow?.() ?? item.build())
+    }
+    if (this.#head * 2 >= this.#queue.length) {
+      this.#queue = this.#queue.slice(this.#head)
+      this.#head = 0
+    }
+    return [batch, operations]
+  }
+
+  async #sendBatch(batch: readonly Pending[], operations: readonly Operation[]): Promise<void> {
+    const sentMs = this.#clock.now()
+    try {
+      const { results, revision } = await this.#store.transaction({ success: operations })
+      batch.forEach((pending, at) => pending.resolve({ result: results[at], revision }))
+    } catch (error) {
+      const isOutage = !(error instanceof BalsaError) || error.family !== 'refused' || hasCode(error, 'DEADLINE', 'STOPPED', 'OVERLOADED')
+      if (isOutage || batch.length === 1) {
+        for (const pending of batch) pending.reject(error)
+        // A timer may fire slightly early.
+        if (isOutage && this.#clock.now() - sentMs >= 0.9 * this.#deadlineMs) this.#refuseQueued(error)
+        return
+      }
+      if (hasCode(error, 'TOO_MANY_OPERATIONS')) this.#maxItems = Math.ceil(batch.length / 2)
+      // The refusal may concern only one of them.
+      for (const pending of batch) await this.#sendBatch([pending], [pending.item.build()])
+    }
+  }
+
+  /** Otherwise each batch of a long queue would wait out a deadline of its own. */
+  #refuseQueued(cause: unknown): void {
+    const error = new BalsaError('DEADLINE', 'the call was not sent, because the one before it timed out', { cause })
+    for (const pending of this.#queue.slice(this.#head)) pending.reject(error)
+    this.#queue = []
+    this.#head = 0
+  }
+}

@@ -1,0 +1,123 @@
+import type { KeyValue, Operation } from '../key-value-store.js'
+import type { JobEnvironment } from './environment.js'
+import { endOf, entriesIn, groupOf, lastPart, type Layout, resultsIn, type TokenEntry, when } from './layout.js'
+
+/** What a claimed token stands for. */
+export type Head =
+  | { readonly type: 'job'; readonly entry: KeyValue; readonly isLast: boolean }
+  | { readonly type: 'empty' }
+  /** The group has another token, which is the valid one. */
+  | { readonly type: 'surplus'; readonly valid: string }
+
+type Position = readonly [createRevision: number, id: string]
+
+interface Order {
+  /** The group's next jobs, the first one last. */
+  readonly positions: Position[]
+  /** Whether these were all of its jobs. */
+  readonly isWhole: boolean
+  usedMs: number
+}
+
+const FIRST_PAGE = 100
+/** The ids that one worker remembers, about 20 MB. Beyond that, each further group gets MIN_KEPT. */
+const MAX_KEPT = 200_000
+const MIN_KEPT = 64
+const MAX_UNUSED_MS = 60_000
+
+const compare = (a: Position, b: Position): number => a[0] - b[0] || (a[1] < b[1] ? -1 : a[1] > b[1] ? 1 : 0)
+
+/**
+ * Finds the first job of a line. A group is ordered by create revision, which takes a scan of its keys. Later jobs can only join at the
+ * end, so the order from one scan stays right, and the scan costs one key per job.
+ */
+export class Heads {
+  readonly #environment: JobEnvironment
+  readonly #layout: Layout
+  readonly #orders = new Map<string, Order>()
+  #kept = 0
+  #sweptMs = 0
+
+  constructor(environment: JobEnvironment, layout: Layout) {
+    this.#environment = environment
+    this.#layout = layout
+  }
+
+  async of({ name, token }: TokenEntry): Promise<Head> {
+    const layout = this.#layout
+    const group = groupOf(name)
+    if (group === '') {
+      const [entry] = entriesIn((await this.#read(layout.read(`job/${name}`))).result)
+      return entry === undefined ? { type: 'empty' } : { type: 'job', entry, isLast: true }
+    }
+    const firstToken: Operation = { type: 'range', key: layout.under(`line/${group}`), limit: 1, keysOnly: true }
+    const firstPage: Operation = { type: 'range', key: layout.under(`job/${group}`), limit: FIRST_PAGE, keysOnly: true }
+    for (let after = token.after; ; ) {
+      const order = this.#remaining(group, after)
+      const next = order?.positions.at(-1)
+      const { result, revision } = await this.#read(when([], [firstToken, next === undefined ? firstPage : layout.read(`job/${next[1]}`)]))
+      const [tokens, jobs] = resultsIn(result)
+      const valid = entriesIn(tokens).map(({ key }) => lastPart(layout.pathOf(key)))[0] ?? name
+      if (valid !== name) return { type: 'surplus', valid }
+      const [entry] = entriesIn(jobs)
+      if (order !== null && next !== undefined) {
+        if (entry?.createRevision === next[0]) return { type: 'job', entry, isLast: order.isWhole && order.positions.length === 1 }
+        after = next
+      } else if (entry === undefined) return { type: 'empty' }
+      else {
+        await this.#scan(group, entriesIn(jobs), jobs?.type === 'range' && jobs.more, revision)
+        // A restore or migration may have changed the revisions since the token was written.
+        after = undefined
+      }
+    }
+  }
+
+  /** Called when the group's last job has ended. */
+  forget(group: string): void {
+    this.#kept -= this.#orders.get(group)?.positions.length ?? 0
+    this.#orders.delete(group)
+  }
+
+  #read(operation: Operation): ReturnType<JobEnvironment['reads']['send']> {
+    return this.#environment.reads.send({ build: () => operation })
+  }
+
+  #remaining(group: string, after: Position | undefined): Order | null {
+    const order = this.#orders.get(group)
+    if (order === undefined) return null
+    order.usedMs = this.#environment.clock.now()
+    const { positions } = order
+    for (; after !== undefined && positions.length > 0 && compare(positions.at(-1) as Position, after) <= 0; this.#kept--) positions.pop()
+    return order
+  }
+
+  async #scan(group: string, firstPage: readonly KeyValue[], more: boolean, revision: number): Promise<void> {
+    const { store, clock } = this.#environment
+    const layout = this.#layout
+    const positionOf = (entry: KeyValue): Position => [entry.createRevision, lastPart(layout.pathOf(entry.key))]
+    this.forget(group)
+    this.#forgetUnused(clock.now())
+    const limit = Math.max(MIN_KEPT, MAX_KEPT - this.#kept)
+    const positions = firstPage.map(positionOf)
+    let count = positions.length
+    const trim = (): void => void positions.sort(compare).splice(limit)
+    if (more) {
+      const rest = layout.between(`job/${positions.at(-1)?.[1]}\0`, endOf(`job/${group}`))
+      for await (const entry of store.entries(rest, { revision, keysOnly: true })) {
+        count += 1
+        if (positions.push(positionOf(entry)) >= 2 * limit) trim()
+      }
+    }
+    trim()
+    this.forget(group)
+    this.#orders.set(group, { positions: positions.reverse(), isWhole: count <= limit, usedMs: clock.now() })
+    this.#kept += positions.length
+  }
+
+  /** Other workers may have finished these groups. */
+  #forgetUnused(nowMs: number): void {
+    if (nowMs - this.#sweptMs < MAX_UNUSED_MS) return
+    this.#sweptMs = nowMs
+    for (const [group, { usedMs }] of this.#orders) if (nowMs - usedMs > MAX_UNUSED_MS) this.forget(group)
+  }
+}

@@ -1,0 +1,56 @@
+/** Decides which tokens a worker claims next. */
+import type { Candidate } from './window.js'
+
+/** Each token has an owner among the workers, by its hash. The others leave it alone for this long, which avoids lost claims. */
+export const STEAL_AFTER_MS = 10
+/** After this long, every worker treats a token as its own. Slow jobs therefore start in order. */
+const OVERDUE_MS = 250
+
+export interface PickInput {
+  readonly candidates: readonly (readonly Candidate[])[]
+  readonly free: number
+  readonly nowMs: number
+  readonly wallMs: number
+  readonly stealAfterMs: number
+  /** Whether the worker has no job at all. */
+  readonly isIdle: boolean
+  /** Whether the process is running a suspect already. */
+  readonly hasSuspect: boolean
+  isOwn(candidate: Candidate): boolean
+}
+
+export interface Pick {
+  readonly chosen: readonly Candidate[]
+  /** When to look again if nothing changes. */
+  readonly waitMs: number
+}
+
+/** A job that was running when a worker died. It runs alone, so that the next crash has only one possible cause. */
+export const isSuspect = ({ token }: { readonly token: Candidate['token'] }): boolean => (token.crashes ?? 0) > 0
+
+export function pick(input: PickInput): Pick {
+  const { free, nowMs, wallMs, stealAfterMs } = input
+  let waitMs = Infinity
+  const due: Candidate[] = []
+  for (const list of input.candidates) {
+    for (const candidate of list) {
+      if (candidate.isTimed && candidate.timeMs > wallMs) waitMs = Math.min(waitMs, candidate.timeMs - wallMs)
+      else due.push(candidate)
+    }
+  }
+  due.sort((a, b) => a.timeMs - b.timeMs)
+  const chosen: Candidate[] = []
+  const stealable: Candidate[] = []
+  for (const candidate of due) {
+    const ageMs = nowMs - (candidate.seenMs ??= nowMs)
+    const isOwn = input.isOwn(candidate)
+    if (chosen.length >= free) continue
+    if (!isOwn && ageMs < stealAfterMs) waitMs = Math.min(waitMs, stealAfterMs - ageMs)
+    else if (!isSuspect(candidate)) (isOwn || ageMs >= OVERDUE_MS ? chosen : stealable).push(candidate)
+    else if (input.hasSuspect) continue
+    else if (input.isIdle && chosen.length === 0) return { chosen: [candidate], waitMs }
+    // Only the owner runs dry for a suspect. The other workers carry on.
+    else if (isOwn) return { chosen, waitMs }
+  }
+  return { chosen: [...chosen, ...stealable].slice(0, free), waitMs }
+}

@@ -1,0 +1,366 @@
+import { BalsaError, type Timer } from '@balsa/raft'
+import { invalid } from '../calls/selection.js'
+import { toTxn } from '../calls/transactions.js'
+import { settledWithin } from '../coordination/waiting.js'
+import { hasCode } from '../daily/budget.js'
+import type { Condition, Operation, TransactionResult } from '../key-value-store.js'
+import { describe, isFinal, isTransient, type JobEnvironment, type Reporter } from './environment.js'
+import type { Heads } from './heads.js'
+import {
+  type DeadRecord,
+  groupOf,
+  type JobRecord,
+  lastPart,
+  type Layout,
+  placeOf,
+  recordOf,
+  resultsIn,
+  succeeded,
+  type Token,
+  type TokenEntry,
+  when,
+} from './layout.js'
+import { dropIfEmpty, dropToken, ifHeld, park, stopCoalescing } from './moves.js'
+import { defaultBackoffMs, type Policy } from './options.js'
+import type { Job } from './types.js'
+
+/** What a run needs from its worker. */
+export interface RunContext {
+  readonly environment: JobEnvironment
+  readonly layout: Layout
+  readonly policy: Policy
+  readonly heads: Heads
+  readonly reporter: Reporter
+  /** Aborts when the worker has stopped, and results are no longer recorded. */
+  readonly halted: AbortSignal
+  readonly handler: (job: Job<unknown>) => unknown
+  /** Whether the worker may start a handler for this token now. */
+  mayStart(held: TokenEntry): boolean
+  /** The store is too full to move the token. The worker remembers its new contents, and takes it up again at `dueMs`. */
+  keep(held: TokenEntry, dueMs: number): void
+}
+
+/** The job that a token stands for. */
+export interface HeadJob {
+  readonly id: string
+  readonly createRevision: number
+  readonly record: JobRecord
+  readonly isLast: boolean
+}
+
+type Interruption = 'timeout' | 'cancelled' | 'closed' | 'lost'
+type Outcome = { readonly threw: false } | { readonly threw: true; readonly error: unknown }
+
+/** The time that an aborted handler gets to end before its job is released. */
+export const UNWIND_MS = 500
+/** The wait after a crash, per crash. It lets the process, and a member in it, come back first. */
+const CRASH_DELAY_MS = 1000
+
+/** The token of a job whose worker has died, and the time of its next run. */
+export function afterCrash(token: Token, nowMs: number): Token & { readonly retryMs: number } {
+  const crashes = (token.crashes ?? 0) + 1
+  return {
+    ...token,
+    crashes,
+    retryMs: nowMs + CRASH_DELAY_MS * crashes,
+    error: 'the worker died or lost its lease while the job was running',
+  }
+}
+
+/** Runs the first job of a claimed line once, and records the outcome. Every write is conditional on the claim. */
+export class Run {
+  readonly held: TokenEntry
+  readonly #context: RunContext
+  /** Frees the worker's slot. */
+  readonly #onIdle: () => void
+  /** Created on first use: most handlers never ask for it. */
+  #controller: AbortController | null = null
+  #interruption: { readonly kind: Interruption; readonly reason: unknown } | null = null
+  #onInterrupt: (() => void) | null = null
+  #job: HeadJob | null = null
+  /** The jobs that were cancelled before this run knew its own. */
+  #cancelled: string[] | null = null
+  #commit: Promise<unknown> | null = null
+  #isCommitted = false
+  #isOver = false
+
+  constructor(context: RunContext, held: TokenEntry, onIdle: () => void) {
+    this.#context = context
+    this.held = held
+    this.#onIdle = onIdle
+  }
+
+  interrupt(kind: Interruption, reason: unknown): void {
+    // A lost lease does not end the run, so another interruption can follow it.
+    if (this.#interruption !== null && this.#interruption.kind !== 'lost') return
+    this.#interruption = { kind, reason }
+    this.#controller?.abort(reason)
+    if (kind !== 'lost') this.#onInterrupt?.()
+  }
+
+  cancel(id: string): void {
+    if (this.#job === null) (this.#cancelled ??= []).push(id)
+    else if (this.#job.id === id) this.interrupt('cancelled', new BalsaError('ABORTED', `job ${id} was cancelled`))
+  }
+
+  /** `known` is the job, if this instance has just added it. Rejects only if the job cannot be read. */
+  async start(known: HeadJob | null): Promise<void> {
+    const { environment, layout, policy } = this.#context
+    const job = known ?? (await this.#find())
+    if (job === null) return
+    this.#job = job
+    if (this.#cancelled?.includes(job.id) === true) return this.#finish(job)
+    const stored = this.held.token
+    const token: Token =
+      stored.job === undefined || stored.job === job.id ? { ...stored, job: job.id } : { after: stored.after, job: job.id }
+    if ((token.crashes ?? 0) >= policy.crashes)
+      return this.#bury(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
+    // The token of a group comes up as soon as the job before this one has ended or was cancelled.
+    const dueMs = Math.max(job.record.dueMs ?? 0, token.retryMs ?? 0)
+    if (groupOf(job.id) !== '' && dueMs > environment.wallMs()) return this.#park(token, dueMs)
+    if (job.record.coalesce !== undefined) {
+      const start = when([isStored(layout, job)], stopCoalescing(layout, job.id, job.record))
+      if (!succeeded((await environment.writes.send({ build: () => start })).result)) return this.#finish(job)
+    }
+    if (this.#interruption !== null || !this.#context.mayStart(this.held)) return this.#park(token, null)
+    return this.#record(job, token, await this.#handle(job, token))
+  }
+
+  /** Returns null if there is nothing to run, after releasing the token. */
+  async #find(): Promise<HeadJob | null> {
+    const { layout, heads, environment } = this.#context
+    const { held } = this
+    const head = await heads.of(held)
+    if (head.type === 'job') {
+      const { entry, isLast } = head
+      const record = recordOf<JobRecord>(entry)
+      const job = { id: lastPart(layout.pathOf(entry.key)), createRevision: entry.createRevision, record: record ?? { addedMs: 0 }, isLast }
+      if (record !== null) return job
+      const error = invalid('the stored job is not a JSON object')
+      await this.#bury(job, { error: error.message }, error)
+      return null
+    }
+    const again = park(layout, held, placeOf('now', environment.wallMs()), held.token)
+    const drop = dropToken(layout, held)
+    if (groupOf(held.name) === '') await this.#settle(drop, null)
+    else if (head.type === 'empty') await this.#settle([dropIfEmpty(layout, held, null, again)], held.token)
+    else await this.#settle([when([{ key: layout.key(`line/${head.valid}`), is: '>', createRevision: 0 }], drop, again)], held.token)
+    return null
+  }
+
+  async #handle(job: HeadJob, token: Token): Promise<Outcome> {
+    const { environment, policy, handler } = this.#context
+    const { clock, ports } = environment
+    const { timeoutMs } = policy
+    const timeOut = (): void => this.interrupt('timeout', new BalsaError('DEADLINE', `the job did not finish within ${timeoutMs} ms`))
+    const timer: Timer | null = timeoutMs === Infinity ? null : clock.setTimer(timeoutMs, timeOut)
+    const signal = (): AbortSignal => this.#signal()
+    const given: Job<unknown> = {
+      id: job.id,
+      data: job.record.data,
+      group: job.record.group ?? null,
+      attempt: (token.failures ?? 0) + 1,
+      get signal() {
+        return signal()
+      },
+      commit: (operations) => this.#commitOnce(job, operations),
+    }
+    const outcome = await new Promise<Outcome>((resolve) => {
+      const call = async (): Promise<void> => {
+        try {
+          await handler(given)
+          // The handler may have forgotten to await its commit.
+          if (this.#commit !== null) await this.#commit
+          if (this.#interruption === null || this.#interruption.kind === 'lost') resolve({ threw: false })
+        } catch (error) {
+          if (this.#interruption === null || this.#interruption.kind === 'lost') resolve({ threw: true, error })
+        }
+      }
+      let running = Promise.resolve()
+      this.#onInterrupt = () => {
+        const error = this.#interruption?.reason
+        // Deferred, because the handler may cause the interruption before `running` is set.
+        clock.defer(() => void settledWithin(clock, UNWIND_MS, running).then(() => resolve({ threw: true, error })))
+      }
+      running = call()
+      ports.trackForTest?.(running)
+    })
+    timer?.cancel()
+    this.#onInterrupt = null
+    this.#isOver = true
+    if (this.#commit !== null) await this.#commit.catch(() => undefined)
+    return outcome
+  }
+
+  #signal(): AbortSignal {
+    this.#controller ??= new AbortController()
+    if (this.#interruption !== null) this.#controller.abort(this.#interruption.reason)
+    return this.#controller.signal
+  }
+
+  async #record(job: HeadJob, token: Token, outcome: Outcome): Promise<void> {
+    const { environment, policy, reporter } = this.#context
+    const kind = this.#interruption?.kind
+    if (this.#isCommitted) return outcome.threw && kind === undefined ? reporter.jobError(outcome.error, job.id, false) : undefined
+    if (!outcome.threw || kind === 'cancelled') return this.#finish(job)
+    if (kind === 'closed') return this.#park(token, null)
+    if (kind === 'lost') {
+      const crashed = afterCrash(token, environment.wallMs())
+      return this.#park(crashed, crashed.retryMs)
+    }
+    const failures = (token.failures ?? 0) + 1
+    const failed = { ...token, failures, error: describe(outcome.error) }
+    if (failures >= policy.attempts) return this.#bury(job, failed, outcome.error)
+    reporter.jobError(outcome.error, job.id, false)
+    const retryMs = environment.wallMs() + this.#backoffMs(failures)
+    return this.#park({ ...failed, retryMs }, retryMs)
+  }
+
+  #backoffMs(failures: number): number {
+    try {
+      const delayMs = this.#context.policy.backoffMs(failures)
+      if (typeof delayMs === 'number' && delayMs >= 0 && delayMs < Infinity) return Math.ceil(delayMs)
+      throw invalid(`backoffMs must return a finite number of at least 0, not ${String(delayMs)}`)
+    } catch (error) {
+      this.#context.reporter.storeError(error)
+      return defaultBackoffMs(failures)
+    }
+  }
+
+  #park(token: Token, dueMs: number | null): Promise<void> {
+    const { layout, environment } = this.#context
+    const place = dueMs === null ? placeOf('now', environment.wallMs()) : placeOf('at', dueMs)
+    return this.#settle(park(layout, this.held, place, token), token, dueMs ?? 0).then(() => undefined)
+  }
+
+  async #bury(job: HeadJob, token: Token, error: unknown): Promise<void> {
+    const { layout, environment, policy, reporter } = this.#context
+    const path = `job/${job.id}`
+    // Read again, because the handler may have changed the payload that it was given.
+    const stored = await environment.store.get(layout.key(path))
+    const record = (stored && recordOf<JobRecord>(stored)) ?? job.record
+    const dead: DeadRecord = {
+      ...record,
+      failures: token.failures,
+      crashes: token.crashes,
+      error: token.error,
+      diedMs: environment.wallMs(),
+    }
+    const expiry = policy.keepDeadMs === Infinity ? {} : { ttlMs: policy.keepDeadMs }
+    const letter: Operation = { type: 'put', key: layout.key(`dead/${job.id}`), value: JSON.stringify(dead), ...expiry }
+    const unlessCancelled = when([isStored(layout, job)], policy.keepDeadMs === 0 ? [] : [letter])
+    const operations = [unlessCancelled, ...stopCoalescing(layout, job.id, record), ...this.#ending(job, 'close')]
+    reporter.jobError(error, job.id, true)
+    await this.#settle(operations, token, environment.wallMs() + defaultBackoffMs(token.failures ?? 1), letter.value as string)
+  }
+
+  /**
+   * Deletes the job and passes its token on. A group's token goes to the back of the queue, or with `close` is dropped if the group is
+   * empty. With `stay` it is left where it is, which needs no space.
+   */
+  #ending(job: HeadJob, mode: 'requeue' | 'close' | 'stay'): Operation[] {
+    const { layout, environment, heads } = this.#context
+    const { held } = this
+    const deletion = layout.delete(`job/${job.id}`)
+    const group = groupOf(job.id)
+    if (group === '') return [deletion, ...dropToken(layout, held)]
+    if (job.isLast) heads.forget(group)
+    if (mode === 'stay') return [deletion]
+    const again = park(layout, held, placeOf('now', environment.wallMs()), { after: [job.createRevision, job.id] })
+    return mode === 'close' && job.isLast ? [deletion, dropIfEmpty(layout, held, job.id, again)] : [deletion, ...again]
+  }
+
+  async #finish(job: HeadJob): Promise<void> {
+    if ((await this.#settle(this.#ending(job, 'close'), null)) !== 'full') return
+    await this.#settle(this.#ending(job, 'stay'), null)
+    this.#keepAfter(job)
+  }
+
+  #keepAfter(job: HeadJob): void {
+    this.#context.keep({ ...this.held, token: { after: [job.createRevision, job.id], worker: this.held.token.worker } }, 0)
+  }
+
+  /** Writes the run's outcome, through any outage. If the store is full, the worker keeps the token with the contents `kept`. */
+  async #settle(operations: readonly Operation[], kept: Token | null, dueMs = 0, payload = ''): Promise<'done' | 'full'> {
+    const { environment, layout, reporter, halted } = this.#context
+    const { held } = this
+    const group = groupOf(held.name)
+    const item = {
+      build: () => ifHeld(layout, held, operations),
+      group: group === '' ? undefined : layout.id + group,
+      bytes: payload.length,
+    }
+    for (let failures = 0; !halted.aborted; failures++) {
+      const sent = environment.writes.send(item)
+      // The batcher keeps the order, so the next claim can share this transaction.
+      this.#onIdle()
+      try {
+        await sent
+        break
+      } catch (error) {
+        if (isFinal(error)) break
+        reporter.storeError(error)
+        if (hasCode(error, 'NO_SPACE')) {
+          if (kept !== null) this.#context.keep({ ...held, token: kept }, dueMs)
+          return 'full'
+        }
+        await environment.backOff(failures, halted)
+      }
+    }
+    return 'done'
+  }
+
+  async #commitOnce(job: HeadJob, operations: readonly Operation[]): ReturnType<Job<unknown>['commit']> {
+    if (this.#commit !== null || this.#isCommitted) throw invalid('commit: the job has been committed already')
+    if (!Array.isArray(operations)) throw invalid('commit: the argument must be a list of operations')
+    toTxn({ success: operations })
+    if (this.#isOver) throw fenced(job)
+    const { namespace } = this.#context.layout
+    const writes = namespace?.transaction({ success: operations }).success ?? operations
+    const commit = this.#commitWrites(job, writes)
+    this.#commit = commit
+    try {
+      const { revision, results } = await commit
+      const outcome = { revision, results: resultsIn(results[0]) }
+      return namespace?.results(outcome) ?? outcome
+    } finally {
+      this.#commit = null
+    }
+  }
+
+  async #commitWrites(job: HeadJob, writes: readonly Operation[]): Promise<TransactionResult> {
+    const { environment, layout, halted } = this.#context
+    const { held } = this
+    const compare = [layout.unchanged(held.path, held.revision), isStored(layout, job)]
+    // The writes may add to this group. A condition would not see that, so the token is never dropped here.
+    let mode: 'requeue' | 'stay' = 'requeue'
+    let unknown: BalsaError | null = null
+    for (let failures = 0; ; failures++) {
+      let result: TransactionResult
+      try {
+        result = await environment.store.transaction(
+          { compare, success: [when([], writes), ...this.#ending(job, mode)] },
+          { deadlineMs: Infinity, signal: halted },
+        )
+      } catch (error) {
+        if (hasCode(error, 'NO_SPACE') && mode === 'requeue' && groupOf(job.id) !== '') mode = 'stay'
+        else if (halted.aborted || !isTransient(error) || hasCode(error, 'COMPACTED', 'LEASE_NOT_FOUND')) throw unknown ?? error
+        else await environment.backOff(failures, halted)
+        if (error instanceof BalsaError && error.family === 'unknown') unknown = error
+        continue
+      }
+      // After a lost response, the claim may be gone because the first try has succeeded.
+      if (!result.succeeded) throw unknown ?? fenced(job)
+      this.#isCommitted = true
+      if (mode === 'stay') this.#keepAfter(job)
+      return result
+    }
+  }
+}
+
+const isStored = (layout: Layout, { id, createRevision }: HeadJob): Condition => ({ key: layout.key(`job/${id}`), createRevision })
+
+const fenced = ({ id }: HeadJob): BalsaError =>
+  new BalsaError('FENCED', `commit: job ${id} was cancelled, handed back or taken over by another worker`, {
+    hint: 'Nothing was written. Let the handler end.',
+  })

@@ -1,0 +1,104 @@
+/**
+ * Decides what one instance of a schedule does next. There is no leader: every instance publishes its clock when it finds a tick due, and
+ * any of them enqueues the tick once a majority of the live instances has reached it. One wrong clock therefore fires nothing early.
+ */
+import type { ScheduleState } from './layout.js'
+import type { CronOptions } from './types.js'
+
+/** The value of an instance's key. */
+export interface Reading {
+  readonly pattern: string
+  readonly timeZone: string
+  readonly clockMs: number
+}
+
+export interface Instance extends Reading {
+  readonly createRevision: number
+  readonly modRevision: number
+}
+
+export interface TickInput {
+  readonly state: ScheduleState | null
+  readonly stateRevision: number
+  readonly instances: readonly Instance[]
+  readonly self: Instance
+  readonly wallMs: number
+  readonly missed: NonNullable<CronOptions['missed']>
+  /** Returns the first tick after a time. */
+  next(rule: Pick<Reading, 'pattern' | 'timeZone'>, afterMs: number): number
+}
+
+export type TickStep =
+  | { readonly type: 'publish' }
+  | { readonly type: 'advance'; readonly state: ScheduleState; readonly ticks: readonly number[] }
+  /** `untilMs` has passed already if the instance is waiting for the others. */
+  | { readonly type: 'wait'; readonly untilMs: number }
+
+const DAY_MS = 86_400_000
+/** No tick older than this is made up for, and a schedule that no instance runs is forgotten this long after its next tick. */
+export const MEMORY_MS: number = 30 * DAY_MS
+/** With `skip`, a tick that is later than this is dropped. */
+export const LATE_MS = 60_000
+const MAX_TICKS_AT_ONCE = 8
+const TOLERANCE_MS = 1000
+const AGREEMENT_MS = 5000
+
+/** The latest time that a majority of `count` clocks has reached. */
+const agreedMs = (instances: readonly Instance[], count: number): number =>
+  instances.map(({ clockMs }) => clockMs).sort((a, b) => b - a)[count >> 1] ?? -Infinity
+
+export function nextStep(input: TickInput): TickStep {
+  const { state, stateRevision, instances, self, wallMs } = input
+  // In a rolling deploy, the pattern of the instance that started last applies to all.
+  const newest = instances.reduce((a, b) => (a.createRevision > b.createRevision ? a : b))
+  const freshRevision = Math.max(newest.createRevision, stateRevision)
+  const isChanged = state === null || state.pattern !== newest.pattern || state.timeZone !== newest.timeZone
+  // A fast clock that was alone may have left the schedule in the future. A tick is repeated only to undo an error of over a day.
+  const aheadMs = state === null ? -Infinity : state.fromMs - (state.lastMs === null ? TOLERANCE_MS : DAY_MS)
+  const isInDoubt = isChanged || instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
+  const nextMs = state?.nextMs ?? Infinity
+  const hasNews = (nextMs <= wallMs && self.clockMs < nextMs) || self.clockMs > wallMs + TOLERANCE_MS
+  if (hasNews || (isInDoubt && self.modRevision < freshRevision)) return { type: 'publish' }
+
+  const advance = (rule: Pick<Reading, 'pattern' | 'timeZone'>, fromMs: number, ticks: readonly number[]): TickStep => {
+    const { pattern, timeZone } = rule
+    const after = input.next(rule, fromMs)
+    const last = { lastMs: ticks.at(-1) ?? state?.lastMs ?? null, lastJob: state?.lastJob ?? null }
+    return {
+      type: 'advance',
+      ticks,
+      state: { pattern, timeZone, fromMs, nextMs: after === Infinity ? null : after, ...last, instances: instances.length },
+    }
+  }
+  const reachedMs = agreedMs(instances, instances.length)
+  if (state !== null && nextMs <= reachedMs) {
+    const ticks = dueTicks(input, state, reachedMs)
+    const isLate = input.missed === 'skip' && reachedMs - (ticks[0] ?? 0) > LATE_MS
+    return advance(state, ticks.at(-1) ?? reachedMs, isLate ? [] : ticks)
+  }
+  const fresh = instances.filter(({ modRevision }) => modRevision >= freshRevision)
+  const freshMs = agreedMs(fresh, instances.length)
+  // Where clocks disagree, the missing readings could change the result.
+  const agreeing = fresh.filter(({ clockMs }) => Math.abs(clockMs - freshMs) <= AGREEMENT_MS).length
+  if (isInDoubt && (fresh.length === instances.length || 2 * agreeing > instances.length)) {
+    const judgedMs = state?.lastMs === null ? freshMs : Math.max(...instances.map(({ clockMs }) => clockMs))
+    if (judgedMs < aheadMs) return advance(newest, freshMs, [])
+    if (isChanged) return advance(newest, Math.max(freshMs, state?.fromMs ?? 0), [])
+  }
+  return { type: 'wait', untilMs: nextMs }
+}
+
+function dueTicks(input: TickInput, state: ScheduleState, untilMs: number): number[] {
+  const ticksAfter = (fromMs: number, limit: number): number[] => {
+    const ticks: number[] = []
+    for (let tick = input.next(state, fromMs); tick <= untilMs && ticks.length < limit; tick = input.next(state, tick)) ticks.push(tick)
+    return ticks
+  }
+  if (input.missed === 'all') return ticksAfter(Math.max(state.fromMs, untilMs - MEMORY_MS), MAX_TICKS_AT_ONCE)
+  // Searches backwards in growing spans, so that a long outage does not mean a walk through all its ticks.
+  for (let spanMs = 1000; ; spanMs *= 4) {
+    const fromMs = Math.max(state.fromMs, untilMs - spanMs)
+    const ticks = ticksAfter(fromMs, Infinity)
+    if (ticks.length > 0 || fromMs === state.fromMs) return ticks.slice(-1)
+  }
+}
