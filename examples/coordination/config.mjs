@@ -1,36 +1,29 @@
 import { connect } from 'balsa'
 
-// Live configuration: read it once, then watch it. An invalid value is logged and ignored.
+// Live configuration from a mirror. An invalid value is logged and ignored.
 const store = await connect({ endpoints: (process.env.BALSA_ENDPOINTS ?? '127.0.0.1:2379').split(',') })
-const stop = new AbortController()
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => store.close())
 
 let config = { requestsPerSecond: 10 }
+console.log(`using ${JSON.stringify(config)}`)
 
-function use(entry) {
+function validate(wanted) {
+  if (!(wanted?.requestsPerSecond > 0)) throw new Error('requestsPerSecond must be above 0')
+  return wanted
+}
+
+const mirror = await store.json(validate).mirror('config/limits')
+
+function use() {
   try {
-    const wanted = entry.json()
-    if (!(wanted.requestsPerSecond > 0)) throw new Error('requestsPerSecond must be above 0')
-    config = wanted
+    config = mirror.get('config/limits') ?? config
     console.log(`using ${JSON.stringify(config)}`)
   } catch (error) {
     console.log(`kept ${JSON.stringify(config)}: ${error.message}`)
   }
 }
 
-// Watches from the revision after the read, so that no change is missed.
-async function follow() {
-  const { entries, revision } = await store.range('config/limits', { signal: stop.signal, deadlineMs: Infinity })
-  for (const entry of entries) use(entry)
-  for await (const event of store.watch('config/limits', { fromRevision: revision + 1, only: 'puts', signal: stop.signal }))
-    if (event.type === 'put') use(event.entry)
-}
-
-console.log(`using ${JSON.stringify(config)}`)
-while (!stop.signal.aborted) {
-  await follow().catch((error) => {
-    // COMPACTED: the watch fell behind the history. Read the current value again.
-    if (error.code !== 'COMPACTED' && error.code !== 'ABORTED') throw error
-  })
-}
-await store.close()
+if (mirror.size > 0) use()
+mirror.onChange(use)
+const failure = await mirror.closed
+if (failure !== null) throw failure

@@ -6,8 +6,14 @@ const name = process.env.NAME ?? `guest ${process.pid}`
 const stop = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
 
-const present = new Set()
-const tell = () => console.log(`present: ${[...present].join(', ')}`)
+// The mirror reconnects and reloads by itself.
+const present = await store.namespace('presence/').mirror({ prefix: '' })
+function tell() {
+  const names = present.entries().map((entry) => entry.keyText())
+  console.log(`present: ${names.join(', ')}`)
+}
+tell()
+present.onChange(tell)
 
 async function beThere() {
   const lease = await store.lease(Number(process.env.TTL_MS ?? 10_000), { signal: stop.signal })
@@ -22,32 +28,13 @@ async function beThere() {
 
 const ended = (signal) => new Promise((resolve) => (signal.aborted ? resolve() : signal.addEventListener('abort', resolve, { once: true })))
 
-// Lists all instances, then watches from the next revision, so that no change is missed.
-async function look() {
-  const { revision } = await store.range({ prefix: 'presence/' }, { limit: 1, signal: stop.signal })
-  present.clear()
-  for await (const { key } of store.entries({ prefix: 'presence/' }, { revision, signal: stop.signal })) present.add(nameOf(key))
-  tell()
-  for await (const event of store.watch({ prefix: 'presence/' }, { fromRevision: revision + 1, signal: stop.signal })) {
-    if (event.type === 'put') present.add(nameOf(event.key))
-    else if (event.type === 'delete') present.delete(nameOf(event.key))
-    if (event.type !== 'progress' && !event.more) tell()
-  }
+// Errors that are worth a retry: a cluster outage, or an expired lease.
+const TRANSIENT = ['DEADLINE', 'OUTCOME_UNKNOWN', 'LEASE_NOT_FOUND', 'ABORTED']
+
+while (!stop.signal.aborted) {
+  await beThere().catch((error) => {
+    if (!TRANSIENT.includes(error.code)) throw error
+    if (error.code !== 'ABORTED') console.error(`retrying: ${error.message}`)
+  })
 }
-
-const nameOf = (key) => new TextDecoder().decode(key).slice('presence/'.length)
-
-// Errors that are worth a retry: a cluster outage, an expired lease, or a watch that fell behind.
-const PASSING = ['DEADLINE', 'OUTCOME_UNKNOWN', 'LEASE_NOT_FOUND', 'COMPACTED', 'ABORTED']
-
-async function again(work) {
-  while (!stop.signal.aborted) {
-    await work().catch((error) => {
-      if (!PASSING.includes(error.code)) throw error
-      if (error.code !== 'ABORTED') console.error(`retrying: ${error.message}`)
-    })
-  }
-}
-
-await Promise.all([again(beThere), again(look)])
 await store.close()

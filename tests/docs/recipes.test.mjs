@@ -57,26 +57,27 @@ test('cron and leader', async (t) => {
 
 test('config and presence', async (t) => {
   const { store, run } = await application(t)
-  const [used, present] = [new Set(), new Set()]
+  const [used, lists] = [new Set(), new Set()]
   await store.put('config/limits', '1')
-  const loops = [
-    run(codeOf('docs/recipes/config.md#plain-nodejs', 'js'), { use: (/** @type {any} */ entry) => used.add(entry.json()) }),
-    run(codeOf('docs/recipes/presence.md#plain-nodejs', 'js'), {
-      name: 'ann',
-      present,
-      nameOf: (/** @type {Uint8Array} */ key) => Buffer.from(key).toString(),
-    }),
-  ]
-  await eventually(() => used.has(1) && present.has('presence/ann'))
+  await run(codeOf('docs/recipes/config.md#plain-nodejs', 'js'), { validate: Number, use: used.add.bind(used) })
+  const show = (/** @type {string[]} */ names) => lists.add(names.join())
+  await run(codeOf('docs/recipes/presence.md#plain-nodejs', 'js'), { name: 'ann', show })
   await Promise.all([store.put('config/limits', '2'), store.delete('presence/ann'), store.put('presence/bob', '')])
-  await eventually(() => used.has(2) && [...present].join() === 'presence/bob')
-  await Promise.all([store.close(), ...loops])
+  assert.deepEqual(
+    [[...used], [...lists]],
+    [
+      [1, 2],
+      ['ann', '', 'bob'],
+    ],
+  )
 })
 
 test('Express routes, and the job that one of them enqueues', async (t) => {
   const { store, app, run } = await application(t)
   const [lead, lease] = [await store.election('mailer').campaign('a'), await store.lease(60_000)]
-  await run(codeOf('docs/recipes/config.md#express-and-fastify', 'js'), { config: { rps: 5 } })
+  const config = await store.namespace('config/').json().mirror()
+  await store.put('config/limits', '{"rps":5}')
+  await run(codeOf('docs/recipes/config.md#express-and-fastify', 'js'), { config })
   await run(codeOf('docs/recipes/jobs.md#express-and-fastify', 'js'))
   await run(codeOf('docs/recipes/leader.md#express-and-fastify', 'js'), { lead })
   await run(codeOf('docs/recipes/presence.md#express-and-fastify', 'js'), { lease })

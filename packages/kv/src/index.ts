@@ -24,6 +24,7 @@ export type {
   Worker,
   WorkOptions,
 } from './api/jobs/types.js'
+export type { JsonMirror, Mirror, MirrorBase, MirrorChange, MirrorOptions } from './api/mirror/types.js'
 export {
   type AppendResult,
   type BytesLike,

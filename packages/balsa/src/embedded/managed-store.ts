@@ -67,7 +67,7 @@ export class ManagedStore extends SessionStore {
   constructor(
     member: MemberHandle,
     options: Partial<OpenStoreOptions>,
-    session: Pick<SessionStoreOptions, 'clock' | 'sessionTtlMs' | 'jobs'> = { clock: new NodeClock() },
+    session: Pick<SessionStoreOptions, 'clock' | 'mirrorClock' | 'sessionTtlMs' | 'jobs'> = { clock: new NodeClock() },
   ) {
     const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
     const ports = { ...session, random: new NodeRandom() }

@@ -56,7 +56,7 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
   const handlers = new RunningHandlers()
   const clock = Object.assign(caller, { wallMs: () => startMs + caller.skippedMs })
   const jobs = { ...NODE_JOB_PORTS, trackForTest: (handler: Promise<unknown>) => handlers.add(handler) }
-  const store = new ManagedStore(member, options, { clock, sessionTtlMs: MAX_SESSION_TTL_MS, jobs })
+  const store = new ManagedStore(member, options, { clock, mirrorClock: member.clock, sessionTtlMs: MAX_SESSION_TTL_MS, jobs })
   let previous: Promise<unknown> = Promise.resolve()
   const advance = async (ms: number): Promise<void> => {
     if (!(Number.isFinite(ms) && ms >= 0 && ms <= MAX_LEASE_TTL_MS))

@@ -8,7 +8,7 @@
  *     status  u8 4 | u32 id
  *     query   u8 5 | u32 id | read mode | query (queries.ts)
  *     watch   u8 6 | u32 id | u32 credit | watch (watching.ts); answered by `events` frames until an error ends it
- *     credit  u8 7 | u32 id of the watch | u32 bytes
+ *     credit  u8 7 | u32 id of the watch | u32 bytes; from 0.4.0, 0 bytes ask for an `events` frame with the position
  *     cancel  u8 8 | u32 id of a watch, or of a query after a `working`; ends it with ABORTED, unless it has ended
  *     login   u8 9 | u32 id | string user | string password | string token: one of the last two; whatever is asked after its answer is asked by that user
  *     history u8 10 | u32 id | checkpoint (history.ts); version 2

@@ -76,12 +76,13 @@ export class WatchStreams {
     )
   }
 
-  /** More bytes may be sent. */
+  /** More bytes may be sent. A credit of 0 asks for the watch's position. */
   credit(id: number, bytes: number): void {
     const stream = this.#streams.get(id)
     if (stream === undefined) return
     stream.credit += bytes
     this.#wake(stream)
+    if (bytes === 0 && stream.watcher !== null && this.#connection.writable()) this.#sendPosition(stream, stream.watcher)
   }
 
   /** Ends it, and says so. */

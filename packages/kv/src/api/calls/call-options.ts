@@ -19,6 +19,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from '../key-value-store.js'
+import type { MirrorOptions } from '../mirror/types.js'
 
 const CALL: OptionKinds<CallOptions> = { signal: 'signal', deadlineMs: 'number' }
 const READ: OptionKinds<ReadOptions> = { ...CALL, consistency: 'string', maxStaleMs: 'number' }
@@ -74,6 +75,8 @@ const OPTIONS = {
     only: 'string',
     progress: 'boolean',
   } satisfies OptionKinds<WatchOptions>,
+  mirror: { ...CALL, maxStaleMs: 'number', maxBytes: 'number' } satisfies OptionKinds<MirrorOptions>,
+  sync: CALL,
   lock: { ...CAMPAIGN, value: 'any' } satisfies OptionKinds<LockOptions>,
   campaign: CAMPAIGN,
   leader: READ,

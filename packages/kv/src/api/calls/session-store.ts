@@ -43,6 +43,8 @@ import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, Upd
 import { Updates } from '../daily/updates.js'
 import { JobService } from '../jobs/job-service.js'
 import type { Jobs } from '../jobs/types.js'
+import { Mirrors } from '../mirror/mirrors.js'
+import type { Mirror, MirrorOptions } from '../mirror/types.js'
 import { canWrite, hasTtl, listRefusal, txnBytes, type TxnOperation } from '../../mvcc/txn.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { CommandResult } from '../../model/result.js'
@@ -129,6 +131,7 @@ export class SessionStore implements Store {
   readonly #coordinator: Coordinator
   readonly #daily: DailyEnvironment
   readonly #updates: Updates
+  readonly #mirrors: Mirrors
   #bytes = 0
   #state: 'open' | 'closing' | 'closed' = 'open'
   #closing: Promise<void> | null = null
@@ -159,6 +162,8 @@ export class SessionStore implements Store {
     }
     this.#daily = { ...this.#environment, store: this, commands, random: options.random }
     this.#updates = new Updates(this.#daily)
+    const { mirrorClock = options.clock } = options
+    this.#mirrors = new Mirrors({ ...this.#daily, backend, mirrorClock, watch: (selection, given) => this.#watch(selection, given) })
     this.#jobs = new JobService(this.#daily, options.jobs)
     const jobs = this.#jobs.in(null)
     this.queue = jobs.queue.bind(jobs)
@@ -288,7 +293,7 @@ export class SessionStore implements Store {
   }
 
   namespace(prefix: BytesLike): Namespace {
-    return namespaceOf(this, prefix, this.#jobs.in)
+    return namespaceOf(this, prefix, this.#jobs.in, this.#mirrors)
   }
 
   json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T> {
@@ -376,6 +381,10 @@ export class SessionStore implements Store {
     return call
   }
 
+  mirror(selection: Selection, options: MirrorOptions = {}): Promise<Mirror> {
+    return this.#mirrors.open(selection, options)
+  }
+
   lease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
     return this.#coordinator.lease(ttlMs, options)
   }
@@ -427,6 +436,7 @@ export class SessionStore implements Store {
     const handingBack = this.#jobs.close()
     if (handingBack !== null) await handingBack
     this.#state = 'closing'
+    this.#mirrors.close()
     for (const watch of [...this.#watches]) watch.end(null)
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(CLOSING_MS, resolve)
@@ -484,7 +494,11 @@ export class SessionStore implements Store {
     return this.#run(call, options, true, (resolve, reject) => {
       const command = draft()
       demandAllowed(command, this.#environment.backend)
-      const answered = mapped(resolve, reject, (answer) => map(resultOf(answer)))
+      const startMs = this.#environment.clock.now()
+      const answered = mapped(resolve, reject, (answer) => {
+        const result = resultOf(answer)
+        return this.#mirrors.afterWrite(map(result), command, result, options, startMs)
+      })
       return { work: { draft: command, bytes: payloadBytes(command) }, answered }
     })
   }
@@ -494,7 +508,7 @@ export class SessionStore implements Store {
     name: CallName,
     options: CallOptions,
     changes: boolean,
-    prepare: (resolve: (result: Result) => void, reject: Reject) => { work: Work; answered: Resolve },
+    prepare: (resolve: (result: Result | Promise<Result>) => void, reject: Reject) => { work: Work; answered: Resolve },
   ): Promise<Result> {
     return new Promise((resolve) => {
       this.#requireOpen(name)

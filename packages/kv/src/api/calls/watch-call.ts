@@ -76,6 +76,16 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
     else this.#try()
   }
 
+  /** Whether `next` would return an event without waiting. */
+  get hasQueued(): boolean {
+    return this.#queue.length > 0
+  }
+
+  /** Asks the member for a `progress` event. Members before 0.4.0 and etcd ignore it, and a request can be lost. */
+  requestProgress(): void {
+    this.#attempt?.credit(0)
+  }
+
   next(): Promise<IteratorResult<WatchEvent, undefined>> {
     const queued = this.#queue.shift()
     if (queued !== undefined) {

@@ -30,6 +30,7 @@ export function jsonStore<T>(store: Namespace, parse: (value: unknown) => T = (v
         (entry) => [entry.keyText(), parse(entry.json())],
       ),
     watch: (selection = ALL, options = {}) => mapIterable(() => store.watch(selection, { ...options, progress: false }), eventOf),
+    mirror: async (selection = ALL, options = {}) => (await store.mirror(selection, options)).json(parse),
   }
 }
 

@@ -2,13 +2,14 @@ import { toTxn } from '../calls/transactions.js'
 import type { Coordination } from '../coordination/types.js'
 import type { Jobs } from '../jobs/types.js'
 import type { BytesLike, PutOptions } from '../key-value-store.js'
+import type { Mirrors } from '../mirror/mirrors.js'
 import { toKeys } from './get-many.js'
 import { jsonStore } from './json-store.js'
 import { KeyPrefix } from './key-prefix.js'
 import { mapIterable } from './map-iterable.js'
 import type { Namespace } from './types.js'
 
-export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: KeyPrefix) => Jobs): Namespace {
+export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: KeyPrefix) => Jobs, mirrors: Mirrors): Namespace {
   const prefix = new KeyPrefix(name)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     prefix.previous(await store.put(prefix.key(key), value, options))
@@ -31,6 +32,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
         () => store.watch(prefix.selection(selection), options),
         (event) => prefix.event(event),
       ),
+    mirror: (selection, options) => mirrors.open(selection, options, prefix),
     put: put as Namespace['put'],
     append: async (key, value, options) => store.append(prefix.key(key), value, options),
     delete: async (selection, options) => prefix.entries(await store.delete(prefix.selection(selection), options)),
@@ -59,7 +61,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
     revokeLease: (id, options) => store.revokeLease(id, options),
     keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
     leases: (options) => store.leases(options),
-    namespace: (inner) => namespaceOf(store, prefix.join(inner), jobsIn),
+    namespace: (inner) => namespaceOf(store, prefix.join(inner), jobsIn, mirrors),
     json: (parse) => jsonStore(view, parse),
   }
   return view

@@ -12,6 +12,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from '../key-value-store.js'
+import type { JsonMirror, Mirror, MirrorOptions } from '../mirror/types.js'
 
 /** Options of {@link Store.increment}. */
 export interface IncrementOptions extends CallOptions {
@@ -68,6 +69,15 @@ export interface Store extends KeyValueStore, Jobs {
    */
   getMany(keys: readonly BytesLike[], options?: GetManyOptions): Promise<(KeyValue | null)[]>
   /**
+   * Loads the selected keys into this process's memory and keeps them current, for synchronous reads. A write of this store to those keys
+   * resolves when the mirror shows it. The mirror closes with the store.
+   * @throws TOO_LARGE if the keys exceed `maxBytes`.
+   * @example
+   * const routes = await store.mirror({ prefix: 'routes/' })
+   * const target = routes.get('routes/checkout')?.text()
+   */
+  mirror(selection: Selection, options?: MirrorOptions): Promise<Mirror>
+  /**
    * Returns a view that adds `prefix` to every key and lock name, and removes it from results. Revisions, leases and compaction still
    * belong to the whole store. A view holds no resources.
    * @throws INVALID if the prefix is neither text nor bytes.
@@ -109,4 +119,6 @@ export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   entries(selection?: Selection, options?: Omit<EntriesOptions, 'keysOnly'>): AsyncIterable<[string, T]>
   /** Like {@link KeyValueStore.watch}. Default: all keys. */
   watch(selection?: Selection, options?: Omit<WatchOptions, 'previous' | 'progress'>): AsyncIterable<JsonEvent<T>>
+  /** Like {@link Store.mirror}. Default: all keys. */
+  mirror(selection?: Selection, options?: MirrorOptions): Promise<JsonMirror<T>>
 }

@@ -1,0 +1,141 @@
+/**
+ * Waits until a mirror has reached a revision. Events move the mirror only when its own keys change, so for any other revision it needs
+ * proof that nothing is missing. From cluster version 4 the member reports the watch's position on request. Older members and etcd are
+ * asked for the selection's key count and newest put instead, which costs them a scan of its keys.
+ */
+import { offAbort, onAbort, type Timer } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
+import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
+import type { Selection } from '../key-value-store.js'
+import type { Contents } from './contents.js'
+import type { MirrorEnvironment } from './environment.js'
+
+/** The watch's member may not have applied the revision yet. */
+const FIRST_RETRY_MS = 5
+const MAX_RETRY_MS = 500
+/** The event of a write normally arrives within this time, which saves the scan. */
+const EVENT_WAIT_MS = 50
+
+/**
+ * The selection had `count` keys at `revision`, none of them written after `newestPut`. A mirror that has reached `newestPut` holds all of
+ * them, so with that many keys it holds nothing else.
+ */
+interface Summary {
+  readonly revision: number
+  readonly newestPut: number
+  readonly count: number
+}
+
+interface Waiter {
+  readonly revision: number
+  readonly resolve: () => void
+}
+
+export interface CatchUpSource {
+  readonly selection: Selection
+  readonly contents: Contents
+  /** Aborted when the mirror closes. */
+  readonly signal: AbortSignal
+  requestProgress(): void
+}
+
+export class CatchUp {
+  readonly #environment: MirrorEnvironment
+  readonly #source: CatchUpSource
+  readonly #waiters = new Set<Waiter>()
+  #summary: Summary | null = null
+  #isScanning = false
+  #isRequestDue = false
+  #retry: Timer | null = null
+
+  constructor(environment: MirrorEnvironment, source: CatchUpSource) {
+    this.#environment = environment
+    this.#source = source
+  }
+
+  /** Resolves when the mirror has reached `revision`, and rejects with the reason of `signal`, which must include the mirror's. */
+  reach(revision: number, signal: AbortSignal, cause: 'write' | 'read'): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) throw signal.reason
+      if (this.#source.contents.revision >= revision) return resolve()
+      const abort = (): void => {
+        this.#remove(waiter)
+        reject(signal.reason)
+      }
+      const waiter: Waiter = {
+        revision,
+        resolve: () => {
+          offAbort(signal, abort)
+          resolve()
+        },
+      }
+      onAbort(signal, abort)
+      this.#waiters.add(waiter)
+      if (cause === 'write' && !this.#hasProgressRequests) return this.#retryAfter(EVENT_WAIT_MS)
+      this.#requestSoon()
+    })
+  }
+
+  /** Called after the contents have changed. */
+  advanced(): void {
+    const { contents } = this.#source
+    const summary = this.#summary
+    if (summary !== null) {
+      const isEqual = contents.revision >= summary.newestPut && contents.storedCount === summary.count
+      if (isEqual && contents.revision < summary.revision) contents.apply(summary.revision, [])
+      if (contents.revision >= summary.revision) this.#summary = null
+    }
+    for (const waiter of this.#waiters) {
+      if (waiter.revision > contents.revision) continue
+      this.#remove(waiter)
+      waiter.resolve()
+    }
+  }
+
+  get #hasProgressRequests(): boolean {
+    return hasRule(this.#environment.backend.clusterVersion ?? MAX_CLUSTER_VERSION, 'watchProgressRequests')
+  }
+
+  #remove(waiter: Waiter): void {
+    this.#waiters.delete(waiter)
+    if (this.#waiters.size > 0) return
+    this.#retry?.cancel()
+    this.#retry = null
+  }
+
+  /** The waiters of one event-loop iteration share a request. */
+  #requestSoon(): void {
+    if (this.#isRequestDue) return
+    this.#isRequestDue = true
+    this.#environment.mirrorClock.defer(() => {
+      this.#isRequestDue = false
+      this.#request(FIRST_RETRY_MS)
+    })
+  }
+
+  #request(retryMs: number): void {
+    if (this.#waiters.size === 0) return
+    this.#retry?.cancel()
+    this.#retry = null
+    this.#retryAfter(retryMs)
+    if (this.#hasProgressRequests) this.#source.requestProgress()
+    // A summary that is still open needs only events.
+    else if (!this.#isScanning && this.#summary === null && this.#source.contents.revision > 0) void this.#scan()
+  }
+
+  #retryAfter(delayMs: number): void {
+    this.#retry ??= this.#environment.mirrorClock.setTimer(delayMs, () => this.#request(Math.min(2 * delayMs, MAX_RETRY_MS)))
+  }
+
+  async #scan(): Promise<void> {
+    const { selection, contents, signal } = this.#source
+    const newest = { sortBy: 'modRevision', order: 'descending', limit: 1, keysOnly: true, minModRevision: contents.revision + 1 } as const
+    this.#isScanning = true
+    // The retry timer repeats a failed scan, and the follower reports the failures that matter.
+    const page = await this.#environment.store.range(selection, { ...newest, signal }).catch(() => null)
+    this.#isScanning = false
+    if (page === null || signal.aborted) return
+    this.#summary = { revision: page.revision, newestPut: page.entries[0]?.modRevision ?? 0, count: page.count }
+    this.advanced()
+  }
+}
