@@ -64,8 +64,8 @@ export const lifecycle = [
   },
   {
     key: 'LR1',
-    title: 'a log reset that is resumed after a restart forgets the term',
-    patches: [['raft/repair/self-repair', 'resetLog(files, repair, options)', 'resetLog(files, { ...repair, term: 1 }, options)']],
+    title: 'a restart gives up on a log reset that was interrupted',
+    patches: [['raft/repair/self-repair', 'resetLog(files, repair, options)', 'Promise.reject(damage)']],
     swarm: ['repair'],
   },
 ]

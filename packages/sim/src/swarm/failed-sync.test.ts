@@ -23,6 +23,7 @@ async function runProcess(disk: SimDisk, count: number, failingSync = 0): Promis
     conditions,
     crashHere: () => false,
     injected: () => void (owner.alive = false),
+    outlasted: () => undefined,
     synced: () => void (conditions.syncErrorRate = ++syncs + 1 === failingSync ? 1 : 0),
     damaged: () => undefined,
   }
