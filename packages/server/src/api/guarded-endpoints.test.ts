@@ -1,4 +1,4 @@
-/** Every method of the interface, for everybody who could call it: what is added later is in this table by itself. */
+/** Checks every API method against every kind of caller. New methods are covered automatically. */
 import { type AuthChange, type Principal, ROOT } from '@balsa/kv'
 import { newWatchCreateRequest, type WatchRequest, type WatchResponseInit } from '@balsa/proto/etcdserverpb'
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -39,16 +39,16 @@ beforeAll(async () => {
   for (const user of [ROOT, 'ann']) tokens.set(user, await doorkeeper.login({ user, password: 'pass', token: '' }))
 })
 
-// One of the methods switches it off.
+// The AuthDisable case turns authentication off.
 beforeEach(() => store.execute({ type: 'auth', change: { type: 'enable', secret: SECRET }, user: ROOT }))
 
-/** Code and text with which the door answers; null: it lets him in, whatever comes of the empty request. */
+/** Returns the authorization error's text, or null if the caller is admitted, whatever happens to the empty request. */
 async function refusal({ kind, method, handle }: Endpoint, who: string): Promise<string | null> {
   const token = tokens.get(who) ?? ''
   const sink = new TestSink({ token })
   const request = method.request.decode(new Uint8Array(0))
   const input = kind === 'bidi' ? (async function* () {})() : request
-  // Those that wait for something are in when they wait.
+  // A call that blocks has been admitted.
   const settled = (async () => (handle as (input: unknown, sink: unknown) => unknown)(input, sink))()
   const turns = (async () => {
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve))
@@ -65,33 +65,36 @@ async function refusal({ kind, method, handle }: Endpoint, who: string): Promise
 }
 
 const [EMPTY, INVALID, DENIED] = ['user name is empty', 'invalid auth token', 'permission denied'].map((text) => `etcdserver: ${text}`)
-/** With a request that says nothing: its key is none, and that is the first thing that is found. */
+/** These methods validate an empty request before they check key permissions. */
 const ASKS_FOR_KEYS = /^\/etcdserverpb\.KV\/(?:Range|RangeStream|DeleteRange|Compact)$/
 
 const NAMES_A_USER = /\/UserAdd$/
 const WATCH = '/etcdserverpb.Watch/Watch'
 
-describe('where users are asked who they are', () => {
-  it.each(endpoints.map((endpoint) => [endpoint.method.path, endpoint] as const))('%s', async (path, endpoint) => {
-    const callers = callersOf(path)
-    // Watches are refused one by one.
-    const open = callers === 'everybody' || path === WATCH
-    // Whoever is let in hears that the request itself has no name.
-    const inside = NAMES_A_USER.test(path) ? EMPTY : null
-    expect(await refusal(endpoint, 'nobody')).toBe(open ? inside : EMPTY)
-    expect(await refusal(endpoint, 'a liar')).toBe(open ? inside : INVALID)
-    const ann = await refusal(endpoint, 'ann')
-    if (callers === 'root') expect(ann).toBe(DENIED)
-    else if (!ASKS_FOR_KEYS.test(path)) expect([inside, DENIED]).toContain(ann)
-    expect(await refusal(endpoint, ROOT)).toBe(inside)
-  })
+describe('with authentication enabled', () => {
+  it.each(endpoints.map((endpoint) => [endpoint.method.path, endpoint] as const))(
+    'admits only the allowed callers to %s',
+    async (path, endpoint) => {
+      const callers = callersOf(path)
+      // Watch refuses individual watches, not the stream.
+      const open = callers === 'everybody' || path === WATCH
+      // An admitted caller gets the same error, because the request's own user name is empty.
+      const inside = NAMES_A_USER.test(path) ? EMPTY : null
+      expect(await refusal(endpoint, 'nobody')).toBe(open ? inside : EMPTY)
+      expect(await refusal(endpoint, 'a liar')).toBe(open ? inside : INVALID)
+      const ann = await refusal(endpoint, 'ann')
+      if (callers === 'root') expect(ann).toBe(DENIED)
+      else if (!ASKS_FOR_KEYS.test(path)) expect([inside, DENIED]).toContain(ann)
+      expect(await refusal(endpoint, ROOT)).toBe(inside)
+    },
+  )
 
   it('AuthStatus needs no login', async () => {
     const { handle, method } = endpoints.find((each) => each.method.path === '/etcdserverpb.Auth/AuthStatus') as UnaryEndpoint
     expect(await handle(method.request.decode(new Uint8Array(0)), new TestSink())).toMatchObject({ enabled: true })
   })
 
-  it('a token ends after a day, but for leases that are kept alive, and with its user', async () => {
+  it('expires a token after a day, except for LeaseKeepAlive, and revokes it with its user', async () => {
     const [list, keepAlive] = ['Lease/LeaseTimeToLive', 'Lease/LeaseKeepAlive'].map((name) =>
       endpoints.find(({ method }) => method.path === `/etcdserverpb.${name}`),
     ) as [Endpoint, Endpoint]
@@ -108,7 +111,7 @@ describe('where users are asked who they are', () => {
 it.each([
   ['nobody', `InvalidArgument desc = ${EMPTY}`],
   ['a liar', `Unauthenticated desc = ${INVALID}`],
-])('%s is refused each watch, and the stream stays: etcd3 of npm would open another one for ever', async (who, reason) => {
+])("refuses each watch of %s but keeps the stream open, because npm's etcd3 would reconnect forever", async (who, reason) => {
   const { handle } = endpoints.find(({ method }) => method.path === WATCH) as BidiEndpoint<WatchRequest, WatchResponseInit>
   const sink = new TestSink<WatchResponseInit>({ token: tokens.get(who) ?? '' })
   const create = { requestUnion: { case: 'createRequest', value: newWatchCreateRequest() } } as const
@@ -126,7 +129,7 @@ it.each([
   await expect(watching).rejects.toBe(gone)
 })
 
-it('who was made root, or logged in, at another member is known here', async () => {
+it('catches up on users and roles that changed through another member before it refuses a caller', async () => {
   const list = endpoints.find(({ method }) => method.path === '/etcdserverpb.Auth/UserList') as Endpoint
   const passwordHash = await doorkeeper.passwords.hash('pass')
   const late = (...changes: AuthChange[]) => (store.late = changes.map((change) => ({ type: 'auth', change, user: ROOT })))
@@ -136,7 +139,7 @@ it('who was made root, or logged in, at another member is known here', async () 
   expect(await refusal(list, 'bob')).toBe(DENIED)
   late(promoted)
   expect(await refusal(list, 'bob')).toBeNull()
-  // As those see it who have heard of a new user.
+  // A token from a member that has already applied the user's re-creation.
   const again = makeToken(
     { user: 'bob', passwordRevision: guard.state.revision + 2, endsMs: NOW + 1000 },
     { secret: SECRET, clusterId: store.clusterId },
@@ -150,7 +153,7 @@ it('who was made root, or logged in, at another member is known here', async () 
   expect(await refusal(list, 'nobody')).toBeNull()
 })
 
-it('who wants a leader hears at once that there is none, whatever he asks for', () => {
+it('refuses a call with the hasleader header at once if there is no leader', () => {
   const status = endpoints.find(({ method }) => method.path === '/etcdserverpb.Maintenance/Status') as UnaryEndpoint
   const ask = (hasleader: string) => status.handle({}, new TestSink({ hasleader }))
   hasLeader = false

@@ -8,26 +8,23 @@ import { type Callers, callersOf } from './method-rights.js'
 export interface GuardedEndpointsOptions {
   readonly guard: Guard
   readonly doorkeeper: Pick<Doorkeeper, 'enabled' | 'principalOf' | 'catchUp'>
-  /** Everything as it is for somebody: over a store that knows him. */
+  /** Returns the endpoints that run with this principal's permissions. */
   readonly endpointsFor: (principal: Principal) => readonly Endpoint[]
-  /** Whether the member knows a leader: some clients want no answer from one that does not. */
+  /** Whether the member knows a leader. Without one, calls with the `hasleader` header are refused. */
   readonly hasLeader: () => boolean
 }
 
 type Table = ReadonlyMap<string, Endpoint>
 
-/**
- * Whoever is not let in is refused each watch, not the stream, as in etcd: clients open a stream that has ended again and again, and tell
- * nobody why.
- */
+/** As in etcd, an unauthorized caller has each watch refused instead of the stream. Clients silently reopen a failed stream forever. */
 const REFUSES_BY_ITSELF = '/etcdserverpb.Watch/Watch'
 /**
- * Clients may do nothing else for months, and some log in again for other calls alone: when they connect anew, they would lose their
- * leases. In etcd nobody has to log in for it.
+ * This method accepts expired tokens. A client may do nothing else for months, and some log in again only for other calls, so they would
+ * lose their leases on a reconnect. etcd requires no login for it.
  */
 const OUTLIVES_TOKENS = '/etcdserverpb.Lease/LeaseKeepAlive'
 
-/** The same methods for everybody: each call goes to the endpoint of whoever makes it. */
+/** Returns endpoints that authenticate each call and dispatch it to the caller's own endpoint. */
 export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }: GuardedEndpointsOptions): readonly Endpoint[] {
   const tables = new Map<Principal, Table>()
   const tableOf = (principal: Principal): Table => {
@@ -37,7 +34,7 @@ export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }:
     tables.set(principal, table)
     return table
   }
-  // Each store is for somebody as he has proved himself when it was made.
+  // Each cached store is tied to its user's credentials at the time it was created.
   guard.onChange(() => {
     for (const principal of tables.keys()) if (principal !== null) tables.delete(principal)
   })
@@ -67,7 +64,7 @@ export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }:
       try {
         his = of(caller)
       } catch {
-        // Who says nothing, too: users may have been switched off.
+        // Catch up and retry, even without a token: authentication may just have been disabled.
         return doorkeeper.catchUp().then(() => ofStranger(caller).handle(request, caller as never))
       }
       return his.handle(request, caller as never)
@@ -79,11 +76,11 @@ export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }:
 const refusalFor = (callers: Callers, principal: Principal, { authorizer }: Guard): RefusalCode | null =>
   callers === 'root' ? authorizer.ofRoot(principal) : authorizer.ofUser(principal)
 
-/** Clients of etcd send `token`, those of its gateway `Authorization`, with nothing before it. Empty: neither. */
+/** Returns the caller's token, or ''. etcd's gRPC clients send `token`, and gateway clients `Authorization`, with an optional `Bearer`. */
 export const tokenOf = (caller: Pick<Caller, 'header'>): string =>
   caller.header('token') ?? caller.header('authorization')?.replace(/^Bearer /i, '') ?? ''
 
-/** Without a token a certificate names them. Throws GrpcError. */
+/** Identifies the caller by its token, or else by its certificate. Throws GrpcError. */
 function principalOf(caller: Caller, doorkeeper: Pick<Doorkeeper, 'principalOf'>, { state }: Guard, mayHaveEnded: boolean): Principal {
   const token = tokenOf(caller)
   if (token === '') {

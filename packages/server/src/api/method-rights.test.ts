@@ -8,13 +8,13 @@ const member = etcdMember(new LocalStore())
 const paths = etcdEndpoints(member, balsaEndpoints(member)).map(({ method }) => method.path)
 
 describe('every method', () => {
-  it('says who may call it', () => {
+  it('declares who may call it', () => {
     expect(paths.length).toBeGreaterThan(50)
     expect(paths.filter((path) => callersOf(path) === null)).toEqual([])
     expect(callersOf('/new.Service/Method')).toBeNull()
   })
 
-  it('that needs no login is one that etcd also serves without', () => {
+  it('that needs no login also needs none in etcd', () => {
     expect(paths.filter((path) => callersOf(path) === 'everybody' && !path.startsWith('/grpc.')).sort()).toEqual([
       '/etcdserverpb.Auth/AuthStatus',
       '/etcdserverpb.Auth/Authenticate',

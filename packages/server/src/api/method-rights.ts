@@ -1,9 +1,9 @@
 /**
- * Who may call which method of the gRPC interface (and its JSON form) at all, where there are users. What it does with keys needs rights on
- * those besides. A method without a line here cannot be served: a test goes through all of them.
+ * Who may call each gRPC method, and its JSON form, when authentication is enabled. Key permissions are checked separately. A method that
+ * is not covered here cannot be served, and a test checks them all.
  */
 
-/** `users`: everybody who has proved who he is. */
+/** `users` means any authenticated user. */
 export type Callers = 'everybody' | 'users' | 'root'
 
 const SERVICES: Readonly<Record<string, Callers>> = {
@@ -23,9 +23,9 @@ const SERVICES: Readonly<Record<string, Callers>> = {
   'grpc.reflection.v1alpha.ServerReflection': 'everybody',
 }
 
-/** Clients find the members, look after themselves, and ask for alarms, whatever their rights. */
+/** Exceptions to the service defaults. Any client may discover the members, read its own user and roles, and list alarms. */
 const METHODS: Readonly<Record<string, Callers>> = {
-  // Clients look for members before they log in; the page /status says the same.
+  // Clients discover members before they log in. The /status page shows the same information.
   'etcdserverpb.Cluster/MemberList': 'everybody',
   'etcdserverpb.Maintenance/Status': 'everybody',
   'etcdserverpb.Maintenance/Alarm': 'users',
@@ -36,7 +36,7 @@ const METHODS: Readonly<Record<string, Callers>> = {
   'balsa.v1.Node/Verify': 'root',
 }
 
-/** `path`: `/package.Service/Method`. */
+/** `path` has the form `/package.Service/Method`. */
 export function callersOf(path: string): Callers | null {
   const name = path.slice(1)
   return METHODS[name] ?? SERVICES[name.split('/')[0] ?? ''] ?? null

@@ -18,7 +18,7 @@ const secretOf = (byte: number): AuthChange => ({ type: 'enable', secret: new Ui
 
 afterAll(() => doorkeeper.close())
 
-it('lets a member in for as long as the secret stays the same, whatever else changes', async () => {
+it('keeps a member authenticated until the secret changes', async () => {
   await change({ type: 'addUser', user: ROOT, passwordHash: new Uint8Array(0) })
   await change({ type: 'grantRole', user: ROOT, role: ROOT })
   await change(secretOf(1))
@@ -26,13 +26,13 @@ it('lets a member in for as long as the secret stays the same, whatever else cha
   const pass = await prove()
   await change({ type: 'addRole', role: 'keys' })
   expect(doorkeeper.stillHolds(pass)).toBe(true)
-  // Whoever had got hold of the old secret could have been the one on the other side.
+  // The peer could have been an attacker who had obtained the old secret.
   await change(secretOf(2))
   expect(doorkeeper.stillHolds(pass)).toBe(false)
   expect(doorkeeper.stillHolds(await prove())).toBe(true)
 })
 
-it('knows whoever was made a user, or has set another password, at another member', async () => {
+it('accepts a user or password that was just set through another member', async () => {
   const login = (password: string, token = '') => doorkeeper.login({ user: 'ann', password, token })
   const late = async (type: 'addUser' | 'setPassword', password: string): Promise<void> => {
     const made = { type, user: 'ann', passwordHash: await doorkeeper.passwords.hash(password) } as const
@@ -46,7 +46,7 @@ it('knows whoever was made a user, or has set another password, at another membe
   expect(await login('new')).not.toBe('')
 })
 
-it('lets a token in for as long as it is used: some clients log in when they start, and never again', async () => {
+it('renews a token on use, because some clients log in only at startup', async () => {
   let today = Date.parse('2026-12-21')
   const hours = (count: number) => void (today += count * 3_600_000)
   const member = (): Doorkeeper => new Doorkeeper({ guard: store.machine.guard, clusterId: 7, today: () => today })

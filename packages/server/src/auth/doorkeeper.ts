@@ -8,23 +8,23 @@ import { type Claim, fingerprintOf, isMemberProof, makeToken, memberProof, readT
 export interface DoorkeeperOptions {
   readonly guard: Guard
   readonly clusterId: number
-  /** Default: a day. */
+  /** Default: one day. */
   readonly tokenTtlMs?: number | undefined
   /** A password login gets a JWT, and JWTs are accepted. */
   readonly jwtTokens?: JwtTokens | undefined
-  /** Under which other members call this one. Default: none do. */
+  /** The addresses at which other members call this one. Default: none. */
   readonly ownAddresses?: () => readonly string[]
-  /** Resolves when this member knows every user that the cluster had when it was called, or cannot find out. Default: it always does. */
+  /** Resolves when this member has applied all earlier changes to users, or has failed to catch up. Default: resolves at once. */
   readonly catchUp?: () => Promise<void>
-  /** Since 1970, ms. Default: the system's clock. */
+  /** Returns the Unix time in milliseconds. Default: the system clock. */
   readonly today?: () => number
 }
 
-/** A day: a new password or the end of the user voids it at once, so nobody has to log in again and again. */
+/** The default token lifetime. It can be long, because a password change or the user's deletion revokes a token at once. */
 const TOKEN_MS = 24 * 3_600_000
 /** A use renews a token once this share of its lifetime has passed. */
 const RENEWAL_SHARE = 1 / 24
-/** Tokens that were used lately. */
+/** The size of the cache of recently used tokens. */
 const MAX_KNOWN = 10_000
 /** Only `revisionAboveTokens` takes the auth revision this high. */
 const RAISED_REVISIONS_FROM = 1e12
@@ -32,15 +32,15 @@ const RAISED_REVISIONS_FROM = 1e12
 const unproved = (message: string): BalsaError =>
   new BalsaError('UNAUTHENTICATED', message, { hint: 'Log in again, with name and password.' })
 
-/** Finds out who asks. What he may do, the guard of the state machine says. */
+/** Authenticates callers. The state machine's guard authorizes them. */
 export class Doorkeeper {
   readonly passwords = new Passwords()
   readonly #options: DoorkeeperOptions
-  /** With the ends that they have here. Those that were renewed last are behind. */
+  /** Recently used tokens with their locally renewed expiry, least recently renewed first. */
   readonly #known = new Map<string, Claim>()
   #secret: Uint8Array
   readonly #nonce = randomBytes(16).toString('base64url')
-  /** Of connections on which another member has proved that it is one, with the secret of now: it says nothing to anybody else. */
+  /** The token of connections from other members. It depends on the current secret, and is valid only on this member. */
   #memberPass: string
   readonly #forget: () => void
 
@@ -56,17 +56,17 @@ export class Doorkeeper {
     })
   }
 
-  /** False: everybody may do everything, and nobody is asked. */
+  /** Whether authentication is enabled. If not, every caller has all rights. */
   get enabled(): boolean {
     return this.#options.guard.authorizer.enabled
   }
 
   /**
-   * Answers a token; empty while nobody has to prove anything. `from`: the address of whoever logs in; `signal`: that he has gone. Rejects
-   * with UNAUTHENTICATED, OVERLOADED, TOO_LARGE, ABORTED or STOPPED (refused).
+   * Returns a token, or '' if authentication is disabled. `from` is the client's address, and `signal` aborts when it disconnects. Rejects
+   * with UNAUTHENTICATED, OVERLOADED, TOO_LARGE, ABORTED or STOPPED.
    */
   async login({ user, password, token }: Credentials, challenge = '', from = '', signal?: AbortSignal): Promise<string> {
-    // Whoever was just made a user, or has just set another password, may have done so at another member.
+    // The user may just have been created, or given a new password, through another member.
     if (user !== '' && !this.#isProof(token)) await this.catchUp()
     if (!this.enabled) return ''
     if (user === '') {
@@ -82,7 +82,7 @@ export class Doorkeeper {
     if (!(await this.passwords.isRight({ user, password }, hash, from, signal)))
       throw unproved('authentication failed: invalid user name or password')
     const known = this.#options.guard.state.users.get(user)
-    // Deleted or changed meanwhile.
+    // The user was deleted, or the password changed, during the check.
     if (known === undefined || known.passwordHash !== hash) throw unproved('the password has just changed')
     const claim = this.#claimFor(user, known)
     return this.#options.jwtTokens?.sign(claim) ?? makeToken(claim, this.#key)
@@ -97,25 +97,25 @@ export class Doorkeeper {
     return this.#options.jwtTokens === undefined ? null : Math.max(Math.floor(this.#now()), RAISED_REVISIONS_FROM)
   }
 
-  /** Before somebody is refused: what he may do, and who he is, may have been said at another member a moment ago. */
+  /** Call this before refusing a caller: its user or rights may just have changed through another member. */
   catchUp(): Promise<void> {
     return this.#options.catchUp?.() ?? Promise.resolve()
   }
 
-  /** For the user that a certificate names, which the transport has checked; empty: it names none, or nobody is asked. */
+  /** Returns a token for the user that a verified certificate names, or '' if there is no such user or authentication is disabled. */
   tokenOfCertificate(name: string): string {
     const user = this.#options.guard.state.users.get(name)
     return this.enabled && user !== undefined ? makeToken(this.#claimFor(name, user), this.#key) : ''
   }
 
-  /** With which this member proves to the one at `address` that it is one. */
+  /** Returns the credentials with which this member authenticates to the member at `address`. */
   memberCredentials(address: string, challenge: string): Credentials {
     return { user: '', password: '', token: memberProof(address, challenge, this.#key) }
   }
 
   /**
-   * Throws UNAUTHENTICATED (refused). Each use renews a simple token at this member, much as in etcd: some clients log in
-   * when they start, and never again. `mayHaveEnded`: says who it is even if it was not used for longer.
+   * Returns the token's user, or throws UNAUTHENTICATED. As in etcd, each use renews a simple token on this member, because some clients
+   * log in only at startup. `mayHaveEnded` also accepts an expired token.
    */
   principalOf(token: string, mayHaveEnded = false): Principal {
     const { guard } = this.#options
@@ -135,7 +135,7 @@ export class Doorkeeper {
     return user
   }
 
-  /** Whether a connection on which this was proved may go on; empty: nothing was. */
+  /** Whether a connection that authenticated with this token is still valid. An unauthenticated connection passes ''. */
   stillHolds(token: string): boolean {
     return !this.enabled || token === this.#memberPass || this.#isProof(token)
   }
@@ -169,7 +169,7 @@ export class Doorkeeper {
     return (this.#options.today ?? Date.now)()
   }
 
-  /** As a proof for an address that nobody has. */
+  /** Derives the member token as a proof for the empty address, which no member has. */
   #passOfNow(): string {
     return memberProof('', this.#nonce, this.#key)
   }

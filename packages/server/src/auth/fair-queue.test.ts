@@ -7,14 +7,14 @@ function drained(queue: FairQueue<string>): string[] {
   return all
 }
 
-it('serves one after the other of each in turn', () => {
+it('serves its owners round-robin', () => {
   const queue = new FairQueue<string>(10)
   for (const work of ['a1', 'a2', 'a3', 'b1', 'c1', 'c2']) expect(queue.add(work[0] ?? '', work)).toBeNull()
   expect(drained(queue)).toEqual(['a1', 'b1', 'c1', 'a2', 'c2', 'a3'])
   expect(queue.next()).toBeNull()
 })
 
-it('has room for a newcomer at the cost of whoever has most', () => {
+it('makes room by evicting from the owner with the most work', () => {
   const queue = new FairQueue<string>(4)
   for (const work of ['a1', 'a2', 'a3', 'a4']) queue.add('a', work)
   expect(queue.add('a', 'a5')).toBe('a5')
@@ -25,7 +25,7 @@ it('has room for a newcomer at the cost of whoever has most', () => {
   expect(drained(queue)).toEqual(['a1', 'b1', 'c1', 'b2'])
 })
 
-it('forgets what nobody waits for any more, and has room again', () => {
+it('frees the slot of removed work', () => {
   const queue = new FairQueue<string>(2)
   for (const work of ['a1', 'b1']) queue.add(work[0] ?? '', work)
   expect([queue.remove('a', 'a1'), queue.remove('a', 'a1'), queue.remove('b', 'a1')]).toEqual([true, false, false])
@@ -33,7 +33,7 @@ it('forgets what nobody waits for any more, and has room again', () => {
   expect(drained(queue)).toEqual(['b1', 'c1'])
 })
 
-it('gives all of a kind at once', () => {
+it('removes and returns all matching work', () => {
   const queue = new FairQueue<string>(10)
   for (const work of ['a1', 'a2', 'b1', 'a1']) queue.add(work[0] ?? '', work)
   expect(queue.take((work) => work.endsWith('1'))).toEqual(['a1', 'a1', 'b1'])

@@ -1,7 +1,7 @@
-/** Work that waits, of many who do not know of each other: one piece of each in turn, and nobody takes the room of all. */
+/** A bounded queue that serves its owners round-robin, so that no owner can crowd out the others. */
 export class FairQueue<Work> {
   readonly #most: number
-  /** Whose turn is next comes first. */
+  /** In serving order. */
   readonly #byOwner = new Map<string, Work[]>()
   #size = 0
 
@@ -9,7 +9,7 @@ export class FairQueue<Work> {
     this.#most = most
   }
 
-  /** Answers what has to give way, because there is no room for more: the newest of whoever has most, which may be this. */
+  /** Adds work. If the queue is full, evicts and returns the newest work of the owner with the most, which may be this work. */
   add(owner: string, work: Work): Work | null {
     const own = this.#byOwner.get(owner)
     if (own === undefined) this.#byOwner.set(owner, [work])
@@ -30,7 +30,7 @@ export class FairQueue<Work> {
     return null
   }
 
-  /** False = it is not here (any more). */
+  /** Returns false if the work is not queued. */
   remove(owner: string, work: Work): boolean {
     const own = this.#byOwner.get(owner) ?? []
     const at = own.indexOf(work)
@@ -41,14 +41,14 @@ export class FairQueue<Work> {
     return true
   }
 
-  /** Removes and answers what is like this, whoever owns it. */
+  /** Removes and returns all matching work, of any owner. */
   take(isIt: (work: Work) => boolean): readonly Work[] {
     const taken: Work[] = []
     for (const [owner, all] of [...this.#byOwner]) for (const work of all.filter(isIt)) if (this.remove(owner, work)) taken.push(work)
     return taken
   }
 
-  /** Where several have as much, `last`, who came last. */
+  /** Evicts the newest work of the owner with the most. `last`, the owner that just added work, loses a tie. */
   #giveWay(last: string): Work | null {
     let most = this.#byOwner.get(last) ?? []
     for (const work of this.#byOwner.values()) if (work.length > most.length) most = work

@@ -4,7 +4,7 @@ import { MAX_PASSWORD_BYTES, Passwords } from './passwords.js'
 
 let passwords: Passwords
 let users = 0
-/** Of somebody else each time. */
+/** Checks a password under a new user name each time. */
 const isRight = (password: string, hash: Uint8Array | null, from?: string, signal?: AbortSignal): Promise<boolean> =>
   passwords.isRight({ user: `user ${++users}`, password }, hash, from, signal)
 
@@ -15,20 +15,20 @@ beforeEach(() => {
 afterEach(() => passwords.close())
 
 describe('passwords', () => {
-  it('are known again, and no other is; equal ones look different', async () => {
+  it('match only their own hash, and are salted', async () => {
     const [one, two] = await Promise.all([passwords.hash('pass'), passwords.hash('pass')])
     expect(one).not.toEqual(two)
     expect(Buffer.from(one).includes('pass')).toBe(false)
     expect(await Promise.all(['pass', 'Pass', '', 'pass '].map((text) => isRight(text, one)))).toEqual([true, false, false, false])
   })
 
-  it('of nobody are never right, and take as long', async () => {
+  it('never match a missing, empty or malformed hash', async () => {
     expect(await isRight('', null)).toBe(false)
     expect(await isRight('', new Uint8Array(0))).toBe(false)
     expect(await isRight('x', new Uint8Array(50))).toBe(false)
   })
 
-  it('are checked so many at a time, the rest is refused; and so are endless ones', async () => {
+  it('are refused above the queue limit and above the length limit', async () => {
     await expect(passwords.hash('x'.repeat(MAX_PASSWORD_BYTES + 1))).rejects.toMatchObject({ code: 'TOO_LARGE' })
     const all = Promise.allSettled(Array.from({ length: 66 }, () => isRight('x', null)))
     await passwords.close()
@@ -36,7 +36,7 @@ describe('passwords', () => {
     expect(codes.filter((code) => code === 'OVERLOADED')).toHaveLength(2)
   })
 
-  it('of a stranger who sends very many keep nobody else out', async () => {
+  it('from one flooding network do not lock out other clients', async () => {
     const flood = Array.from({ length: 200 }, (_, at) => isRight('x', null, `2001:db8::${at.toString(16)}`))
     const refused = Promise.allSettled(flood).then((all) => all.filter(({ status }) => status === 'rejected').length)
     const hash = await passwords.hash('pass', '192.0.2.1')
@@ -45,7 +45,7 @@ describe('passwords', () => {
     expect(await refused).toBeGreaterThan(190)
   })
 
-  it('are not checked for those who have gone: they would keep out whoever still waits', async () => {
+  it('are not checked for clients that have disconnected', async () => {
     const clients = Array.from({ length: 60 }, () => new AbortController())
     const all = Promise.allSettled(clients.map(({ signal }) => isRight('x', null, '', signal)))
     for (const client of clients) client.abort()
@@ -54,7 +54,7 @@ describe('passwords', () => {
     await expect(isRight('x', null, '', clients[0]?.signal)).rejects.toMatchObject({ code: 'ABORTED' })
   })
 
-  it('are checked once for all who wait with the same name and password, known or not', async () => {
+  it('are checked once for concurrent logins with the same name and password, whether or not the user exists', async () => {
     const hash = await passwords.hash('pass')
     for (const known of [hash, null]) {
       const order: string[] = []
@@ -68,7 +68,7 @@ describe('passwords', () => {
     }
   })
 
-  it('end with the member', async () => {
+  it('are refused with STOPPED once the member closes', async () => {
     const waiting = passwords.hash('x')
     await Promise.all([expect(waiting).rejects.toMatchObject({ code: 'STOPPED' }), passwords.close()])
     await expect(passwords.hash('x')).rejects.toMatchObject({ code: 'STOPPED' })

@@ -1,6 +1,6 @@
 /**
- * Passwords as scrypt (RFC 7914) makes them unreadable. It is slow on purpose: in a thread of its own, because the threads of Node.js's
- * pool sync the log, and a commit would wait for whoever logs in.
+ * Hashes passwords with scrypt (RFC 7914). Hashing is deliberately slow, so it has its own thread: Node's thread pool syncs the log, and
+ * commits would otherwise wait for logins.
  */
 import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:crypto'
 import type { compileFunction } from 'node:vm'
@@ -18,9 +18,9 @@ const COST_LOG2 = 15
 const SALT_BYTES = 16
 const KEY_BYTES = 32
 const HEAD_BYTES = 2
-/** With the one under way. More do not wait: whoever floods a member with log-ins hears so, and nobody else. */
+/** The limit on queued hashes, including the running one. Above it, the client with the most queued logins is refused. */
 const MAX_AT_A_TIME = 64
-/** The same for everybody, and nobody types as much. */
+/** The length limit for every password. */
 export const MAX_PASSWORD_BYTES = 1024
 
 interface NameAndPassword {
@@ -52,7 +52,7 @@ export const usersWithoutBcrypt = ({ users }: AuthState): readonly string[] =>
 
 const isSame = (a: Job, b: Job): boolean => a.password === b.password && bytesEqual(a.salt, b.salt) && a.costLog2 === b.costLog2
 
-/** Runs in the thread, from its own text. */
+/** The worker thread's entry point. It is started from its source text, so it cannot use this module's scope. */
 function runThread(load: (name: string) => unknown, keyBytes: number): void {
   const { parentPort } = load('node:worker_threads') as { readonly parentPort: MessagePort }
   const crypto = load('node:crypto') as { readonly scryptSync: typeof scryptSync }
@@ -72,7 +72,7 @@ interface Waiting {
   readonly job: Job
   readonly resolve: (key: Uint8Array) => void
   readonly reject: (error: BalsaError) => void
-  /** It is not in the queue any more. */
+  /** Removes the abort listener once the job has left the queue. */
   readonly forget: () => void
 }
 
@@ -81,12 +81,12 @@ const abandoned = (): BalsaError => new BalsaError('ABORTED', 'login cancelled: 
 export class Passwords {
   #worker: Worker | null = null
   readonly #waiting = new FairQueue<Waiting>(MAX_AT_A_TIME - 1)
-  /** What the thread is at. */
+  /** The job that the thread is running. */
   #underWay: Waiting | null = null
   #closed = false
   readonly #nobody = randomBytes(SALT_BYTES)
 
-  /** `from`: the address of whoever wants it; each has his turn. Rejects with OVERLOADED, TOO_LARGE or STOPPED (refused). */
+  /** `from` is the client's address, for fair queueing. Rejects with OVERLOADED, TOO_LARGE or STOPPED. */
   async hash(password: string, from = ''): Promise<Uint8Array> {
     const salt = randomBytes(SALT_BYTES)
     const key = await this.#derive({ password, salt, costLog2: COST_LOG2 }, from)
@@ -102,8 +102,8 @@ export class Passwords {
   }
 
   /**
-   * `hash` null or empty: there is no such user, or none with a password; that takes as long as any other. `signal`: nobody waits for it
-   * any more. Rejects as `hash` does, and with ABORTED (refused).
+   * Checks a password. A null or empty `hash` means an unknown user or one without a password, and takes as long as a real check. `signal`
+   * cancels a queued check. Rejects like `hash`, or with ABORTED.
    */
   async isRight({ user, password }: NameAndPassword, hash: Uint8Array | null, from = '', signal?: AbortSignal): Promise<boolean> {
     if (hash !== null && BCRYPT.test(Buffer.from(hash).toString('latin1'))) {
@@ -116,7 +116,7 @@ export class Passwords {
     return known && timingSafeEqual(key, hash.subarray(HEAD_BYTES + SALT_BYTES))
   }
 
-  /** One for each name, as those have who are known: otherwise time would tell who is, when two names are tried together. */
+  /** Gives each unknown name its own salt, like a real user. Otherwise the timing of two concurrent logins would reveal who exists. */
   #saltOfNobody(name: string): Uint8Array {
     return createHmac('sha256', this.#nobody).update(name).digest().subarray(0, SALT_BYTES)
   }
@@ -136,7 +136,7 @@ export class Passwords {
       return Promise.reject(new BalsaError('UNAVAILABLE', notPermitted('hash passwords in a thread', '--allow-worker').message))
     return new Promise((resolve, reject) => {
       const [owner, waiting] = [networkOf(from), { job, resolve, reject, forget: () => signal?.removeEventListener('abort', giveUp) }]
-      // Clients give up and ask again: checked for nobody, what they had asked before would keep all of them out for ever.
+      // Drop abandoned checks. Clients time out and retry, and their old requests would otherwise keep the queue full forever.
       const giveUp = (): void => {
         if (this.#waiting.remove(owner, waiting)) reject(abandoned())
       }
@@ -151,7 +151,7 @@ export class Passwords {
   #goOn(): void {
     this.#underWay = this.#waiting.next()
     this.#underWay?.forget()
-    // Nobody but who waits for it keeps the process alive.
+    // An idle worker must not keep the process alive.
     if (this.#underWay === null) return this.#worker?.unref()
     const { job } = this.#underWay
     const worker = (this.#worker ??= this.#start())
@@ -164,7 +164,7 @@ export class Passwords {
     worker.on('message', (key: Uint8Array) => {
       const done = this.#underWay
       done?.resolve(key)
-      // All processes of an application come back together, as the same user.
+      // Share the result with identical checks: an application's processes all reconnect at once, as the same user.
       for (const same of done === null ? [] : this.#waiting.take(({ job }) => isSame(job, done.job))) {
         same.forget()
         same.resolve(key)

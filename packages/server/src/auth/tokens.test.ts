@@ -5,13 +5,13 @@ const key = { secret: new TextEncoder().encode('a secret'), clusterId: 7 }
 const claim = { user: 'Änn.é', passwordRevision: 12, endsMs: 1_800_000_000_000 }
 
 describe('tokens', () => {
-  it('say what they were made for, in characters that any header takes', () => {
+  it('round-trip their claim, using only characters that are safe in a header', () => {
     const token = makeToken(claim, key)
     expect(token).toMatch(/^[\w.-]+$/)
     expect(readToken(token, key)).toEqual(claim)
   })
 
-  it('are nothing when a character was changed, nor in another cluster, nor with another secret', () => {
+  it('are invalid with a changed character, in another cluster, or under another secret', () => {
     const token = makeToken(claim, key)
     for (let at = 0; at < token.length - 1; at++) {
       const other = token[at] === 'A' ? 'B' : 'A'
@@ -21,28 +21,28 @@ describe('tokens', () => {
     expect(readToken(token, { ...key, secret: new TextEncoder().encode('another') })).toBeNull()
   })
 
-  it.each(['', '.', '...', 'a.b.c', `${makeToken(claim, key)}.x`, 'x'.repeat(100_000)])('%#: no member has made that', (token) =>
+  it.each(['', '.', '...', 'a.b.c', `${makeToken(claim, key)}.x`, 'x'.repeat(100_000)])('rejects malformed token %#', (token) =>
     expect(readToken(token, key)).toBeNull(),
   )
 
-  it('are nothing with more in them than was made, as a decoder of base64 would pass over', () => {
+  it('are invalid with trailing characters that a base64 decoder would ignore', () => {
     for (const more of ['=', '!', '\n', ' ']) expect(readToken(makeToken(claim, key) + more, key)).toBeNull()
   })
 
-  it('make nobody a member', () => {
+  it('cannot carry the empty user name, which stands for a member', () => {
     expect(readToken(makeToken({ ...claim, user: '' }, key), key)).toBeNull()
   })
 
-  it('cannot be made without a secret', () => {
+  it('are invalid if the secret is empty', () => {
     const none = { ...key, secret: new Uint8Array(0) }
     expect(readToken(makeToken(claim, none), none)).toBeNull()
   })
 })
 
-describe('what a member proves with', () => {
+describe("a member's proof", () => {
   const proof = memberProof('a:1', 'challenge', key)
 
-  it('is worth nothing on another connection, to another member, in another cluster, nor where there is no secret', () => {
+  it('is invalid for another connection, address or cluster, or without a secret', () => {
     expect(isMemberProof(proof, 'a:1', 'challenge', key)).toBe(true)
     expect(isMemberProof(proof, 'a:1', 'another', key)).toBe(false)
     expect(isMemberProof(proof, 'b:1', 'challenge', key)).toBe(false)

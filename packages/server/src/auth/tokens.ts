@@ -1,7 +1,6 @@
 /**
- * What proves to every member who somebody is, without asking for the password again: name, revision of the password and an end, with a
- * code that only members can make. Nothing is remembered for it. It is void with a new password, without its user, and when users are
- * switched off.
+ * The content of a login token: a user, a password revision and an expiry. An HMAC lets any member verify it without stored state. A token
+ * becomes invalid when the password changes, the user is deleted or authentication is disabled.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto'
 
@@ -11,7 +10,7 @@ export interface Claim {
   readonly passwordRevision: number
   /** See {@link fingerprintOf}. Absent in tokens of etcd and of releases before 0.3.0. */
   readonly fingerprint?: string | undefined
-  /** By the clocks of the members, since 1970. */
+  /** The expiry, in Unix milliseconds by the members' clocks. */
   readonly endsMs: number
   /** Use does not extend a JWT, and its revision may be newer than the password. */
   readonly isJwt?: boolean
@@ -19,7 +18,7 @@ export interface Claim {
 
 export interface TokenKey {
   readonly secret: Uint8Array
-  /** A token of another cluster is none, even if a backup carried the secret there. */
+  /** Binds tokens to one cluster, even if a backup carried the secret to another. */
   readonly clusterId: number
 }
 
@@ -47,7 +46,7 @@ function isSame(given: string, expected: string): boolean {
   return a.length === b.length && timingSafeEqual(a, b)
 }
 
-/** Letters, digits, `-`, `_` and `.` alone: it goes into headers. */
+/** A token goes into headers, so it holds only letters, digits, `-`, `_` and `.`. */
 export function makeToken({ user, passwordRevision, endsMs, fingerprint }: Claim, key: TokenKey): string {
   // Older members accept only four parts. They read the fingerprint as a fraction of a millisecond.
   const end = fingerprint === undefined ? endsMs : `${endsMs}${fingerprint}e-15`
@@ -55,7 +54,7 @@ export function makeToken({ user, passwordRevision, endsMs, fingerprint }: Claim
   return `${claim}.${codeOf('token', claim, key)}`
 }
 
-/** Null for what no member has made. */
+/** Returns null unless a member of this cluster signed the token. */
 export function readToken(token: string, key: TokenKey): Claim | null {
   const parts = token.split('.', PARTS + 1)
   const [user = '', passwordRevision, end = '', code = ''] = parts
@@ -71,8 +70,8 @@ export function readToken(token: string, key: TokenKey): Claim | null {
 }
 
 /**
- * With which a member proves to another one that it is one. It is for a single connection, which the other one has made the challenge for,
- * and for the address that was called: whoever listens there in its place learns nothing that would be worth anything elsewhere.
+ * The proof with which one member authenticates to another. It is bound to the connection's challenge and to the address that was dialed,
+ * so an impostor at that address cannot replay it elsewhere.
  */
 export const memberProof = (address: string, challenge: string, key: TokenKey): string => codeOf('member', `${address}\0${challenge}`, key)
 

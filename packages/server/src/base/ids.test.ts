@@ -16,12 +16,12 @@ describe('drawId', () => {
 })
 
 describe('ids', () => {
-  it('are the same for ever: a change here orphans every data directory', () => {
+  it('never change, because existing data directories depend on them', () => {
     expect(formatId(memberIdOf('balsa-cluster', 'default'))).toBe('6e7b3532385e')
     expect(formatId(clusterIdOf('balsa-cluster', [founding('default', 2380)]))).toBe('99140fdd84ad')
   })
 
-  it('are positive safe integers of 48 bits, and go through text unchanged', () => {
+  it('are positive 48-bit integers that round-trip through text', () => {
     fc.assert(
       fc.property(fc.string(), fc.string(), (token, name) => {
         const id = memberIdOf(token, name)
@@ -31,7 +31,7 @@ describe('ids', () => {
     )
   })
 
-  it('of a cluster depend on every member and address, and not on the order', () => {
+  it('of a cluster depend on every member and address, but not on their order', () => {
     const [a, b] = [founding('a', 1), founding('b', 2)]
     const id = clusterIdOf('t', [a, b])
     expect(clusterIdOf('t', [b, a])).toBe(id)
@@ -39,7 +39,7 @@ describe('ids', () => {
     expect(new Set([id, ...others]).size).toBe(4)
   })
 
-  it('of a member do not run into each other across token and name', () => expect(memberIdOf('ab', 'c')).not.toBe(memberIdOf('a', 'bc')))
+  it('of a member depend on where the token ends and the name begins', () => expect(memberIdOf('ab', 'c')).not.toBe(memberIdOf('a', 'bc')))
 
   it.each(['', '0', 'xyz', '-1', 'ffffffffffffffff', '1 '])('refuses %j', (text) => expect(() => parseId(text)).toThrow(/is not an id/))
 })

@@ -21,7 +21,7 @@ describe('createLogger', () => {
     })
   })
 
-  it('keeps to its level', () => {
+  it('drops messages below its level', () => {
     const { written, logger } = lines('json', 'warn')
     logger.debug({}, 'a')
     logger.info({}, 'b')
@@ -30,7 +30,7 @@ describe('createLogger', () => {
     expect(written.map((line) => (JSON.parse(line) as { message: string }).message)).toEqual(['c', 'd'])
   })
 
-  it.each(['json', 'pretty'] as const)('%s: nothing from outside can begin a line, colour it or fill the disk', (format) => {
+  it.each(['json', 'pretty'] as const)('%s: escapes control characters and truncates long text', (format) => {
     const { written, logger } = lines(format)
     const evil = `x\nERROR forged\r\u001b[31mred\u009b31m\u202egnirts\u2028${'y'.repeat(1_000_000)}`
     logger.info({ name: evil, ['k\ney']: 1 }, evil)
@@ -42,7 +42,7 @@ describe('createLogger', () => {
 })
 
 describe('prettyLine', () => {
-  it('is time, level, message and fields, quoted where it must be', () => {
+  it('prints the time, level, message and fields, with quotes where needed', () => {
     const line = JSON.stringify({
       level: 'info',
       time: '2026-11-21T10:11:12.345Z',
@@ -56,7 +56,7 @@ describe('prettyLine', () => {
 })
 
 describe('errorFields', () => {
-  it('says code, text and hint, and nothing else that hangs on the error', () => {
+  it('returns the code, message and hint, and no other property of the error', () => {
     const error = Object.assign(new BalsaError('LOCKED', 'in use', { hint: 'stop it', cause: new Error('secret') }), {
       password: 'hunter2',
     })
@@ -67,5 +67,5 @@ describe('errorFields', () => {
 })
 
 describe('SILENT_LOGGER', () => {
-  it('takes everything', () => expect(() => SILENT_LOGGER.error({}, 'x')).not.toThrow())
+  it('does not throw', () => expect(() => SILENT_LOGGER.error({}, 'x')).not.toThrow())
 })

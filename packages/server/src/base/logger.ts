@@ -12,12 +12,12 @@ export type LogFormat = (typeof LOG_FORMATS)[number]
 export interface LoggerOptions {
   readonly level: LogLevel
   readonly format: LogFormat
-  /** Fields of every line, for example the member's name. */
+  /** Fields added to every line, such as the member's name. */
   readonly base?: Readonly<Record<string, string>>
   readonly write: (line: string) => void
 }
 
-/** Longest text in a log line. Names and reasons come from outside and could be megabytes long. */
+/** The length limit for a string in a log line. Names and reasons are untrusted, and could be megabytes long. */
 const MAX_TEXT = 1000
 
 /** A pino logger that writes whole lines to `write`. */
@@ -50,9 +50,7 @@ function bounded(fields: object): object {
   )
 }
 
-/**
- * Control characters (C0, DEL, C1) and the marks that reorder text: a value must not move the cursor, colour the line or begin a new one.
- */
+/** Control characters (C0, DEL, C1) and bidirectional marks. A logged value must not move the cursor, set colours or start a new line. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not come through
 const UNSAFE = /[\u0000-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g
 
@@ -60,11 +58,11 @@ const escaped = (character: string): string => `\\u${character.charCodeAt(0).toS
 
 export const escapeControl = (text: string): string => text.replace(UNSAFE, escaped)
 
-/** The same for JSON, which means the same afterwards: between its strings there are line feeds alone. */
+/** Escapes unsafe characters in JSON without changing its value. Line feeds, which occur only outside strings, are kept. */
 export const escapeJson = (json: string): string =>
   json.replace(UNSAFE, (character) => (character === '\n' ? character : escaped(character)))
 
-/** One JSON line as one line for people: time, level, message, then the fields. */
+/** Formats a JSON log line for people: time, level, message, then the fields. */
 export function prettyLine(line: string): string {
   const { level, time, message, ...fields } = JSON.parse(line) as Record<string, unknown>
   const rest = Object.entries(fields).map(([name, value]) => `${escapeControl(name)}=${prettyValue(value)}`)

@@ -1,11 +1,11 @@
 /**
- * Errors of balsa.v1: a status of gRPC that fits, the text, and in the trailers what a program decides by: `balsa-code` and `balsa-family`
- * (docs/errors.md), and `balsa-hint`, percent-encoded like `grpc-message`.
+ * Maps errors to balsa.v1: a gRPC status, the message, and trailers for programs. The trailers are `balsa-code` and `balsa-family`
+ * (docs/errors.md), and `balsa-hint`, which is percent-encoded like `grpc-message`.
  */
 import { BalsaError, type ErrorCode } from '@balsa/raft'
 import { encodeGrpcMessage, GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 
-/** Of refusals. Others are preconditions that do not hold. */
+/** The gRPC status of each refusal. Unlisted refusals are FAILED_PRECONDITION. */
 const STATUS: Partial<Record<ErrorCode, GrpcCode>> = {
   INVALID: GrpcCode.INVALID_ARGUMENT,
   TOO_LARGE: GrpcCode.INVALID_ARGUMENT,
@@ -32,19 +32,19 @@ const STATUS: Partial<Record<ErrorCode, GrpcCode>> = {
 
 function grpcCodeOf({ code, family }: BalsaError): GrpcCode {
   if (family === 'refused') return STATUS[code] ?? GrpcCode.FAILED_PRECONDITION
-  // Clients repeat UNAVAILABLE by themselves; what may have been done already is for the caller to repeat, with the same stamp.
+  // Clients retry UNAVAILABLE automatically. A write that may have been applied must be retried by the caller, with the same stamp.
   if (family === 'unknown') return GrpcCode.UNKNOWN
   return code === 'CORRUPT' ? GrpcCode.DATA_LOSS : GrpcCode.UNAVAILABLE
 }
 
-/** What checks shared with etcd's API throw, as an error of Balsa; null for ends that the client brought about itself. */
+/** Converts an error from a check shared with the etcd API to a BalsaError. Returns null for other statuses, such as a cancellation. */
 function ofCheck({ code, message }: GrpcError): BalsaError | null {
   const text = message.replace(/^etcdserver: /, '')
   if (code === GrpcCode.INVALID_ARGUMENT) return new BalsaError('INVALID', text)
   return code === GrpcCode.UNAVAILABLE ? new BalsaError('UNAVAILABLE', text, { hint: 'Ask another member.' }) : null
 }
 
-/** For the end of a call that may fail. */
+/** A `catch` handler that rethrows the error as a gRPC status. */
 export const rethrow = (error: unknown): never => {
   throw balsaStatus(error)
 }

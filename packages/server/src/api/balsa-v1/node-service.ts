@@ -33,10 +33,10 @@ const STANDINGS: Readonly<Record<MemberSummary['role'], Standing>> = {
 }
 const OUTCOMES = { begun: TransferEvent_Outcome.BEGUN, done: TransferEvent_Outcome.DONE, failed: TransferEvent_Outcome.FAILED } as const
 
-/** No event tells of alarms: so often somebody looks. */
+/** Alarms have no replica event, so they are polled at this interval. */
 const ALARM_CHECK_MS = 500
 
-/** balsa.v1.Node: one member about itself. */
+/** balsa.v1.Node: this member's status and events. */
 export class NodeService {
   readonly #member: EtcdMember
 
@@ -122,7 +122,7 @@ export class NodeService {
   }
 }
 
-/** Tells a client which alarms come and go. */
+/** Sends a client an event whenever an alarm is raised or cleared. */
 class AlarmChanges {
   readonly #member: EtcdMember
   readonly #sink: Sink<EventInit>
@@ -135,9 +135,9 @@ class AlarmChanges {
     this.#sink = sink
   }
 
-  /** Tells those that there are, and goes on until `stop`. */
+  /** Sends the active alarms, then polls for changes until `stop`. */
   async begin(): Promise<void> {
-    // A state that cannot be read for a moment says nothing about alarms.
+    // If the state is briefly unreadable, assume that the alarms have not changed.
     const now = await this.#member.alarms().catch(() => this.#known)
     if (this.#stopped) return
     for (const alarm of now) if (!includes(this.#known, alarm)) this.#tell(alarm, true)

@@ -2,8 +2,8 @@ import { type CommandResult, refusalError } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 
 /**
- * The result, if it is what was asked for. Throws BalsaError: the refusal of the state machine; OUTCOME_UNKNOWN (unknown) when it is
- * something else.
+ * Narrows a result to the expected type. Throws the state machine's refusal as a BalsaError, or OUTCOME_UNKNOWN for a result of another
+ * type.
  */
 export function fitting<Type extends CommandResult['type']>(
   result: CommandResult,

@@ -1,4 +1,4 @@
-/** balsa.v1 as a foreign client sees it: grpc-js against members with real sockets. */
+/** Tests balsa.v1 with a third-party client (grpc-js) against members on real sockets. */
 import { Client, type ClientReadableStream, credentials, type Metadata, type ServiceError } from '@grpc/grpc-js'
 import { type Event, EventType, NodeService, SessionsService, Standing, StoreService, type WriteRequestInit } from '@balsa/proto/balsa-v1'
 import { AlarmType, KVService, type RangeResponse } from '@balsa/proto/etcdserverpb'
@@ -26,7 +26,7 @@ let cluster: MemberCluster
 let clients: Client[]
 
 beforeAll(async () => {
-  // No other leader on a busy machine: single attempts of calls are tested here.
+  // These calls are not retried, so a busy machine must not trigger an election.
   cluster = await MemberCluster.start(3, { electionTimeoutMs: 2000, heartbeatIntervalMs: 200 })
   await cluster.ready()
   clients = cluster.members.map(({ clientAddress }) => new Client(clientAddress, credentials.createInsecure()))
@@ -37,7 +37,7 @@ afterAll(async () => {
   await cluster.close()
 })
 
-/** Asks member `at`. */
+/** Calls a method on member `at`. */
 function call<Request, Response>(at: number, method: TypedMethod<Request, Response>, request: Request): Promise<Response> {
   return new Promise((resolve, reject) => {
     const bytes = Buffer.from(method.request.encode(request))
@@ -61,7 +61,7 @@ const { Open, KeepAlive, Close } = SessionsService.methods
 const read = async (key: string): Promise<RangeResponse> => call(1, KVService.methods.Range, { key: b(key) })
 
 describe('append', () => {
-  it('adds to a value, on any member, and answers its length', async () => {
+  it('appends to a value through any member, and returns the new length', async () => {
     expect((await call(0, Append, { key: b('log'), value: b('one') })).length).toBe(3)
     const { length, header } = await call(2, Append, { key: b('log'), value: b(' two') })
     expect(length).toBe(7)
@@ -69,7 +69,7 @@ describe('append', () => {
     expect([text(kvs[0]?.value), kvs[0]?.modRevision]).toEqual(['one two', header?.revision])
   })
 
-  it('is refused with a code, a family and a status that fit', async () => {
+  it('reports a refusal with its gRPC status, error code and family', async () => {
     expect(await trouble(call(0, Append, { key: b(''), value: b('x') }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
     expect(await trouble(call(0, Append, { key: b('big'), value: new Uint8Array(1536 * 1024) }))).toEqual([
       GrpcCode.INVALID_ARGUMENT,
@@ -80,7 +80,7 @@ describe('append', () => {
 })
 
 describe('sessions', () => {
-  it('are found again by their nonce, kept alive, closed', async () => {
+  it('can be reopened by nonce, kept alive and closed', async () => {
     const clientNonce = b('sixteen bytes !!')
     const { session, ttlMs } = await call(0, Open, { ttlMs: 60_000, clientNonce })
     expect(ttlMs).toBe(60_000)
@@ -93,7 +93,7 @@ describe('sessions', () => {
     expect(await trouble(call(0, Close, { session: 0 }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
   })
 
-  it('make every kind of write happen once, however often and wherever it is asked for', async () => {
+  it('apply every kind of write once, even if it is retried on other members', async () => {
     const { session } = await call(0, Open, { ttlMs: 60_000 })
     const put = { key: b('once'), value: b('v'), prevKv: true }
     const operations: readonly NonNullable<WriteRequestInit['operation']>[] = [
@@ -118,7 +118,7 @@ describe('sessions', () => {
     ).toEqual([GrpcCode.FAILED_PRECONDITION, 'STALE_REQUEST', 'refused'])
   })
 
-  it('say of a repeated answer that was too long to be kept that it is shortened', async () => {
+  it('mark the response to a retry as shortened if it was too long to cache', async () => {
     const { session } = await call(0, Open, { ttlMs: 60_000 })
     await call(0, KVService.methods.Put, { key: b('long'), value: new Uint8Array(20_000) })
     const request: WriteRequestInit = {
@@ -130,7 +130,7 @@ describe('sessions', () => {
     expect([first.shortened, again.shortened, again.header?.revision]).toEqual([false, true, first.header?.revision])
   })
 
-  it('refuse stamps and writes that mean nothing', async () => {
+  it('refuse invalid stamps and empty writes', async () => {
     const operation = { case: 'put', value: { key: b('x') } } as const
     const stamps = [
       { session: 0, sequence: 1, firstUnanswered: 1 },
@@ -144,8 +144,8 @@ describe('sessions', () => {
   })
 })
 
-describe('a member about itself', () => {
-  it('tells its status', async () => {
+describe('the Node service', () => {
+  it("returns the member's status", async () => {
     const status = await call(1, NodeService.methods.Status, {})
     const own = cluster.members[1]?.status()
     expect([status.name, status.ready, status.version, status.header?.memberId]).toEqual([
@@ -160,7 +160,7 @@ describe('a member about itself', () => {
     )
   })
 
-  it('tells what happens, beginning with how things are', async () => {
+  it('streams the current role and membership, then their changes', async () => {
     const events: Event[] = []
     const stream: ClientReadableStream<Event> | undefined = clients[0]?.makeServerStreamRequest(
       NodeService.methods.Events.path,
@@ -187,7 +187,7 @@ describe('a member about itself', () => {
     stream.cancel()
   })
 
-  it('tells of its steps when that is asked for, and of alarms while they last', async () => {
+  it('streams commits on request, and alarms as they are raised and cleared', async () => {
     const store = new LocalStore()
     let diverged = true
     const clock = new ManualClock()
@@ -217,11 +217,11 @@ describe('a member about itself', () => {
   })
 })
 
-describe('beside gRPC', () => {
+describe('JSON and reflection', () => {
   const post = (path: string, body: object) =>
     fetch(`http://${cluster.members[0]?.clientAddress}${path}`, { method: 'POST', body: JSON.stringify(body) })
 
-  it('the same as JSON', async () => {
+  it('serves balsa.v1 as JSON', async () => {
     const { session } = (await (await post('/balsa/v1/session/open', { ttl_ms: '60000' })).json()) as { session: string }
     const write = { stamp: { session, sequence: 1, first_unanswered: 1 }, append: { key: 'anM=', value: 'eA==' } }
     for (const _ of [1, 2]) expect(await (await post('/balsa/v1/write', write)).json()).toMatchObject({ append: { length: '1' } })
@@ -233,7 +233,7 @@ describe('beside gRPC', () => {
     expect(await (await post('/balsa/v1/status', {})).json()).toMatchObject({ name: 'n1' })
   })
 
-  it('reflection lists it', async () => {
+  it('lists the balsa.v1 services through reflection', async () => {
     const method = ServerReflectionService.methods.ServerReflectionInfo
     const stream = clients[0]?.makeBidiStreamRequest(
       method.path,
@@ -252,7 +252,7 @@ describe('beside gRPC', () => {
 })
 
 describe('errors', () => {
-  it('tell apart what certainly did not happen from what may have', () => {
+  it('distinguish a definite refusal from an unknown outcome', () => {
     const of = (error: unknown): readonly unknown[] => {
       const { code, trailers } = balsaStatus(error)
       return [code, Object.fromEntries(trailers)['balsa-family']]

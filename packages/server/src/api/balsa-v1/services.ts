@@ -1,4 +1,4 @@
-/** What Balsa has beyond etcd's API, for programs in any language: balsa.v1. */
+/** The balsa.v1 endpoints: features beyond the etcd API, for clients in any language. */
 import type { Endpoint } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { NodeService } from './node-service.js'

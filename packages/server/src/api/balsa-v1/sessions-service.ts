@@ -14,7 +14,7 @@ import type { EtcdMember } from '../etcd/member.js'
 import { rethrow } from './errors.js'
 import { fitting } from './results.js'
 
-/** balsa.v1.Sessions */
+/** Implements balsa.v1.Sessions. */
 export class SessionsService {
   readonly #member: EtcdMember
 

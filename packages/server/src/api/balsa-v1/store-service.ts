@@ -18,7 +18,7 @@ import { fitting } from './results.js'
 
 type TxnResult = Extract<CommandResult, { readonly type: 'txn' }>
 
-/** balsa.v1.Store: writes that happen at most once when they carry a stamp. */
+/** balsa.v1.Store: writes that are applied at most once if they carry a stamp (a session and a sequence number). */
 export class StoreService {
   readonly #member: EtcdMember
 
@@ -100,7 +100,7 @@ export class StoreService {
   }
 }
 
-/** INVALID (refused): numbers that no client of a session can mean. */
+/** Validates a request's stamp. Throws INVALID if one of its numbers is out of range. */
 function stampOf(stamp: Stamp | null): WriteStamp | null {
   if (stamp === null) return null
   const { session, sequence, firstUnanswered } = stamp

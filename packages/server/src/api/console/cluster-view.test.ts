@@ -12,8 +12,8 @@ describe('against real members', () => {
   let cluster: MemberCluster
   afterEach(() => cluster.close())
 
-  it('any member knows what the others say and what the leader sees; one that is gone has a reason', async () => {
-    // No other leader on a busy machine: the members are asked one after the other.
+  it("reports every member's status and the leader's view from any member, and says why a member is unreachable", async () => {
+    // The members are queried one after another, so a busy machine must not trigger an election.
     cluster = await MemberCluster.start(3, { electionTimeoutMs: 2000, heartbeatIntervalMs: 200 })
     await cluster.ready()
     for (const member of cluster.members) {
@@ -38,7 +38,7 @@ describe('against real members', () => {
   })
 })
 
-describe('the view of a member', () => {
+describe('ClusterView', () => {
   const row = (id: number) => ({ id, name: `n${id}`, address: `p:${id}`, clientAddress: id === 4 ? '' : `c:${id}`, role: 'voter' as const })
   const status = (memberId: number) => ({
     ...{
@@ -76,7 +76,7 @@ describe('the view of a member', () => {
     return { watched, clock, counts }
   }
 
-  it('says why a member says nothing, and does without what the leader refuses', async () => {
+  it("reports why a member did not respond, and omits the leader's view if the leader refuses", async () => {
     const { watched } = view({ 'c:2': () => Promise.resolve(status(3)), 'c:4': () => Promise.resolve(status(4)) })
     const { members, alarms } = await watched.report()
     expect(members.map(({ error }) => error)).toEqual([null, 'another member answers at c:2', 'no answer within 1 s', null])
@@ -84,7 +84,7 @@ describe('the view of a member', () => {
     expect(alarms).toEqual([{ kind: 'full', member: 'n2', byHand: false }])
   })
 
-  it('asks once for all who look at the same time', async () => {
+  it('shares one round of queries among concurrent requests', async () => {
     const { watched, clock, counts } = view({})
     await Promise.all([watched.report(), watched.report()])
     await watched.report()

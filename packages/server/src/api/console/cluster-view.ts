@@ -1,6 +1,6 @@
 /**
- * The whole cluster as one member sees it, for the console. A browser may talk to nobody but the member that gave it the page, so that
- * member asks the others.
+ * Collects the state of the whole cluster for the console. The browser may contact only the member that served the page, so that member
+ * queries the others.
  */
 import type {
   AdminAnswer,
@@ -18,7 +18,7 @@ import { asMemberId, BalsaError, type Clock } from '@balsa/raft'
 import { allAlarms, type Divergence, type PeerClient, type Readiness, type RoutedCallOptions } from '@balsa/service'
 import { formatId } from '../../base/ids.js'
 
-/** What a member says of itself. */
+/** The status that a member reports about itself. */
 export type OwnWords = Omit<MemberStatus, 'clusterId' | 'memberId' | 'leaderId' | 'leaderAddress' | 'members' | 'name'> & {
   readonly leaderId: string | null
 }
@@ -30,17 +30,17 @@ export interface MemberReport {
   readonly peerAddress: string
   /** Empty when unknown. */
   readonly clientAddress: string
-  /** Null when it could not be asked; then `error` says why. */
+  /** Null if the member could not be queried. `error` then gives the reason. */
   readonly status: OwnWords | null
   readonly error: string | null
-  /** What the leader knows of it; null when the leader could not be asked. */
+  /** The leader's view of this member, or null if the leader could not be queried. */
   readonly toLeader: Pick<MemberDetail, 'lag' | 'healthy' | 'heardMsAgo' | 'sending' | 'stage'> | null
 }
 
-/** Ids are hexadecimal, as everywhere for people. */
+/** IDs are hexadecimal, as in all human-readable output. */
 export interface ClusterReport {
   readonly clusterId: string
-  /** The member that has put this together. */
+  /** The member that assembled this report. */
   readonly askedId: string
   readonly ready: boolean
   readonly reason: string
@@ -61,9 +61,9 @@ export interface ClusterViewOptions {
   readonly peers: Pick<PeerClient, 'status' | 'admin'>
 }
 
-/** A member that needs longer is shown as one that does not answer. */
+/** A member that takes longer is shown as unresponsive. */
 const TIMEOUT_MS = 1000
-/** Whoever asks again within this time gets the same answer: many open pages cost the cluster as much as one. */
+/** A report is cached for this long, so that many open pages cost the cluster as much as one. */
 const REUSE_MS = 500
 
 export class ClusterView {
@@ -113,7 +113,7 @@ export class ClusterView {
     if (id === own.memberId) return { ...known, status: ownWords(own), error: null }
     try {
       const status = await this.#options.peers.status(asMemberId(id), this.#deadline())
-      // At an address that it has left there may be another one by now.
+      // If the member has moved, another may now listen at its old address.
       if (status.memberId !== id) return { ...known, status: null, error: `another member answers at ${clientAddress}` }
       return { ...known, status: ownWords(status), error: null }
     } catch (error) {
@@ -121,7 +121,7 @@ export class ClusterView {
     }
   }
 
-  /** Null when nobody leads, or the leader does not say: the rest of the report is worth showing without. */
+  /** Returns null if there is no leader or its request fails. The rest of the report is still useful. */
   async #leadersView({ memberId, leaderId }: MemberStatus): Promise<MembersView | null> {
     try {
       if (leaderId === null) return null
@@ -152,7 +152,7 @@ function toLeaderOf(row: MemberDetail | undefined): MemberReport['toLeader'] {
   return { lag, healthy, heardMsAgo, sending, stage }
 }
 
-/** Throws what is no refusal of a member. */
+/** Describes why a member could not be queried. Rethrows anything that is not a BalsaError. */
 function reasonOf(error: unknown, address: string): string {
   if (!(error instanceof BalsaError)) throw error
   if (error.code === 'DEADLINE' || error.code === 'OUTCOME_UNKNOWN') return `no answer within ${TIMEOUT_MS / 1000} s`

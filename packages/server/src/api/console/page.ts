@@ -1,8 +1,8 @@
-/** The web console: one answer that holds everything. Its script and style are made from packages/console by `npm run codegen`. */
+/** The web console as one self-contained page. `npm run codegen` builds its script and style from packages/console. */
 import { createHash } from 'node:crypto'
 import { SCRIPT, STYLE } from './generated/parts.js'
 
-/** Three bars of a log, the lowest one behind. */
+/** The favicon: three bars that represent logs, with the lowest one lagging. */
 const ICON =
   'data:image/svg+xml,' +
   encodeURIComponent(
@@ -26,10 +26,7 @@ export const CONSOLE_HTML = `<!doctype html>
 
 const hashOf = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
 
-/**
- * Nothing runs, and no style applies, but what is in the page; it talks to nobody but this member; no other page can frame it or make it
- * write markup.
- */
+/** Allows only the page's own script and style, and connections only to this member. Forbids framing and writing markup from strings. */
 const CONTENT_SECURITY_POLICY = [
   `default-src 'none'`,
   `script-src ${hashOf(SCRIPT)}`,

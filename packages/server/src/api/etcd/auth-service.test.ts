@@ -35,7 +35,7 @@ it.each(['UserList', 'RoleList'] as const)('authorizes %s on the state that it l
   await expect(call(AuthMethods.methods[method].path, {})).rejects.toMatchObject({ code: 16 })
 })
 
-it('does not say that a name is missing to whoever logs in without one: clients would log in again', async () => {
+it('reports a failed login for an empty user name, because "user name is empty" makes clients log in again', async () => {
   await call(AuthMethods.methods.UserAdd.path, { name: 'root', password: 'pass' })
   await call(AuthMethods.methods.UserGrantRole.path, { user: 'root', role: 'root' })
   await service.enable()
@@ -45,7 +45,7 @@ it('does not say that a name is missing to whoever logs in without one: clients 
 it.each([
   ['changes his own password', 'UserChangePassword', { name: 'root', password: 'new' }],
   ['ends himself', 'UserDelete', { name: 'ann' }],
-] as const)('is answered to whoever %s', async (_what, method, request) => {
+] as const)('responds to a user who %s', async (_what, method, request) => {
   for (const name of ['root', 'ann']) {
     await call(AuthMethods.methods.UserAdd.path, { name, password: 'pass' })
     await call(AuthMethods.methods.UserGrantRole.path, { user: name, role: 'root' })
@@ -66,11 +66,11 @@ it.each([
   ['UserRevokeRole', 'userNotFound'],
   ['RoleDelete', 'roleNotFound'],
   ['RoleRevokePermission', 'roleNotFound'],
-] as const)("%s without a name is refused in etcd's words", async (method, error) => {
+] as const)("refuses %s without a name with etcd's error", async (method, error) => {
   await expect(call(AuthMethods.methods[method].path, {})).rejects.toThrow(ETCD_ERRORS[error][1])
 })
 
-describe('what a role may do', () => {
+describe("a role's permission", () => {
   const grant = (key: string, rangeEnd: string) =>
     call(AuthMethods.methods.RoleGrantPermission.path, {
       name: 'r',
@@ -83,12 +83,12 @@ describe('what a role may do', () => {
     ['everything before a key, without the first one', '', 'b'],
     ['a range that ends before it begins', 'b', 'a'],
     ['a range that ends where it begins', 'a', 'a'],
-  ])('is refused: %s', async (_, key, rangeEnd) => {
+  ])('is refused for %s', async (_, key, rangeEnd) => {
     await expect(grant(key, rangeEnd)).rejects.toThrow(ETCD_ERRORS.invalidAuthManagement[1])
     expect(await ranges()).toEqual([])
   })
 
-  it('is one key, a range, or all behind a key', async () => {
+  it('covers one key, a range, or all keys from a given key on', async () => {
     await grant('a', '')
     await grant('b', 'c')
     await grant('\0', '\0')
@@ -121,7 +121,7 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
       'a new user of that name',
       () => call(UserDelete.path, { name: 'ann' }).then(() => call(UserAdd.path, { name: 'ann', password: 'new' })),
     ],
-  ])('ends with %s, whatever revision it claims', async (_, change) => {
+  ])('is invalidated by %s, whatever revision it claims', async (_, change) => {
     const { doorkeeper, tokenAt } = await clusterAt(4)
     const earlier = [2, 3, 4, 5, 1e9, Number.MAX_SAFE_INTEGER].map((revision) => tokenAt(revision))
     for (const token of earlier) expect(doorkeeper.principalOf(token)).toBe('ann')
@@ -131,7 +131,7 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
     expect(doorkeeper.principalOf(tokenAt(store.machine.guard.state.revision))).toBe('ann')
   })
 
-  it('still admits new users at a fixed revision after changes that had no login token to end', async () => {
+  it('still admits new users at a fixed revision after changes that invalidated no login token', async () => {
     const { doorkeeper, tokenAt } = await clusterAt(4)
     const add = (name: string) => call(UserAdd.path, { name, options: { noPassword: true } })
     await add('bob')

@@ -33,7 +33,7 @@ const TYPES: Readonly<Record<Access, Permission_Type>> = {
 
 type Answer = Promise<{ readonly header: ResponseHeaderInit }>
 
-/** etcdserverpb.Auth: users, roles and what roles may do. Passwords become hashes before they enter the log. */
+/** etcdserverpb.Auth: users, roles and permissions. Passwords are hashed before they enter the log. */
 export class AuthService {
   readonly #member: EtcdMember
 
@@ -76,7 +76,7 @@ export class AuthService {
 
   async status(): Promise<AuthStatusResponseInit> {
     const { doorkeeper, guard } = this.#member
-    // The caller need not log in, and may then not read through the store.
+    // This call needs no login, so the caller may lack the right to read through the store.
     await (doorkeeper.enabled ? doorkeeper.catchUp() : this.#member.synchronise())
     const { enabled, revision } = guard.state
     return { header: this.#member.header(), enabled, authRevision: revision }
@@ -92,22 +92,22 @@ export class AuthService {
 
   async authenticate({ name, password }: AuthenticateRequest, from: string, signal?: AbortSignal): Promise<AuthenticateResponseInit> {
     const { doorkeeper } = this.#member
-    // Clients that hear so go on without a token.
+    // A client that gets authNotEnabled continues without a token, so catch up before saying so.
     if (!doorkeeper.enabled) await doorkeeper.catchUp()
     if (!doorkeeper.enabled) throw etcdError('authNotEnabled')
-    // Not that the name is empty: clients take that for a call without a token, and log in again.
+    // Clients treat "user name is empty" as a missing token and log in again, so report a failed login instead.
     if (name === '') throw etcdError('authFailed')
     try {
       const token = await doorkeeper.login({ user: name, password, token: '' }, '', from, signal)
       return { header: this.#member.header(), token }
     } catch (error) {
-      // As etcd: nobody learns which of the two was wrong.
+      // Like etcd, do not reveal whether the name or the password was wrong.
       if (error instanceof BalsaError && error.code === 'UNAUTHENTICATED') throw etcdError('authFailed')
       throw statusOfError(error)
     }
   }
 
-  /** Root sees everybody, others see themselves. */
+  /** Root may read any user. Other users may read only themselves. */
   async user(name: string): Promise<AuthUserGetResponseInit> {
     const header = await this.#now()
     if (this.#member.principal !== name) this.#demandRoot()
@@ -141,7 +141,7 @@ export class AuthService {
     return this.#endTokens({ type: 'setPassword', user, passwordHash: await this.#hash(password, hashed) })
   }
 
-  /** Makes a change after which no earlier token of its user may work. */
+  /** Applies a change that must invalidate all of the user's earlier tokens. */
   async #endTokens(change: AuthChange & { readonly user: string }): Answer {
     const revision = this.#member.doorkeeper.revisionAboveTokens()
     if (revision === null || !hasRule(this.#member.clusterVersion(), 'raisedAuthRevision')) return this.#change(change)
@@ -171,20 +171,20 @@ export class AuthService {
 
   async #grant(role: string, permission: Permission | null): Answer {
     if (permission === null) throw etcdError('permissionNotGiven')
-    // No key at all means nothing, not everything: that is what a zero byte and another as the end mean.
+    // An empty key is invalid. "All keys" is written with a zero byte as both key and range end.
     if (permission.key.length === 0 || isEmptyRange(permission)) throw etcdError('invalidAuthManagement')
     const right: Right = { access: ACCESS[permission.permType] ?? 'read', ...rangeOf(permission) }
     return this.#change({ type: 'grant', role, permission: right })
   }
 
   async #change(change: AuthChange, notGranted: 'roleNotGranted' | 'permissionNotGranted' = 'roleNotGranted'): Answer {
-    // Those that are made without a name have been refused before.
+    // addUser and addRole have already refused an empty name with their own errors.
     if ('user' in change && change.user === '') throw etcdError('userNotFound')
     if ('role' in change && change.role === '') throw etcdError('roleNotFound')
     const result = await this.#member.execute({ type: 'auth', change }).catch(rethrow)
     if (result.type === 'refused')
       throw result.code === 'NOT_GRANTED' ? etcdError(notGranted) : statusOfCode(result.code, `refused: ${result.code}`)
-    // Whoever asks this member next finds it done. It is so too when it ends what its caller may ask, such as his own new password.
+    // Make the change visible to the next request on this member. Ignore a failure: the change may have revoked the caller's own rights.
     await this.#member.synchronise().catch(() => {})
     return { header: this.#member.header() }
   }
@@ -204,7 +204,7 @@ export class AuthService {
 
 const byText = (a: string, b: string): number => (a < b ? -1 : 1)
 
-/** Views of what was received, which is reused. */
+/** Copies the keys, which are views of a receive buffer that will be reused. */
 const rangeOf = ({ key, rangeEnd }: KeyRange): KeyRange => ({ key: key.slice(), rangeEnd: rangeEnd.slice() })
 
 const permissionOf = ({ access, key, rangeEnd }: Right) => ({ permType: TYPES[access], key, rangeEnd })

@@ -27,7 +27,7 @@ export interface MemberUrls {
   readonly client: readonly string[]
 }
 
-/** etcdserverpb.Cluster. Only the leader changes members; the others hand requests to it. */
+/** etcdserverpb.Cluster. Only the leader changes the membership, so other members forward these requests to it. */
 export class ClusterService {
   readonly #member: EtcdMember
 
@@ -51,7 +51,7 @@ export class ClusterService {
     return this.#answer()
   }
 
-  /** The new member catches up as a learner first, whatever is asked for; one that was not to stay a learner becomes a voter by itself. */
+  /** A new member always catches up as a learner. Unless `isLearner` is set, it is then promoted automatically. */
   async add({ peerURLs, isLearner }: MemberAddRequest): Promise<MemberAddResponseInit> {
     const address = this.#addressFor(null, peerURLs)
     const member = { id: asMemberId(0), name: '', address, clientAddress: '' }
@@ -100,7 +100,7 @@ export class ClusterService {
     return this.#member.store.status().members
   }
 
-  /** The one address that goes into the Raft configuration: the same that the member will choose from its flags. */
+  /** Picks the address for the Raft configuration. The member will pick the same one from its flags. */
   #addressFor(id: number | null, urls: readonly string[]): string {
     const addresses = preferredAddresses(urls.map(hostPortOf))
     if (addresses[0] === undefined) throw etcdError('badMemberUrls')
@@ -118,17 +118,17 @@ export class ClusterService {
   async #change(change: MembershipChange): Promise<readonly number[]> {
     const answer = await this.#member.admin({ type: 'change', changes: [change], force: false }).catch((error: unknown) => {
       const code = error instanceof BalsaError ? error.code : null
-      // Ids are drawn here: what exists already is the address.
+      // The ID is generated, so only the address can be a duplicate.
       if (code === 'MEMBER_EXISTS') throw etcdError('peerUrlExists')
-      // Of a removal, only who would be left to vote can be wrong.
+      // A removal is invalid only if it would leave too few voters.
       throw code === 'INVALID' && change.type === 'remove' ? etcdError('notEnoughStarted') : statusOfError(error)
     })
-    // What this member shows next has the change in it. It is made, even if this one cannot hear of it: it may be the one that was removed.
+    // Make the change visible on this member. Ignore a failure: the change is committed, and may have removed this member.
     await this.#member.synchronise().catch(() => undefined)
     return answer.type === 'changed' ? answer.ids : []
   }
 
-  /** Headers of these calls have no revision. */
+  /** The response headers of this service carry no revision. */
   #answer(): { readonly header: ResponseHeaderInit; readonly members: readonly MemberInit[] } {
     const members = [...this.#members()].sort((a, b) => a.id - b.id).map((member) => memberOf(member, this.#member))
     return { header: this.#member.header(0), members }

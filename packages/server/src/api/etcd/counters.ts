@@ -1,4 +1,4 @@
-/** Counters of etcd that have no counterpart among Balsa's own metrics. */
+/** etcd counters that have no counterpart among Balsa's own metrics. */
 import type { OperationOutcome } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { metricHeader } from '../../base/metrics/registry.js'

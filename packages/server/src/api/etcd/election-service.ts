@@ -19,7 +19,7 @@ import { awaitTurn, firstOf, giveUp, isStill, takePlace, underName } from './que
 import { pairOf, pairOfEntry } from './range.js'
 import { whileUpToDate } from './stream-end.js'
 
-/** v3electionpb.Election: a queue as for locks, whose keys hold what the candidates proclaim. */
+/** v3electionpb.Election. Candidates queue as they do for a lock, and each key holds its candidate's proclaimed value. */
 export class ElectionService {
   readonly #member: EtcdMember
 
@@ -38,7 +38,7 @@ export class ElectionService {
     ]
   }
 
-  /** Waits until it leads, as long as its caller does. Who asks again, for example after a broken connection, proclaims again. */
+  /** Waits until the candidate is elected or the caller cancels. A repeated call, for example after a reconnect, updates the value. */
   async campaign({ name, lease, value }: CampaignRequest, caller: Caller): Promise<CampaignResponseInit> {
     const place = await takePlace(this.#member, { name, lease, value })
     const revision = await awaitTurn(this.#member, name, place, caller)
@@ -57,9 +57,8 @@ export class ElectionService {
   }
 
   /**
-   * The leader now, when there is one, and every one after it and every value that one proclaims, as far as the client keeps up. Who is the
-   * first of thousands of candidates takes a look at all of them: so it is asked when the leader has gone, not whenever one of them comes
-   * or goes.
+   * Streams the current leader, its successors and their proclaimed values. A slow client may miss intermediate ones. Finding the leader
+   * scans every candidate, so it is done only when the leader leaves, not whenever a candidate joins or leaves.
    */
   async observe({ name }: LeaderRequest, sink: Sink<LeaderResponseInit>, end = sink.signal): Promise<void> {
     let wake = (): void => {}
@@ -88,13 +87,13 @@ export class ElectionService {
     }
   }
 
-  /** A stream that ends for want of a leader is not cancelled: nothing else would tell the observer. */
+  /** Stops `observe` explicitly, because a stream that ends for lack of a Raft leader does not abort the sink's signal. */
   async #observeUntilEnd(request: LeaderRequest, sink: Sink<LeaderResponseInit>): Promise<void> {
     const end = new AbortController()
     await whileUpToDate(this.#member, sink, this.observe(request, sink, end.signal)).finally(() => end.abort())
   }
 
-  /** Not being the leader (any more) is no error. */
+  /** Resigning is not an error for a candidate that is no longer the leader. */
   async resign({ leader }: ResignRequest): Promise<ResignResponseInit> {
     const { key, rev } = given(leader)
     return { header: this.#member.header(await giveUp(this.#member, { key, createRevision: rev })) }
@@ -107,7 +106,7 @@ export class ElectionService {
         stamp: null,
         txn: {
           compares: [isStill(key, 'createRevision', rev)],
-          // Without a lease it would lead for ever: it keeps the one that it has.
+          // If no lease is given, the key keeps its current one. Without a lease, the candidate would lead forever.
           success: [{ type: 'put', key, value, lease: lease === 0n ? null : lease, previous: false }],
           failure: [],
         },
@@ -147,7 +146,7 @@ const leaderAt = ({ key }: KeyEntry, revision: number): WatchRequest => ({
   noDelete: false,
 })
 
-/** The newest value of the leader; null when he has gone, also when his key was put anew. */
+/** Returns the leader's latest value, or null if its key was deleted, even if it was created again. */
 function proclaimed(change: Change | null): { readonly revision: number; readonly kv: KeyValueInit } | null {
   const last = change?.events.at(-1)
   if (change === null || last === undefined || last.record === null || change.events.some(({ type }) => type === 'delete')) return null

@@ -1,4 +1,4 @@
-/** Calls of the API as what answers them sees them: messages in, messages out, whether they come over gRPC or as JSON over HTTP/1.1. */
+/** A transport-independent view of API calls. Handlers receive and return messages, whether they travel over gRPC or as JSON. */
 import { BalsaError } from '@balsa/raft'
 import type { Method, MethodTable, ServerCall, StreamingCall } from '../../transport/grpc/method.js'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
@@ -7,32 +7,32 @@ import { etcdError } from './errors.js'
 
 /** The client of one call. */
 export interface Caller {
-  /** Aborted when nobody waits any more. */
+  /** Aborted when the call is cancelled. */
   readonly signal: AbortSignal
   readonly cancelled: GrpcError | null
   onCancelled(callback: (reason: GrpcError) => void): void
-  /** Of the request; names are lower case. */
+  /** Returns a request header. Names are in lower case. */
   header(name: string): string | undefined
-  /** Common name of the certificate that the client has proved to have; empty: none. */
+  /** The common name of the client's verified certificate, or empty if there is none. */
   readonly certificateName: string
-  /** Of the client, or of whoever speaks for it. */
+  /** The remote address of the connection: the client's, or its proxy's. */
   readonly address: string
 }
 
-/** Where the messages of a stream go. */
+/** The destination of a response stream's messages. */
 export interface Sink<Init> extends Caller {
-  /** False: some of it waits for the client; go on after `writable`. */
+  /** Returns false if data is queued for the client. Wait for `writable` before sending more. */
   send(message: Init | EncodedAnswer): boolean
-  /** Resolves when nothing waits for the client any more. Rejects when it has gone. */
+  /** Resolves when the queue has drained. Rejects if the client has disconnected. */
   writable(): Promise<void>
   readonly queuedBytes: number
 }
 
-/** An answer that is a message already. A very long one is made by and by, so that nobody has to wait for it. */
+/** A response that is already encoded. Large responses are encoded incrementally, so that they do not block the event loop. */
 export class EncodedAnswer {
-  /** One behind the other they are the message. */
+  /** The encoded message is the concatenation of these parts. */
   readonly parts: readonly Uint8Array[]
-  /** The same for JSON: each has some of the fields. Long ones are decoded when it is their turn. */
+  /** The same response for JSON, as partial messages that each hold some of the fields. Large ones are decoded lazily. */
   readonly messages: Iterable<object>
 
   constructor(parts: readonly Uint8Array[], messages: Iterable<object>) {
@@ -68,7 +68,7 @@ interface TypedMethod<Request extends object, Init extends object> {
   readonly response: { encode(message: Init): Uint8Array }
 }
 
-/** An endpoint whose messages are those of the method. */
+/** Creates a unary endpoint whose handler is type-checked against the method's messages. */
 export const unary = <Request extends object, Init extends object>(
   method: TypedMethod<Request, Init>,
   handle: UnaryEndpoint<Request, Init>['handle'],
@@ -95,7 +95,7 @@ function decode(type: MessageType, bytes: Uint8Array, maxFields = MAX_REQUEST_FI
   }
 }
 
-/** None needs more than two keys, and an idle stream keeps its last one, uncounted. */
+/** A streamed request needs at most two keys. An idle stream retains its last request, which no memory budget counts. */
 const MAX_STREAMED_REQUEST_BYTES = 32 * 1024
 
 const streamedTooLarge = (): GrpcError =>
@@ -163,7 +163,7 @@ class GrpcSink extends GrpcCaller implements Sink<object> {
   }
 }
 
-/** The endpoint behind gRPC. */
+/** Adapts an endpoint to the gRPC server. */
 export function grpcMethod(endpoint: Endpoint): Method {
   const { request, response } = endpoint.method
   switch (endpoint.kind) {

@@ -1,6 +1,6 @@
 /**
- * Errors as etcd's clients know them. They match on the text as well as on the code, so both are part of the interface; the texts are those
- * of etcd 3.4 to 3.6.
+ * etcd's errors. Its clients match on both the code and the text, so both are part of the interface. The texts are those of etcd 3.4 to
+ * 3.6.
  */
 import { BalsaError, type ErrorCode } from '@balsa/raft'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
@@ -23,7 +23,7 @@ export const ETCD_ERRORS = {
   leaseTtlTooLarge: [OUT_OF_RANGE, 'etcdserver: too large lease TTL'],
   noSpace: [RESOURCE_EXHAUSTED, 'etcdserver: mvcc: database space exceeded'],
   tooManyRequests: [RESOURCE_EXHAUSTED, 'etcdserver: too many requests'],
-  /** Of ours: etcd sends whatever there is. */
+  /** This error and the next are Balsa's own: etcd does not limit these responses. */
   tooManyLeaseKeys: [RESOURCE_EXHAUSTED, 'etcdserver: the lease has too many keys for one answer'],
   tooManyLeases: [RESOURCE_EXHAUSTED, 'etcdserver: there are too many leases for one answer'],
   leaseNotFound: [NOT_FOUND, 'etcdserver: requested lease not found'],
@@ -77,7 +77,7 @@ export function etcdError(name: EtcdErrorName, limit?: string): GrpcError {
   return new GrpcError(code, limit === undefined ? message : `${message} (${limit})`)
 }
 
-/** What etcd would say where Balsa says this. */
+/** The etcd error for each Balsa error code. */
 const NAMES: Partial<Record<ErrorCode, EtcdErrorName>> = {
   NOT_LEADER: 'leaderChanged',
   NO_LEADER: 'noLeader',
@@ -118,19 +118,19 @@ const NAMES: Partial<Record<ErrorCode, EtcdErrorName>> = {
   ROOT_REQUIRED: 'invalidAuthManagement',
 }
 
-/** Status of an error of the member. A member that has stopped for good says that it has stopped: clients then ask another one. */
+/** Converts a member's error to a gRPC status. Fatal errors become "server stopped", which makes clients try another member. */
 export function statusOfError(error: unknown): GrpcError {
   if (error instanceof GrpcError) return error
   if (!(error instanceof BalsaError)) return new GrpcError(INTERNAL, 'etcdserver: internal error')
   return statusOfCode(error.code, error.message, error.family === 'fatal')
 }
 
-/** For the end of a call that may fail. */
+/** A `catch` handler that rethrows the error as a gRPC status. */
 export const rethrow = (error: unknown): never => {
   throw statusOfError(error)
 }
 
-/** The status for a code alone, such as a refusal of the state machine. */
+/** Converts a bare error code, such as a refusal by the state machine, to a gRPC status. */
 export function statusOfCode(code: ErrorCode, message: string, fatal = false): GrpcError {
   const name = NAMES[code]
   if (name !== undefined) return etcdError(name)

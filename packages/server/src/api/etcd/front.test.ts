@@ -1,5 +1,5 @@
 /**
- * The front over real sockets, with foreign clients, and with input that no client should send. After each, others are served as before.
+ * Tests EtcdFront on real sockets, with third-party clients and with malformed input. After each test, another client must still be served.
  */
 import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from 'node:http2'
 import { type IncomingMessage, request as httpRequest } from 'node:http'
@@ -83,7 +83,7 @@ const put = (request: PutRequestInit | Uint8Array): Promise<Buffer> =>
     )
   })
 
-/** Another client gets what it asks for. */
+/** Checks that another client's request succeeds. */
 async function served(): Promise<void> {
   const { header } = decodePutResponse(await put({ key: b('other'), value: b('client') }))
   expect(header?.revision).toBe(store.revision())
@@ -94,7 +94,7 @@ interface Answer {
   readonly trailers: IncomingHttpHeaders
 }
 
-/** A request by hand. */
+/** Sends a raw HTTP/2 request. */
 function request(headers: Record<string, string>, body: Buffer): Promise<Answer> {
   const session = connect(`http://127.0.0.1:${portOf(grpcListener)}`)
   sessions.push(session)
@@ -118,8 +118,8 @@ const framed = (message: Uint8Array): Buffer => {
   return Buffer.concat([head, message])
 }
 
-describe('foreign clients', () => {
-  it('put and range over gRPC', async () => {
+describe('third-party clients', () => {
+  it('can put and read a range over gRPC', async () => {
     await put({ key: b('k'), value: b('v') })
     const range = Buffer.from(encodeRangeRequest({ key: b('k') }))
     const answer = await new Promise<Buffer>((resolve, reject) =>
@@ -131,7 +131,7 @@ describe('foreign clients', () => {
     expect([kvs[0]?.version, count, header?.raftTerm]).toEqual([1, 1, 7])
   })
 
-  it('range over very many keys as JSON, in pieces', async () => {
+  it('receive a large JSON range in chunks', async () => {
     const keys = 5000
     for (let at = 0; at < keys; at++)
       await store.execute({ type: 'put', stamp: null, key: b(`many/${String(at).padStart(5, '0')}`), value: b('v') })
@@ -142,7 +142,7 @@ describe('foreign clients', () => {
     expect([kvs.length, count, atob(kvs.at(-1)?.key ?? '')]).toEqual([keys, String(keys), 'many/04999'])
   })
 
-  it('that do not read a long answer as JSON in time are cut off, not told that it is whole', async () => {
+  it('are disconnected if they read a large JSON response too slowly, so that it does not look complete', async () => {
     for (let at = 0; at < 20; at++)
       await store.execute({ type: 'put', stamp: null, key: b(`large/${at}`), value: new Uint8Array(1_000_000) })
     const body = JSON.stringify({ key: btoa('large/'), range_end: btoa('large0') })
@@ -159,7 +159,7 @@ describe('foreign clients', () => {
     expect(await end).toMatchObject({ code: 'ECONNRESET' })
   })
 
-  it('put and range as JSON, and see health and version', async () => {
+  it('can put and read a range as JSON, and get /health and /version', async () => {
     const url = `http://127.0.0.1:${portOf(httpListener)}`
     const post = async (path: string, body: unknown) => fetch(`${url}${path}`, { method: 'POST', body: JSON.stringify(body) })
     expect((await post('/v3/kv/put', { key: 'aw==', value: 'dg==' })).status).toBe(200)
@@ -174,7 +174,7 @@ describe('foreign clients', () => {
     expect((await fetch(`${url}/v3/kv/put`)).status).toBe(405)
   })
 
-  it('say over JSON how long they wait, too', async () => {
+  it('can set a timeout on a JSON request with grpc-timeout', async () => {
     const post = async (path: string, body: object, timeout: string) => {
       const headers = { 'grpc-timeout': timeout }
       const answer = await fetch(`http://127.0.0.1:${portOf(httpListener)}/v3/${path}`, {
@@ -194,7 +194,7 @@ describe('foreign clients', () => {
   })
 })
 
-it('a request within a stream may have 32 KiB and no more; one by itself may be longer', async () => {
+it('limits a streamed request to 32 KiB, but not a unary one', async () => {
   const watch = (rangeEndBytes: number) =>
     encodeWatchRequest({ requestUnion: { case: 'createRequest', value: { key: b('a'), rangeEnd: b('z'.repeat(rangeEndBytes)) } } })
   const around = watch(30_000).length - 30_000
@@ -218,7 +218,7 @@ describe('health', () => {
     return [answer.status, ((await answer.json()) as { reason: string }).reason]
   }
 
-  it('is gone while there is an alarm, unless that is left out', async () => {
+  it('fails during an alarm, unless the request excludes that alarm', async () => {
     for (const [kind, name] of [
       ['noSpace', 'NOSPACE'],
       ['corrupt', 'CORRUPT'],
@@ -231,7 +231,7 @@ describe('health', () => {
     }
   })
 
-  it('of a witness is that a majority confirms a read, though it has nothing to read', async () => {
+  it('succeeds on a witness if a majority confirms a read, although the witness has no data', async () => {
     const status = store.status()
     const own = { id: status.memberId, name: 'w', address: '', clientAddress: '', role: 'witness' } as const
     store.failure = new BalsaError('UNAVAILABLE', 'this member is a witness: it holds no data')
@@ -245,7 +245,7 @@ describe('health', () => {
 })
 
 describe('users', () => {
-  it('leave nothing behind when rights change', async () => {
+  it('have their cached endpoints garbage-collected when permissions change', async () => {
     const post = async (path: string, body: object, token = '') => {
       const request = { method: 'POST', headers: { authorization: token }, body: JSON.stringify(body) }
       return (await fetch(`http://127.0.0.1:${portOf(httpListener)}${path}`, request)).json() as Promise<{ token?: string }>
@@ -275,12 +275,12 @@ describe('web pages', () => {
   const ask = (origin: string) =>
     fetch(`http://127.0.0.1:${portOf(httpListener)}/v3/kv/range`, { method: 'POST', headers: { origin }, body: '{"key":"aw=="}' })
 
-  it('of other places are not let in, those of the member itself are', async () => {
+  it("are refused from other origins, and accepted from the member's own", async () => {
     expect((await ask('http://evil.example')).status).toBe(403)
     expect((await ask(`http://127.0.0.1:${portOf(httpListener)}`)).status).toBe(200)
   })
 
-  it('are not let in under a name that somebody has pointed to this machine', async () => {
+  it('are refused under a host name that DNS rebinding could point at this machine', async () => {
     const port = portOf(httpListener)
     const under = (host: string): Promise<number | undefined> =>
       new Promise((resolve, reject) => {
@@ -294,7 +294,7 @@ describe('web pages', () => {
 })
 
 describe('bad input', () => {
-  it('bytes that are no message', async () => {
+  it('refuses bytes that are not a protobuf message', async () => {
     await expect(put(Uint8Array.of(0xff, 0xff, 0xff))).rejects.toMatchObject({
       code: 13,
       details: expect.stringMatching(/error unmarshalling/),
@@ -302,7 +302,7 @@ describe('bad input', () => {
     await expect(put(Uint8Array.of(10, 100, 1))).rejects.toMatchObject({ code: 13 })
   })
 
-  it('messages that are too large: for the store, for the line', async () => {
+  it("refuses messages above the store's limit or the transport's", async () => {
     await expect(put({ key: b('k'), value: new Uint8Array(1536 * 1024) })).rejects.toMatchObject({
       code: 3,
       details: ETCD_ERRORS.requestTooLarge[1],
@@ -310,7 +310,7 @@ describe('bad input', () => {
     await expect(put({ key: b('k'), value: new Uint8Array(2 * 1024 * 1024) })).rejects.toMatchObject({ code: 8 })
   })
 
-  it('a transaction of a million empty conditions: to make them takes long, before anybody knows who asks', async () => {
+  it('refuses a transaction of a million empty conditions, which would be slow to decode before authentication', async () => {
     const { headers } = await request({ ':path': '/etcdserverpb.KV/Txn' }, framed(Buffer.alloc(2_000_000, Uint8Array.of(0x0a, 0))))
     expect([headers['grpc-status'], headers['grpc-message']]).toEqual([
       '3',
@@ -318,7 +318,7 @@ describe('bad input', () => {
     ])
   })
 
-  it('another content type, another method, another service', async () => {
+  it('refuses a wrong content type, HTTP method, gRPC method or encoding', async () => {
     const body = framed(encodePutRequest({ key: b('k') }))
     expect((await request({ 'content-type': 'application/json' }, body)).headers[':status']).toBe(415)
     expect((await request({ ':method': 'PUT' }, body)).headers[':status']).toBe(405)
@@ -326,14 +326,14 @@ describe('bad input', () => {
     expect((await request({ 'grpc-encoding': 'snappy' }, body)).headers['grpc-status']).toBe('12')
   })
 
-  it('a call that comes too late changes nothing', async () => {
+  it('does not apply a call whose deadline has passed', async () => {
     const before = store.revision()
     const { headers } = await request({ 'grpc-timeout': '1n' }, framed(encodePutRequest({ key: b('k'), value: b('v') })))
     expect([headers['grpc-status'], headers['grpc-message']]).toEqual(['4', 'context deadline exceeded'])
     expect(store.revision()).toBe(before)
   })
 
-  it('half a message, no message, two messages', async () => {
+  it('refuses a unary call with half a message, no message or two messages', async () => {
     const message = framed(encodePutRequest({ key: b('k'), value: b('v') }))
     for (const body of [message.subarray(0, 7), Buffer.alloc(0), Buffer.concat([message, message])]) {
       const { headers, trailers } = await request({}, body)
@@ -341,14 +341,14 @@ describe('bad input', () => {
     }
   })
 
-  it('more header fields than anybody needs', async () => {
+  it('refuses oversized headers', async () => {
     const bomb = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`x-${at}`, 'y'.repeat(200)]))
     expect((await request(bomb, Buffer.alloc(0)).catch(() => ({ headers: { ':status': 431 } }))).headers[':status']).toBe(431)
   })
 })
 
 describe('thousands of calls on one connection', () => {
-  it('may be cancelled at once: the others go on', async ({ skip }) => {
+  it('can be cancelled at once without affecting the other calls', async ({ skip }) => {
     skip(process.platform === 'win32' && 'WINEPREFIX' in process.env, "under Wine, Node's client loses a write of thousands of frames")
     const session = connect(`http://127.0.0.1:${portOf(grpcListener)}`)
     sessions.push(session)
@@ -367,7 +367,7 @@ describe('thousands of calls on one connection', () => {
 })
 
 describe('a watcher that does not read', () => {
-  it('costs little memory, hurts nobody, and gets everything in order when it reads', async () => {
+  it('uses little memory, does not block other clients, and later receives every event in order', async () => {
     const session = connect(`http://127.0.0.1:${portOf(grpcListener)}`)
     sessions.push(session)
     const stream = session.request({ ':method': 'POST', ':path': WATCH, 'content-type': 'application/grpc', te: 'trailers' })

@@ -1,4 +1,4 @@
-/** What stands before a member for clients of etcd: gRPC, and JSON over HTTP/1.1. */
+/** Serves a member's etcd API over gRPC, and as JSON over HTTP/1.1. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { MAX_REQUEST_BYTES, type Principal } from '@balsa/kv'
@@ -17,13 +17,16 @@ import { etcdEndpoints } from './services.js'
 import { ETCD_API_VERSION } from './version.js'
 import type { HttpFront } from '../../transport/http-front.js'
 
-/** Of one connection. Clients of etcd put everything on one: a call for each lock that they wait for, and none may keep the others out. */
+/**
+ * The limit per connection. etcd clients multiplex everything on one connection, including a call for each lock that they wait for, and
+ * those calls must not starve the others.
+ */
 const MAX_CONCURRENT_STREAMS = 10_000
 
 export interface EtcdFrontOptions extends Omit<EtcdMemberOptions, 'principal' | 'sameAs'> {
   /** The store with the limits and rights of a client. `store` has the member's own rights. */
   readonly storeFor: (principal: Principal) => MemberStore
-  /** Of web pages that browsers may let in to the gateway; `*` = all. */
+  /** The origins that may call the gateway from a browser. `*` allows all. */
   readonly corsOrigins: readonly string[]
   readonly logger: Logger
   readonly lateHeartbeats?: { readonly count: number }
@@ -38,7 +41,7 @@ export class EtcdFront implements HttpFront {
   readonly #health: HealthChecks
   readonly #servesGateway: boolean
   readonly #grpc: GrpcServer
-  /** For this member itself, and what it says of itself. */
+  /** The member with its own rights, for health checks and counters. */
   readonly #member: EtcdMember
   readonly #gateway: Gateway
   readonly #lateHeartbeats: EtcdFrontOptions['lateHeartbeats']
@@ -62,7 +65,7 @@ export class EtcdFront implements HttpFront {
       metrics: this.grpcMetrics,
       serveHttp: options.serveHttp,
       clock: options.clock,
-      // Whoever may have that many may also give them all up at once, and keep his watches.
+      // A client may cancel all of its streams at once without losing the connection and its watches.
       limits: {
         maxMessageBytes: Math.max(MAX_REQUEST_BYTES, options.requestLimits.maxRequestBytes) + 512 * 1024,
         maxConcurrentStreams: MAX_CONCURRENT_STREAMS,
@@ -85,12 +88,12 @@ export class EtcdFront implements HttpFront {
   }
 
   #endpointsFor(principal: Principal, options: EtcdFrontOptions): readonly Endpoint[] {
-    // Made anew for each user whenever rights change, so nothing may keep the one before.
+    // Each user's endpoints are rebuilt whenever permissions change, so nothing may retain the previous ones.
     const member = new EtcdMember({ ...options, principal, sameAs: this.#member, store: options.storeFor(principal) })
     return etcdEndpoints(member, balsaEndpoints(member))
   }
 
-  /** Calls of the JSON gateway that have not ended. */
+  /** The number of JSON gateway calls in flight. */
   get httpInFlight(): number {
     return this.#gateway.inFlight
   }
@@ -99,7 +102,7 @@ export class EtcdFront implements HttpFront {
     this.#grpc.attach(socket, firstBytes)
   }
 
-  /** Streams that would never end by themselves are told to go elsewhere; the rest is waited for. */
+  /** Ends the unbounded streams, so that their clients reconnect elsewhere, and waits for the other calls. */
   drain(timeoutMs: number): Promise<void> {
     this.#member.stop()
     return this.#grpc.drain(timeoutMs)

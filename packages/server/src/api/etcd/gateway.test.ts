@@ -14,7 +14,7 @@ class SlowResponse extends EventEmitter {
   readonly writableNeedDrain = true
 }
 
-it('keeps nothing of a wait for a slow reader that is over, while the stream goes on', async () => {
+it('does not leak a completed wait for a slow reader while the stream continues', async () => {
   let begun: (sink: Sink<object>) => void
   const stream = new Promise<Sink<object>>((resolve) => (begun = resolve))
   const endless = serverStream(Election.methods.Observe, (_, sink) => (begun(sink), new Promise(() => {})))
@@ -29,7 +29,7 @@ it('keeps nothing of a wait for a slow reader that is over, while the stream goe
     return new WeakRef(drained)
   }
   const waits = [await wait(), await wait()]
-  // What a WeakRef was made for lives until the end of the turn.
+  // A WeakRef's target stays alive until the current job ends.
   await new Promise((resolve) => setImmediate(resolve))
   setFlagsFromString('--expose-gc')
   runInNewContext('gc')()
@@ -39,7 +39,7 @@ it('keeps nothing of a wait for a slow reader that is over, while the stream goe
   await expect(last).rejects.toThrow('context canceled')
 })
 
-it('leaves others their turns while it writes a long message of a stream', async () => {
+it('yields to the event loop while it writes a large stream message', async () => {
   const events = Array.from({ length: 2000 }, (_, at) => ({ kv: { key: new Uint8Array(30), modRevision: at + 1 } }))
   const parts = [{ watchId: 7n, events: events.slice(0, 500) }, { events: events.slice(500) }]
   let queuedBytes = 0
@@ -68,7 +68,7 @@ it('leaves others their turns while it writes a long message of a stream', async
   expect(turns.mock.calls.length).toBeGreaterThan(4)
 })
 
-/** Somebody who sends most of a request, and then nothing; the status of his answer. */
+/** A client that sends most of a request and then stalls. Records the response's status. */
 class Dawdler extends EventEmitter {
   headersSent = false
   status = 0
@@ -97,7 +97,7 @@ const all = async (requests: AsyncIterable<unknown>): Promise<void> => {
 it.each<readonly [string, Endpoint, string]>([
   ['calls', unary(KVService.methods.Put, () => ({})), '/v3/kv/put'],
   ['streams', bidi(WatchService.methods.Watch, all), '/v3/watch'],
-])('holds only so much of all %s that are not whole', async (_what, endpoint, path) => {
+])('limits the total memory of %s with incomplete bodies', async (_what, endpoint, path) => {
   const gateway = new Gateway([endpoint], new ManualClock(), [], 100_000)
   const turns = async (): Promise<void> => {
     for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
@@ -110,14 +110,14 @@ it.each<readonly [string, Endpoint, string]>([
   }
   const sent = [await send(), await send(), await send(), await send()]
   expect(sent.map(({ status }) => status)).toEqual([0, 0, 0, 429])
-  // Who goes makes room.
+  // A client that disconnects frees its share.
   sent[0]?.request.destroy()
   await turns()
   expect((await send()).status).toBe(0)
   expect((await send()).status).toBe(429)
 })
 
-it('holds only so much of all answers that are not read', async () => {
+it('limits the total memory of unread responses', async () => {
   const clock = Object.assign(new ManualClock(), { defer: (run: () => void) => void setImmediate(run) })
   const pair = { key: new Uint8Array(60_000) }
   const range = unary(KVService.methods.Range, () => new EncodedAnswer([new Uint8Array(60_000)], [{ kvs: [pair] }, { kvs: [pair] }]))
@@ -146,7 +146,7 @@ it('holds only so much of all answers that are not read', async () => {
   await expect.poll(() => next.status).toBe(200)
 })
 
-it('a stream whose handler has failed writes nothing more, and holds nothing of its requests', async () => {
+it("stops writing and frees the request memory when a stream's handler fails", async () => {
   let late: Sink<object> | undefined
   const watch = bidi(WatchService.methods.Watch, async (requests, sink) => {
     late = sink
@@ -174,7 +174,7 @@ it('a stream whose handler has failed writes nothing more, and holds nothing of 
 it.each([
   ['whole', ['"}}']],
   ['not whole yet', []],
-])('a request within a stream has 48 KiB at most: %s', async (_, end) => {
+])('limits a streamed request to 48 KiB: %s', async (_, end) => {
   const taken: number[] = []
   const watch = bidi(WatchService.methods.Watch, async (requests) => {
     for await (const _request of requests) taken.push(1)

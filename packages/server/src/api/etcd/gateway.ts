@@ -1,6 +1,6 @@
 /**
- * The API as JSON over HTTP/1.1, as etcd's gateway has it: POST with the request message as the body; streams answer with one line for each
- * message, `{"result": ...}`, and the last one may be `{"error": ...}`.
+ * The API as JSON over HTTP/1.1, compatible with etcd's gateway. A call is a POST whose body is the request message. A stream responds with
+ * one `{"result": ...}` line per message, and may end with an `{"error": ...}` line.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
@@ -15,13 +15,13 @@ import { type BidiEndpoint, EncodedAnswer, type Endpoint, type ServerStreamEndpo
 import { etcdError, statusOfError } from './errors.js'
 import { JsonSplitter } from './json-stream.js'
 
-/** Of a request: base64 makes the two MiB of gRPC longer. */
+/** The limit for a request body: gRPC's 2 MiB, plus room for base64. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024
-/** Of one within a stream: as over gRPC, in base64. An idle stream keeps its last one, uncounted. */
+/** The limit for a streamed request: gRPC's, plus room for base64. An idle stream retains its last request, which no budget counts. */
 const MAX_STREAMED_BYTES = 48 * 1024
-/** Of all requests whose bodies are not whole. */
+/** The memory limit for all incomplete request bodies together. */
 const MAX_HELD_BYTES = 128 * 1024 * 1024
-/** Of all long answers that are being written: each is kept until its client has read it. */
+/** The memory limit for all large responses together. Each is retained until its client has read it. */
 const MAX_ANSWER_BYTES = 2 ** 31
 
 const HTTP_STATUS: Readonly<Partial<Record<GrpcCode, number>>> = {
@@ -44,7 +44,7 @@ const JSON_TYPE = { 'Content-Type': 'application/json' } as const
 
 const httpStatus = (code: GrpcCode): number => HTTP_STATUS[code] ?? 500
 
-/** For browsers, when the operator allows the page that asks. */
+/** The CORS headers for an origin that the operator allows. */
 const CORS = {
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS',
   'Access-Control-Allow-Headers': 'accept, content-type, authorization',
@@ -60,7 +60,7 @@ const errorJson = ({ code, message, trailers }: GrpcError): object => ({
   ...(trailers.length === 0 ? {} : { trailers: Object.fromEntries(trailers) }),
 })
 
-/** What all long answers hold together. */
+/** The memory budget that all large responses share. */
 class HeldBytes {
   readonly #most: number
   #bytes = 0
@@ -69,14 +69,14 @@ class HeldBytes {
     this.#most = most
   }
 
-  /** Less than 0: gives back. Throws GrpcError. */
+  /** Reserves bytes, or releases them if negative. Throws GrpcError above the limit. */
   take(bytes: number): void {
     this.#bytes += bytes
     if (bytes > 0 && this.#bytes > this.#most) throw etcdError('tooManyRequests')
   }
 }
 
-/** Says how many bytes of its body a request keeps now. Throws GrpcError. */
+/** Reports how many body bytes a request now retains. Throws GrpcError above the limit. */
 type Hold = (bytes: number) => void
 
 export class Gateway {
@@ -85,15 +85,15 @@ export class Gateway {
   readonly #maxBodyBytes: number
   readonly #isAtHighestLimit: boolean
   readonly #answers: HeldBytes
-  /** Streams and calls under way. */
+  /** The number of calls and streams in flight. */
   inFlight = 0
 
   readonly #clock: Clock
   readonly #origins: ReadonlySet<string>
 
   /**
-   * `origins`: of web pages that browsers may let in, such as `http://localhost:8080`; `*` = all. Without them no page of another place
-   * gets in.
+   * `origins` lists the origins that may call the gateway from a browser, such as `http://localhost:8080`. `*` allows all. By default,
+   * cross-origin requests are refused.
    */
   constructor(
     endpoints: readonly Endpoint[],
@@ -112,7 +112,7 @@ export class Gateway {
     for (const endpoint of endpoints) for (const path of endpoint.method.http) this.#endpoints.set(path, endpoint)
   }
 
-  /** True = the path is the gateway's, and the request will be answered. */
+  /** Returns true if the path belongs to the gateway, which then responds to the request. */
   handle(path: string, request: IncomingMessage, response: ServerResponse): boolean {
     const asked = path.replace(/^\/v3(?:alpha|beta)\//, '/v3/')
     if (!asked.startsWith('/v3/') && !asked.startsWith('/balsa/v1/')) return false
@@ -149,7 +149,7 @@ export class Gateway {
       else await stream(endpoint, request, call, hold)
     } catch (error) {
       const status = statusOfRequest(error)
-      // What its handler has begun may still have something to send, and the answer ends here.
+      // Work that the handler started may still try to send, but the response ends here.
       if (endpoint.kind !== 'unary') call.cancel(status)
       fail(response, status)
     } finally {
@@ -159,8 +159,8 @@ export class Gateway {
   }
 
   /**
-   * One of hundred thousand keys takes a second to write as JSON: others have their turns between its pieces, and it takes no more memory
-   * than its client leaves of it.
+   * Serves a unary call. Writing 100,000 keys as JSON takes about a second, so the response is written in chunks, yielding to the event
+   * loop between them and respecting backpressure.
    */
   async #answer(endpoint: UnaryEndpoint, body: string, call: HttpCall, response: ServerResponse): Promise<void> {
     const type = endpoint.method.response
@@ -187,7 +187,7 @@ export class Gateway {
     let piece = pieces.next().value ?? ''
     for (let next = pieces.next(); next.done !== true; next = pieces.next()) {
       if (!response.headersSent) response.writeHead(200, JSON_TYPE)
-      // Half an answer must not end as if it was whole.
+      // Destroy the connection, so that a partial response does not look complete.
       await call.writePiece(piece).catch((error: unknown) => {
         response.destroy()
         throw error
@@ -200,8 +200,8 @@ export class Gateway {
 }
 
 /**
- * Of the console. Whose name in the address leads here can be changed by whoever owns it, after his page was loaded: only a certificate, or
- * an address itself, proves it.
+ * Whether the request comes from this member's own console. A host name's owner can point it here after its page has loaded (DNS
+ * rebinding), so the origin is trusted only with TLS, an IP address or localhost.
  */
 function isOwnPage(origin: string, { headers, socket }: IncomingMessage): boolean {
   const host = headers.host ?? ''
@@ -257,7 +257,7 @@ function statusOfRequest(error: unknown): GrpcError {
   return statusOfError(error)
 }
 
-/** An error after the first line is a line. */
+/** Responds with an error. If the headers are already sent, the error becomes the stream's last line. */
 function fail(response: ServerResponse, error: GrpcError, status = httpStatus(error.code)): void {
   if (response.destroyed) return
   if (response.headersSent) {
@@ -265,27 +265,27 @@ function fail(response: ServerResponse, error: GrpcError, status = httpStatus(er
     return
   }
   const text = JSON.stringify(errorJson(error))
-  // The body may not have been read to its end: the connection is of no use any more.
+  // The body may be partly unread, so the connection cannot be reused.
   response.writeHead(status, { ...JSON_TYPE, 'Content-Length': Buffer.byteLength(text), Connection: 'close' }).end(text)
 }
 
-/** One request: who calls, and where messages of a stream go. */
+/** The caller and response stream of one HTTP request. */
 class HttpCall implements Sink<object> {
   readonly address: string
-  /** Pages of other people could use the certificate of a browser: JSON takes tokens alone. */
+  /** The gateway accepts only tokens, because a page from another site could use the browser's client certificate. */
   readonly certificateName = ''
   cancelled: GrpcError | null = null
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
   readonly #type: MessageType
   readonly #clock: Clock
-  /** A long message of a stream that is being written. */
+  /** The pending write of a large stream message. */
   #long: Promise<void> | null = null
   readonly #abort = new AbortController()
   readonly #listeners = new Set<(reason: GrpcError) => void>()
   #deadline: Timer | null = null
 
-  /** `type`: of messages of a stream. */
+  /** `type` is the type of the response stream's messages. */
   constructor(request: IncomingMessage, response: ServerResponse, type: MessageType, clock: Clock) {
     this.#request = request
     this.#response = response
@@ -298,7 +298,7 @@ class HttpCall implements Sink<object> {
     })
   }
 
-  /** `timeout`: how long the client waits, as gRPC writes it. Throws GrpcError. */
+  /** Sets the call's deadline from a `grpc-timeout` header. Throws GrpcError if the header is invalid. */
   endAfter(timeout: string | undefined): void {
     if (timeout === undefined) return
     const ms = parseGrpcTimeout(timeout)
@@ -311,7 +311,7 @@ class HttpCall implements Sink<object> {
     return this.#abort.signal
   }
 
-  /** Answers how to be forgotten. */
+  /** Returns a function that removes the callback. */
   onCancelled(callback: (reason: GrpcError) => void): () => void {
     if (this.cancelled === null) this.#listeners.add(callback)
     else callback(this.cancelled)
@@ -332,7 +332,7 @@ class HttpCall implements Sink<object> {
     this.#begin()
     if (!(message instanceof EncodedAnswer)) return this.#response.write(`${JSON.stringify({ result: toJson(this.#type, message) })}\n`)
     this.#long = this.#write(toJsonPieces(this.#type, message.messages)).finally(() => (this.#long = null))
-    // Whoever waits until it is written hears of it; others do not have to.
+    // Callers of `writable` see the failure. Without one, it must not become an unhandled rejection.
     this.#long.catch(() => undefined)
     return false
   }
@@ -344,8 +344,8 @@ class HttpCall implements Sink<object> {
   }
 
   /**
-   * Of a long message: hundred thousand keys take a second to write as JSON, and others have their turns in between. Resolves when the next
-   * one may come. Rejects when the client has gone.
+   * Writes one chunk of a large message and yields to the event loop. Resolves when the next chunk may be written. Rejects if the client
+   * has disconnected.
    */
   async writePiece(piece: string): Promise<void> {
     if (this.cancelled !== null) throw this.cancelled
@@ -363,7 +363,7 @@ class HttpCall implements Sink<object> {
     if (this.cancelled !== null) throw this.cancelled
     if (!this.#response.writableNeedDrain) return
     await new Promise<void>((resolve, reject) => {
-      // A watch of a slow reader waits thousands of times.
+      // A slow watcher waits thousands of times, so each wait must remove its listener.
       const forget = this.onCancelled(reject)
       this.#response.once('drain', () => {
         forget()

@@ -7,12 +7,12 @@ import { untilEnd } from './stream-end.js'
 
 const { SERVING, SERVICE_UNKNOWN } = HealthCheckResponse_ServingStatus
 
-/** grpc.health.v1.Health. Serves from its start to its end: a member without a leader still answers, and says so call by call. */
+/** grpc.health.v1.Health. Always reports SERVING: a member without a leader still responds, and fails individual calls instead. */
 export class HealthService {
   readonly #member: EtcdMember
   readonly #services: ReadonlySet<string>
 
-  /** `services`: full names of those that are served. */
+  /** `services` lists the full names of the services that the member offers. */
   constructor(member: EtcdMember, services: readonly string[]) {
     this.#member = member
     this.#services = new Set(['', ...services])

@@ -7,7 +7,7 @@ interface Work {
   readonly fail: (error: Error) => void
 }
 
-/** A stream whose work ends when the test says so. */
+/** A stream whose requests complete when the test says so. */
 class Stream {
   readonly begun: Work[] = []
   readonly sent: string[] = []
@@ -21,7 +21,7 @@ class Stream {
     )
   }
 
-  /** What is under way, once everything that can go on has done so. */
+  /** Lets pending work run, then returns the requests that have started. */
   async working(): Promise<readonly number[]> {
     await new Promise((resolve) => setImmediate(resolve))
     return this.begun.map(({ request }) => request)
@@ -37,8 +37,8 @@ async function* openEnd(...requests: number[]): AsyncGenerator<number, void, und
   await new Promise(() => {})
 }
 
-describe('answers in order', () => {
-  it('work on later requests does not wait for the earlier ones, answers do', async () => {
+describe('answerInOrder', () => {
+  it('processes requests concurrently, but responds in order', async () => {
     const stream = new Stream(listOf(1, 2, 3))
     expect(await stream.working()).toEqual([1, 2, 3])
     for (const at of [2, 1]) stream.begun[at]?.done(`answer ${at + 1}`)
@@ -49,7 +49,7 @@ describe('answers in order', () => {
     expect(stream.sent).toEqual(['answer 1', 'answer 2', 'answer 3'])
   })
 
-  it('no more are taken than may be under way', async () => {
+  it('stops reading requests at the in-flight limit', async () => {
     const stream = new Stream(listOf(1, 2, 3), 2)
     expect(await stream.working()).toEqual([1, 2])
     stream.begun[0]?.done('')
@@ -58,7 +58,7 @@ describe('answers in order', () => {
     expect(await stream.end).toBe('ended')
   })
 
-  it('a failure ends it, also while the client says nothing', async () => {
+  it('rejects on a failure, even while the client is idle', async () => {
     const stream = new Stream(openEnd(1, 2))
     await stream.working()
     stream.begun[1]?.fail(new Error('no leader'))

@@ -1,6 +1,6 @@
 /**
- * Answers each request, in order, while others are worked on already: up to `most` at a time, and no more requests are taken until there is
- * room. Rejects with the first failure, also while no request comes.
+ * Processes requests concurrently and sends their responses in request order. Stops reading requests at the in-flight limit. Rejects on the
+ * first failure, even while it waits for a request.
  */
 export function answerInOrder<Request, Answer>(
   requests: AsyncIterable<Request>,

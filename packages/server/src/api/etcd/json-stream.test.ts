@@ -9,7 +9,7 @@ function split(text: string, pieceLength: number): JsonSplitter & { readonly fou
   return splitter
 }
 
-it('finds the values wherever the text is cut', () => {
+it('finds the same values at every chunk size', () => {
   const text = VALUES.join('\n')
   for (let length = 1; length <= text.length; length++) {
     const { found } = split(text, length)
@@ -17,15 +17,15 @@ it('finds the values wherever the text is cut', () => {
   }
 })
 
-it('keeps the beginning of a value', () => {
+it('retains an incomplete value', () => {
   const splitter = split('{} {"a"', 2)
   expect([splitter.found, splitter.waiting, splitter.rest()]).toEqual([['{}'], 5, '{"a"'])
 })
 
-it('a long value may come in very many pieces', () => {
+it('accepts a large value in a million chunks', () => {
   const splitter = new JsonSplitter()
   splitter.push(`{"a":"${'x'.repeat(3_000_000)}`)
-  // If each of them cost a copy of all that is there, this would take an hour.
+  // This would take an hour if each chunk copied the accumulated text.
   for (let count = 0; count < 1_000_000; count++) splitter.push('x')
   expect(splitter.push('"}').map(({ length }) => length)).toEqual([4_000_008])
 })

@@ -1,20 +1,17 @@
-/**
- * Cuts a text that arrives in pieces into the JSON values that stand in it one behind the other. Values are objects; the rest is refused
- * later.
- */
+/** Splits a chunked text into consecutive JSON objects. Anything else is refused later, by the parser. */
 export class JsonSplitter {
-  /** What belongs to no whole value yet. Only added to: a look into it would copy all of it for each piece. */
+  /** The text of the incomplete value. It is only appended to, because indexing it would flatten the string for every chunk. */
   #text = ''
   #depth = 0
   #inString = false
   #isEscaped = false
 
-  /** Characters that belong to no whole value yet. */
+  /** The length of the incomplete value. */
   get waiting(): number {
     return this.#text.length
   }
 
-  /** The values that have become whole. */
+  /** Returns the values that this chunk completes. */
   push(piece: string): string[] {
     const values: string[] = []
     let start = 0
@@ -29,12 +26,12 @@ export class JsonSplitter {
     return values
   }
 
-  /** What is left when nothing more comes: empty, or the beginning of a value. */
+  /** Returns the text left at the end of the input: empty, or an incomplete value. */
   rest(): string {
     return this.#text.trim()
   }
 
-  /** True = the value ends here. */
+  /** Returns true if this character ends a value. */
   #step(character: number): boolean {
     if (this.#isEscaped) this.#isEscaped = false
     else if (this.#inString) {

@@ -53,7 +53,7 @@ beforeEach(() => {
   kv = new KvService(etcdMember(store))
 })
 
-// Over the codecs, as clients come.
+// Requests and responses pass through the codecs, as they do for real clients.
 const put = async (request: PutRequestInit): Promise<PutResponse> =>
   decodePutResponse(encodePutResponse(await kv.put(decodePutRequest(encodePutRequest(request)))))
 const range = async (request: RangeRequestInit): Promise<RangeResponse> =>
@@ -81,7 +81,7 @@ const refuses = async (call: Promise<unknown>, name: EtcdErrorName): Promise<voi
   expect(await refusal(call)).toEqual([...ETCD_ERRORS[name]])
 
 describe('a long range', () => {
-  it('is the same message as if it was made at once', async () => {
+  it('encodes incrementally to the same bytes as in one step', async () => {
     for (let at = 0; at < 700; at++) await set(`k${(at * 7919) % 700}`, `v${at % 10}`)
     await remove({ key: b('k5') })
     const all = { key: b('k'), rangeEnd: b('l') }
@@ -102,7 +102,7 @@ describe('a long range', () => {
   })
 })
 
-describe('very many pairs', () => {
+describe('large results', () => {
   const PAIRS = 5000
   const all = { key: b('k'), rangeEnd: b('l') }
   const clock = new ManualClock()
@@ -115,7 +115,7 @@ describe('very many pairs', () => {
       await txn({ success: Array.from({ length: 1000 }, (_, key) => opPut({ key: b(`k${at + key}`), value: b('v') })) })
   })
 
-  it('of a transaction become a message in several turns of the event loop', async () => {
+  it('are encoded over several event-loop iterations in a transaction', async () => {
     const turns = vi.spyOn(member.turns, 'next').mockClear()
     const { responses } = await clock.settled(txn({ success: [opRange(all)] }))
     const [found] = responses.map(({ response }) => response)
@@ -123,14 +123,14 @@ describe('very many pairs', () => {
     expect(turns).toHaveBeenCalledTimes(5)
   })
 
-  it('are not needed for a range to be answered by and by: five may have a MB each', async () => {
+  it('are encoded incrementally from a limit of five pairs, because each pair may hold 1 MB', async () => {
     const handle = kv.endpoints().find(({ method }) => method === KVService.methods.Range)?.handle as UnaryEndpoint['handle']
     const answers = [4, 5].map(async (limit) => handle(decodeRangeRequest(encodeRangeRequest({ ...all, limit })), new TestSink()))
     const found = await clock.settled(Promise.all(answers))
     expect(found.map((answer) => answer instanceof EncodedAnswer)).toEqual([false, true])
   })
 
-  it('of a stream have a turn for each part', async () => {
+  it('are streamed one part per event-loop iteration', async () => {
     const turns = vi.spyOn(member.turns, 'next').mockClear()
     const sink = new TestSink<{ readonly rangeResponse: RangeResponseInit }>()
     await clock.settled(kv.rangeStream(decodeRangeRequest(encodeRangeRequest(all)), sink))
@@ -139,7 +139,7 @@ describe('very many pairs', () => {
     expect([parts.length, turns.mock.calls.length]).toEqual([6, 5])
   })
 
-  it('are refused, however they are asked for, while others take all the memory that there is for them', async () => {
+  it('are refused by every method while other responses use the whole memory budget', async () => {
     const others = 2 ** 31
     member.answers.bytes = others
     const request = decodeRangeRequest(encodeRangeRequest(all))
@@ -154,7 +154,7 @@ describe('very many pairs', () => {
     }
   })
 
-  it('of a stream take no more turns from others when its client has gone', async () => {
+  it('stop streaming when the client disconnects', async () => {
     const gone = new GrpcError(GrpcCode.CANCELLED, 'the client is gone')
     const sink = new TestSink<{ readonly rangeResponse: RangeResponseInit }>()
     void sink.count(1).then(() => sink.cancel(gone))
@@ -164,20 +164,20 @@ describe('very many pairs', () => {
 })
 
 describe('puts', () => {
-  it('answer with the revision after themselves, and a whole header', async () => {
+  it('return a complete header with the new revision', async () => {
     const { header } = await set('a')
     expect(header).toEqual({ clusterId: 0x1000n, memberId: BigInt(MEMBER), revision: 2, raftTerm: 7 })
     expect((await set('a')).header?.revision).toBe(3)
   })
 
-  it('answer the pair before when asked, and nothing when there was none', async () => {
+  it('return the previous pair on request, if there was one', async () => {
     expect((await put({ key: b('a'), value: b('1'), prevKv: true })).prevKv).toBeNull()
     const { prevKv } = await put({ key: b('a'), value: b('2'), prevKv: true })
     expect(prevKv).toMatchObject({ createRevision: 2, modRevision: 2, version: 1, lease: 0n })
     expect(t(prevKv?.value ?? b(''))).toBe('1')
   })
 
-  it('keep value or lease when told so', async () => {
+  it('keep the value with ignoreValue and the lease with ignoreLease', async () => {
     await store.execute({ type: 'leaseGrant', stamp: null, lease: 5n, ttlMs: 10_000 })
     await put({ key: b('a'), value: b('1'), lease: 5n })
     await put({ key: b('a'), ignoreValue: true, lease: 5n })
@@ -187,7 +187,7 @@ describe('puts', () => {
     expect((await range({ key: b('a') })).kvs[0]?.lease).toBe(0n)
   })
 
-  it('are refused in the words of etcd', async () => {
+  it("are refused with etcd's errors", async () => {
     await refuses(put({}), 'emptyKey')
     await refuses(put({ key: b('a'), value: b('1'), ignoreValue: true }), 'valueProvided')
     await refuses(put({ key: b('a'), lease: 1n, ignoreLease: true }), 'leaseProvided')
@@ -208,7 +208,7 @@ describe('ranges', () => {
   })
   const all = { key: b('\0'), rangeEnd: b('\0') }
 
-  it('take one key, an interval, a prefix, everything behind a key, everything', async () => {
+  it('select one key, an interval, all keys from a given key on, or all keys', async () => {
     expect(keys(await range({ key: b('b') }))).toBe('b')
     expect(keys(await range({ key: b('b'), rangeEnd: b('d') }))).toBe('b c')
     expect(keys(await range({ key: b('c'), rangeEnd: b('\0') }))).toBe('c d')
@@ -216,7 +216,7 @@ describe('ranges', () => {
     expect(keys(await range({ key: b('d'), rangeEnd: b('b') }))).toBe('')
   })
 
-  it('count before filters and limit, and say when something was cut off', async () => {
+  it('count keys before filters and the limit, and report truncation', async () => {
     const cut = await range({ ...all, limit: 2 })
     expect([keys(cut), cut.more, cut.count]).toEqual(['a b', true, 4])
     const filtered = await range({ ...all, minModRevision: 5 })
@@ -226,7 +226,7 @@ describe('ranges', () => {
     expect((await range({ ...all, limit: -1 })).kvs).toHaveLength(4)
   })
 
-  it('sort before they cut, by values also when these are left out', async () => {
+  it('sort before applying the limit, and can sort by value with keysOnly', async () => {
     const sorted = await range({ ...all, sortTarget: Sort.VALUE, sortOrder: Order.DESCEND, limit: 2, keysOnly: true })
     expect([keys(sorted), sorted.kvs[0]?.value.length]).toEqual(['a c', 0])
     expect(keys(await range({ ...all, sortTarget: Sort.MOD }))).toBe('a c d b')
@@ -238,7 +238,7 @@ describe('ranges', () => {
     ])
   })
 
-  it('read old revisions under the header of now, and refuse what is compacted or to come', async () => {
+  it('read old revisions under the current header, and refuse compacted and future ones', async () => {
     const old = await range({ key: b('b'), revision: 3 })
     expect([old.kvs[0]?.modRevision, old.header?.revision]).toEqual([3, 6])
     expect((await kv.compact({ revision: 5, physical: true })).header?.revision).toBe(6)
@@ -250,7 +250,7 @@ describe('ranges', () => {
     await refuses(kv.compact({ revision: 7, physical: false }), 'futureRevision')
   })
 
-  it('are linearizable unless they say that they need not be', async () => {
+  it('are linearizable unless they are marked serializable', async () => {
     await range({ key: b('a') })
     await range({ key: b('a'), serializable: true })
     expect(store.reads.map(({ consistency }) => consistency)).toEqual(['linearizable', 'stale'])
@@ -258,7 +258,7 @@ describe('ranges', () => {
 })
 
 describe('deletions', () => {
-  it('take one revision when they delete something, none otherwise', async () => {
+  it('advance the revision only if they delete a key', async () => {
     await set('a')
     await set('b')
     const deleted = await remove({ key: b('a'), rangeEnd: b('z'), prevKv: true })
@@ -270,7 +270,7 @@ describe('deletions', () => {
 })
 
 describe('transactions', () => {
-  it('take the branch that the compares decide, and answer each operation', async () => {
+  it('run the branch that the comparisons select, and return a response per operation', async () => {
     await set('a', '1')
     const done = await txn({
       compare: [{ key: b('a'), target: Target.VALUE, result: Result.EQUAL, targetUnion: { case: 'value', value: b('1') } }],
@@ -284,14 +284,14 @@ describe('transactions', () => {
     expect(third).toMatchObject({ case: 'responseDeleteRange', value: { deleted: 0 } })
   })
 
-  it('compare an absent key as zero, and its value never', async () => {
+  it("compare an absent key's metadata as zero, and fail any comparison of its value", async () => {
     const holds = async (target: Target, result: Result): Promise<boolean> =>
       (await txn({ compare: [{ key: b('x'), target, result }] })).succeeded
     for (const target of [Target.VERSION, Target.CREATE, Target.MOD, Target.LEASE]) expect(await holds(target, Result.EQUAL)).toBe(true)
     expect(await holds(Target.VALUE, Result.NOT_EQUAL)).toBe(false)
   })
 
-  it('answer each operation with the revision that the store is at there: up to the first change that of before', async () => {
+  it('report the old revision for operations before the first change, and the new one from there on', async () => {
     await set('a', '1')
     const inside = (value: TxnRequestInit): RequestOpInit => ({ request: { case: 'requestTxn', value } })
     const revisionsOf = ({ responses }: TxnResponse): unknown[] =>
@@ -305,7 +305,7 @@ describe('transactions', () => {
     expect([unchanged.header?.revision, revisionsOf(unchanged)]).toEqual([4, [4, 4, [4]]])
   })
 
-  it('nest; the header of a nested answer is empty', async () => {
+  it('nest, with an empty header on the nested response', async () => {
     const nested: RequestOpInit = {
       request: { case: 'requestTxn', value: { success: [opPut({ key: b('n') })], failure: [opPut({ key: b('n') })] } },
     }
@@ -320,7 +320,7 @@ describe('transactions', () => {
     })
   })
 
-  it('are refused in the words of etcd, whichever branch is wrong', async () => {
+  it("are refused with etcd's errors if either branch is invalid", async () => {
     const many = Array.from({ length: 129 }, (_, at) => opPut({ key: b(`k${at}`) }))
     await refuses(txn({ failure: many }), 'tooManyOperations')
     await refuses(txn({ success: [opPut({ key: b('a') }), opPut({ key: b('a') })] }), 'duplicateKey')
@@ -337,7 +337,7 @@ describe('transactions', () => {
 describe('transactions that write nothing', () => {
   const consistency = (): readonly unknown[] => store.reads.map((read) => read.consistency)
 
-  it('are reads: nothing goes through the log, and all of it is of one revision', async () => {
+  it('bypass the log and read at a single revision', async () => {
     await set('a', '1')
     await set('b', '2')
     const before = store.status().commitIndex
@@ -359,7 +359,7 @@ describe('transactions that write nothing', () => {
     expect((await txn({})).header?.revision).toBe(4)
   })
 
-  it('are linearizable unless every range in them is serializable, and there is one', async () => {
+  it('are linearizable unless they have ranges and all of those are serializable', async () => {
     const here = opRange({ key: b('a'), serializable: true })
     const inside = (operation: RequestOpInit): RequestOpInit => ({ request: { case: 'requestTxn', value: { success: [operation] } } })
     await txn({ success: [here], failure: [here] })
@@ -370,7 +370,7 @@ describe('transactions that write nothing', () => {
     expect(consistency()).toEqual(['stale', 'stale', 'linearizable', 'linearizable', 'linearizable'])
   })
 
-  it('are refused for what the branch taken asks for', async () => {
+  it('are refused for a bad revision only in the branch taken', async () => {
     for (const at of ['a', 'a', 'a']) await set(at)
     await kv.compact({ revision: 3, physical: false })
     await refuses(txn({ success: [opRange({ key: b('a'), revision: 2 })] }), 'compacted')
@@ -378,7 +378,7 @@ describe('transactions that write nothing', () => {
     expect((await txn({ failure: [opRange({ key: b('a'), revision: 99 })] })).succeeded).toBe(true)
   })
 
-  it('go on while writes are refused', async () => {
+  it('succeed while an alarm blocks writes', async () => {
     await set('a')
     await store.execute({ type: 'alarm', raise: true, alarm: { kind: 'corrupt', member: 1n } })
     await refuses(set('a'), 'corrupt')
@@ -386,7 +386,7 @@ describe('transactions that write nothing', () => {
   })
 })
 
-describe('what goes wrong behind the store', () => {
+describe('store errors', () => {
   it.each([
     ['NO_LEADER', 'noLeader'],
     ['LEADERSHIP_LOST', 'leaderChanged'],
@@ -396,20 +396,20 @@ describe('what goes wrong behind the store', () => {
     ['OVERLOADED', 'tooManyRequests'],
     ['SYNC_FAILED', 'stopped'],
     ['CORRUPT', 'corrupt'],
-  ] as const)('%s is told as %s', async (code, name) => {
+  ] as const)('reports %s as %s', async (code, name) => {
     store.failure = new BalsaError(code, 'because')
     await refuses(range({ key: b('a') }), name)
     await refuses(set('a'), name)
   })
 
-  it('a read during an election waits for the next leader, as a write does', async () => {
+  it('makes a read during an election wait for the next leader, like a write', async () => {
     await set('a')
     const read = vi.spyOn(store, 'readWithAge').mockRejectedValueOnce(new BalsaError('NO_LEADER', 'an election'))
     expect((await range({ key: b('a') })).count).toBe(1)
     expect(read.mock.calls.map(([, { patient }]) => patient)).toEqual([undefined, true])
   })
 
-  it('outages are unavailable, so that clients try again', () => {
+  it('reports outages as UNAVAILABLE, so that clients retry', () => {
     for (const name of ['noLeader', 'leaderChanged', 'timeout', 'stopped'] as const) expect(ETCD_ERRORS[name][0]).toBe(GrpcCode.UNAVAILABLE)
   })
 })

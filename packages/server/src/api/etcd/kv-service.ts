@@ -32,11 +32,11 @@ import {
   txnToModel,
 } from './txn.js'
 
-/** Pairs of a range that are made into a message at once, however long their values are: each may take 6 ms. */
+/** The most pairs of a range that are encoded in one step. A pair with a large value can take 6 ms. */
 const SHORT_RANGE_PAIRS = 4
-/** The same of a transaction, with their KiB: some ms. */
+/** The largest transaction result that is encoded in one step, in pairs plus KiB of values. It takes a few milliseconds. */
 const SHORT_TXN_WEIGHT = 4096
-/** Of all long answers that are being made: whoever asks for more, beside others, hears that there are too many requests. */
+/** The memory limit for all large responses being built. Above it, a request gets "too many requests", unless it is the only one. */
 const MAX_ANSWERS_BYTES = 2 ** 31
 
 type RangeSink = Sink<{ readonly rangeResponse: RangeResponseInit }>
@@ -44,7 +44,7 @@ type RangeSink = Sink<{ readonly rangeResponse: RangeResponseInit }>
 const isLong = ({ rangeEnd, limit, countOnly }: RangeRequest): boolean =>
   rangeEnd.length > 0 && !countOnly && (limit <= 0 || limit > SHORT_RANGE_PAIRS)
 
-/** etcdserverpb.KV */
+/** Implements etcdserverpb.KV. */
 export class KvService {
   readonly #member: EtcdMember
 
@@ -64,13 +64,13 @@ export class KvService {
     ]
   }
 
-  /** Throws what the request alone refuses it for. */
+  /** Throws synchronously if the request is invalid. */
   range(request: RangeRequest, caller?: QueryCaller): Promise<RangeResponseInit> {
     const query = { type: 'range', request: rangeToModel(request), maxBytes: Number.POSITIVE_INFINITY, caller } as const
     return this.#member.answerRead(query, request.serializable, this.#found)
   }
 
-  /** The same message, made while it is read. Made in one go, some hundred thousand pairs take as long as an election time-out. */
+  /** Like `range`, but encodes while it scans. Encoding several hundred thousand pairs in one step takes as long as an election timeout. */
   longRange(request: RangeRequest, caller?: QueryCaller): Promise<EncodedAnswer> {
     return this.#whileHeld(async (hold) => {
       const { answer, pieces } = await this.#scanEncoded(request, hold, caller)
@@ -80,7 +80,7 @@ export class KvService {
     })
   }
 
-  /** The pairs as bytes: as objects they would take many times what they count for, and on the heap, until the client has read them. */
+  /** Scans a range into encoded chunks. As objects, the pairs would take several times as much memory, all on the heap. */
   async #scanEncoded(request: RangeRequest, hold: (bytes: number) => void, caller?: QueryCaller) {
     const pieces: Uint8Array[] = []
     const visit = (entries: readonly KeyEntry[]): void => {
@@ -92,7 +92,7 @@ export class KvService {
     return { answer: await this.#member.scan(rangeToModel(request), request.serializable, visit, caller), pieces }
   }
 
-  /** `hold` is told of the bytes that an answer takes until it has been made. It throws when all of them take too many. */
+  /** Runs `make`, which reports its memory through `hold` until it finishes. `hold` throws if the shared budget is exceeded. */
   async #whileHeld<Answer>(make: (hold: (bytes: number) => void) => Promise<Answer>): Promise<Answer> {
     const { answers } = this.#member
     let held = 0
@@ -113,7 +113,7 @@ export class KvService {
     return rangeResponse(this.#member.header(answer.revision), resultOf(answer))
   }
 
-  /** The same answer in chunks. The last message has the header, `count` and `more`. A stream holds one chunk at a time. */
+  /** Streams a range in chunks, holding one at a time. The last message carries the header, `count` and `more`. */
   async rangeStream(request: RangeRequest, sink: RangeSink): Promise<void> {
     const range = rangeToModel(request)
     const answer =
@@ -146,7 +146,7 @@ export class KvService {
     if (sink.cancelled !== null) throw sink.cancelled
   }
 
-  /** Throws what the request alone refuses it for. */
+  /** Throws synchronously if the request is invalid. */
   put(request: PutRequest): Promise<PutResponseInit> {
     const operation = putToModel(request)
     this.#member.counters.operations.put++
@@ -176,7 +176,7 @@ export class KvService {
     return txnResponse({ succeeded, responses: responses ?? [] }, txn, this.#member.header(revision))
   }
 
-  /** What writes nothing is a read: nothing of it goes through the log. */
+  /** Runs a read-only transaction as a read, bypassing the log. */
   #readTxn(txn: Txn, serializable: boolean, caller?: QueryCaller): Promise<TxnResponseInit | EncodedAnswer> {
     return this.#whileHeld(async (found) => {
       const { revision, refusal, outcome } = await (await this.#member.read({ type: 'txn', txn, found, caller }, serializable)).answer
@@ -189,7 +189,7 @@ export class KvService {
   }
 
   async compact({ revision, physical }: CompactionRequest): Promise<CompactionResponseInit> {
-    // Revision 0 and less were compacted before anything was written.
+    // Revisions up to 0 always count as compacted.
     if (revision <= 0) throw statusOfCode('COMPACTED', 'there is no such revision')
     const compacted = await this.#member.write({ type: 'compact', stamp: null, revision }, 'compacted')
     if (physical) await this.#member.disk.reclaim?.()

@@ -25,9 +25,9 @@ import { untilEnd } from './stream-end.js'
 import type { MessageType } from '@balsa/proto'
 
 const MAX_TTL_SECONDS = 9_000_000_000
-/** Of one client at a time. */
+/** The most renewals in flight on one keep-alive stream. */
 const MAX_RENEWALS = 256
-/** Of the keys or ids in one response, which is built in memory. */
+/** The limit for the keys or IDs in one response, which is built in memory. */
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 
 /** Joins the other fields, the encoded pages of a list, and its last page. As objects, a million keys or ids would fill a small heap. */
@@ -45,7 +45,7 @@ function joined<Init extends object>(
   return new EncodedAnswer(parts, decoded())
 }
 
-/** Positive, 63 bits. It does not depend on the clock of a member, so members never draw the same one by being started together. */
+/** Returns a random positive 63-bit ID. It does not depend on the clock, so members that start together do not collide. */
 export function drawLeaseId(random: Random): bigint {
   for (;;) {
     const part = (): bigint => BigInt(Math.floor(random.next() * 2 ** 24))
@@ -54,11 +54,11 @@ export function drawLeaseId(random: Random): bigint {
   }
 }
 
-/** Under an id that nobody has. What a leader may have granted who died meanwhile is nobody's, and ends by itself. */
+/** Grants a lease with a random ID. A retry uses a new ID: if a failed leader granted the first one, that lease just expires. */
 export const grantDrawn = (member: EtcdMember, ttlMs: number) =>
   member.repeat(() => ({ type: 'leaseGrant', stamp: null, lease: drawLeaseId(member.random), ttlMs }), 'leaseGranted')
 
-/** etcdserverpb.Lease. Leases are kept, renewed and ended through the log: their time goes on where it was after a change of leader. */
+/** etcdserverpb.Lease. Grants, renewals and expiries go through the log, so a lease keeps its remaining time across a leader change. */
 export class LeaseService {
   readonly #member: EtcdMember
   /** As in etcd: a lease must outlive an election. */
@@ -95,12 +95,12 @@ export class LeaseService {
   }
 
   /**
-   * One answer for each request, in order. A lease that has ended is no error: TTL 0. Clients keep all their leases alive on one stream,
-   * and each renewal waits for the disks of a majority: one after the other they would come too late.
+   * Responds to each request in order, with TTL 0 for an expired lease. Renewals run concurrently: a client renews all its leases on one
+   * stream and each renewal waits for a commit, so sequential renewals would be too slow.
    */
   keepAlive(requests: AsyncIterable<LeaseKeepAliveRequest>, sink: Sink<LeaseKeepAliveResponseInit>): Promise<void> {
     const renew = async ({ ID }: LeaseKeepAliveRequest): Promise<LeaseKeepAliveResponseInit> => {
-      // The streams of the other members outlive a leader, as in etcd.
+      // Retry, so that a stream on another member survives a leader change, as in etcd.
       const { ttlMs, revision } = await this.#member.repeat({ type: 'leaseKeepAlive', stamp: null, lease: ID }, 'leaseKept')
       return { header: this.#member.header(revision), ID, TTL: wholeSeconds(ttlMs) }
     }

@@ -1,4 +1,4 @@
-/** A member without a cluster: commands are applied at once. For tests of what stands before a store. */
+/** A single in-memory store that applies commands at once, for testing the API layers. */
 import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine, type MemberStatus } from '@balsa/kv'
 import { type AgedAnswer, asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
 import { type ClientCommand, DEFAULT_REQUEST_LIMITS, type MemberStore, type ReadOptions } from '@balsa/service'
@@ -13,12 +13,12 @@ export class LocalStore implements MemberStore {
   readonly memberId = MEMBER
   readonly machine: KvStateMachine
   readonly watches: KvStateMachine['watches']
-  /** Cluster time of the next command, ms. */
+  /** The cluster time of the next command. */
   timeMs = 1
-  /** Thrown by the next calls, when set. */
+  /** If set, reads and writes throw this error. */
   failure: BalsaError | null = null
   readonly reads: ReadOptions[] = []
-  /** What the others have applied already: here it arrives with the next linearizable read. */
+  /** Commands that other members have applied. This one applies them at its next linearizable read. */
   late: readonly ClientCommand[] = []
   #index = 0
 

@@ -10,7 +10,7 @@ import { etcdError } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { awaitTurn, giveUp, isStill, takePlace } from './queue-key.js'
 
-/** v3lockpb.Lock. The owner is whoever came first and whose key still lives: with the lease the lock ends. */
+/** v3lockpb.Lock. The oldest existing key holds the lock, which is released when the key's lease expires. */
 export class LockService {
   readonly #member: EtcdMember
 
@@ -26,7 +26,7 @@ export class LockService {
     ]
   }
 
-  /** Waits as long as its caller does. The same lease again answers at once. */
+  /** Waits for the lock until the caller cancels. Returns at once if this lease already holds it. */
   async lock({ name, lease }: LockRequest, caller: Caller): Promise<LockResponseInit> {
     const place = await takePlace(this.#member, { name, lease, value: new Uint8Array(0) })
     const revision = await awaitTurn(this.#member, name, place, caller)
@@ -34,8 +34,8 @@ export class LockService {
   }
 
   /**
-   * Nothing to unlock is no error. A write may wait for a leader, or be repeated, until long after its caller has given up and locked anew
-   * under the same key: so only that is deleted which was there while he still waited.
+   * Unlocking a missing key is not an error. The delete is conditional on the key's current revision: it may be delayed or retried until
+   * after the caller has given up and locked again under the same key.
    */
   async unlock({ key }: UnlockRequest, caller: Caller): Promise<UnlockResponseInit> {
     if (key.length === 0) throw etcdError('emptyKey')

@@ -24,21 +24,21 @@ const outcome: TxnOutcome = { succeeded: true, responses: [range(1), { type: 'tx
 const header = { clusterId: 1n, memberId: 2n, revision: 3001, raftTerm: 7 }
 const whole = txnResponse(outcome, { compares: [], success: [], failure: [] }, header)
 
-it('is the message that it would be in one go, and no turn is long', async () => {
+it('produces the same bytes as encoding in one step, in short time slices', async () => {
   let turns = 0
   const { parts } = await encodeReadTxn(outcome, header, async () => void (turns += 1))
   expect(Buffer.compare(Buffer.concat(parts), encodeTxnResponse(whole))).toBe(0)
   expect([Math.floor(weightIn(outcome)), turns]).toEqual([4601, 1 + 4 + 2])
 })
 
-it('takes more turns for large values: some hundred MB of them would depose a leader', async () => {
+it('uses more time slices for large values, so that encoding them cannot depose a leader', async () => {
   const large: TxnOutcome = { succeeded: true, responses: [range(20, 512 * 1024)] }
   let turns = 0
   await encodeReadTxn(large, header, async () => void (turns += 1))
   expect([weightIn(large), turns]).toEqual([20 * 513, 10])
 })
 
-it('is the same as JSON, of which nothing is decoded before its turn', async () => {
+it('produces the same JSON, and decodes each part lazily', async () => {
   const { messages } = await encodeReadTxn(outcome, header, async () => {})
   const text = toJsonText(TxnResponseType, decodeTxnResponse(encodeTxnResponse(whole)))
   expect([...toJsonPieces(TxnResponseType, messages)].join('')).toBe(text)

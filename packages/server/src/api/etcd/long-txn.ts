@@ -1,4 +1,4 @@
-/** Answers of transactions that only read, and find very many pairs: the same message as from `txnResponse`, made in turns. */
+/** Encodes large responses of read-only transactions in time slices. The message is the same as that of `txnResponse`. */
 import type { KeyEntry, OperationOutcome, TxnOutcome } from '@balsa/kv'
 import { MessageParts } from '@balsa/proto'
 import {
@@ -12,14 +12,14 @@ import { ByteWriter, invariant } from '@balsa/raft'
 import { EncodedAnswer } from './endpoint.js'
 import { encodePairs } from './range.js'
 
-/** Of one turn: a millisecond or two. */
+/** The weight encoded in one time slice, which takes a millisecond or two. */
 const PART_WEIGHT = 1024
 
-/** Places in etcd's messages: of an answer in a transaction, and of what it may be. */
+/** Protobuf field numbers: `TxnResponse.responses`, and the range and transaction cases of `ResponseOp`. */
 const Field = { responses: 3, range: 1, txn: 4 } as const
 const LENGTH_DELIMITED = 2
 
-/** Pairs, and KiB of their values: what it takes to make a message of them. */
+/** The cost of encoding a pair: 1, plus the KiB of its value. */
 const weightOf = ({ value }: KeyEntry): number => 1 + value.length / 1024
 
 export const weightIn = ({ responses }: TxnOutcome): number =>
@@ -28,7 +28,7 @@ export const weightIn = ({ responses }: TxnOutcome): number =>
     return response.type === 'range' ? response.entries.reduce((all, entry) => all + weightOf(entry), sum) : sum
   }, 0)
 
-/** What one turn may take of them, again and again. */
+/** Splits the entries into groups that each fit in one time slice. */
 function* piecesOf(entries: readonly KeyEntry[]): Generator<readonly KeyEntry[], void, void> {
   let from = 0
   let weight = 0
@@ -41,12 +41,12 @@ function* piecesOf(entries: readonly KeyEntry[]): Generator<readonly KeyEntry[],
   }
 }
 
-/** Each part has some of the fields. */
+/** Lazily decodes each part into a partial RangeResponse. */
 export function* decodedRange(parts: readonly Uint8Array[]): Generator<RangeResponse, void, void> {
   for (const part of parts) yield decodeRangeResponse(part)
 }
 
-/** `nextTurn`: of the event loop. */
+/** `nextTurn` yields to the event loop. */
 export async function encodeReadTxn(
   { succeeded, responses }: TxnOutcome,
   header: ResponseHeaderInit,
@@ -78,7 +78,7 @@ async function encodeRange(outcome: OperationOutcome, revision: number, nextTurn
   return new EncodedAnswer(parts, decodedRange(parts))
 }
 
-/** As a field of the message around it. */
+/** Wraps the parts as a length-delimited protobuf field. */
 function within(field: number, parts: readonly Uint8Array[]): readonly Uint8Array[] {
   const writer = new ByteWriter()
   writer.varint(field * 8 + LENGTH_DELIMITED)

@@ -1,4 +1,4 @@
-/** What the services of etcd's API need of the member that they stand before. */
+/** What the etcd services need from their member. */
 import {
   type AdminAnswer,
   type AdminRequest,
@@ -36,52 +36,52 @@ export interface EtcdMemberOptions {
   readonly store: MemberStore
   readonly guard: Guard
   readonly doorkeeper: Doorkeeper
-  /** For whom the store is. Default: nobody who has proved anything (null). */
+  /** The user whose rights `store` has. Default: null, an unauthenticated caller. */
   readonly principal?: Principal
-  /** The same member, as somebody else sees it: they stop together. */
+  /** Another view of the same member. The two share their stop signal, counters and response memory. */
   readonly sameAs?: EtcdMember
   readonly clock: Clock
   readonly random: Random
-  /** What a request may take, whatever its client would wait: etcd's five seconds and two election time-outs. */
+  /** The time limit for a request, whatever the client's deadline: as in etcd, five seconds plus two election timeouts. */
   readonly requestTimeoutMs: number
   readonly requestLimits: RequestLimits
-  /** What the store may take on disk; Infinity: as much as there is. */
+  /** The store's disk quota. Infinity means none. */
   readonly quotaBytes: number
   readonly electionTimeoutMs: number
-  /** How often a watch that asked for it hears that nothing has happened. */
+  /** How often an idle watch gets a progress notification, if it requested them. */
   readonly watchProgressIntervalMs: number
-  /** How URLs of members begin. */
+  /** The schemes of the members' URLs. */
   readonly schemes: { readonly peer: 'http' | 'https'; readonly client: 'http' | 'https' }
   /** Default 1. */
   readonly clusterVersion?: () => number
   /** All URLs that a member advertises, if they are known. */
   readonly urlsOf?: (id: number) => Readonly<Record<'peer' | 'client', readonly string[]>> | undefined
-  /** Of operators; any member takes them. */
+  /** Runs an admin request. Any member accepts one. */
   readonly admin: (request: AdminRequest, options: StoreCallOptions, principal: Principal) => Promise<AdminAnswer>
   readonly snapshot: () => AsyncIterable<Uint8Array>
   /** Present if backups are served in etcd's format. Resolves to the file's checksum. */
   readonly etcdSnapshot?: ((options: EtcdExportOptions) => Promise<Uint8Array>) | undefined
-  /** Where this member keeps the state. */
+  /** This member's data file. */
   readonly disk: BackendDisk
-  /** States that differ although the logs are equal; null = none. */
+  /** Reports members whose states differ although their logs are equal, or null. */
   readonly divergence: () => Divergence | null
-  /** Whether the member may be sent traffic. */
+  /** Whether the member is ready for traffic. */
   readonly ready: () => boolean
-  /** The same, apart from corruption. Default `ready`. */
+  /** Like `ready`, but ignores corruption. Default: `ready`. */
   readonly caughtUp?: () => boolean
-  /** Of consensus, from now on, until the signal is aborted. */
+  /** Streams the replica's events from now until the signal is aborted. */
   readonly events: (signal: AbortSignal) => AsyncIterable<ReplicaEvent>
 }
 
-/** So many election time-outs without a leader, and who asked for one hears of it. */
+/** Streams that require a leader end after more than this many election timeouts without one. */
 const PATIENCE = 3
 
-/** The store of this member with etcd's headers and errors. */
+/** Wraps this member's store with etcd's response headers and errors. */
 export class EtcdMember {
   readonly store: MemberStore
   readonly clock: Clock
   readonly turns: Scheduler
-  /** Long answers that are being made, of all clients together. */
+  /** The memory held by large responses being built, for all clients together. */
   readonly answers: { bytes: number }
   readonly counters: EtcdCounters
   readonly random: Random
@@ -125,14 +125,14 @@ export class EtcdMember {
     this.memberId = toPublicId(options.store.memberId)
   }
 
-  /** From now on every stream that has no end of its own ends. */
+  /** Ends all current and future unbounded streams. */
   stop(): void {
     this.#end.stopped = true
     for (const listener of this.#end.listeners) listener()
     this.#end.listeners.clear()
   }
 
-  /** Called once when the member stops; at once when it has. Answers how to be forgotten. */
+  /** Calls `listener` once when the member stops, or at once if it has stopped. Returns a function that unsubscribes. */
   onStop(listener: () => void): () => void {
     const { stopped, listeners } = this.#end
     if (stopped) listener()
@@ -141,8 +141,8 @@ export class EtcdMember {
   }
 
   /**
-   * Called once when no leader was known for some election time-outs. Answers how to be forgotten. One look for all who want to know: there
-   * may be thousands.
+   * Calls `listener` once when no leader has been known for several election timeouts. Returns a function that unsubscribes. All listeners
+   * share one timer, because there may be thousands.
    */
   onLeaderGone(listener: () => void): () => void {
     this.#leaderListeners.add(listener)
@@ -180,7 +180,7 @@ export class EtcdMember {
     return this.#options.events(signal)
   }
 
-  /** All, as etcd has them: whoever raised one, it has the same name. Rejects with GrpcError. */
+  /** Lists all alarms in etcd's form, which does not distinguish manual from automatic ones. Rejects with GrpcError. */
   async alarms(serializable = true): Promise<readonly AlarmMember[]> {
     const stats = await this.read({ type: 'stats' }, serializable)
     const { divergence } = this
@@ -193,7 +193,7 @@ export class EtcdMember {
     return [...new Map(all.map((entry) => [`${entry.memberID} ${entry.alarm}`, entry])).values()]
   }
 
-  /** It votes, and has nothing to read. */
+  /** A witness votes but holds no data. */
   get isWitness(): boolean {
     const { memberId, members } = this.store.status()
     return members.some(({ id, role }) => id === memberId && role === 'witness')
@@ -203,7 +203,7 @@ export class EtcdMember {
     return this.store.status().leaderId !== null
   }
 
-  /** `revision` default: the one that this member has applied. */
+  /** `revision` defaults to this member's applied revision. */
   header(revision: number = this.store.revision()): ResponseHeaderInit {
     return { clusterId: this.clusterId, memberId: this.memberId, revision, raftTerm: this.store.term() }
   }
@@ -217,7 +217,7 @@ export class EtcdMember {
     return this.answerRead(query, serializable, asItIs)
   }
 
-  /** A range of any size, of which `visit` is given the entries by and by: the answer has none. Rejects with GrpcError. */
+  /** Scans a range of any size. The entries go to `visit` in batches, and are not in the result. Rejects with GrpcError. */
   async scan(
     request: RangeRequest,
     serializable: boolean,
@@ -228,7 +228,7 @@ export class EtcdMember {
     return answer.catch(rethrow)
   }
 
-  /** As `read`; the answer for the client is made in the same step, as in `answer`. */
+  /** Like `read`, but builds the response in the same promise step. See `answer`. */
   answerRead<Query extends KvQuery, Answer>(
     query: Query,
     serializable: boolean,
@@ -239,7 +239,7 @@ export class EtcdMember {
       if (!serializable) this.counters.countRead(this.untilMs() - options.untilMs)
       return answerOf(answer)
     }
-    // As in etcd, and as for writes: many clients do not ask again.
+    // Wait out an election, as etcd does and as writes do, because many clients do not retry.
     const outliveElection = (error: unknown): Promise<Answer> =>
       isElection(error)
         ? this.store
@@ -259,10 +259,7 @@ export class EtcdMember {
     return this.answer(command, type, asItIs)
   }
 
-  /**
-   * As `write`; the answer for the client is made in the same step, because each step of a call that waits is a promise more for the
-   * garbage collector.
-   */
+  /** Like `write`, but builds the response in the same promise step. Each extra step would allocate another promise per call. */
   answer<Type extends CommandResult['type'], Answer>(
     command: ClientCommand & WriteCommand,
     type: Type,
@@ -275,8 +272,8 @@ export class EtcdMember {
   }
 
   /**
-   * As `write`, for what may as well be done twice: what may have been lost with a leader is done again, and whoever asked outlives him.
-   * A function makes the command anew for each attempt.
+   * Like `write`, but retries an idempotent command whose outcome is unknown, so that the call survives a leader change. If `command` is a
+   * function, it is called for each attempt.
    */
   async repeat<Type extends CommandResult['type']>(
     command: (ClientCommand & WriteCommand) | (() => ClientCommand & WriteCommand),
@@ -293,26 +290,26 @@ export class EtcdMember {
     }
   }
 
-  /** For what has no answer of its own. Rejects with GrpcError. */
+  /** Executes a command that has no result. Rejects with GrpcError. */
   async command(command: ClientCommand): Promise<void> {
     const result = await this.execute(command).catch(rethrow)
     if (result.type === 'refused') throw statusOfCode(result.code, `refused: ${result.code}`)
   }
 
   /**
-   * As in etcd, the member that answers has applied what it answers for: whoever reads its state or watches it next finds the write done
-   * there as well. Rejects with BalsaError; a refusal of the state machine is a result.
+   * As in etcd, resolves only after this member has applied the command, so that the next local read or watch sees it. Rejects with
+   * BalsaError. A refusal by the state machine is returned as a result.
    */
   execute(command: ClientCommand): Promise<CommandResult> {
     return this.store.execute(command, { untilMs: this.untilMs() })
   }
 
-  /** Any member takes it; the leader answers. Rejects with BalsaError. */
+  /** Runs an admin request, forwarding it to the leader if necessary. Rejects with BalsaError. */
   admin(request: AdminRequest): Promise<AdminAnswer> {
     return this.#options.admin(request, { untilMs: this.untilMs() }, this.principal)
   }
 
-  /** The whole state as this member would send it to another one. */
+  /** Streams the whole state in the format that members send to each other. */
   snapshot(): AsyncIterable<Uint8Array> {
     return this.#options.snapshot()
   }
@@ -325,7 +322,7 @@ export class EtcdMember {
     return this.#options.disk
   }
 
-  /** Returns when the member is as new as the cluster was when this was called. */
+  /** Resolves when this member has applied everything that was committed before the call. */
   async synchronise(): Promise<void> {
     await this.read({ type: 'stats' }, false)
   }
@@ -335,7 +332,7 @@ type ResultOf<Type extends CommandResult['type']> = Extract<CommandResult, { rea
 
 const asItIs = <Result>(result: Result): Result => result
 
-/** Throws GrpcError. */
+/** Narrows a result to the expected type. Throws GrpcError for a refusal or any other type. */
 function fitting<Type extends CommandResult['type']>(result: CommandResult, type: Type): ResultOf<Type> {
   if (result.type === 'refused') throw statusOfCode(result.code, `refused: ${result.code}`)
   if (result.type !== type) throw statusOfCode('OUTCOME_UNKNOWN', 'the store returned an unexpected result')

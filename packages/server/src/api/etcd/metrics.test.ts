@@ -3,7 +3,7 @@ import { LocalStore } from './local-store.test-support.js'
 import { createMemberMetrics } from '../../base/metrics/member-metrics.js'
 import { etcdMetrics } from './metrics.js'
 
-it('says under the names of etcd what its alerts ask for', async () => {
+it("exports the metrics that etcd's alerts use, under etcd's names", async () => {
   const store = new LocalStore()
   await store.execute({ type: 'put', stamp: null, key: Uint8Array.of(1), value: Uint8Array.of(2, 3) })
   const figures = { pendingProposals: 1, failedProposals: 2, leaderChanges: 3, watchers: 4 }

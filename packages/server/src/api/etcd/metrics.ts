@@ -1,4 +1,4 @@
-/** The figures that dashboards and alerts for etcd look for, under etcd's names, behind Balsa's own on `/metrics`. */
+/** The inputs of the metrics that etcd's dashboards and alerts use. They follow Balsa's own metrics on `/metrics`. */
 import { readdirSync, statSync } from 'node:fs'
 import type { BackendDisk, KvStats, MemberStatus } from '@balsa/kv'
 import { toPublicId } from '@balsa/raft'
@@ -14,12 +14,12 @@ export interface EtcdFigures {
   readonly leaderChanges: number
   readonly watchers: number
   readonly disk: BackendDisk
-  /** Infinity: none. */
+  /** Infinity if there is no quota. */
   readonly quotaBytes: number
-  /** Null: unknown. */
+  /** Null if unknown. */
   readonly diskFreeBytes: number | null
   readonly metrics: Pick<MemberMetrics, 'peers' | 'syncDuration' | 'cpu' | 'applyLatency'>
-  /** Null or absent: unknown. */
+  /** Null or absent if unknown. */
   readonly maxOpenFiles?: number | null
 }
 
@@ -41,7 +41,7 @@ function fileRows(maxOpenFiles: number | null): readonly Row[] {
   }
 }
 
-/** In the text format of Prometheus. */
+/** Renders etcd's metrics in the Prometheus text format. */
 export function etcdMetrics(figures: EtcdFigures): string {
   const { status, stats, pendingProposals, failedProposals, leaderChanges, watchers, disk, quotaBytes, diskFreeBytes, metrics } = figures
   const { leaderId, memberId, commitIndex, appliedIndex, members } = status

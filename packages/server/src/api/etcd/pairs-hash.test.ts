@@ -18,7 +18,7 @@ function hashOf(entries: readonly KeyEntry[]): number {
   return hash.value
 }
 
-/** One part after the other. */
+/** A reference implementation without batching. */
 function plainHashOf(entries: readonly KeyEntry[]): number {
   let hash = 0
   for (const { key, value, createRevision, modRevision, version, lease } of entries) {
@@ -32,15 +32,15 @@ function plainHashOf(entries: readonly KeyEntry[]): number {
   return hash >>> 0
 }
 
-describe('the hash of pairs', () => {
-  it('does not depend on how they are gathered', () => {
+describe('PairsHash', () => {
+  it('does not depend on how the pairs are batched', () => {
     const sizes = [0, 10, 70_000, 65_536, 65_500, 3, 40_000, 40_000, 1]
     const entries = Array.from({ length: 900 }, (_, at) => entry(at, sizes[at % sizes.length] ?? 0))
     expect(hashOf(entries)).toBe(plainHashOf(entries))
     expect(hashOf([])).toBe(0)
   })
 
-  it('tells pairs from each other by anything that they have', () => {
+  it('changes if any field of a pair changes', () => {
     const one = entry(1, 4)
     const others = [
       { key: 'other' },

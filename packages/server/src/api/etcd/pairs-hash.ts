@@ -2,12 +2,12 @@ import { crc32 } from '@balsa/host'
 import type { KeyEntry } from '@balsa/kv'
 
 const GATHERED_BYTES = 64 * 1024
-/** Lengths of key and value, revisions, version and lease. */
+/** The fixed part of a pair: key and value lengths, revisions, version and lease. */
 const NUMBERS_BYTES = 40
 
 /**
- * Over pairs with their revisions and leases, in the order in which they come. They are gathered, because a call of the checksum costs more
- * than to copy a small pair.
+ * A CRC-32 of pairs with their revisions and leases, in the order added. Pairs are batched, because a checksum call costs more than copying
+ * a small pair.
  */
 export class PairsHash {
   readonly #bytes = new Uint8Array(GATHERED_BYTES)
@@ -45,7 +45,7 @@ export class PairsHash {
     this.#used = 0
   }
 
-  /** 32 bits, unsigned. */
+  /** The hash as an unsigned 32-bit number. */
   get value(): number {
     this.#flush()
     return this.#hash >>> 0

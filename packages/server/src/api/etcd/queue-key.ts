@@ -1,6 +1,6 @@
 /**
- * Locks and elections: keys `name/lease` under one prefix, owned by the one that was created first (as etcd's own recipes, so both kinds of
- * clients meet).
+ * The wait queue of locks and elections. Each waiter has a key `name/lease`, and the oldest key is the holder. etcd's client-side recipes
+ * use the same layout, so both kinds of client interoperate.
  */
 import {
   type Compare,
@@ -22,18 +22,18 @@ import { resultOf } from './range.js'
 export interface Place {
   readonly key: Uint8Array
   readonly createRevision: number
-  /** At which this call wrote the key. Later than it was created = this lease had a place already. */
+  /** The revision at which this call wrote the key. If it is above `createRevision`, the lease already had a place. */
   readonly modRevision: number
   readonly lease: bigint
 }
 
-/** What the server grants when the caller brings no lease. Nobody keeps it alive. */
+/** The TTL of the lease that the server grants if the caller has none. It is never renewed. */
 const OWN_LEASE_TTL_MS = 60_000
 
-/** Everything that waits under a name. */
+/** The key range of the queue with this name. */
 export const underName = (name: Uint8Array): KeyRange => prefixRange(keyFromString(`${keyToString(name)}/`))
 
-/** The first in the queue, or null. */
+/** Returns the head of the queue, or null. */
 export async function firstOf(
   member: EtcdMember,
   name: Uint8Array,
@@ -43,7 +43,7 @@ export async function firstOf(
   return { first: resultOf(answer).entries[0] ?? null, revision: answer.revision }
 }
 
-/** Takes a place for the lease, or finds the one that it has and writes it again, so that an earlier call does not give it up any more. */
+/** Enqueues the lease. If it already has a place, rewrites that key, so that an earlier call can no longer delete it. */
 export async function takePlace(
   member: EtcdMember,
   { name, lease: wanted, value }: { readonly name: Uint8Array; readonly lease: bigint; readonly value: Uint8Array },
@@ -72,14 +72,14 @@ export async function takePlace(
 }
 
 /**
- * Waits until nobody is before the place, however long that takes; gives it up when the caller goes first, or the member stops. Answers the
- * revision of the store at which nobody was. Rejects with the reason; `lease not found` when the place itself has vanished.
+ * Waits until the place is at the head of the queue, and returns the store's revision at that point. Leaves the queue if the caller cancels
+ * or the member stops. Rejects with "lease not found" if the place's key has been deleted.
  */
 export async function awaitTurn(member: EtcdMember, name: Uint8Array, place: Place, caller: Caller): Promise<number> {
   try {
     for (;;) {
       const { before, own, revision } = await lastBefore(member, name, place)
-      // Last: whoever has gone meanwhile does not know that it is his turn, and would hold up all others for as long as he keeps his lease.
+      // Check after the read: a caller that has left would not know that it holds the lock, and would block others until its lease ends.
       if (caller.cancelled !== null) throw caller.cancelled
       if (!own) throw etcdError('leaseNotFound')
       if (before === null) return revision
@@ -92,12 +92,12 @@ export async function awaitTurn(member: EtcdMember, name: Uint8Array, place: Pla
 }
 
 /**
- * Whoever asked again after a broken connection found the place that he had: it would hold up all others as well. But as the first it may
- * be his already, by another call: then it stays.
+ * Removes a failed call's place, so that it does not block others. A place found by a retry stays if it is at the head of the queue,
+ * because an earlier call may already have acquired the lock.
  */
 async function leave(member: EtcdMember, name: Uint8Array, place: Place): Promise<void> {
   const { key, createRevision, modRevision } = place
-  // Written again: by a later call, which answers for it now. This one may have slept, or been cut off, until that one had its turn.
+  // If a later call has rewritten the key, that call owns it, and may have acquired the lock while this one was stalled.
   const isMine = isStill(key, 'modRevision', modRevision)
   if (modRevision === createRevision) return void (await giveUp(member, place, [isMine]))
   const { before } = await lastBefore(member, name, place)
@@ -138,7 +138,7 @@ async function lastBefore(member: EtcdMember, name: Uint8Array, { key, createRev
   }
 }
 
-/** Resolves when the key is deleted after `revision`, or that can not be told any more. */
+/** Resolves when the key is deleted after `revision`, or when its watch ends, for example because of a compaction. */
 async function deletionOf(member: EtcdMember, entry: KeyEntry, revision: number, caller: Caller): Promise<void> {
   const key = keyFromString(entry.key)
   const request = { key, rangeEnd: EMPTY, startRevision: revision + 1, previous: false, noPut: true, noDelete: false }
@@ -163,7 +163,7 @@ async function deletionOf(member: EtcdMember, entry: KeyEntry, revision: number,
   }
 }
 
-/** Leaves the queue, if all else is so as well. Answers the revision of the store. */
+/** Deletes the place's key if the `also` conditions hold. Returns the store's revision. */
 export async function giveUp(
   member: EtcdMember,
   { key, createRevision }: Pick<Place, 'key' | 'createRevision'>,

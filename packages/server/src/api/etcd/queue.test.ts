@@ -18,7 +18,7 @@ let member: EtcdMember
 
 const grant = (lease: bigint) => store.execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 60_000 })
 const caller = (): TestSink<object> => new TestSink()
-/** Once what he has asked for is under way. */
+/** Cancels a call once it is in flight, and expects it to reject. */
 const leaves = async (who: TestSink<object>, asked: Promise<unknown>, reason: GrpcError): Promise<void> => {
   await new Promise((resolve) => setImmediate(resolve))
   who.cancel(reason)
@@ -35,7 +35,7 @@ describe('locks', () => {
   const lock = (lease: bigint, by = caller()) => new LockService(member).lock({ name: b('l'), lease }, by)
   const unlock = (key: Uint8Array | undefined, by = caller()) => new LockService(member).unlock({ key: key ?? b('') }, by)
 
-  it('belong to one at a time, in the order of asking; the key names the lease', async () => {
+  it('are granted to one caller at a time, in request order, under a key that names the lease', async () => {
     const first = await lock(0xabcn)
     expect(t(first.key)).toBe('l/abc')
     const order: string[] = []
@@ -48,14 +48,14 @@ describe('locks', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it('answer at once to the lease that has it, and come with a lease of their own when none is given', async () => {
+  it("are granted at once to the holder's lease, and get their own lease if none is given", async () => {
     const { key } = await lock(1n)
     expect((await lock(1n)).key).toEqual(key)
     const free = new LockService(member).lock({ name: b('other'), lease: 0n }, caller())
     expect(t((await free).key)).toMatch(/^other\/[0-9a-f]+$/)
   })
 
-  it('of a caller who goes away lose their place in the queue', async () => {
+  it('drop a cancelled caller from the queue', async () => {
     const first = await lock(1n)
     const impatient = caller()
     const second = lock(2n, impatient)
@@ -65,13 +65,13 @@ describe('locks', () => {
     expect(t((await third).key)).toBe('l/abc')
   })
 
-  it('lose the place also of a caller who asked again after a broken connection, unless it has become the first', async () => {
+  it('drop a cancelled retry from the queue too, unless it is at the head', async () => {
     const askAgain = async (): Promise<void> => {
       const again = caller()
       await leaves(again, lock(2n, again), new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
     }
     const first = await lock(1n)
-    // What a member that has died since did for him.
+    // The key that a member created for this caller before it crashed.
     const put = { type: 'put', key: b('l/2'), value: b(''), lease: 2n, previous: false } as const
     const place = () => store.execute({ type: 'txn', stamp: null, txn: { compares: [], success: [put], failure: [] } })
     await place()
@@ -88,7 +88,7 @@ describe('locks', () => {
     expect(lease?.keys).toEqual(['l/2'])
   })
 
-  it('stay with whoever asked again elsewhere, whatever becomes of the call before', async () => {
+  it("keep a retrying caller's place when its first call is cancelled", async () => {
     const first = await lock(1n)
     const frozen = caller()
     const before = lock(2n, frozen)
@@ -98,7 +98,7 @@ describe('locks', () => {
     expect(t((await again).key)).toBe('l/2')
   })
 
-  it('stay with whoever asked a third time, whatever becomes of the second call', async () => {
+  it('keep the place of a third call when the first two are cancelled', async () => {
     const first = await lock(1n)
     const [one, two] = [caller(), caller()]
     const [asked, again, third] = [lock(2n, one), lock(2n, two), lock(2n)]
@@ -108,7 +108,7 @@ describe('locks', () => {
     expect(t((await third).key)).toBe('l/2')
   })
 
-  it('are taken and given back also when the leader dies before he says so', async () => {
+  it('are acquired and released even if the leader dies before it responds', async () => {
     const execute = store.execute.bind(store)
     const losing = vi.spyOn(store, 'execute')
     const lose = () =>
@@ -125,7 +125,7 @@ describe('locks', () => {
     expect(t((await lock(0n)).key)).toMatch(/^l\/[0-9a-f]+$/)
   })
 
-  it('are given back when the first attempt was lost; but not for a caller who has given up, and holds them anew', async () => {
+  it('retry a lost unlock, unless the caller has given up and locked again', async () => {
     const { key } = await lock(1n)
     const lost = new BalsaError('LEADERSHIP_LOST', 'he died')
     const losing = vi.spyOn(store, 'execute').mockRejectedValueOnce(lost)
@@ -143,7 +143,7 @@ describe('locks', () => {
     expect(await member.read({ type: 'get', key: key ?? b('') }, false)).toMatchObject({ record: { lease: 1n } })
   })
 
-  it('are not taken from their holder by an unlock of before that has waited for a leader', async () => {
+  it('are not released by an earlier unlock that was waiting for a leader', async () => {
     const { key } = await lock(1n)
     const execute = store.execute.bind(store)
     vi.spyOn(store, 'execute').mockImplementationOnce(async (command) => {
@@ -155,7 +155,7 @@ describe('locks', () => {
     expect(await member.read({ type: 'get', key: key ?? b('') }, false)).toMatchObject({ record: { lease: 1n } })
   })
 
-  it('are not left to a caller who goes away just before his turn is found to have come', async () => {
+  it('are not granted to a caller that cancels just before its turn', async () => {
     const hasty = caller()
     const read = vi.spyOn(store, 'readWithAge').mockImplementationOnce((query, options) => {
       hasty.cancel(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
@@ -166,7 +166,7 @@ describe('locks', () => {
     expect(t((await lock(2n)).key)).toBe('l/2')
   })
 
-  it('are asked for elsewhere when the member stops, also by whoever comes while it does', async () => {
+  it('fail waiting and new calls with "server stopped" when the member stops', async () => {
     await lock(1n)
     const waiting = lock(2n)
     await new Promise((resolve) => setImmediate(resolve))
@@ -176,7 +176,7 @@ describe('locks', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it('end with the lease, also for whoever waits with it', async () => {
+  it('end with their lease, for holders and waiters alike', async () => {
     await lock(1n)
     const second = lock(2n)
     await store.execute({ type: 'leaseRevoke', stamp: null, lease: 2n })
@@ -186,7 +186,7 @@ describe('locks', () => {
     await expect(unlock(b(''))).rejects.toThrow(ETCD_ERRORS.emptyKey[1])
   })
 
-  it("have the keys of etcd's own recipes, also with leases below zero", async () => {
+  it("use the same keys as etcd's recipes, even for negative lease IDs", async () => {
     await grant(-2n)
     expect(t((await lock(-2n)).key)).toBe('l/-2')
   })
@@ -196,7 +196,7 @@ describe('elections', () => {
   const election = (): ElectionService => new ElectionService(member)
   const campaign = (lease: bigint, value: string, by = caller()) => election().campaign({ name: b('e'), lease, value: b(value) }, by)
 
-  it('have a leader who proclaims, resigns, and is followed by the next', async () => {
+  it('let the leader proclaim and resign, and then elect the next candidate', async () => {
     await expect(election().leader({ name: b('e') })).rejects.toThrow(ETCD_ERRORS.electionNoLeader[1])
     const { leader } = await campaign(1n, 'one')
     expect(leader).toMatchObject({ lease: 1n, rev: 2 })
@@ -210,13 +210,13 @@ describe('elections', () => {
     await election().resign({ leader: leader as never })
   })
 
-  it('take a new value from a candidate who stands again', async () => {
+  it('update the value when a candidate campaigns again', async () => {
     await campaign(1n, 'one')
     await campaign(1n, 'again')
     expect(t((await election().leader({ name: b('e') })).kv?.value)).toBe('again')
   })
 
-  it('are not lost by a candidate who stood again elsewhere, whatever becomes of the call before', async () => {
+  it("keep a retrying candidate's place when its first call is cancelled", async () => {
     const { leader } = await campaign(1n, 'one')
     const frozen = caller()
     const before = campaign(2n, 'two', frozen)
@@ -226,7 +226,7 @@ describe('elections', () => {
     expect((await again).leader?.lease).toBe(2n)
   })
 
-  it('stay with a leader who stood again elsewhere with the same value, when the call before had slept until then', async () => {
+  it('keep a leader elected by a retry when its stalled first call is cancelled', async () => {
     const { leader } = await campaign(1n, 'one')
     const open = store.watches.open.bind(store.watches)
     vi.spyOn(store.watches, 'open').mockImplementationOnce((request) => open(request, () => undefined))
@@ -239,13 +239,13 @@ describe('elections', () => {
     expect((await election().leader({ name: b('e') })).kv?.lease).toBe(2n)
   })
 
-  it('end with the lease of the leader, also when he proclaims without naming it', async () => {
+  it("keep the leader's lease when it proclaims without naming one", async () => {
     const { leader } = await campaign(1n, 'one')
     await election().proclaim({ leader: { ...leader, lease: 0n } as never, value: b('uno') })
     expect((await election().leader({ name: b('e') })).kv).toMatchObject({ value: b('uno'), lease: 1n })
   })
 
-  it('need to be told which leader is meant', async () => {
+  it('refuse Proclaim and Resign without a leader key', async () => {
     await expect(election().proclaim({ leader: null, value: b('') })).rejects.toThrow(ETCD_ERRORS.electionNoLeaderField[1])
     await expect(election().resign({ leader: null })).rejects.toThrow(ETCD_ERRORS.electionNoLeaderField[1])
     const nobody = { name: b('e'), key: b(''), rev: 0, lease: 0n }
@@ -253,7 +253,7 @@ describe('elections', () => {
     await expect(election().resign({ leader: nobody })).rejects.toThrow(ETCD_ERRORS.emptyKey[1])
   })
 
-  it('are observed from the leader of now on', async () => {
+  it('can be observed, starting with the current leader', async () => {
     const sink = new TestSink<LeaderResponseInit>()
     const observed = election().observe({ name: b('e') }, sink)
     const { leader } = await campaign(1n, 'one')
@@ -266,7 +266,7 @@ describe('elections', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it('are not observed any more for a client that wanted a leader of the cluster, and was told that there is none', async () => {
+  it('end an Observe stream that requires a Raft leader when there is none', async () => {
     await campaign(1n, 'one')
     const endpoint = election()
       .endpoints()
@@ -280,7 +280,7 @@ describe('elections', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it('are observed without a look at all candidates whenever one of them comes or goes, or the leader proclaims', async () => {
+  it('are observed without scanning the candidates until the leader leaves', async () => {
     const sink = new TestSink<LeaderResponseInit>()
     const { leader } = await campaign(1n, 'one')
     const observed = election().observe({ name: b('e') }, sink)

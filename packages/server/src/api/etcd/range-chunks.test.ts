@@ -50,7 +50,7 @@ describe('RangeStream', () => {
     expect(store.reads.filter(({ consistency }) => consistency === 'linearizable')).toHaveLength(3)
   })
 
-  it('gives the answer of Range for every shape of request', async () => {
+  it('returns the same result as Range for every kind of request', async () => {
     const { store, clock, put, stream, range } = await filled(2100, 1)
     for (const at of [5, 1500]) await put(at)
     await store.execute({ type: 'delete', stamp: null, key: keyOf(7) })

@@ -15,7 +15,7 @@ const CHUNK_PAIRS = 1000
 const isFiltered = ({ minModRevision, maxModRevision, minCreateRevision, maxCreateRevision }: RangeRequest): boolean =>
   minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0
 
-/** Passes each chunk to `send` and waits for it. Returns the answer without entries. Rejects with GrpcError. */
+/** Passes each chunk to `send` and waits for it. Returns the result without entries. Rejects with GrpcError. */
 export async function readInChunks(
   member: EtcdMember,
   request: RangeRequest,

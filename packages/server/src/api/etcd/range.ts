@@ -1,4 +1,4 @@
-/** Ranges and keys: etcd's messages into the data model and back. */
+/** Converts ranges and keys between etcd's messages and the data model. */
 import {
   boundsOf,
   type ByteString,
@@ -47,13 +47,13 @@ export function rangeToModel(request: RangeRequest): ModelRange {
   }
 }
 
-/** Its end is not behind its beginning. */
+/** Whether the range ends at or before its start. */
 export function isEmptyRange(range: KeyRange): boolean {
   const { from, to } = boundsOf(range)
   return to !== null && to <= from
 }
 
-/** Shares no memory with the pool of Node: answers may wait for slow readers. */
+/** Allocates outside Node's buffer pool, because a slow reader may retain a response for a long time. */
 export const keyBytes = (key: ByteString): Uint8Array => {
   const { length } = key
   const bytes = new Uint8Array(length)
@@ -72,11 +72,11 @@ export const pairOf = (key: Uint8Array, record: KeyRecord): KeyValueInit => ({
 
 export const pairOfEntry = (entry: KeyEntry): KeyValueInit => pairOf(keyBytes(entry.key), entry)
 
-/** Tags, lengths, revisions, version and lease of one pair. */
+/** Room for the tags, lengths, revisions, version and lease of one pair. */
 const PAIR_OVERHEAD_BYTES = 64
 const pairsWriter = new Writer()
 
-/** A part of a RangeResponse that has only these pairs. */
+/** Encodes a partial RangeResponse that holds only these pairs. */
 export function encodePairs(entries: readonly KeyEntry[]): Uint8Array {
   pairsWriter.begin(entries.reduce((bytes, { key, value }) => bytes + key.length + value.length + PAIR_OVERHEAD_BYTES, 0))
   writeRangeResponse(pairsWriter, { kvs: entries.map(pairOfEntry) })
@@ -90,7 +90,7 @@ export const rangeResponse = (header: ResponseHeaderInit, { entries, more, count
   count: count ?? entries.length,
 })
 
-/** What the range found. Throws `compacted` and `future revision`. */
+/** Returns the range's result. Throws etcd's error for a compacted or future revision. */
 export function resultOf({ refusal, result }: RangeAnswer): RangeResult {
   if (result === null) throw statusOfCode(refusal ?? 'COMPACTED', 'the revision cannot be read')
   return result

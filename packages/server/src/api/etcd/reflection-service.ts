@@ -12,17 +12,17 @@ import { etcdError } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { untilEnd } from './stream-end.js'
 
-/** Anybody may ask, and each stream keeps an answer of hundreds of times its question until that is read. */
+/** Reflection needs no login, and each stream retains a response hundreds of times the size of its request until it is read. */
 const MAX_STREAMS = 256
 
-/** grpc.reflection: lets tools such as grpcurl find out which services there are, and what their messages look like. */
+/** grpc.reflection: lets tools such as grpcurl discover the services and their message types. */
 export class ReflectionService {
   readonly #member: EtcdMember
   readonly #services: readonly string[]
-  /** What ends each, the oldest first. */
+  /** A function that ends each open stream, oldest first. */
   readonly #streams = new Set<(reason: GrpcError) => void>()
 
-  /** `services`: full names of those that are served. */
+  /** `services` lists the full names of the services that the member offers. */
   constructor(member: EtcdMember, services: readonly string[]) {
     this.#member = member
     this.#services = services
@@ -36,7 +36,7 @@ export class ReflectionService {
   }
 
   async info(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {
-    // Not the new one is refused: whoever left his open would keep all others out.
+    // Evict the oldest stream. Refusing the new one would let a client with idle streams lock out all others.
     const [oldest] = this.#streams
     if (oldest !== undefined && this.#streams.size >= MAX_STREAMS) {
       this.#streams.delete(oldest)
@@ -80,7 +80,7 @@ export class ReflectionService {
   }
 }
 
-/** The file and all that it needs, itself first. */
+/** Returns the file's descriptor, followed by those of its transitive imports. */
 function withImports(file: FileDescriptor): readonly Uint8Array[] {
   const files = new Set([file])
   for (const { imports } of files) for (const found of FILE_DESCRIPTORS) if (imports.includes(found.name)) files.add(found)

@@ -27,7 +27,7 @@ beforeEach(() => {
 })
 
 describe('alarms', () => {
-  it('name the members whose state differs, as far as it is known which of them is wrong', async () => {
+  it('name the diverged member, or both members if the faulty one is unknown', async () => {
     const list = async (divergence: Divergence | null) => {
       const service = new MaintenanceService(etcdMember(store, { divergence: () => divergence }))
       const { alarms } = await service.alarm({ action: AlarmRequest_AlarmAction.GET, memberID: 0n, alarm: AlarmType.NONE })
@@ -50,7 +50,7 @@ describe('hashes', () => {
   const put = (key: number, value: number): Promise<unknown> =>
     new KvService(etcdMember(store)).put({ ...newPutRequest(), key: new Uint8Array([key]), value: new Uint8Array([value]) })
 
-  it('are of a revision, also when it has passed', async () => {
+  it('can be computed for a past revision', async () => {
     for (let key = 0; key < 10; key++) await put(key, key)
     const { hash, hashRevision } = await service().hashKv({ revision: 0 })
     expect(hash).toBe((await service().hash()).hash)
@@ -61,7 +61,7 @@ describe('hashes', () => {
   })
 })
 
-describe('alarms by hand', () => {
+describe('manual alarms', () => {
   const { GET, ACTIVATE, DEACTIVATE } = AlarmRequest_AlarmAction
   const { NONE, NOSPACE, CORRUPT } = AlarmType
   const ask = async (action: AlarmRequest_AlarmAction, memberID: bigint, alarm: AlarmType) =>
@@ -72,7 +72,7 @@ describe('alarms by hand', () => {
   const put = (): Promise<unknown> =>
     new KvService(etcdMember(store)).put({ ...newPutRequest(), key: new Uint8Array([107]), value: new Uint8Array([118]) })
 
-  it('are raised, listed by kind, cleared; each is answered with what it changed', async () => {
+  it('can be raised, listed by kind and cleared, and each response lists what changed', async () => {
     const large = 2n ** 64n - 1n
     expect(await ask(ACTIVATE, 7n, NOSPACE)).toEqual([[7n, NOSPACE]])
     expect(await ask(ACTIVATE, 7n, NOSPACE)).toEqual([[7n, NOSPACE]])
@@ -92,7 +92,7 @@ describe('alarms by hand', () => {
     expect(await ask(GET, 0n, NONE)).toEqual([])
   })
 
-  it("refuse writes in etcd's words", async () => {
+  it("block writes with etcd's errors", async () => {
     await put()
     await ask(ACTIVATE, 1n, NOSPACE)
     await expect(put()).rejects.toThrow(ETCD_ERRORS.noSpace[1])
@@ -103,7 +103,7 @@ describe('alarms by hand', () => {
     await put()
   })
 
-  it('do not clear what a member itself has found', async () => {
+  it('cannot clear an alarm that a member raised itself', async () => {
     const divergence = (): Divergence => ({ suspect: 'other', members: [asMemberId(5)], text: 'differs' })
     const service = new MaintenanceService(etcdMember(store, { divergence }))
     const { alarms } = await service.alarm({ action: DEACTIVATE, memberID: 5n, alarm: CORRUPT })
@@ -112,30 +112,30 @@ describe('alarms by hand', () => {
   })
 })
 
-it('the status says what the store may take, and that it is not on its way to an older version', async () => {
+it('reports the quota, and no downgrade in progress, in the status', async () => {
   const status = (quotaBytes: number) => new MaintenanceService(etcdMember(store, { quotaBytes })).status()
   expect(await status(5000)).toMatchObject({ dbSizeQuota: 5000, downgradeInfo: {} })
   expect(await status(Number.POSITIVE_INFINITY)).toMatchObject({ dbSizeQuota: 0 })
 })
 
-it('the last member that votes cannot be removed', async () => {
+it('refuses to remove the last voter', async () => {
   const admin = () => Promise.reject(new BalsaError('INVALID', 'no voter would remain'))
   const service = new ClusterService(etcdMember(store, { admin }))
   await expect(service.remove({ ID: BigInt(MEMBER) })).rejects.toThrow(ETCD_ERRORS.notEnoughStarted[1])
 })
 
-it('a member that is asked to remove itself says that it is done, although it hears no more', async () => {
+it('reports success when a member removes itself, although it can no longer read', async () => {
   const service = new ClusterService(etcdMember(store, { admin: async () => ({ type: 'changed', ids: [] }) as never }))
   vi.spyOn(store, 'readWithAge').mockRejectedValue(new BalsaError('STOPPED', 'this member was removed'))
   expect(await service.remove({ ID: BigInt(MEMBER) })).toMatchObject({ members: [] })
 })
 
-it('an action on alarms that nobody knows is refused, and clears none', async () => {
+it('refuses an unknown alarm action', async () => {
   const asked = new MaintenanceService(etcdMember(store)).alarm({ action: 7, memberID: 0n, alarm: AlarmType.NOSPACE })
   await expect(asked).rejects.toMatchObject({ code: GrpcCode.INVALID_ARGUMENT })
 })
 
-it('reflection has room for so many streams, and again when one ends; otherwise the oldest gives way', async () => {
+it('limits reflection streams, and evicts the oldest when the limit is reached', async () => {
   const service = new ReflectionService(etcdMember(store), [])
   const silent = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => undefined) }) }
   const sinks = Array.from({ length: 256 }, () => new TestSink<object>())
@@ -152,7 +152,7 @@ it('reflection has room for so many streams, and again when one ends; otherwise 
 })
 
 describe('a snapshot', () => {
-  it('is read no further when its client has gone', async () => {
+  it('stops being read when its client disconnects', async () => {
     const sink = new TestSink<object>()
     const gone = new GrpcError(GrpcCode.CANCELLED, 'gone')
     let read = 0
@@ -181,7 +181,7 @@ describe('a snapshot', () => {
 })
 
 describe('a witness', () => {
-  it('says of itself what it knows, and refuses for good what needs data', async () => {
+  it('reports its status, and refuses calls that need data with a non-retriable error', async () => {
     const witness = new LocalStore()
     const status = witness.status()
     witness.status = () => ({ ...status, members: status.members.map((member) => ({ ...member, role: 'witness' })) })
@@ -194,9 +194,9 @@ describe('a witness', () => {
   })
 })
 
-describe('what tools ask of every gRPC server', () => {
+describe('a health or reflection stream', () => {
   it.each(['/grpc.health.v1.Health/Watch', '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo'])(
-    'does not hold up a member that stops (%s)',
+    "does not delay a member's shutdown (%s)",
     async (path) => {
       const member = etcdMember(store)
       const endpoint = etcdEndpoints(member).find(({ method }) => method.path === path)
@@ -211,7 +211,7 @@ describe('what tools ask of every gRPC server', () => {
 describe('the data file', () => {
   const serviceOver = (disk: BackendDisk): MaintenanceService => new MaintenanceService(etcdMember(new LocalStore(), { disk }))
 
-  it('is told with what is free in it, and tidied up on demand', async () => {
+  it('has its total and used size in the status, and shrinks on Defragment', async () => {
     let totalBytes = 900
     const disk: BackendDisk = {
       usedBytes: 300,
@@ -226,7 +226,7 @@ describe('the data file', () => {
     expect(await service.status()).toMatchObject({ dbSize: 300, dbSizeInUse: 300 })
   })
 
-  it('stays as it is when there is no room, or nothing to do', async () => {
+  it('fails Defragment without free space, and ignores it if the backend cannot defragment', async () => {
     const error = new BalsaError('UNAVAILABLE', 'no room')
     await expect(serviceOver({ usedBytes: 1, defragment: () => Promise.reject(error) }).defragment()).rejects.toMatchObject({
       code: GrpcCode.FAILED_PRECONDITION,
@@ -240,7 +240,7 @@ describe('downgrades', () => {
   const { VALIDATE, ENABLE, CANCEL } = DowngradeRequest_DowngradeAction
   const service = (): MaintenanceService => new MaintenanceService(etcdMember(new LocalStore()))
 
-  it("are not possible, in etcd's words", () => {
+  it("are refused with etcd's errors", () => {
     for (const action of [VALIDATE, ENABLE]) {
       for (const version of ['3.5.0', '3.5', '2.3.1-rc.0'])
         expect(() => service().downgrade({ action, version })).toThrow(ETCD_ERRORS.badDowngradeTarget[1])
@@ -254,7 +254,7 @@ describe('downgrades', () => {
 describe('leases', () => {
   const service = (): LeaseService => new LeaseService(etcdMember(store))
 
-  it('live at least one and a half election time-outs; the server picks an id of 63 bits', async () => {
+  it('last at least 1.5 election timeouts, and get a 63-bit ID from the server', async () => {
     const { ID, TTL } = await service().grant({ TTL: 0, ID: 0n })
     expect(TTL).toBe(2)
     expect(ID).toBeGreaterThan(0n)
@@ -262,13 +262,13 @@ describe('leases', () => {
     for (let at = 0; at < 100; at++) expect(drawLeaseId(random)).toBeLessThan(2n ** 63n)
   })
 
-  it('are refused when the id is taken, or the time too long', async () => {
+  it('are refused if the ID is taken or the TTL is too long', async () => {
     await service().grant({ TTL: 10, ID: -5n })
     await expect(service().grant({ TTL: 10, ID: -5n })).rejects.toThrow(ETCD_ERRORS.leaseExists[1])
     await expect(service().grant({ TTL: 9_000_000_001, ID: 1n })).rejects.toThrow(ETCD_ERRORS.leaseTtlTooLarge[1])
   })
 
-  it('tell what is left of them, and which keys they hold', async () => {
+  it('report their remaining time and their keys', async () => {
     const elapsed = new ManualClock()
     store = new LocalStore(new KvStateMachine({ clock: elapsed }))
     await service().grant({ TTL: 10, ID: 1n })
@@ -290,7 +290,7 @@ describe('leases', () => {
     expect(store.revision()).toBe(3)
   })
 
-  it('tell all of their keys, also beyond 4 MiB', async () => {
+  it('report all of their keys, even beyond 4 MiB', async () => {
     await service().grant({ TTL: 10, ID: 1n })
     const attach = (from: number, to: number, bytes: number): Promise<unknown> => {
       const keyOf = (at: number): Uint8Array => Buffer.from(String(from + at).padStart(bytes, '0'))
@@ -310,7 +310,7 @@ describe('leases', () => {
     expect(await service().timeToLive({ ID: 1n, keys: false })).toMatchObject({ TTL: 10, keys: [] })
   })
 
-  it('are kept alive by a stream that outlives a leader, and ends with the member', async () => {
+  it('are renewed by a stream that survives a leader change and ends with the member', async () => {
     await service().grant({ TTL: 10, ID: 1n })
     const member = etcdMember(store)
     const sink = new TestSink<{ readonly TTL?: number | undefined }>()
@@ -326,7 +326,7 @@ describe('leases', () => {
     await expect(stream).rejects.toThrow(ETCD_ERRORS.stopped[1])
   })
 
-  it('are kept alive by a stream that answers every request in order; an ended one has no time left', async () => {
+  it('are renewed by a stream that responds in order, with TTL 0 for an expired lease', async () => {
     await service().grant({ TTL: 10, ID: 1n })
     const sink = new TestSink<{ readonly TTL?: number | undefined; readonly ID?: bigint | undefined }>()
     await service().keepAlive(

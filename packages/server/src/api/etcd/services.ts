@@ -1,4 +1,4 @@
-/** Everything that a member answers to clients of etcd. */
+/** Assembles all the services that a member offers to etcd clients. */
 import { AuthService } from './auth-service.js'
 import { ClusterService } from './cluster-service.js'
 import { ElectionService } from './election-service.js'
@@ -12,7 +12,7 @@ import type { EtcdMember } from './member.js'
 import { ReflectionService } from './reflection-service.js'
 import { WatchService } from './watch-service.js'
 
-/** `more`: services that stand beside those of etcd, and are told of like them. */
+/** `more` adds endpoints, which the health and reflection services then list too. */
 export function etcdEndpoints(member: EtcdMember, more: readonly Endpoint[] = []): readonly Endpoint[] {
   const services = [
     new KvService(member),

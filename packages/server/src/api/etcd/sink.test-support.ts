@@ -1,12 +1,12 @@
 import type { GrpcError } from '../../transport/grpc/status.js'
 import { EncodedAnswer, type Sink } from './endpoint.js'
 
-/** A client that takes everything, until told otherwise. */
+/** A fake client that records every message it is sent. */
 export class TestSink<Init> implements Sink<Init> {
   readonly messages: Init[] = []
-  /** A client that does not read: nothing more is taken. */
+  /** Simulates a client that does not read. */
   stuck = false
-  /** What waits for it then. */
+  /** The queue size reported while `stuck` is set. */
   unreadBytes = 1
   cancelled: GrpcError | null = null
   readonly #abort = new AbortController()
@@ -58,14 +58,14 @@ export class TestSink<Init> implements Sink<Init> {
     for (const listener of this.#listeners.splice(0)) listener(reason)
   }
 
-  /** Resolves when so many messages have come. */
+  /** Resolves when this many messages have arrived. */
   async count(messages: number): Promise<readonly Init[]> {
     while (this.messages.length < messages) await new Promise<void>((resolve) => void this.#changed.push(resolve))
     return this.messages
   }
 }
 
-/** Each has some of the fields, and a list may go on in the next one. */
+/** Merges partial messages, concatenating their lists. */
 function joined(parts: Iterable<object>): object {
   const all: Record<string, unknown> = {}
   for (const part of parts)

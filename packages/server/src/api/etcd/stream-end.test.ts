@@ -25,7 +25,7 @@ class WantingSink extends TestSink<unknown> {
 
 const forEver = new Promise<void>(() => undefined)
 
-/** What it ended with; empty while it goes on. */
+/** Opens an unbounded stream. `text` is its error message, or empty while it is open. */
 function follow(member: EtcdMember, caller: Caller = new WantingSink()): { text: string } {
   const outcome = { text: '' }
   void untilEnd(member, caller, forEver).catch((error: unknown) => {
@@ -34,7 +34,7 @@ function follow(member: EtcdMember, caller: Caller = new WantingSink()): { text:
   return outcome
 }
 
-it('streams whose clients want a leader end some election time-outs after it has gone, and look for it together', async () => {
+it('ends streams that require a leader after several election timeouts without one, using one shared timer', async () => {
   const store = new ElectingStore()
   const clock = new ManualClock()
   const member = etcdMember(store, { clock })

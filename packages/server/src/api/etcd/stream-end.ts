@@ -3,8 +3,8 @@ import { etcdError, statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'
 
 /**
- * Does the work of a stream that has no end of its own, until its client goes away, the member stops, or, when the client wants that, no
- * leader is known any more. Whoever calls must end what is still running then.
+ * Waits for an unbounded stream's work until the client disconnects or the member stops. If the client sent `hasleader`, the loss of the
+ * leader ends the wait too. The caller must then stop any work that is still running.
  */
 export async function untilEnd(member: EtcdMember, caller: Caller, work: Promise<void>): Promise<void> {
   const forget: (() => void)[] = []

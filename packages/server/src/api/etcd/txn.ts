@@ -1,4 +1,4 @@
-/** Transactions, puts and deletions: etcd's messages into commands of the store, and their outcomes back. */
+/** Converts transactions, puts and deletes from etcd's messages to store commands, and their outcomes back. */
 import {
   type Compare as ModelCompare,
   COMPARE_RESULTS,
@@ -41,21 +41,21 @@ export function deleteToModel({ key, rangeEnd, prevKv }: DeleteRangeRequest): De
   return { type: 'delete', key, rangeEnd, previous: prevKv }
 }
 
-/** The shortest command that does it: a put that asks for nothing else is a plain one. */
+/** Returns the smallest equivalent command: a plain put if no option is set, and otherwise a transaction. */
 export function putCommand(operation: PutOperation): WriteCommand {
   const { key, value, lease, previous } = operation
   if (value !== null && lease === 0n && !previous) return { type: 'put', stamp: null, key, value }
   return single(operation)
 }
 
-/** One operation as a transaction without conditions. */
+/** Wraps one operation in an unconditional transaction. */
 export const single = (operation: TxnOperation): WriteCommand => ({
   type: 'txn',
   stamp: null,
   txn: { compares: [], success: [operation], failure: [] },
 })
 
-/** Throws what etcd's shape checks throw: they look at both branches, and at nothing but the request. */
+/** Throws etcd's validation errors. Validation covers both branches, and does not depend on the store. */
 export function txnToModel(request: TxnRequest, allowed: number): Txn {
   const { compare, success, failure } = request
   const largest = Math.max(compare.length, success.length, failure.length)
@@ -68,7 +68,7 @@ export function txnToModel(request: TxnRequest, allowed: number): Txn {
   }
 }
 
-/** Every range of a transaction without writes asks for the state of this member as it is. One without any range does not. */
+/** Whether a read-only transaction has at least one range, and all its ranges are serializable. */
 export const isSerializable = (request: TxnRequest): boolean => {
   const ranges = rangesOf(request)
   return ranges.length > 0 && ranges.every(({ serializable }) => serializable)
@@ -121,10 +121,10 @@ function compareToModel({ key, rangeEnd, result: number, target, targetUnion }: 
   }
 }
 
-/** Where the store is while the answers of a transaction are gone through, in the order of its operations. */
+/** Tracks the store's revision while a transaction's responses are built in order. */
 interface Place {
   revision: number
-  /** Where it is from the first change on. */
+  /** The revision from the first change on. */
   readonly changed: number
 }
 
@@ -145,7 +145,7 @@ function hasChanged(outcome: OperationOutcome): boolean {
   return outcome.type === 'put' || (outcome.type === 'delete' && outcome.deleted > 0)
 }
 
-/** Inner answers have a header with the revision alone, up to the first change the one before; that of a nested transaction is empty. */
+/** An inner header holds only a revision, which is the old one until the first change. A nested transaction's header is empty. */
 function operationResponse(outcome: OperationOutcome, operation: TxnOperation | undefined, place: Place): ResponseOpInit {
   if (outcome.type === 'txn') {
     const branches = operation?.type === 'txn' ? operation.txn : { compares: [], success: [], failure: [] }

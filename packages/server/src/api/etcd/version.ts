@@ -1,2 +1,2 @@
-/** The release of etcd whose API this is. Tools compare it: digits and dots only. */
+/** The etcd release whose API Balsa implements. Tools parse it, so it holds only digits and dots. */
 export const ETCD_API_VERSION = '3.6.0'

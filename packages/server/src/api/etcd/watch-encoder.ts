@@ -10,7 +10,7 @@ import { etcdError, statusOfCode, statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { pairOf } from './range.js'
 
-/** Of a watch that does not exist, and of the stream as a whole. */
+/** The watch ID for a rejected watch, and for messages about the whole stream. */
 const NO_WATCH = -1n
 
 const NAMES_IN_GO: Readonly<Partial<Record<GrpcCode, string>>> = {
@@ -21,7 +21,7 @@ const NAMES_IN_GO: Readonly<Partial<Record<GrpcCode, string>>> = {
 
 /** Sends the output of a watch stream as etcd's WatchResponse messages. */
 export class WatchEncoder implements WatchOutput {
-  /** Rejects with GrpcError when the history cannot be read any more; never resolves. */
+  /** Rejects with GrpcError if the history can no longer be read. Never resolves. */
   readonly failure: Promise<never>
   readonly #member: EtcdMember
   readonly #sink: Sink<WatchResponseInit>
@@ -88,8 +88,8 @@ export class WatchEncoder implements WatchOutput {
   }
 
   /**
-   * As Go writes an error of gRPC: by this text etcd's clients know that they have to log in again. Those without a name must not read it:
-   * they would try for ever.
+   * Formats a refusal as Go formats a gRPC error, because etcd's clients match this text to decide to log in again. A client without
+   * credentials gets "user name is empty" instead, or it would retry forever.
    */
   #reasonOf(refusal: RefusalCode): string {
     const isNameless = refusal === 'UNAUTHENTICATED' && this.#member.principal === null && tokenOf(this.#sink) === ''
@@ -102,7 +102,7 @@ function* decoded(parts: readonly Uint8Array[]): Generator<WatchResponse, void, 
   for (const part of parts) yield decodeWatchResponse(part)
 }
 
-/** A deletion has the key and its own revision alone. */
+/** A delete event carries only the key and the deletion's revision. */
 function eventOf({ type, key, record, previous, revision }: StoreEvent): EventInit {
   const kv = record === null ? { key, modRevision: revision } : pairOf(key, record)
   return {

@@ -13,7 +13,7 @@ import { isEmptyRange } from './range.js'
 import { whileUpToDate } from './stream-end.js'
 import { WatchEncoder } from './watch-encoder.js'
 
-/** etcdserverpb.Watch */
+/** Implements etcdserverpb.Watch. */
 export class WatchService {
   readonly #member: EtcdMember
 
@@ -25,7 +25,7 @@ export class WatchService {
     return [bidi(WatchMethods.methods.Watch, (requests, sink) => this.watch(requests, sink))]
   }
 
-  /** A client that says no more goes on watching; the stream ends when it goes away, or the member does. */
+  /** Watches continue after the client closes its request stream. The call ends when the client disconnects or the member stops. */
   async watch(requests: AsyncIterable<WatchRequest>, sink: Sink<WatchResponseInit>): Promise<void> {
     const output = new WatchEncoder(this.#member, sink)
     const stream = new WatchStream(this.#member, output)
@@ -50,7 +50,7 @@ export class WatchService {
     }
   }
 
-  /** As far as this member knows: the right may have been granted at another one a moment ago. */
+  /** Checks the local state, which may lack a permission that was just granted through another member. */
   #isForbidden({ requestUnion }: WatchRequest): boolean {
     const { guard, principal } = this.#member
     return requestUnion?.case === 'createRequest' && guard.authorizer.ofWatch(principal, requestUnion.value) === 'PERMISSION_DENIED'
@@ -64,7 +64,7 @@ export class WatchService {
 
   #create(request: WatchCreateRequest, stream: WatchStream, output: WatchEncoder): void {
     const { startRevision, filters, watchId } = request
-    // No key at all: from the first one on.
+    // An empty key means the start of the key space.
     const key = request.key.length === 0 ? ZERO : request.key
     const { rangeEnd } = request
     if (startRevision < 0) return output.refuse(ETCD_ERRORS.compacted[1])
@@ -73,7 +73,7 @@ export class WatchService {
     if (stream.has(id)) return output.refuse('mvcc: duplicate watch ID provided on the WatchStream')
     stream.add(
       new Watch(id, request.fragment, request.progressNotify, startRevision),
-      // Views of what was received, which is reused: a watch keeps its own.
+      // Copy the keys, which are views of a receive buffer that will be reused.
       {
         key: key.slice(),
         rangeEnd: rangeEnd.slice(),
@@ -86,10 +86,10 @@ export class WatchService {
   }
 }
 
-/** Ten thousand come in one packet: others have their turns in between. */
+/** Yield to the event loop after this many requests, because thousands can arrive in one read. */
 const REQUESTS_PER_TURN = 100
-/** Answers to requests that a client has not read, above which it is given no more of them. */
+/** Requests are not read while the client has more than this many unread response bytes. */
 const MAX_UNREAD_BYTES = 64 * 1024
-/** Only its client ends a watch. */
+/** Never settles, so that the end of the requests does not end the watches. */
 const forEver = (): Promise<never> => new Promise(() => {})
 const ZERO = Uint8Array.of(0)

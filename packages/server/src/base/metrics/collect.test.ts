@@ -55,7 +55,7 @@ const SOURCES: CollectSources = {
 }
 
 describe('collectMetrics', () => {
-  it('reads every gauge from its source when it is asked', () => {
+  it('reads every gauge from its source on each scrape', () => {
     const metrics = createMemberMetrics()
     let status = STATUS
     const stop = collectMetrics(metrics, { ...SOURCES, status: () => status })
@@ -99,7 +99,7 @@ describe('collectMetrics', () => {
     stop()
   })
 
-  it('shows a stall of the event loop for half a minute at least and a minute at most, whoever asks', async () => {
+  it('shows an event-loop stall for 30 to 60 seconds, however often it is scraped', async () => {
     const [metrics, clock] = [createMemberMetrics(), new ManualClock()]
     const stop = collectMetrics(metrics, { ...SOURCES, clock })
     const longest = () => sampleOf(metrics.registry.render(), 'balsa_event_loop_delay_seconds', { quantile: 'max' })

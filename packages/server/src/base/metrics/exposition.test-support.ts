@@ -1,4 +1,4 @@
-/** The rules of the text exposition format 0.0.4 as a parser that throws, independent of how the registry writes. */
+/** An independent, strict parser for the Prometheus text format 0.0.4. */
 
 export interface Sample {
   readonly name: string
@@ -99,7 +99,7 @@ export function parseExposition(text: string): ReadonlyMap<string, Family> {
   return families
 }
 
-/** The one value of a series. */
+/** Returns the value of one series. */
 export function sampleOf(text: string, name: string, labels: Readonly<Record<string, string>> = {}): number {
   const wanted = Object.entries(labels)
   for (const family of parseExposition(text).values()) {

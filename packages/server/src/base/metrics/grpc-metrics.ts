@@ -1,7 +1,7 @@
 /** gRPC traffic under the names and labels of gRPC for Go, which etcd's alerts and dashboard use. */
 import { Histogram, metricHeader } from './registry.js'
 
-/** By status code. */
+/** Status names, indexed by code. */
 const CODES = `OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied ResourceExhausted
   FailedPrecondition Aborted OutOfRange Unimplemented Internal Unavailable DataLoss Unauthenticated`.split(/\s+/)
 const TYPES: Readonly<Record<string, string>> = { serverStreaming: 'server_stream', clientStreaming: 'client_stream', bidi: 'bidi_stream' }
