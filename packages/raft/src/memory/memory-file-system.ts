@@ -6,7 +6,8 @@
 import { BalsaError } from '../errors.js'
 import type { Random } from '../ports/clock.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import { type CrashMode, type FilePiece, MemoryFile, type NameChange, survivingChanges } from './memory-file.js'
+import { type CrashMode, MemoryFile } from './memory-file.js'
+import { ioError, MemoryVolume } from './memory-volume.js'
 
 /** A file system call that a test can observe or make fail. */
 export type FileOperation =
@@ -56,24 +57,13 @@ interface ActiveFault {
   left: number
 }
 
-interface MemoryDirectory {
-  /** Names as they are visible. */
-  readonly live: Map<string, MemoryFile>
-  /** Names as they are on disk. */
-  readonly durable: Map<string, MemoryFile>
-  pending: NameChange[]
-}
-
-const parentOf = (path: string): string => (path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '')
-const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
-
 /** An in-memory `FileSystem` for tests. It tracks what is synced, and can simulate crashes, I/O errors and a full disk. */
 export class MemoryFileSystem implements FileSystem {
   /** Called before every operation. If it throws, the operation fails with that error. */
   beforeOperation: ((event: FileSystemEvent) => void) | null = null
   /** If set, every `datasync` and `syncDirectory` waits for the promise that it returns, which simulates a slow disk. */
   beforeSync: ((path: string) => Promise<void>) | null = null
-  readonly #directories = new Map<string, MemoryDirectory>()
+  readonly #volume = new MemoryVolume(() => new MemoryFile())
   readonly #capacityBytes: number
   /** Whether `datasync` completes synchronously. */
   readonly syncsAtOnce: boolean
@@ -112,56 +102,30 @@ export class MemoryFileSystem implements FileSystem {
    */
   crash(mode: CrashMode = 'lost', random: Random = { next: () => 0 }): void {
     this.#life += 1
-    const files = new Set<MemoryFile>()
-    for (const directory of this.#directories.values()) {
-      for (const file of directory.durable.values()) files.add(file)
-      for (const file of directory.live.values()) files.add(file)
-      // A name on its way from one place to another is only in the pending changes.
-      for (const { to } of directory.pending) if (to !== null) files.add(to.file)
-    }
-    for (const file of files) file.crash(mode, random)
-    for (const directory of this.#directories.values()) {
-      for (const change of survivingChanges(directory.pending, mode, random)) applyChange(directory.durable, change)
-      directory.pending = []
-      directory.live.clear()
-      for (const [name, file] of directory.durable) directory.live.set(name, file)
-    }
+    this.#volume.losePower(() => mode, random)
   }
 
   /** Corrupts one byte of a file, both synced and unsynced. */
   flipBit(path: string, offset: number, bit: number): void {
-    this.#file(path).flipBit(offset, bit)
+    this.#volume.open(path).flip(offset, bit)
   }
 
   /** Truncates a file, as another program might. */
   cut(path: string, size: number): void {
-    this.#file(path).cut(size)
+    const { live, durable } = this.#volume.open(path)
+    live.resize(size)
+    durable.resize(size)
   }
 
   /** The visible bytes of a file. */
   contents(path: string): Uint8Array {
-    const file = this.#file(path)
-    return file.read(0, file.size)
+    return this.#volume.open(path).read(0, Infinity)
   }
 
   /** An independent copy with everything that is not synced yet, without hooks and faults: one run can be crashed at many points. */
   fork(): MemoryFileSystem {
     const copy = new MemoryFileSystem({ capacityBytes: this.#capacityBytes })
-    const twins = new Map<MemoryFile, MemoryFile>()
-    const twinOf = (file: MemoryFile): MemoryFile => {
-      const twin = twins.get(file) ?? file.fork()
-      twins.set(file, twin)
-      return twin
-    }
-    for (const [path, directory] of this.#directories) {
-      const target = copy.#ensureDirectory(path)
-      for (const [name, file] of directory.live) target.live.set(name, twinOf(file))
-      for (const [name, file] of directory.durable) target.durable.set(name, twinOf(file))
-      target.pending = directory.pending.map(({ from, to }) => ({
-        from,
-        to: to === null ? null : { name: to.name, file: twinOf(to.file) },
-      }))
-    }
+    copy.#volume.copyFrom(this.#volume)
     return copy
   }
 
@@ -169,58 +133,43 @@ export class MemoryFileSystem implements FileSystem {
 
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
     this.enter(mode === 'create' ? 'create' : 'open', path)
-    const directory = this.#directory(parentOf(path), path)
-    const existing = directory.live.get(nameOf(path))
-    if (mode === 'create') {
-      if (existing !== undefined) throw ioError('open', path, 'EEXIST')
-      const file = new MemoryFile()
-      this.#change(directory, { from: null, to: { name: nameOf(path), file } })
-      return new MemoryFileHandle(this, path, file)
-    }
-    if (existing !== undefined) return new MemoryFileHandle(this, path, existing, mode === 'read')
-    throw ioError('open', path, this.#directories.has(path) ? 'EISDIR' : 'ENOENT')
+    const file = mode === 'create' ? this.#volume.create(path) : this.#volume.open(path)
+    return new MemoryFileHandle(this, path, file, mode === 'read')
   }
 
   async list(directory: string): Promise<readonly string[]> {
     this.enter('list', directory)
-    return [...this.#directory(directory).live.keys()].sort()
+    return this.#volume.list(directory)
   }
 
   /** Whether a file or directory has this path. */
   async exists(path: string): Promise<boolean> {
     this.enter('exists', path)
-    return this.#directories.has(path) || (this.#directories.get(parentOf(path))?.live.has(nameOf(path)) ?? false)
+    return this.#volume.exists(path)
   }
 
   async makeDirectory(directory: string): Promise<void> {
     this.enter('makeDirectory', directory)
-    this.#ensureDirectory(directory)
+    this.#volume.makeDirectory(directory)
   }
 
   async rename(from: string, to: string): Promise<void> {
     this.enter('rename', from)
-    if (parentOf(from) !== parentOf(to)) throw ioError('rename', `${from} to ${to}`, 'EXDEV')
-    const directory = this.#directory(parentOf(from), from)
-    const file = directory.live.get(nameOf(from))
-    if (file === undefined) throw ioError('rename', from, 'ENOENT')
-    this.#change(directory, { from: nameOf(from), to: { name: nameOf(to), file } })
+    this.#volume.rename(from, to)
   }
 
   /** Deletes a file. */
   async remove(path: string): Promise<void> {
     this.enter('remove', path)
-    const directory = this.#directory(parentOf(path), path)
-    if (!directory.live.has(nameOf(path))) throw ioError('remove', path, 'ENOENT')
-    this.#change(directory, { from: nameOf(path), to: null })
+    this.#volume.remove(path)
   }
 
   /** Makes the directory's created, renamed and removed names survive a crash. */
   async syncDirectory(path: string): Promise<void> {
     this.enter('syncDirectory', path)
-    const directory = this.#directory(path)
-    const changes = directory.pending.length
+    const upTo = this.#volume.changeCount(path)
     await this.waitForSync(path)
-    for (const change of directory.pending.splice(0, changes)) applyChange(directory.durable, change)
+    this.#volume.syncNames(path, upTo)
   }
 
   // --- for the handles ---
@@ -246,36 +195,7 @@ export class MemoryFileSystem implements FileSystem {
   /** Bytes by which files may still grow. */
   get freeBytes(): number {
     if (this.#capacityBytes === Number.POSITIVE_INFINITY) return this.#capacityBytes
-    let used = 0
-    for (const directory of this.#directories.values()) for (const file of directory.live.values()) used += file.size
-    return Math.max(0, this.#capacityBytes - used)
-  }
-
-  #change(directory: MemoryDirectory, change: NameChange): void {
-    applyChange(directory.live, change)
-    directory.pending.push(change)
-  }
-
-  #file(path: string): MemoryFile {
-    const file = this.#directory(parentOf(path), path).live.get(nameOf(path))
-    if (file === undefined) throw ioError('open', path, 'ENOENT')
-    return file
-  }
-
-  /** Throws for a missing directory, naming what was wanted in it. */
-  #directory(path: string, wanted = path): MemoryDirectory {
-    const directory = this.#directories.get(path)
-    if (directory === undefined) throw ioError('open', wanted, 'ENOENT')
-    return directory
-  }
-
-  #ensureDirectory(path: string): MemoryDirectory {
-    const existing = this.#directories.get(path)
-    if (existing !== undefined) return existing
-    const directory: MemoryDirectory = { live: new Map(), durable: new Map(), pending: [] }
-    this.#directories.set(path, directory)
-    if (parentOf(path) !== '') this.#ensureDirectory(parentOf(path))
-    return directory
+    return Math.max(0, this.#capacityBytes - this.#volume.usedBytes)
   }
 }
 
@@ -305,7 +225,7 @@ class MemoryFileHandle implements FileHandle {
 
   async size(): Promise<number> {
     this.#enter('size')
-    return this.#file.size
+    return this.#file.live.size
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
@@ -328,7 +248,7 @@ class MemoryFileHandle implements FileHandle {
       if (error instanceof BalsaError && !this.#closed && !this.#readOnly) this.#put(position, data.subarray(0, data.length >>> 1))
       throw error
     }
-    const growth = position + data.length - this.#file.size
+    const growth = position + data.length - this.#file.live.size
     const missing = growth - this.#fileSystem.freeBytes
     if (missing <= 0) this.#put(position, data)
     else {
@@ -338,56 +258,44 @@ class MemoryFileHandle implements FileHandle {
   }
 
   #put(position: number, data: Uint8Array): void {
-    if (data.length > 0) this.#file.write({ position, data: data.slice() } satisfies FilePiece)
+    if (data.length > 0) this.#file.write(position, data.slice())
   }
 
   datasync(): Promise<void> | null {
     if (!this.#fileSystem.syncsAtOnce) return this.#syncLater()
-    const pieces = this.#file.pendingPieces
+    const upTo = this.#file.writeCount
     try {
       this.#enter('datasync')
     } catch (error) {
-      this.#syncFailed(pieces)
+      this.#syncFailed(upTo)
       throw error
     }
-    this.#file.sync(pieces)
+    this.#file.sync(upTo)
     return null
   }
 
   async #syncLater(): Promise<void> {
-    const pieces = this.#file.pendingPieces
+    const upTo = this.#file.writeCount
     try {
       this.#enter('datasync')
       await this.#fileSystem.waitForSync(this.path)
     } catch (error) {
-      this.#syncFailed(pieces)
+      this.#syncFailed(upTo)
       throw error
     }
-    this.#file.sync(pieces)
+    this.#file.sync(upTo)
   }
 
-  /** As Linux does: after a failed sync the pages count as clean. They stay visible, and the next sync finds nothing to do. */
-  #syncFailed(pieces: number): void {
-    if (this.#life === this.#fileSystem.life) this.#file.forgetPending(pieces)
+  #syncFailed(upTo: number): void {
+    if (this.#life === this.#fileSystem.life) this.#file.forget(upTo)
   }
 
   async truncate(size: number): Promise<void> {
     this.#enter('truncate')
-    this.#file.write({ size })
+    this.#file.resize(size)
   }
 
   async close(): Promise<void> {
     this.#closed = true
   }
-}
-
-function applyChange(names: Map<string, MemoryFile>, { from, to }: NameChange): void {
-  if (from !== null) names.delete(from)
-  if (to !== null) names.set(to.name, to.file)
-}
-
-function ioError(operation: string, path: string, code: string): BalsaError {
-  return code === 'ENOSPC'
-    ? new BalsaError('DISK_FULL', `${operation} ${path}: no space left (ENOSPC)`)
-    : new BalsaError('IO_ERROR', `${operation} ${path}: ${code}`)
 }

@@ -1,9 +1,10 @@
 import type { FileHandle, FileSystem, SeededRandom } from '@balsa/raft'
+import { ioError, sharedZeros } from '@balsa/raft/internal'
 import { type EventOwner, type Scheduler, USUAL_PATIENCE } from '../world/scheduler.js'
 import { asError } from '../world/violation.js'
 import { Refusals } from './refusals.js'
-import { ioError, type SimDisk } from './sim-disk.js'
-import { NOWHERE, sharedZeros, type SimFile } from './sim-file.js'
+import type { SimDisk } from './sim-disk.js'
+import { NOWHERE, type SimFile } from './sim-file.js'
 
 export type DiskOperation =
   | 'open'
@@ -137,8 +138,7 @@ export class DiskPort implements FileSystem {
 
   open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
     return this.call(mode === 'create' ? 'create' : 'open', path, () => {
-      const file = mode === 'create' ? this.disk.create(path) : this.disk.file(path)
-      if (file === undefined) throw ioError('open', path, 'ENOENT')
+      const file = mode === 'create' ? this.disk.create(path) : this.disk.open(path)
       return new DiskHandle(this, path, file, mode === 'read')
     })
   }
@@ -165,7 +165,7 @@ export class DiskPort implements FileSystem {
 
   syncDirectory(path: string): Promise<void> {
     return this.sync('syncDirectory', path, {
-      begin: () => this.disk.newestName(path),
+      begin: () => this.disk.changeCount(path),
       done: (upTo) => this.disk.syncNames(path, upTo),
       failed: nothing,
     })
@@ -408,7 +408,7 @@ class DiskHandle implements FileHandle {
 
   /** One for all syncs of the file. */
   readonly #syncing: Syncing = {
-    begin: () => this.#open().newestPiece,
+    begin: () => this.#open().writeCount,
     done: (upTo) => this.#file.sync(upTo),
     failed: (upTo) => this.#file.forget(upTo),
   }

@@ -13,16 +13,16 @@ describe('SimFile', () => {
   it('gives back a lost write that nothing durable stands behind: no log could notice', () => {
     const file = new SimFile()
     file.write(1024, bytes(1), NOWHERE)
-    file.sync(file.newestPiece)
+    file.sync(file.writeCount)
     expect(platter(file, 1024)).toBe(1)
   })
 
   it('never gives back what was written over since: the file may belong to a newer segment by then', () => {
     const file = new SimFile()
     file.write(1024, bytes(1), NOWHERE)
-    file.sync(file.newestPiece)
+    file.sync(file.writeCount)
     file.write(1024, bytes(2))
-    file.sync(file.newestPiece)
+    file.sync(file.writeCount)
     expect(platter(file, 1024)).toBe(2)
   })
 })
