@@ -201,14 +201,14 @@ export const clients = [
   {
     key: 'H7',
     title: 'a member counts as caught up when it knows a leader',
-    patches: [['raft/replica/replica', 'await this.readIndex(options);\n                return;', 'return;']],
+    patches: [['raft/replica/waits', 'await this.#host.readIndex(options);\n                return;', 'return;']],
     swarm: [],
     tests: ['packages/raft/src/replica/replica.test.ts'],
   },
   {
     key: 'H8',
     title: 'closing does not wait for work in flight',
-    patches: [['raft/replica/driver', 'while (this.#inFlight > 0)', 'while (false)']],
+    patches: [['raft/replica/work-in-flight', 'while (this.#count > 0)', 'while (false)']],
     swarm: ['default'],
     budget: 10,
     tests: ['packages/raft/src/replica/cluster.test.ts'],

@@ -109,7 +109,7 @@ export const liveness = [
   {
     key: 'L16',
     title: 'waiting to catch up retries an overloaded read without a pause',
-    patches: [['raft/replica/replica', "if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {", 'if (false) {']],
+    patches: [['raft/replica/waits', "if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {", 'if (false) {']],
     swarm: [],
     tests: ['packages/sim/src/swarm/overload.test.ts'],
   },

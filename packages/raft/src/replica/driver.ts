@@ -1,7 +1,7 @@
 import { type CoreEvent, type Effects, type Input, NO_EFFECTS, type PersistEffect } from '../core/effects.js'
 import { BalsaError, invariant } from '../errors.js'
 import type { Storage } from '../log/storage.js'
-import type { Clock, Random, Timer } from '../ports/clock.js'
+import type { Clock, Random } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
 import type { Transport } from '../ports/transport.js'
 import { StateSource } from '../repair/state-source.js'
@@ -13,6 +13,7 @@ import { AutomaticTransfer } from './automatic-transfer.js'
 import { CallGuards } from './calls.js'
 import { ChangeTable } from './changes.js'
 import type { ConsensusCore } from './consensus-core.js'
+import { DriverTimers } from './driver-timers.js'
 import { DurableEnd } from './durable-end.js'
 import { EventHub } from './events.js'
 import { ForwardReceiver } from './forward-receiver.js'
@@ -20,6 +21,7 @@ import { ForwardSender } from './forward-sender.js'
 import { GroupCommit } from './group-commit.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
+import { PeerList } from './peer-list.js'
 import { forPeer } from './peer-versions.js'
 import { type DescribeMember, ProposalTable } from './proposals.js'
 import { ReadTable } from './reads.js'
@@ -29,6 +31,7 @@ import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.js'
 import { StallMonitor } from './stall-monitor.js'
 import { StateSharing } from './state-sharing.js'
 import { TransferTable } from './transfers.js'
+import { WorkInFlight } from './work-in-flight.js'
 import { BusyPolling } from './busy-polling.js'
 
 /** The most step-and-dispatch passes in one event-loop iteration. Further work waits for the next, so that timers and I/O can run. */
@@ -100,9 +103,8 @@ export class Driver<Result> {
   /** Applying was postponed, so that messages and log writes go first. */
   #mustApply = false
   #running = true
-  #timer: Timer | null = null
-  #timerAtMs = Infinity
-  #batchTimer: Timer | null = null
+  readonly #timers: DriverTimers
+  readonly #peers: PeerList
   #lastTerm: Term
   readonly #machine: StateMachine<Result>
   readonly #options: ResolvedReplicaOptions
@@ -110,11 +112,7 @@ export class Driver<Result> {
   #ledTerm: Term | null = null
   /** Until this time, the leader sends entries without delay for the watches on this member. */
   #noDelayUntilMs = -Infinity
-  /** The transport still knows members that an uncommitted change leaves out. */
-  #hasUncommittedChange = false
-  /** The number of tracked operations, which a clean stop waits for. */
-  #inFlight = 0
-  #waitingForIdle: (() => void)[] = []
+  readonly #work = new WorkInFlight()
   readonly #onFailure: (error: BalsaError) => void
 
   constructor(ports: DriverPorts<Result>, core: ConsensusCore, options: ResolvedReplicaOptions, onFailure: (error: BalsaError) => void) {
@@ -178,6 +176,8 @@ export class Driver<Result> {
     const request = (ref: number, target: MemberId): void => this.request({ type: 'transfer', ref, target })
     const parts = { core, clock, events: this.events, transfers: this.transfers, request }
     this.#automatic = slowness === null ? null : new AutomaticTransfer(parts, slowness)
+    this.#timers = new DriverTimers(clock, core, { schedule: shared.schedule, fired: (lateMs) => this.#automatic?.timerFired(lateMs) })
+    this.#peers = new PeerList(core, ports.transport)
     this.stalls = new StallMonitor(this, clock, options)
   }
 
@@ -191,7 +191,7 @@ export class Driver<Result> {
 
   /** Starts the transport, and with it the delivery of peers' messages. */
   async start(): Promise<void> {
-    this.#updatePeers()
+    this.#peers.update()
     await this.#transport.start({
       onMessage: (from, message) => this.#receive(from, message),
       onPeerState: (id, up) => {
@@ -227,16 +227,7 @@ export class Driver<Result> {
   }
 
   track(work: Promise<unknown>): void {
-    // The owner of the work handles its errors.
-    this.#inFlight++
-    work.then(this.#workEnded, this.#workEnded)
-  }
-
-  readonly #workEnded = (): void => {
-    if (--this.#inFlight > 0) return
-    const waiting = this.#waitingForIdle
-    this.#waitingForIdle = []
-    for (const resolve of waiting) resolve()
+    this.#work.track(work)
   }
 
   readonly describe: DescribeMember = (id) => {
@@ -258,9 +249,7 @@ export class Driver<Result> {
     if (!this.#running) return
     this.#running = false
     this.stopCause = cause
-    this.#timer?.cancel()
-    this.#timer = null
-    this.#batchTimer?.cancel()
+    this.#timers.stop()
     this.#inbox = []
     this.#requests = []
     this.applyLoop.stop()
@@ -282,8 +271,8 @@ export class Driver<Result> {
   }
 
   /** Resolves when all tracked work has ended. */
-  async idle(): Promise<void> {
-    while (this.#inFlight > 0) await new Promise<void>((resolve) => this.#waitingForIdle.push(resolve))
+  idle(): Promise<void> {
+    return this.#work.idle()
   }
 
   #receive(from: MemberId, bytes: Uint8Array): void {
@@ -326,8 +315,8 @@ export class Driver<Result> {
       const mayPoll = this.#options.busyPolling && this.#polling.shouldPoll(this.reads.pending, nowMs)
       if (mayPoll && this.proposals.pending === 0) this.#clock.stayAwake?.(AWAKE_MS)
       if (passes === MAX_PASSES || this.#mustApply) this.schedule()
-      this.#armTimer()
-      this.#armBatchTimer()
+      this.#timers.armDeadline()
+      this.#timers.armBatch(Math.min(this.#writeBatching.untilMs, this.#readBatching.untilMs))
       if (this.watchers.size > 0) for (const watcher of [...this.watchers]) watcher()
     } catch (error) {
       this.fail(error)
@@ -402,7 +391,7 @@ export class Driver<Result> {
     for (const chunk of effects.snapshotChunks) this.#receiver.store(chunk)
     if (effects.commitIndex !== null) {
       this.applyLoop.commit(effects.commitIndex)
-      if (this.#hasUncommittedChange) this.#updatePeers()
+      this.#peers.commitAdvanced()
       if (this.events.wants('commit')) this.events.emit({ type: 'commit', index: effects.commitIndex })
     }
     if (effects.reads.length > 0) this.#readsReady()
@@ -422,20 +411,6 @@ export class Driver<Result> {
     this.#transport.flush?.()
     this.#apply()
     return true
-  }
-
-  /**
-   * Gives the transport the members of both the active and the committed configuration. A change that may never commit must not disconnect
-   * this member from a leader that the change removes.
-   */
-  #updatePeers(): void {
-    const { core } = this
-    const { members } = core.configuration
-    const committed = core.configurationAt(core.commitIndex)
-    const leaving = committed.members.filter(({ id }) => members.every((member) => member.id !== id))
-    this.#hasUncommittedChange = leaving.length > 0 || committed.removed.length !== core.configuration.removed.length
-    // A member stops for good when it learns of its removal, so report only committed removals.
-    this.#transport.setPeers([...members, ...leaving], committed.removed)
   }
 
   #resolveCalls(effects: Effects): void {
@@ -462,7 +437,7 @@ export class Driver<Result> {
       return null
     }
     // This runs for every write, so it does the work of `track` inline and saves a promise.
-    this.#inFlight++
+    this.#work.began()
     durable.then(
       () => {
         try {
@@ -471,11 +446,11 @@ export class Driver<Result> {
           // Notifying a durable state machine can surface an error of its disk.
           this.fail(error)
         }
-        this.#workEnded()
+        this.#work.ended()
       },
       (error: unknown) => {
         this.fail(error)
-        this.#workEnded()
+        this.#work.ended()
       },
     )
     return durable
@@ -500,7 +475,7 @@ export class Driver<Result> {
   #coreEvent(event: CoreEvent): void {
     switch (event.type) {
       case 'configuration':
-        this.#updatePeers()
+        this.#peers.update()
         this.events.emit({ type: 'membership', index: event.index, configuration: event.configuration })
         return
       case 'role':
@@ -554,37 +529,5 @@ export class Driver<Result> {
   /** Reads run only between two batches. */
   #readsReady(): void {
     if (this.applyLoop.isIdle) this.reads.applied(this.applyLoop.appliedIndex)
-  }
-
-  #armTimer(): void {
-    const deadlineMs = this.core.deadlineMs()
-    // A timer that fires early is cheaper than resetting it for every message.
-    if (this.#timerAtMs <= deadlineMs) return
-    this.#timer?.cancel()
-    this.#timerAtMs = deadlineMs
-    this.#timer = this.#clock.setTimer(Math.max(0, deadlineMs - this.#clock.now()), this.#timerFired)
-  }
-
-  /**
-   * Ensures that a delayed batch is proposed even if no further input arrives. The timer is not cancelled when the batch leaves earlier,
-   * because an empty iteration is cheaper than one timer per batch.
-   */
-  #armBatchTimer(): void {
-    const untilMs = Math.min(this.#writeBatching.untilMs, this.#readBatching.untilMs)
-    if (this.#batchTimer !== null || untilMs === Infinity) return
-    this.#batchTimer = this.#clock.setTimer(Math.max(0, untilMs - this.#clock.now()), () => {
-      this.#batchTimer = null
-      this.schedule()
-    })
-  }
-
-  readonly #timerFired = (): void => {
-    this.#automatic?.timerFired(this.#clock.now() - this.#timerAtMs)
-    this.#timer = null
-    this.#timerAtMs = Infinity
-    // Usually a message has postponed the deadline since the timer was set.
-    if (this.#clock.now() < this.core.deadlineMs()) this.#armTimer()
-    // Deferred, so that messages that arrived during a process pause are stepped before the tick.
-    else this.schedule()
   }
 }

@@ -14,7 +14,7 @@ import type { LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
 import { hasRule } from '../version-rules.js'
 import { ZERO_INDEX } from '../types.js'
 import { AppliedRecord } from './applied-record.js'
-import type { CallOptions, CancelReason, ProposeOptions } from './calls.js'
+import type { CallOptions, ProposeOptions } from './calls.js'
 import { isBytes, stopped } from './calls.js'
 import { malformedChanges, type MembershipChanged } from './changes.js'
 import type { ConsensusCore } from './consensus-core.js'
@@ -32,8 +32,10 @@ import { SessionProposer } from './session-proposer.js'
 import type { Stall } from './stall-monitor.js'
 import { startMachine } from './start-machine.js'
 import { type AgedAnswer, type ReadOptions, requireReadOptions, tooStale } from './read-options.js'
+import { type WaitCondition, Waits } from './waits.js'
 
 export type { PeerReplication, ReplicaStatus } from './status.js'
+export type { WaitCondition } from './waits.js'
 
 /** Options of {@link Replica.close}. */
 export interface CloseOptions {
@@ -48,9 +50,6 @@ export interface ChangeOptions extends CallOptions {
   /** Skip the check that a majority of the new voters is reachable. */
   readonly force?: boolean
 }
-
-/** A state that {@link Replica.waitFor} can wait for. */
-export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up'
 
 /** Such a command would be mistaken for one with a session header. */
 function reservedPrefix(command: Uint8Array): Promise<never> | null {
@@ -78,6 +77,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   readonly #driver: Driver<unknown>
   /** Null without `exactlyOnce`. */
   readonly #session: SessionProposer<Result> | null
+  readonly #waits: Waits
   readonly #versions: PeerVersions
   readonly #electionTimeoutMs: number
   readonly #leaseReads: boolean
@@ -97,7 +97,13 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     })
     this.#versions = new PeerVersions(core, ports.transport, options.versions)
     this.#driver = new Driver({ ...ports, start: plan.start }, core, options, (error) => this.#failed(error))
-    const waits = { until: this.#until.bind(this), untilCaughtUp: this.#untilCaughtUp.bind(this) }
+    this.#waits = new Waits(this.#driver, {
+      clock: ports.clock,
+      electionTimeoutMs: this.#electionTimeoutMs,
+      isRunning: () => this.#state === 'running',
+      readIndex: (call) => this.readIndex(call),
+    })
+    const waits = { until: this.#waits.until.bind(this.#waits), untilCaughtUp: this.#waits.untilCaughtUp.bind(this.#waits) }
     this[RECOVERY] = new Recovery(plan, { ...ports, ...waits, driver: this.#driver, options })
     const propose = (command: Uint8Array, call: ProposeOptions) => this.#submit<SessionOutcome<Result>>(command, call)
     const session = { ...ports, tag: EXACTLY_ONCE_TAG, maxPending: options.limits.maxPendingProposals, propose }
@@ -446,86 +452,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * - `caught-up`: it has applied a read index from the leader, and is ready to serve.
    * Refused: INVALID (no such condition), STOPPED, ABORTED, DEADLINE.
    */
-  async waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<void> {
-    const { core } = this.#driver
-    switch (condition) {
-      case 'leader-known':
-        return this.#until(() => core.leaderId !== null, options)
-      case 'is-leader':
-        return this.#until(() => core.role === 'leader', options)
-      case 'caught-up':
-        return this.#untilCaughtUp(this.#absolute(options))
-      default:
-        throw new BalsaError('INVALID', `waitFor: unknown condition "${String(condition)}"`, {
-          hint: 'Use leader-known, is-leader or caught-up.',
-        })
-    }
-  }
-
-  async #untilCaughtUp(options: CallOptions): Promise<void> {
-    for (;;) {
-      await this.waitFor('leader-known', options)
-      try {
-        await this.readIndex(options)
-        return
-      } catch (error) {
-        const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED', 'UNAVAILABLE'].includes(error.code)
-        if (!temporary) throw error
-        if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {
-          // The refused read itself causes an iteration, so waiting for the next one would spin.
-          await new Promise<void>((resolve) => void this.#ports.clock.setTimer(this.#electionTimeoutMs / 10, resolve))
-          continue
-        }
-      }
-      // Retry after the driver's next iteration.
-      let iterations = 0
-      await this.#until(() => iterations++ > 0, options)
-    }
-  }
-
-  /** Converts a timeout to a deadline that several steps can share. */
-  #absolute({ timeoutMs, ...options }: CallOptions): CallOptions {
-    if (timeoutMs === undefined) return options
-    return { ...options, untilMs: Math.min(options.untilMs ?? Infinity, this.#ports.clock.now() + timeoutMs) }
-  }
-
-  /** Checks `condition` now and after each iteration of the driver. */
-  #until(condition: () => boolean, options: CallOptions): Promise<void> {
-    const { guards, watchers } = this.#driver
-    if (this.#state !== 'running') return Promise.reject(this.#stopped())
-    if (condition()) return Promise.resolve()
-    const refusal = guards.refusal(options)
-    if (refusal !== null) return Promise.reject(refusal)
-    return new Promise((resolve, reject) => {
-      const end = (finish: () => void): void => {
-        watchers.delete(watch)
-        guard?.release()
-        finish()
-      }
-      const watch = (): void => {
-        if (!this.#driver.running) end(() => reject(this.#stopped()))
-        else if (condition()) end(resolve)
-      }
-      const guard = guards.guard(
-        {
-          cancel: (reason, cause) => end(() => reject(this.#waitError(reason, cause))),
-        },
-        options,
-      )
-      watchers.add(watch)
-    })
-  }
-
-  #waitError(reason: CancelReason, cause: unknown): BalsaError {
-    const { leaderId, configuration } = this.#driver.core
-    const why = reason === 'ABORTED' ? 'the caller aborted' : 'the time limit passed'
-    const voters = configuration.members
-      .filter(({ id }) => configuration.voters.includes(id))
-      .map(({ name, address }) => `${name} ${address}`)
-    return new BalsaError(reason, `${why}: ${leaderId === null ? 'no leader is known' : `member ${leaderId} leads`}`, {
-      ...(leaderId === null ? { hint: `More than half of these must run and reach each other: ${voters.join(', ')}.` } : {}),
-      ...(cause === undefined ? {} : { cause }),
-    })
+  waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<void> {
+    return this.#waits.waitFor(condition, options)
   }
 
   /**
@@ -544,7 +472,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
 
   async #close({ transferLeadership = false, timeoutMs = this.#electionTimeoutMs }: CloseOptions): Promise<void> {
     const isIdle = (): boolean => this.pendingProposals === 0 && this.pendingReads === 0
-    const idle = timeoutMs <= 0 || isIdle() ? null : this.#until(isIdle, { timeoutMs })
+    const idle = timeoutMs <= 0 || isIdle() ? null : this.#waits.until(isIdle, { timeoutMs })
     this.#state = 'closing'
     this.#driver.forwardReceiver.close()
     // After a timeout, `stop` below rejects the remaining calls.
