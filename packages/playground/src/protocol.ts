@@ -58,6 +58,8 @@ export interface MemberView {
 export interface EntryLabel {
   readonly short: string
   readonly long: string
+  /** An entry that the store writes for itself, such as an epoch or a session. The Raft paper's figures have none. */
+  readonly isBookkeeping?: boolean
 }
 
 export interface EntryView extends EntryLabel {

@@ -30,11 +30,11 @@ export function describeEntry({ type, payload }: Entry): EntryLabel {
       return { short: `${key}${command.type === 'put' ? '=' : '+='}${value}`, long: describeCall(command.type, key, value) }
     }
     case 'openSession':
-      return { short: 'sess', long: 'open a client session' }
+      return { short: 'sess', long: 'open a client session', isBookkeeping: true }
     case 'epoch':
-      return { short: 'epoch', long: 'begin an epoch' }
+      return { short: 'epoch', long: 'begin an epoch', isBookkeeping: true }
     default:
-      return { short: command.type, long: command.type }
+      return { short: command.type, long: command.type, isBookkeeping: true }
   }
 }
 

@@ -14,8 +14,10 @@ const ENTRIES = [
   ['t2', 'The term in which a leader created the entry. Each term has a colour.'],
   ['x=1, x+=1', 'A put and an append.'],
   ['no-op', "A new leader's first entry. Committing it commits all earlier entries."],
-  ['epoch, clock', "The store's own bookkeeping when a leader begins."],
-  ['sess', 'Opens the session that lets a client retry safely.'],
+  [
+    'A small square',
+    "The store's bookkeeping: a leader's epoch and clock, or the session that lets a client retry. Point at it for its name.",
+  ],
   ['conf, joint', 'A change of membership.'],
 ] as const
 

@@ -6,12 +6,22 @@ import type { Props } from './controller.js'
 import { panel, termClass } from './elements.js'
 
 const STAGES = ['written', 'fsynced', 'committed', 'applied', 'snapshotted'] as const
-const LEGEND = STAGES.map((stage) => h('li', null, h('span', { class: `entry ${stage}` }, stage === 'applied' ? '✓' : ''), stage))
+const LEGEND = [
+  ...STAGES.map((stage) => h('li', null, h('span', { class: `entry ${stage}` }, stage === 'applied' ? '✓' : ''), stage)),
+  h('li', null, h('span', { class: 'entry bookkeeping narrow committed' }), 'bookkeeping'),
+]
 
-function entryCell(entry: EntryView | null): ComponentChild {
-  if (entry === null) return h('td', null, h('div', { class: 'entry empty' }))
+/** For each index, whether all members hold only bookkeeping there. Such a column is narrow. */
+const narrowColumns = (members: readonly MemberView[]): boolean[] =>
+  members[0]?.log.map((_, at) => members.every(({ log }) => log[at] === null || log[at]?.isBookkeeping === true)) ?? []
+
+function entryCell(entry: EntryView | null, isNarrow = false): ComponentChild {
+  const width = isNarrow ? 'narrow' : ''
+  if (entry === null) return h('td', null, h('div', { class: `entry empty ${width}` }))
   const { term, stage, short, long } = entry
   const title = `${long}; term ${term}; ${stage}`
+  if (entry.isBookkeeping === true)
+    return h('td', null, h('div', { class: `entry bookkeeping ${width} ${stage} ${termClass(term)}`, role: 'img', title }))
   return h(
     'td',
     null,
@@ -24,21 +34,22 @@ function entryCell(entry: EntryView | null): ComponentChild {
   )
 }
 
-function memberRow({ id, state, log, keys }: MemberView): ComponentChild {
+function memberRow({ id, state, log, keys }: MemberView, narrow: readonly boolean[]): ComponentChild {
   const text = keys.map(([key, value]) => `${key}=${value}`).join(' ')
   const absent = h('i', null, state === 'down' || state === 'starting' ? state : 'none')
   return h(
     'tr',
     { key: id },
     h('th', { scope: 'row' }, `m${id}${state === 'leader' ? ' ★' : ''}`),
-    log.map(entryCell),
+    log.map((entry, at) => entryCell(entry, narrow[at])),
     h('td', { class: 'rest' }),
     h('td', { class: 'keys', title: text }, h('div', null, text || absent)),
   )
 }
 
 function logTable({ members, firstIndex }: Frame): ComponentChild {
-  const indexes = members[0]?.log.map((_, at) => h('th', { scope: 'col' }, firstIndex + at))
+  const narrow = narrowColumns(members)
+  const indexes = narrow.map((isNarrow, at) => h('th', { scope: 'col', class: isNarrow ? 'narrow' : '' }, firstIndex + at))
   return h(
     'table',
     null,
@@ -54,7 +65,11 @@ function logTable({ members, firstIndex }: Frame): ComponentChild {
         h('th', { class: 'keys', scope: 'col' }, 'keys'),
       ),
     ),
-    h('tbody', null, members.map(memberRow)),
+    h(
+      'tbody',
+      null,
+      members.map((member) => memberRow(member, narrow)),
+    ),
   )
 }
 
