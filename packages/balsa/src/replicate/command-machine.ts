@@ -7,7 +7,7 @@
  *
  *   snapshot  session header (raft/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, 3 with a schema, else 2
  */
-import { type AppliedCommand, BalsaError, type SessionOutcome, type StateMachine } from '@balsa/raft'
+import { type AppliedCommand, BalsaError, invariant, type SessionOutcome, type StateMachine } from '@balsa/raft'
 import {
   decodeSessionCommand,
   REPLICATE_TAG as TAG,
@@ -237,6 +237,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
 
   #applyOne(applied: AppliedCommand): EntryResult | Promise<EntryResult> {
     const data = this.#data
+    invariant(!this.#isDrafting, 'an entry is applied only to the committed state')
     this.#lastIndex = applied.index
     const call = decodeSessionCommand(TAG, applied.command)
     if (call !== null) return data.mode === 'calls' ? this.#applyCall(call, applied) : null
@@ -289,6 +290,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     for (const record of readRecords(Buffer.concat(parts))) {
       // An earlier record has evicted or advanced the session. The later ones depend on this one, so all of them run again.
       if ('call' in record && this.#sessions.isNew(record.call) !== (record.result !== null)) break
+      invariant(!('migration' in record && data.migrated.includes(record.migration)), 'a migration takes effect once')
       applyChanges(data.state as object, record.changes, DIRECT, this.#captures.beforeChange)
       if ('schema' in record) data.schema = record.schema
       else if ('migration' in record) data.migrated = [...data.migrated, record.migration]

@@ -4,6 +4,7 @@
  *
  * Nothing here needs to be durable. A command is valid in one term only, and a restarted member never leads the same term again.
  */
+import { invariant } from '../errors.js'
 import { NumberMap } from '../number-map.js'
 import type { MemberId, Term } from '../types.js'
 import type { Forward, ForwardOutcome, ForwardResponse } from '../wire/replica-messages.js'
@@ -63,6 +64,7 @@ export class ForwardInbox {
   }
 
   decide({ stream, sequence }: InboundCommand, outcome: ForwardOutcome): void {
+    invariant(sequence < stream.floor || stream.outcomes.get(sequence) === null, 'the leader decides a forwarded command once')
     if (sequence >= stream.floor) stream.outcomes.set(sequence, outcome)
     this.#respond(stream, sequence, outcome)
   }

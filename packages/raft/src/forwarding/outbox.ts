@@ -9,7 +9,7 @@
  * An unacknowledged command may be lost, or still be crossing a slow link. To find out, the origin sends a numbered barrier behind it on
  * the same lane. It retransmits the command only if the barrier returns and the acknowledgement does not.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError, invariant } from '../errors.js'
 import { Fifo } from '../fifo.js'
 import { NumberMap } from '../number-map.js'
 import { type Entry, EntryType, type LogIndex, type MemberId, type Term } from '../types.js'
@@ -162,6 +162,7 @@ export class ForwardOutbox<Result> {
       if (typeof outcome !== 'number') {
         this.fail(command, outcome)
       } else if (outcome > appliedIndex) {
+        invariant(this.#accepted.get(outcome) === undefined, 'each forwarded command has a log index of its own')
         this.#leaveWindow(command)
         command.stage = 'accepted'
         command.index = outcome
@@ -268,6 +269,7 @@ export class ForwardOutbox<Result> {
   }
 
   #finish(command: OutboundCommand<Result>): void {
+    invariant(command.stage !== 'done', 'a forwarded command ends once')
     if (command.stage === 'sent') this.#leaveWindow(command)
     if (command.stage === 'accepted') this.#accepted.delete(command.index)
     command.stage = 'done'

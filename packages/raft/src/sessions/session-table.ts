@@ -7,6 +7,7 @@
  *   table    evictedIndex | count | session*
  *   session  id | floor | lastIndex | horizon | count | (sequence | index | term | boolean hasResult | bytes result, if it has one)*
  */
+import { invariant } from '../errors.js'
 import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
 import { ByteReader, ByteWriter } from '../wire/bytes.js'
 import type { SessionCommand } from './session-format.js'
@@ -60,7 +61,9 @@ export class SessionTable<Result> {
   }
 
   record({ session, sequence }: SessionCommand, applied: Applied<Result>): void {
-    this.#sessions.get(session)?.applied.set(sequence, applied)
+    const commands = this.#sessions.get(session)?.applied
+    invariant(commands?.has(sequence) !== true, "a session's command is applied once")
+    commands?.set(sequence, applied)
   }
 
   encode(codec: ResultCodec<Result> | null): Uint8Array {
