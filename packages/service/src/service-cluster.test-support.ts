@@ -1,5 +1,5 @@
 import { Client } from '@balsa/client'
-import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine } from '@balsa/kv'
+import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine, LocalBackend, SessionStore } from '@balsa/kv'
 import {
   asMemberId,
   type Clock,
@@ -96,6 +96,12 @@ export class ServiceCluster {
   clientOf({ replica }: TestMember): Client {
     const { clock, random } = this
     return Client.open({ endpoints: [`client:${replica.id}`], dialer: this.streams.dialer(), clock, random, crc32 })
+  }
+
+  /** A store in the member's process, as `openStore` has it. */
+  storeOn({ service }: TestMember): SessionStore {
+    const ports = { clock: this.clock, random: this.random.fork() }
+    return new SessionStore(new LocalBackend({ connect: () => service.connect(), close: async () => undefined }, ports), ports)
   }
 
   async lead({ replica }: TestMember): Promise<void> {

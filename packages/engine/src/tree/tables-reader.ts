@@ -80,7 +80,7 @@ export class TablesReader implements TableReader {
       reverse: range.reverse === true,
       left: limit,
       visit: (key, leaf, at) => {
-        if (!page.add({ key, value: this.#value(leaf, at) })) visitor.left = 0
+        if (!page.add({ key, value: this.#value(leaf, at) }) || range.isTimeUp?.() === true) visitor.left = 0
       },
     }
     this.#walk(this.roots[TABLE_INDEX[table]] ?? null, range.from, range.to, visitor)

@@ -65,6 +65,8 @@ export interface TableRange {
   readonly to: ByteString | null
   /** Highest key first. */
   readonly reverse?: boolean
+  /** For `page`: a backend that waits for a disk ends the page after any entry at which this is true, although the range has more. */
+  readonly isTimeUp?: () => boolean
 }
 
 /** What was counted of a range. */

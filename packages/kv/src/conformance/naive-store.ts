@@ -61,7 +61,7 @@ export class NaiveStore {
   compacted = 0
   timeMs = 0
   restartedAtMs: number = Infinity
-  /** The epoch of the next command. Setting it selects the expiry rules of cluster version 3. */
+  /** The epoch of the next command. Setting it selects the expiry rules of cluster version 4. */
   epoch: Epoch | null = null
   #keyClock: KeyClock | undefined
   #drawn = 0
@@ -158,6 +158,13 @@ export class NaiveStore {
     return this.leases.find((lease) => lease.id === id && this.timeMs <= lease.deadlineMs)
   }
 
+  /** An old version counts as expired unless its key lives on. */
+  #hasExpired({ key, lease, createRevision }: NaiveRecord): boolean {
+    const isOver = (id: bigint): boolean => this.epoch !== null && isKeyLease(id) && this.living(id) === undefined
+    const current = this.records[key.join()]
+    return isOver(lease) && (current?.createRevision !== createRevision || isOver(current.lease))
+  }
+
   inRange({ key, rangeEnd }: KeyRange, records: Records = this.records): NaiveRecord[] {
     const inside = (candidate: readonly number[]): boolean => {
       if (rangeEnd.length === 0) return lexical(candidate, [...key]) === 0
@@ -173,7 +180,11 @@ export class NaiveStore {
   range(request: RangeRequest, newest = this.revision): Record<string, unknown> | RefusalCode {
     if (request.revision > newest) return 'FUTURE_REVISION'
     if (request.revision > 0 && request.revision < this.compacted) return 'COMPACTED'
-    const all = this.inRange(request, request.revision === 0 ? this.records : this.past[request.revision])
+    const isHistoryCheck = ({ modRevision }: NaiveRecord): boolean =>
+      request.rangeEnd.length === 0 && request.keysOnly && !request.countOnly && modRevision === request.revision
+    const all = this.inRange(request, request.revision === 0 ? this.records : this.past[request.revision]).filter(
+      (record) => isHistoryCheck(record) || !this.#hasExpired(record),
+    )
     if (request.countOnly) return { entries: [], more: false, count: all.length }
     const passing = all.filter(
       ({ modRevision, createRevision }) =>
@@ -336,7 +347,7 @@ export class NaiveStore {
   }
 
   #holds(compare: Compare): boolean {
-    const found: (NaiveRecord | null)[] = this.inRange(compare)
+    const found: (NaiveRecord | null)[] = this.inRange(compare).filter((record) => !this.#hasExpired(record))
     return (found.length === 0 ? [null] : found).every((record) => {
       if (compare.target === 'value') return record !== null && fits(compare.result, text(record.value), text([...compare.operand]))
       if (compare.target === 'lease') return fits(compare.result, record?.lease ?? 0n, compare.operand)
@@ -376,13 +387,14 @@ export class NaiveStore {
   #runStep(draft: Draft, before: number, step: Step): Record<string, unknown> {
     if (step.type === 'nested') return { type: 'txn', outcome: this.#run(draft, before, step.path) }
     if (step.type === 'range') {
-      const seen = Object.assign(new NaiveStore(), this, step.request.revision === 0 ? { records: draft.records } : {})
+      const seen = Object.assign(new NaiveStore(), this, { records: draft.records })
       return { type: 'range', ...(seen.range(step.request, before) as Record<string, unknown>) }
     }
     const present = draft.records[step.key.join()]
     if (step.type === 'delete') {
-      const found = this.inRange(step, draft.records)
-      for (const { key } of found) draft.delete(key)
+      const stored = this.inRange(step, draft.records)
+      const found = stored.filter((record) => !this.#hasExpired(record))
+      for (const { key } of stored) draft.delete(key)
       return { type: 'delete', deleted: found.length, previous: step.previous ? found.map((record) => shown(record, false)) : [] }
     }
     const value = step.type === 'append' ? [...(present?.value ?? []), ...step.value] : [...(step.value ?? present?.value ?? [])]

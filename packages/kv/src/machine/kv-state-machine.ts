@@ -4,7 +4,7 @@ import { Guard } from '../auth/guard.js'
 import type { Backend, BackendDisk, WriteBatch } from '../backend/backend.js'
 import { keyToString } from '../backend/byte-string.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { type Command, refusalOf, requiredVersion, type TxnCommand, type WriteCommand, type WriteStamp } from '../model/command.js'
+import { type Command, refusalOf, requiredVersion, type WriteCommand, type WriteStamp } from '../model/command.js'
 import { CommandBatch, type DecodedEntry } from './command-batch.js'
 import { durableState } from './durable-state.js'
 import { type HashMark, HashMarks } from './hash-marks.js'
@@ -35,10 +35,11 @@ import { MvccStore, type StoreWrites } from '../mvcc/mvcc-store.js'
 import { STEP_KEYS } from '../mvcc/execute-txn.js'
 import { operationsIn } from '../mvcc/txn.js'
 import { isHeavy, keysInRanges, mayBeHeavy } from '../mvcc/txn-weight.js'
-import { Pacing } from '../scheduling/pacing.js'
+import { paced, Pacing } from '../scheduling/pacing.js'
 import { type CommandResult, hashResult, keptResult, type RefusalCode } from '../model/result.js'
 import { SessionTable } from './sessions.js'
 import { takenOrNot } from './sliced-reads.js'
+import { timedSteps } from '../scheduling/step-timer.js'
 import type { Steps } from '../scheduling/steps.js'
 import { decodeSnapshot, encodeSnapshot } from './snapshot-codec.js'
 import { StateHash } from './state-hash.js'
@@ -283,8 +284,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(this.#backend, command, timeMs, this.#mostKeys, cluster)
   }
 
-  #isLongTxn(command: Command | null): command is TxnCommand {
-    return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#mostKeys, this.clusterVersion)
+  #isLongTxn(command: Command | null): boolean {
+    return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#mostKeys, this.clusterVersion, this.#pacing.stepTimer())
   }
 
   /** About how many keys it would look at or change if it were applied now. To count ends somewhere above `most`. */
@@ -304,8 +305,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#held = { timeMs, sessions: size, sessionResults: results, isClock: command?.type === 'clock' }
     const { batch, writes, changed, commit } = this.#store.begin(entry.index)
     const steps = this.#applySteps(batch, writes, entry, command)
-    let next = steps.next()
-    for (; next.done !== true; next = steps.next()) {
+    const step = timedSteps(steps, (writes.reader.timer = this.#pacing.stepTimer()))
+    let next = step()
+    for (; next.done !== true; next = step()) {
       const pausing = pause()
       if (pausing !== null) await pausing
     }
@@ -334,13 +336,13 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   query(query: KvQuery): KvAnswer {
     switch (query.type) {
       case 'get':
-        return { type: 'get', revision: this.#store.revision, record: this.#store.get(query.key) ?? null }
+        return this.#reads.get(query, this.timeMs)
       case 'range':
-        return this.#reads.range(query)
+        return this.#reads.range(query, this.timeMs)
       case 'scan':
         return { type: 'scan', answer: takenOrNot(this.scan(query)) }
       case 'txn':
-        return { type: 'txn', answer: takenOrNot(this.#reads.txn(query)) }
+        return { type: 'txn', answer: takenOrNot(this.#reads.txn(query, this.timeMs)) }
       case 'lease':
         return this.#reads.lease(query, this.timeMs, (this.#clock?.now() ?? 0) - this.#timeSeenAtMs)
       case 'leases':
@@ -352,7 +354,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   /** As the query, for ranges of any size: nobody else has to wait for it. */
   scan(query: ScanQuery): Promise<RangeAnswer> {
-    return this.#reads.scan(query)
+    return this.#reads.scan(query, this.timeMs)
   }
 
   #stats(): KvStats {
@@ -435,7 +437,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       revision: () => this.#store.revision,
       compactedRevision: () => this.#store.compactedRevision,
     }
-    return new WatchHub(source, { ...limits, journal: this.#journal, defer: clock === null ? null : (callback) => clock.defer(callback) })
+    const defer = clock === null ? null : (callback: () => void) => clock.defer(callback)
+    return new WatchHub(source, { ...limits, journal: this.#journal, defer, timer: this.#pacing.stepTimer() })
   }
 
   isWatched(): boolean {
@@ -465,13 +468,14 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#enterEpoch(writes, entry, command)
     yield* writes.prepareInSteps(this.#sessions.timeMs, command, stepKeys)
     if (command === null) return refused('INVALID')
-    if (command.type !== 'leaseRevoke' && !this.#isLongTxn(command)) return this.#execute(writes, command, entry.index)
+    if (command.type !== 'leaseRevoke' && command.type !== 'txn') return this.#execute(writes, command, entry.index)
     const refusal = this.#guarded(writes, command)
     if (refusal !== null) return refused(refusal)
     const { stamp } = command
     const answered = this.#answered(stamp)
     if (answered !== null) return answered
-    const result = yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys)
+    const invalid = refusalOf(command, writes.cluster.version)
+    const result = invalid === null ? yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys) : refused(invalid.code)
     if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
     return result
   }
@@ -580,13 +584,5 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     const clock = this.#clock
     if (isTurnOver === undefined || clock === null) return this.#pacing.pacer(LONG_COMMAND_SLICE_MS)
     return () => (isTurnOver() ? new Promise((resolve) => clock.defer(resolve)) : null)
-  }
-}
-
-async function* paced(chunks: Iterable<Uint8Array>, pause: () => Promise<void> | null): AsyncGenerator<Uint8Array, void, undefined> {
-  for (const chunk of chunks) {
-    yield chunk
-    const pausing = pause()
-    if (pausing !== null) await pausing
   }
 }

@@ -4,6 +4,7 @@ import { ReadElsewhere } from '../backend/read-through.js'
 import type { QueryCaller } from '../model/kv-queries.js'
 import { VersionReader } from '../mvcc/reader.js'
 import type { Pacing } from '../scheduling/pacing.js'
+import { timedSteps } from '../scheduling/step-timer.js'
 import type { Steps } from '../scheduling/steps.js'
 
 /**
@@ -18,16 +19,17 @@ export async function readInSlices<Result>(
   caller?: QueryCaller,
 ): Promise<Result> {
   const tables = new ReadElsewhere(backend)
-  const steps = read(new VersionReader(tables))
+  const timer = pacing.stepTimer()
+  const step = timedSteps(read(new VersionReader(tables, timer)), timer)
   const turn = pacing.turnToBegin()
-  const first = turn === null ? pacing.begin(() => steps.next()) : null
+  const first = turn === null ? pacing.begin(step) : null
   if (first?.done === true) return first.value
   const snapshot = backend.snapshot()
   tables.goOnIn(snapshot)
   try {
     if (turn !== null) await turn
     const pause = pacing.pacer()
-    for (let next = steps.next(); ; next = steps.next()) {
+    for (let next = step(); ; next = step()) {
       if (next.done === true) return next.value
       const pausing = pause()
       if (pausing === null) continue

@@ -1,13 +1,29 @@
 import { hasRule } from '@balsa/raft/internal'
-import type { LeaseAnswer, LeaseQuery, QueryCaller, RangeAnswer, RangeQuery, ScanQuery, TxnQuery, TxnReading } from '../model/kv-queries.js'
+import { isKeyLease } from '../model/lease-ids.js'
+import { keyToString } from '../backend/byte-string.js'
+import { Expiry } from '../mvcc/expiry.js'
+import { decodeHead } from '../mvcc/record.js'
+import type {
+  GetAnswer,
+  GetQuery,
+  LeaseAnswer,
+  LeaseQuery,
+  ReadTime,
+  QueryCaller,
+  RangeAnswer,
+  RangeQuery,
+  ScanQuery,
+  TxnQuery,
+  TxnReading,
+} from '../model/kv-queries.js'
 import { pageOfLeaseKeys } from '../mvcc/lease-pages.js'
 import { expiryMs, leaseOf } from '../mvcc/leases.js'
 import type { MvccStore } from '../mvcc/mvcc-store.js'
 import { PageCounts } from '../mvcc/page-counts.js'
-import { type RangeRequest, RangeScan, revisionToScan } from '../mvcc/range.js'
+import { boundsOf, type KeyRange, type RangeRequest, RangeScan, revisionToScan, type ScanOptions } from '../mvcc/range.js'
 import { readTxn } from '../mvcc/read-txn.js'
 import type { VersionReader } from '../mvcc/reader.js'
-import { txnRefusal } from '../mvcc/txn.js'
+import { keyRefusal, type Txn, txnRefusal } from '../mvcc/txn.js'
 import type { Pacing } from '../scheduling/pacing.js'
 import { readInSlices } from './sliced-reads.js'
 import type { Steps } from '../scheduling/steps.js'
@@ -22,7 +38,7 @@ const SMALL_READ_BYTES = 8 * 1024 * 1024
 /** Reports the heap that a read holds now. False means that it must give up. */
 type Hold = (heapBytes: number) => boolean
 
-/** Range, transaction and lease queries on the applied state. */
+/** Queries on the applied state. Each takes `timeMs`, the cluster time of the last command, and hides the keys that have expired by then. */
 export class StoreReads {
   readonly #store: MvccStore
   readonly #pacing: Pacing
@@ -51,55 +67,132 @@ export class StoreReads {
     }
   }
 
-  range({ request, maxBytes }: RangeQuery): RangeAnswer {
+  /** The time as of which a read of these ranges hides expired keys. */
+  #timeFor(ranges: () => readonly KeyRange[], timeMs: number, time: ReadTime | undefined): number {
+    if (time === undefined || time.startMs <= timeMs) return timeMs
+    const { backend, counters } = this.#store
+    const expiry = Expiry.at(backend, counters.cluster, timeMs)
+    if (expiry?.hasExpiringKeys !== true) return timeMs
+    const all = ranges()
+    const expires = ({ key, rangeEnd }: KeyRange): boolean => {
+      const stored = rangeEnd.length > 0 || keyRefusal(key) !== null ? undefined : backend.get('current', keyToString(key))
+      return stored !== undefined && expiry.endsBy(decodeHead(stored).lease, time.startMs)
+    }
+    // Several keys are not looked up here, where nothing can interrupt the work.
+    const [only] = all
+    const isUndecided = all.length === 1 && only?.rangeEnd.length === 0 ? expires(only) : expiry.expiresIn(all.map(boundsOf), time.startMs)
+    return isUndecided ? decided(time) : timeMs
+  }
+
+  #hasExpired(lease: bigint, timeMs: number, time: ReadTime | undefined): boolean {
+    const expiry = isKeyLease(lease) ? Expiry.at(this.#store.backend, this.#store.counters.cluster, timeMs) : null
+    if (expiry === null) return false
+    if (time === undefined || !expiry.endsBy(lease, time.startMs)) return expiry.hides(lease)
+    time.onUndecided()
+    return true
+  }
+
+  get({ key, time }: GetQuery, timeMs: number): GetAnswer {
+    const record = this.#store.get(key)
+    const isAbsent = record === undefined || this.#hasExpired(record.lease, timeMs, time)
+    return { type: 'get', revision: this.#store.revision, record: isAbsent ? null : record }
+  }
+
+  range({ request, maxBytes, time }: RangeQuery, timeMs: number): RangeAnswer {
     const { revision, reader } = this.#store
     const refusal = this.#store.revisionRefusal(request.revision)
     if (refusal !== null) return { type: 'range', revision, refusal, result: null }
-    const scan = this.#scanOf(reader, request, maxBytes)
+    const expiry = Expiry.at(
+      reader.tables,
+      this.#store.counters.cluster,
+      this.#timeFor(() => [request], timeMs, time),
+    )
+    const scan = this.#scanOf(reader, request, maxBytes, { expiry })
     while (!scan.step(SCAN_STEP_KEYS)) continue
     return rangeAnswer(revision, scan)
   }
 
-  #scanOf(reader: VersionReader, request: RangeRequest, maxBytes: number, knownCount: number | null = null): RangeScan {
+  #scanOf(reader: VersionReader, request: RangeRequest, maxBytes: number, options: ScanOptions): RangeScan {
     const revision = revisionToScan(request.revision, this.#store.revision)
-    return new RangeScan(reader, request, revision, maxBytes, this.#maxSortBytes, knownCount)
+    return new RangeScan(reader, request, revision, maxBytes, this.#maxSortBytes, options)
   }
 
   /** As the query, for ranges of any size: nobody else has to wait for it. */
-  async scan({ request, maxBytes, visit, caller }: ScanQuery): Promise<RangeAnswer> {
+  scan(query: ScanQuery, timeMs: number): Promise<RangeAnswer> {
+    return this.#scan(
+      query,
+      this.#timeFor(() => [query.request], timeMs, query.time),
+    )
+  }
+
+  async #scan({ request, maxBytes, visit, caller, includesExpired = false }: ScanQuery, timeMs: number): Promise<RangeAnswer> {
     const { revision } = this.#store
+    const { cluster } = this.#store.counters
     const refusal = this.#store.revisionRefusal(request.revision)
     if (refusal !== null) return { type: 'range', revision, refusal, result: null }
     const at = request.revision === 0 ? revision : request.revision
-    const known = this.#pageCounts.find(at, request)
-    const steps = (reader: VersionReader, hold: Hold) => toItsEnd(this.#scanOf(reader, request, maxBytes, known), hold, visit)
+    const knownCount = this.#pageCounts.find(at, request)
+    const steps = (reader: VersionReader, hold: Hold) => {
+      const expiry = includesExpired ? null : Expiry.at(reader.tables, cluster, timeMs)
+      return toItsEnd(this.#scanOf(reader, request, maxBytes, { knownCount, expiry }), hold, visit)
+    }
     const scan = await this.#inSlices(steps, caller)
-    if (scan?.isTooLarge === false) this.#pageCounts.note(at, request, scan)
+    if (scan?.isTooLarge === false && !includesExpired) this.#pageCounts.note(at, request, scan)
     return rangeAnswer(revision, scan)
   }
 
-  async txn({ txn, found, caller }: TxnQuery): Promise<TxnReading> {
+  txn(query: TxnQuery, timeMs: number): Promise<TxnReading> {
+    const refusal = txnRefusal(query.txn, this.#store.counters.cluster.version)
+    if (refusal !== null) return Promise.resolve({ revision: this.#store.revision, refusal: refusal.code, outcome: null })
+    return this.#txn(
+      query,
+      this.#timeFor(() => rangesIn(query.txn), timeMs, query.time),
+    )
+  }
+
+  async #txn({ txn, found, caller }: TxnQuery, timeMs: number): Promise<TxnReading> {
     const { revision, compactedRevision } = this.#store
-    const refusal = txnRefusal(txn, this.#store.counters.cluster.version)
-    if (refusal !== null) return { revision, refusal: refusal.code, outcome: null }
+    const { cluster } = this.#store.counters
     const steps = (reader: VersionReader, hold: Hold) =>
-      readTxn(reader, { revision, compactedRevision }, txn, SCAN_STEP_KEYS, this.#maxSortBytes, found, hold)
+      readTxn(
+        reader,
+        { revision, compactedRevision },
+        txn,
+        SCAN_STEP_KEYS,
+        this.#maxSortBytes,
+        found,
+        hold,
+        Expiry.at(reader.tables, cluster, timeMs),
+      )
     const outcome = await this.#inSlices(steps, caller)
     return typeof outcome === 'string' ? { revision, refusal: outcome, outcome: null } : { revision, refusal: null, outcome }
   }
 
-  /** `timeMs` is the cluster time of the last command, and `idleMs` the local time that has passed since. */
-  lease({ lease: id, withKeys, keysFrom }: LeaseQuery, timeMs: number, idleMs: number): LeaseAnswer {
+  /** `idleMs` is the local time that has passed since the last command. */
+  lease({ lease: id, withKeys, keysFrom, time }: LeaseQuery, timeMs: number, idleMs: number): LeaseAnswer {
     const { backend, revision, counters } = this.#store
     const found = leaseOf(backend, id)
     // From cluster version 2, an overdue lease is reported until its keys are gone.
     if (found === undefined || (!hasRule(counters.cluster.version, 'atomicLeaseExpiry') && timeMs > found.deadlineMs))
       return { type: 'lease', revision, lease: null }
-    const page = withKeys ? pageOfLeaseKeys(backend, id, keysFrom) : { keys: [], more: false }
+    const page = withKeys && !this.#hasExpired(id, timeMs, time) ? pageOfLeaseKeys(backend, id, keysFrom) : { keys: [], more: false }
     const remainingMs = Math.max(0, expiryMs(found, counters.cluster) - timeMs - Math.floor(idleMs))
     return { type: 'lease', revision, lease: { ttlMs: found.ttlMs, remainingMs, ...page } }
   }
 }
+
+function decided(time: ReadTime): number {
+  time.onUndecided()
+  return time.startMs
+}
+
+const rangesIn = ({ compares, success, failure }: Txn): KeyRange[] => [
+  ...compares,
+  ...[...success, ...failure].flatMap((operation) => {
+    if (operation.type === 'txn') return rangesIn(operation.txn)
+    return operation.type === 'range' ? [operation.request] : []
+  }),
+]
 
 function* toItsEnd(scan: RangeScan, hold: Hold, visit?: ScanQuery['visit']): Steps<RangeScan | null> {
   for (let isOver = false; !isOver; ) {

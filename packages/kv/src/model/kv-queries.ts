@@ -7,7 +7,20 @@ import type { KeyEntry, KeyRecord } from '../mvcc/record.js'
 import type { Txn } from '../mvcc/txn.js'
 import type { RefusalCode } from './result.js'
 
-export interface GetQuery {
+/** The state knows only the time of the last log entry. This tells a query that the present may be later. */
+export interface ReadTime {
+  /** The cluster time at which the read started, or an upper bound. */
+  readonly startMs: number
+  /** Called first if a key of the read may expire between the two times. If it does not throw, the read hides keys as of `startMs`. */
+  onUndecided(): void
+}
+
+interface TimedQuery {
+  /** Default: the time of the last log entry is the present. */
+  readonly time?: ReadTime | undefined
+}
+
+export interface GetQuery extends TimedQuery {
   readonly type: 'get'
   readonly key: Uint8Array
 }
@@ -24,7 +37,7 @@ export interface QueryCaller {
   working?(): void
 }
 
-export interface RangeQuery {
+export interface RangeQuery extends TimedQuery {
   readonly type: 'range'
   readonly request: RangeRequest
   /**
@@ -36,7 +49,7 @@ export interface RangeQuery {
 }
 
 /** As `range`, but answered in slices on the state of the moment when it is asked: for ranges of any size. */
-export interface ScanQuery {
+export interface ScanQuery extends TimedQuery {
   readonly type: 'scan'
   readonly request: RangeRequest
   readonly maxBytes: number
@@ -44,11 +57,13 @@ export interface ScanQuery {
    * Given the entries by and by, in the order of keys, instead of the answer having them: for whoever looks at very many, and keeps none.
    */
   readonly visit?: (entries: readonly KeyEntry[]) => void
+  /** For a result that must depend on the revision alone, such as a hash that members compare. */
+  readonly includesExpired?: boolean
   readonly caller?: QueryCaller | undefined
 }
 
 /** A transaction that writes nothing, on the state of the moment when it is asked; large ones are answered in slices. */
-export interface TxnQuery {
+export interface TxnQuery extends TimedQuery {
   readonly type: 'txn'
   readonly txn: Txn
   /** Told by and by how many bytes more its answer takes. What it throws ends the work, and is the answer. */
@@ -56,7 +71,7 @@ export interface TxnQuery {
   readonly caller?: QueryCaller | undefined
 }
 
-export interface LeaseQuery {
+export interface LeaseQuery extends TimedQuery {
   readonly type: 'lease'
   readonly lease: bigint
   readonly withKeys: boolean

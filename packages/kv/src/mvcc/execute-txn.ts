@@ -7,10 +7,11 @@
  */
 import { hasRule } from '@balsa/raft/internal'
 import type { Counters } from './counters.js'
+import { Expiry } from './expiry.js'
 import { livingLease } from './leases.js'
 import { MAX_READ_WRITE_OVERLAPS, PlannedWrites } from './planned-writes.js'
 import { boundsOf, ENTRY_BYTES, type KeyRange, type RangeRequest, type RangeResult, RangeScan, revisionToScan } from './range.js'
-import type { VersionReader } from './reader.js'
+import { VersionReader } from './reader.js'
 import { decodeRecord, type KeyEntry, type KeyRecord } from './record.js'
 import {
   type AppendOperation,
@@ -22,6 +23,7 @@ import {
   type TxnOperation,
 } from './txn.js'
 import { isRanged } from './txn-weight.js'
+import { PAGE_KEYS } from './walks.js'
 import type { VersionWriter } from './writer.js'
 import { type ByteString, compareBytes, keyToString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
@@ -66,6 +68,8 @@ export interface TxnContext {
 export interface Path {
   readonly succeeded: boolean
   readonly steps: readonly Step[]
+  /** Which keys its ranges skip. */
+  readonly expiry: Expiry | null
 }
 
 type Step = { readonly type: 'txn'; readonly path: Path } | Exclude<TxnOperation, { readonly type: 'txn' }>
@@ -78,7 +82,8 @@ const COUNT_STEP_KEYS = 4096
 /** Decides and checks. A code = refused, nothing has changed. */
 export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): Steps<Path | RefusalCode> {
   const { keys, dataBytes, cluster } = context.counters
-  const sight: Sight = { bytes: MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys + dataBytes, spareBytes: MAX_SEEN_BYTES }
+  const expiry = hasRule(cluster.version, 'hiddenExpiredKeys') ? new Expiry(reader.tables, cluster, context.timeMs) : null
+  const sight: Sight = { bytes: MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys + dataBytes, spareBytes: MAX_SEEN_BYTES, expiry }
   const path = yield* choosePath(reader, txn, context.stepKeys, sight)
   if (sight.bytes < 0) return 'TOO_LARGE'
   // Single keys are never so many, and most stores do not have so many: then nobody has to count.
@@ -106,7 +111,11 @@ interface Sight {
   bytes: number
   /** For ranges of which nobody has counted what they cost at least. */
   spareBytes: number
+  readonly expiry: Expiry | null
 }
+
+const unlessExpired = (record: KeyRecord | undefined, expiry: Expiry | null): KeyRecord | undefined =>
+  record !== undefined && expiry?.hides(record.lease) === true ? undefined : record
 
 /** Which branches the state takes; any, when that is more than it may look at. */
 export function* choosePath(reader: VersionReader, txn: Txn, stepKeys: number, sight: Sight): Steps<Path> {
@@ -115,14 +124,14 @@ export function* choosePath(reader: VersionReader, txn: Txn, stepKeys: number, s
     const compare = txn.compares[at] as Compare
     succeeded =
       compare.rangeEnd.length === 0
-        ? holdsFor(compare, reader.current(keyToString(compare.key)))
+        ? holdsFor(compare, unlessExpired(reader.current(keyToString(compare.key)), sight.expiry))
         : yield* holdsForAll(reader, compare, stepKeys, sight)
     if (reader.endsStep()) yield
   }
   const steps: Step[] = []
   for (const operation of succeeded ? txn.success : txn.failure)
     steps.push(operation.type === 'txn' ? { type: 'txn', path: yield* choosePath(reader, operation.txn, stepKeys, sight) } : operation)
-  return { succeeded, steps }
+  return { succeeded, steps, expiry: sight.expiry }
 }
 
 function* holdsForAll(reader: VersionReader, compare: Compare, stepKeys: number, sight: Sight): Steps<boolean> {
@@ -131,10 +140,11 @@ function* holdsForAll(reader: VersionReader, compare: Compare, stepKeys: number,
     for (const key of keys) {
       const record = reader.current(key)
       sight.bytes -= SEEN_KEY_BYTES + (record?.valueBytes ?? 0)
-      if (sight.bytes < 0 || !holdsFor(compare, record)) return false
+      const isShown = unlessExpired(record, sight.expiry) !== undefined
+      if (sight.bytes < 0 || (isShown && !holdsFor(compare, record))) return false
+      found ||= isShown
       if (reader.endsStep()) yield
     }
-    found ||= keys.length > 0
     yield
   }
   return found || holdsFor(compare, undefined)
@@ -221,15 +231,17 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
   // With a revision it does not see what this transaction writes.
   const planned = request.revision === 0 ? budget.planned : new PlannedWrites()
   const revision = revisionToScan(request.revision, context.counters.revision)
+  const hasFixedPages = request.sortTarget !== 'key'
   const scan = new RangeScan(
-    planned.untouched(reader, request),
+    planned.untouched(hasFixedPages ? new VersionReader(reader.tables) : reader, request),
     { ...request, counted: false },
     revision,
     budget.bytes + 1,
     budget.sortBytes,
+    { expiry: budget.sight.expiry, hasFixedPages },
   )
   if (planned.overlaps > MAX_READ_WRITE_OVERLAPS) return 'TOO_LARGE'
-  while (!scan.step(context.stepKeys) && scan.seenBytes <= budget.sight.bytes) {
+  while (!scan.step(hasFixedPages ? Math.min(context.stepKeys, PAGE_KEYS) : context.stepKeys) && scan.seenBytes <= budget.sight.bytes) {
     // Only the size matters here.
     scan.takeFound()
     yield
@@ -299,8 +311,10 @@ function* checkDelete(reader: VersionReader, { stepKeys }: TxnContext, step: Del
 function* chargeRange(reader: VersionReader, step: DeleteOperation, budget: Budget, stepKeys: number): Steps<void> {
   for (const keys of pagesOf(reader, step, stepKeys)) {
     for (const key of keys) {
-      budget.bytes -= key.length + (reader.current(key)?.valueBytes ?? 0) + ENTRY_BYTES + budget.entryBytes
+      const record = unlessExpired(reader.current(key), budget.sight.expiry)
+      if (record !== undefined) budget.bytes -= key.length + record.value.length + ENTRY_BYTES + budget.entryBytes
       if (budget.bytes < 0) return
+      if (reader.endsStep()) yield
     }
     yield
   }
@@ -320,8 +334,8 @@ export function* runPath(versions: VersionWriter, path: Path, stepKeys: number, 
     if (step.type === 'put') responses.push(runPut(versions, step, leaseFor))
     else if (step.type === 'append') responses.push(runAppend(versions, step))
     else if (step.type === 'txn') responses.push({ type: 'txn', outcome: yield* runPath(versions, step.path, stepKeys, leaseFor) })
-    else if (step.type === 'delete') responses.push({ type: 'delete', ...(yield* deleteRange(versions, step, stepKeys)) })
-    else responses.push({ type: 'range', ...(yield* runRange(versions, step.request, stepKeys)) })
+    else if (step.type === 'delete') responses.push({ type: 'delete', ...(yield* deleteRange(versions, step, stepKeys, path.expiry)) })
+    else responses.push({ type: 'range', ...(yield* runRange(versions, step.request, stepKeys, path.expiry)) })
     if (versions.reader.endsStep() || responses.length % stepKeys === 0) yield
   }
   return { succeeded: path.succeeded, responses }
@@ -332,9 +346,9 @@ function runAppend(versions: VersionWriter, step: AppendOperation): OperationOut
   return { type: 'put', record: withoutValue(record), valueBytes, previous: null }
 }
 
-function* runRange(versions: VersionWriter, request: RangeRequest, stepKeys: number): Steps<RangeResult> {
+function* runRange(versions: VersionWriter, request: RangeRequest, stepKeys: number, expiry: Expiry | null): Steps<RangeResult> {
   if (request.revision !== 0) versions.flushHistory()
-  const scan = new RangeScan(versions.reader, request, atRevision(request.revision))
+  const scan = new RangeScan(versions.reader, request, atRevision(request.revision), Infinity, Infinity, { expiry })
   while (!scan.step(stepKeys)) yield
   yield
   return scan.result()
@@ -360,20 +374,24 @@ const withoutValue = ({ createRevision, modRevision, version, lease }: Omit<KeyR
   lease,
 })
 
-/** In the order of the keys. */
+/** In the order of the keys. Expired keys are deleted too, but not reported. */
 function* deleteRange(
   versions: VersionWriter,
   operation: DeleteOperation,
   stepKeys: number,
+  expiry: Expiry | null,
 ): Steps<{ readonly deleted: number; readonly previous: readonly KeyEntry[] }> {
   const previous: KeyEntry[] = []
   let deleted = 0
+  let expired = 0
   let last: ByteString | undefined
   for (const keys of pagesOf(versions.reader, operation, stepKeys)) {
     for (const key of keys) {
       const removed = versions.remove(key, operation.previous)
       if (versions.reader.endsStep()) yield
-      if (!operation.previous || removed === undefined) continue
+      const hasExpired = removed !== undefined && expiry?.hides(removed.previous.lease) === true
+      if (hasExpired) expired += 1
+      if (!operation.previous || removed === undefined || hasExpired) continue
       previous.push({ key, ...withoutValue(removed.previous), value: decodeRecord(removed.stored).value })
     }
     deleted += keys.length
@@ -381,5 +399,5 @@ function* deleteRange(
     yield
   }
   if (deleted >= stepKeys) versions.emptied(boundsOf(operation).from, `${last}\0`)
-  return { deleted, previous }
+  return { deleted: deleted - expired, previous }
 }

@@ -215,6 +215,10 @@ export class StoreWrites {
     return this.#batch
   }
 
+  get reader(): VersionReader {
+    return this.#versions.reader
+  }
+
   get cluster(): ClusterState {
     return this.#counters.cluster
   }

@@ -26,7 +26,7 @@ export class PageCounts {
   /** `scan` has come to its result at `revision`. */
   note(revision: number, request: RangeRequest, scan: RangeScan): void {
     const { more, count } = scan.result()
-    if (count === null || request.rangeEnd.length === 0) return
+    if (count === null || request.rangeEnd.length === 0 || scan.dependsOnTime) return
     const { from, to } = boundsOf(request)
     this.#set(revision, from, to, count)
     const { keys, lastKey } = scan.extent

@@ -56,7 +56,7 @@ export class PlannedWrites {
     this.#sort()
     const gaps = this.#touched.slice(...overlapping(this.#touched, boundsOf(range)))
     this.overlaps += gaps.length
-    return gaps.length === 0 ? reader : new VersionReader(new Untouched(reader.tables, gaps))
+    return gaps.length === 0 ? reader : new VersionReader(new Untouched(reader.tables, gaps), reader.timer)
   }
 
   #sort(): void {
@@ -93,7 +93,10 @@ class Untouched implements TableReader {
 
   page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
     const page = new Page(limit, mostBytes)
-    for (const part of this.#partsOf(range)) if (page.addAll(this.#tables.page(table, part, page.entriesLeft, page.bytesLeft)).isFull) break
+    for (const part of this.#partsOf(range)) {
+      page.addAll(this.#tables.page(table, part, page.entriesLeft, page.bytesLeft))
+      if (page.isFull || (page.entries.length > 0 && range.isTimeUp?.() === true)) break
+    }
     return page.entries
   }
 

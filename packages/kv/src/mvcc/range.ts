@@ -1,10 +1,10 @@
-import { PAGE_BYTES } from '../backend/page.js'
-import type { TableEntry, TableRange } from '../backend/backend.js'
 import { type ByteString, bytesEqual, compareBytes, keyToString } from '../backend/byte-string.js'
 import { ENTRY_HEAP_BYTES, SEEN_KEY_BYTES } from '../model/limits.js'
+import type { Expiry } from './expiry.js'
 import type { VersionReader } from './reader.js'
-import { decodeRecord, type KeyEntry, type KeyRecord, type StoredRecord } from './record.js'
+import type { KeyEntry } from './record.js'
 import { SortedEntries } from './sorted-entries.js'
+import { CurrentWalk, PAGE_KEYS, PastWalk, SingleKey, UnexpiredWalk, type Walk } from './walks.js'
 
 export const SORT_TARGETS = ['key', 'version', 'createRevision', 'modRevision', 'value'] as const
 /** A field by which a range can be sorted. */
@@ -82,10 +82,18 @@ export const isFiltered = (request: RangeRequest): boolean =>
 /** What a scan is told: null = the living keys, which are quicker to read. `present`: revision of the store. */
 export const revisionToScan = (asked: number, present: number): number | null => (asked === 0 || asked === present ? null : asked)
 
-const PAGE_KEYS = 64
 /** What an entry takes in an answer beside key and value, at most. */
 export const ENTRY_BYTES = 48
 const COUNT_STEP = 4096
+
+export interface ScanOptions {
+  /** The keys at that revision have been counted already. */
+  readonly knownCount?: number | null
+  /** Which keys to leave out. Default: none. */
+  readonly expiry?: Expiry | null
+  /** For a sorted scan whose refusal is replicated: `maxHeldBytes` is checked after each page. Its reader must have no timer. */
+  readonly hasFixedPages?: boolean
+}
 
 /**
  * One range, done in steps of bounded work: `step` looks at so many keys at most, fewer of large values, and says whether it has
@@ -121,8 +129,7 @@ export class RangeScan {
 
   /**
    * `revision` null = now. In the order of keys the answer is cut, with `more`, behind the entry that brings it to `maxBytes`. In another
-   * order it is too large when it takes more, or when what has to be held for it takes more than `maxHeldBytes` of memory. `knownCount`:
-   * somebody has counted the keys at that revision already.
+   * order it is too large when it takes more, or when what has to be held for it takes more than `maxHeldBytes` of memory.
    */
   constructor(
     reader: VersionReader,
@@ -130,7 +137,7 @@ export class RangeScan {
     revision: number | null,
     maxBytes: number = Number.POSITIVE_INFINITY,
     maxHeldBytes: number = Number.POSITIVE_INFINITY,
-    knownCount: number | null = null,
+    { knownCount = null, expiry = null, hasFixedPages = false }: ScanOptions = {},
   ) {
     this.#reader = reader
     this.#request = request
@@ -140,16 +147,19 @@ export class RangeScan {
     this.#filtered = isFiltered(request)
     this.#maxBytes = maxBytes
     this.#maxHeldBytes = maxHeldBytes
-    this.#walk = request.rangeEnd.length === 0 ? new SingleKey(reader, keyToString(request.key), revision) : this.#walkOf(reader, revision)
+    const walk = this.#walkOf(reader, revision, hasFixedPages)
+    const showsAll = expiry === null || isHistoryCheck(reader, request)
+    this.#walk = showsAll ? walk : new UnexpiredWalk(walk, expiry, revision !== null, reader.timer)
     if (request.countOnly) this.#countRest(0)
   }
 
-  #walkOf(reader: VersionReader, revision: number | null): Walk {
+  #walkOf(reader: VersionReader, revision: number | null, hasFixedPages: boolean): Walk {
     const request = this.#request
+    if (request.rangeEnd.length === 0) return new SingleKey(reader, keyToString(request.key), revision)
     const isSorted = this.#sorted !== null
     const reverse = request.descending && !isSorted && !request.countOnly
     const { from, to } = boundsOf(request)
-    if (revision !== null) return new PastWalk(reader, from, to, reverse, revision)
+    if (revision !== null) return new PastWalk(reader, { from, to, reverse }, revision, hasFixedPages)
     const pageKeys = request.limit > 0 && !isSorted && !this.#filtered ? Math.min(PAGE_KEYS, request.limit + 1) : PAGE_KEYS
     return new CurrentWalk(reader, from, to, reverse, pageKeys)
   }
@@ -157,6 +167,11 @@ export class RangeScan {
   /** There is no result. */
   get isTooLarge(): boolean {
     return this.#tooLarge
+  }
+
+  /** Whether the same scan at the same revision may count fewer keys later, because some expire. */
+  get dependsOnTime(): boolean {
+    return this.#walk instanceof UnexpiredWalk && this.#walk.dependsOnTime
   }
 
   /** What the entries of the answer take. */
@@ -310,6 +325,15 @@ export class RangeScan {
   }
 }
 
+/**
+ * A client without epochs checks that a member has its history by asking for one write, without the value, at that write's revision. It takes
+ * an empty result for another cluster.
+ */
+function isHistoryCheck(reader: VersionReader, { key, rangeEnd, revision, keysOnly, countOnly }: RangeRequest): boolean {
+  if (rangeEnd.length > 0 || revision === 0 || !keysOnly || countOnly) return false
+  return reader.at(keyToString(key), revision)?.modRevision === revision
+}
+
 const withoutValue = (entry: KeyEntry): KeyEntry => ({ ...entry, value: EMPTY })
 
 const answerBytes = ({ key, value }: KeyEntry, keysOnly: boolean): number => key.length + (keysOnly ? 0 : value.length) + ENTRY_BYTES
@@ -321,162 +345,4 @@ function orderOf({ sortTarget, descending }: RangeRequest): (a: KeyEntry, b: Key
   if (sortTarget === 'key') return byKey
   if (sortTarget === 'value') return (a, b) => sign * compareBytes(a.value, b.value) || byKey(a, b)
   return (a, b) => sign * (a[sortTarget] - b[sortTarget]) || byKey(a, b)
-}
-
-/** Goes through the living keys of a range in order, once. */
-interface Walk {
-  /** The living ones of the next keys, PAGE_KEYS at most; null = the end. */
-  next(): readonly KeyEntry[] | null
-  /** Counts on from where `next` is, about `most` keys; null = the end. */
-  count(most: number): number | null
-}
-
-const entryOf = (key: ByteString, record: KeyRecord): KeyEntry => ({
-  key,
-  createRevision: record.createRevision,
-  modRevision: record.modRevision,
-  version: record.version,
-  lease: record.lease,
-  value: record.value,
-})
-
-/** What most ranges ask for. To read one key costs much less than to look for the first ones of a range. */
-class SingleKey implements Walk {
-  readonly #reader: VersionReader
-  readonly #key: ByteString
-  readonly #revision: number | null
-  #isOver = false
-
-  constructor(reader: VersionReader, key: ByteString, revision: number | null) {
-    this.#reader = reader
-    this.#key = key
-    this.#revision = revision
-  }
-
-  next(): readonly KeyEntry[] | null {
-    if (this.#isOver) return null
-    this.#isOver = true
-    const record = this.#revision === null ? this.#reader.current(this.#key) : this.#reader.at(this.#key, this.#revision)
-    return record === undefined ? [] : [entryOf(this.#key, record)]
-  }
-
-  count(): number | null {
-    return this.next()?.length ?? null
-  }
-}
-
-class CurrentWalk implements Walk {
-  readonly #reader: VersionReader
-  readonly #reverse: boolean
-  readonly #pageKeys: number
-  #from: ByteString
-  #to: ByteString | null
-  #isCounted = false
-
-  constructor(reader: VersionReader, from: ByteString, to: ByteString | null, reverse: boolean, pageKeys: number) {
-    this.#reader = reader
-    this.#from = from
-    this.#to = to
-    this.#reverse = reverse
-    this.#pageKeys = pageKeys
-  }
-
-  next(): readonly KeyEntry[] | null {
-    const page = this.#reader.page(this.#range(), this.#pageKeys)
-    const last = page.at(-1)
-    if (last === undefined) return null
-    this.#passed(last.key)
-    return page.map(({ key, value }) => entryOf(key, decodeRecord(value)))
-  }
-
-  /** In ascending order, also when the walk is not: nobody reads on behind it. */
-  count(most: number): number | null {
-    if (this.#isCounted) return null
-    const { keys, rest } = this.#reader.tables.countSome('current', this.#range(), most)
-    if (rest === null) this.#isCounted = true
-    else this.#from = rest
-    return keys
-  }
-
-  #range(): TableRange {
-    return { from: this.#from, to: this.#to, reverse: this.#reverse }
-  }
-
-  #passed(key: ByteString): void {
-    if (this.#reverse) this.#to = key
-    else this.#from = `${key}\0`
-  }
-}
-
-/** At an old revision: the keys that live now and those that were deleted, merged. */
-class PastWalk implements Walk {
-  /** Living keys that were read, and are not passed yet. */
-  readonly #ahead: TableEntry[] = []
-  readonly #reader: VersionReader
-  readonly #reverse: boolean
-  readonly #revision: number
-  #from: ByteString
-  #to: ByteString | null
-
-  constructor(reader: VersionReader, from: ByteString, to: ByteString | null, reverse: boolean, revision: number) {
-    this.#reader = reader
-    this.#from = from
-    this.#to = to
-    this.#reverse = reverse
-    this.#revision = revision
-  }
-
-  /**
-   * Very many keys in a row may have been absent then: nobody waits until one is found that was there. And values that are small or gone
-   * may have been large.
-   */
-  next(): readonly KeyEntry[] | null {
-    const ahead = this.#ahead
-    if (ahead.length === 0) ahead.push(...this.#reader.page({ from: this.#from, to: this.#to, reverse: this.#reverse }, PAGE_KEYS))
-    const areAllPassed = ahead.length === 0
-    let past = this.#nextPast()
-    if (areAllPassed && past === undefined) return null
-    const found: KeyEntry[] = []
-    for (let looked = 0, pastBytes = 0; looked < PAGE_KEYS && pastBytes < PAGE_BYTES; looked++) {
-      const [living] = ahead
-      if (past !== undefined && (living === undefined ? areAllPassed : this.#isBefore(past, living.key))) {
-        pastBytes += this.#take(found, past)
-        past = this.#nextPast()
-        continue
-      }
-      if (living === undefined) break
-      ahead.shift()
-      const record = decodeRecord(living.value)
-      if (record.modRevision <= this.#revision) found.push(entryOf(living.key, record))
-      else pastBytes += this.#take(found, living.key, record)
-      this.#passed(living.key)
-      if (past === living.key) past = this.#nextPast()
-    }
-    return found
-  }
-
-  count(): number | null {
-    return this.next()?.length ?? null
-  }
-
-  #isBefore(a: ByteString, b: ByteString): boolean {
-    return this.#reverse ? a > b : a < b
-  }
-
-  #nextPast(): ByteString | undefined {
-    return this.#reader.nextPast(this.#from, this.#to, this.#reverse)
-  }
-
-  /** Answers the bytes of its value. */
-  #take(found: KeyEntry[], key: ByteString, current?: StoredRecord): number {
-    const record = this.#reader.pastAt(key, this.#revision, current)
-    if (record !== undefined) found.push(entryOf(key, record))
-    this.#passed(key)
-    return record?.value.length ?? 0
-  }
-
-  #passed(key: ByteString): void {
-    if (this.#reverse) this.#to = key
-    else this.#from = `${key}\0`
-  }
 }

@@ -5,6 +5,7 @@ import type { RefusalCode } from '../model/result.js'
 import type { Counters } from './counters.js'
 import { choosePath, type OperationOutcome, type Path, revisionRefusal, type TxnOutcome } from './execute-txn.js'
 import type { Steps } from '../scheduling/steps.js'
+import type { Expiry } from './expiry.js'
 import { RangeScan, revisionToScan } from './range.js'
 import type { VersionReader } from './reader.js'
 import { canWrite, type Txn } from './txn.js'
@@ -21,9 +22,10 @@ export function* readTxn(
   maxHeldBytes: number = Number.POSITIVE_INFINITY,
   found: (bytes: number) => void = () => undefined,
   hold: (heapBytes: number) => boolean = () => true,
+  expiry: Expiry | null = null,
 ): Steps<TxnOutcome | RefusalCode> {
   invariant(!canWrite(txn), 'only what writes nothing is read')
-  const path = yield* choosePath(reader, txn, stepKeys, { bytes: Number.POSITIVE_INFINITY, spareBytes: 0 })
+  const path = yield* choosePath(reader, txn, stepKeys, { bytes: Number.POSITIVE_INFINITY, spareBytes: 0, expiry })
   const reading = {
     reader,
     revision: counters.revision,
@@ -73,12 +75,14 @@ function* readPath(reading: Reading, path: Path): Steps<TxnOutcome | 'TOO_LARGE'
     }
     if (step.type !== 'range') continue
     const { request } = step
-    const scan = new RangeScan(reader, request, revisionToScan(request.revision, revision), reading.leftBytes + 1, maxHeldBytes)
+    const scan = new RangeScan(reader, request, revisionToScan(request.revision, revision), reading.leftBytes + 1, maxHeldBytes, {
+      expiry: path.expiry,
+    })
     for (let isOver = false, told = 0; !isOver; told = scan.bytes) {
       isOver = scan.step(keys)
       found(scan.bytes - told)
       if (!reading.hold(reading.heapBytes + scan.heapBytes)) return 'TOO_LARGE'
-      if (!isOver || responses.length % keys === keys - 1) yield
+      if (!isOver || responses.length % keys === keys - 1 || reader.timer.isUp()) yield
     }
     reading.heapBytes += scan.heapBytes
     reading.leftBytes -= scan.bytes

@@ -2,6 +2,7 @@ import { invariant } from '@balsa/raft'
 import type { TableEntry, TableRange, TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
+import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
 import { EventFinder } from './history.js'
 import type { HistoryBlock } from './history-block.js'
 import { decodeRecord, type KeyRecord, type StoredRecord } from './record.js'
@@ -17,10 +18,13 @@ const KEY_BYTE_WEIGHT = 16
  */
 export class VersionReader {
   readonly tables: TableReader
+  /** Ends pages and steps early. The owner of the work starts it before each step. */
+  timer: StepTimer
   readonly #events: EventFinder
   #stepBytes = 0
 
-  constructor(tables: TableReader) {
+  constructor(tables: TableReader, timer: StepTimer = UNTIMED) {
+    this.timer = timer
     this.tables = tables
     this.#events = new EventFinder(tables)
   }
@@ -37,9 +41,9 @@ export class VersionReader {
     return decodeRecord(bytes)
   }
 
-  /** The first living keys of the range: `limit` at most, fewer of large values; none = it has none. */
+  /** The first living keys of the range: `limit` at most, fewer of large values or on a slow disk; none = it has none. */
   page(range: TableRange, limit: number): readonly TableEntry[] {
-    const page = this.tables.page('current', range, limit, PAGE_BYTES)
+    const page = this.tables.page('current', this.timer === UNTIMED ? range : { ...range, isTimeUp: this.timer.isUp }, limit, PAGE_BYTES)
     for (const { key, value } of page) this.noteRead(value.length, key)
     return page
   }
@@ -50,11 +54,11 @@ export class VersionReader {
   }
 
   /**
-   * True once for every STEP_BYTES of records that were read. When that is depends on what else was read before, which differs between
+   * True once for every STEP_BYTES of records that were read, and when the timer is up. That differs between
    * members: it may decide where work is interrupted, and nothing else.
    */
   endsStep(): boolean {
-    if (this.#stepBytes < STEP_BYTES) return false
+    if (this.#stepBytes < STEP_BYTES) return this.timer.isUp()
     this.#stepBytes = 0
     return true
   }

@@ -3,6 +3,7 @@ import { countOf } from '../backend/all-of.js'
 import type { TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { valueLengthIn } from '../backend/sharing-batch.js'
+import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
 import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from './range.js'
 import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from './txn.js'
 import { MAX_TXN_OPERATIONS } from '../model/limits.js'
@@ -19,23 +20,30 @@ const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
 /** Without a look at the state. */
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
 
-/** Whether its ranges have more than `mostKeys` keys, or the values that it reads are more work than so many. Not when it is refused. */
-export function isHeavy(tables: TableReader, txn: Txn, mostKeys: number, clusterVersion = 1): boolean {
+/**
+ * Whether its ranges have more than `mostKeys` keys, or the values that it reads are more work than so many, or a sample of them takes a whole
+ * step to read. Not when it is refused.
+ */
+export function isHeavy(tables: TableReader, txn: Txn, mostKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
   // To check many writes for duplicates takes long: it is left to the end, unless the tables are asked about ranges that may be none.
-  if (!isRanged(txn)) return readsMore(tables, txn, mostKeys) && txnRefusal(txn, clusterVersion) === null
+  if (!isRanged(txn)) return readsMore(tables, txn, mostKeys, timer) && txnRefusal(txn, clusterVersion) === null
   if (txnRefusal(txn, clusterVersion) !== null) return false
   const keys = keysInRanges(tables, txn, mostKeys)
-  return keys > mostKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, mostKeys))
+  return keys > mostKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, mostKeys, timer))
 }
 
-function readsMore(tables: TableReader, txn: Txn, mostKeys: number): boolean {
+function readsMore(tables: TableReader, txn: Txn, mostKeys: number, timer: StepTimer): boolean {
   let [seen, bytes] = [0, 0]
+  timer.start()
   for (const key of keysRead(tables, txn, mostKeys + 1)) {
     seen += 1
     if ((seen * GOLDEN_RATIO) % 1 >= 1 / KEYS_PER_SAMPLE) continue
     bytes += KEYS_PER_SAMPLE * valueLengthIn(tables, 'current', nameOf(key))
     if (bytes > mostKeys * BYTES_OF_KEY) return true
+    // Only reading a value shows whether the disk has it in its cache.
+    if (timer !== UNTIMED) tables.get('current', nameOf(key))
+    if (timer.isUp()) return true
   }
   return false
 }

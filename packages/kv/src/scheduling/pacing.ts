@@ -1,5 +1,6 @@
 import type { Clock } from '@balsa/raft'
 import { Scheduler } from './scheduler.js'
+import { StepTimer, UNTIMED } from './step-timer.js'
 
 /**
  * Work before other work gets its turn: a share of the time that the others took since the last time, so that it comes to an end also when
@@ -20,6 +21,10 @@ export class Pacing {
   constructor(clock: Clock | null) {
     this.#clock = clock
     this.#scheduler = clock === null ? null : Scheduler.of(clock)
+  }
+
+  stepTimer(): StepTimer {
+    return this.#clock === null ? UNTIMED : new StepTimer(this.#clock)
   }
 
   /** The first step of a piece of work, which does not wait for its turn. */
@@ -54,5 +59,14 @@ export class Pacing {
         sliceMs = Math.min(LONGEST_SLICE_MS, Math.max(shortestMs, SLICE_SHARE * (sliceStartMs - nowMs)))
       })
     }
+  }
+}
+
+/** Yields the chunks, and waits whenever `pause` says so. */
+export async function* paced(chunks: Iterable<Uint8Array>, pause: () => Promise<void> | null): AsyncGenerator<Uint8Array, void, undefined> {
+  for (const chunk of chunks) {
+    yield chunk
+    const pausing = pause()
+    if (pausing !== null) await pausing
   }
 }

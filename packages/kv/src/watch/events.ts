@@ -184,7 +184,7 @@ export class EventReader {
     walkHistory(this.#reader.tables, revision, from, (event) => {
       if (event.revision !== revision || event.place > last) return false
       found.push(this.#read(event))
-      return found.length < PAGE_EVENTS && this.passedBytes < enough
+      return found.length < PAGE_EVENTS && this.passedBytes < enough && !this.#reader.timer.isUp()
     })
     return found
   }

@@ -1,5 +1,6 @@
 import type { TableReader } from '../backend/backend.js'
 import { walkHistory } from '../mvcc/history.js'
+import type { StepTimer } from '../scheduling/step-timer.js'
 import { RangeIndex } from './range-index.js'
 import type { WatcherState } from './watcher-state.js'
 
@@ -73,17 +74,17 @@ export class HistoryPass {
     return (state.standing === 'behind' ? Math.max(state.nextRevision, this.#revision) : state.nextRevision) - 1
   }
 
-  /** Looks at so many events. */
-  slice(history: HistoryBounds, most: number): SliceOutcome {
+  /** Looks at so many events, or fewer if time is up. */
+  slice(history: HistoryBounds, most: number, timer: StepTimer): SliceOutcome {
     if (this.#members.size === 0) this.#begin()
     const ready: WatcherState[] = []
     if (this.#revision < history.compactedRevision) this.#skipCompacted(history.compactedRevision, ready)
     let finished = false
     // Nobody may be left before the end: when all have as much pending as they may.
     for (let left = most; left > 0 && !finished && this.#members.size > 0; ) {
-      const looked = this.#page(history, Math.min(left, PAGE_EVENTS))
+      const looked = this.#page(history, Math.min(left, PAGE_EVENTS), timer)
       finished = looked === null
-      left -= looked ?? 0
+      left = timer.isUp() ? 0 : left - (looked ?? 0)
     }
     this.#tell(ready)
     if (!finished) return { ready, caughtUp: [] }
@@ -94,7 +95,7 @@ export class HistoryPass {
   }
 
   /** Answers how many events it counts for, `most` at least; null = that was all. */
-  #page(history: HistoryBounds, most: number): number | null {
+  #page(history: HistoryBounds, most: number, timer: StepTimer): number | null {
     let left = most
     walkHistory(history.tables, this.#revision, this.#place, ({ revision, place, name, isDeletion, supersededBytes }) => {
       if (revision > history.revision) return false
@@ -102,6 +103,7 @@ export class HistoryPass {
       this.#revision = revision
       this.#place = place + 1
       left -= 1 + Math.floor(supersededBytes / BYTES_OF_EVENT)
+      if (timer.isUp()) left = Math.min(left, 0)
       return left > 0
     })
     if (left <= 0) return most - left

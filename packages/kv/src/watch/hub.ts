@@ -2,6 +2,7 @@ import { BalsaError, invariant } from '@balsa/raft'
 import type { TableReader } from '../backend/backend.js'
 import { boundsOf } from '../mvcc/range.js'
 import { STEP_BYTES, VersionReader } from '../mvcc/reader.js'
+import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
 import { type ChangedKeys, deliveredBytes, type EventJournal, EventReader, type SharedEvent } from './events.js'
 import { HistoryPass } from './history-pass.js'
 import { RangeIndex } from './range-index.js'
@@ -34,6 +35,8 @@ export interface WatchHubOptions extends WatchLimits {
   readonly journal: EventJournal
   /** Calls back after other work had its turn; null = lagging watchers search the history at once, however long that takes. */
   readonly defer: ((callback: () => void) => void) | null
+  /** Bounds a slice of the history, and a delivery, by time. Default: only by events and bytes. */
+  readonly timer?: StepTimer
 }
 
 const DEFAULT_RECENT_BYTES = 8 * 1024 * 1024
@@ -69,6 +72,7 @@ export class WatchHub {
   readonly #source: WatchSource
   readonly #defer: ((callback: () => void) => void) | null
   readonly #events: EventReader
+  readonly #timer: StepTimer
   readonly #sliceEvents: number
   readonly #maxWatchers: number
   /** Of all that are open. */
@@ -95,7 +99,8 @@ export class WatchHub {
     this.#maxWatchers = options.maxWatchers ?? DEFAULT_WATCHERS
     this.#sliceEvents = options.sliceEvents ?? DEFAULT_SLICE_EVENTS
     this.#revision = source.revision()
-    const reader = new VersionReader(source.tables)
+    this.#timer = options.timer ?? UNTIMED
+    const reader = new VersionReader(source.tables, this.#timer)
     this.#events = new EventReader(reader, () => source.compactedRevision(), options.maxRecentBytes ?? DEFAULT_RECENT_BYTES)
   }
 
@@ -300,7 +305,8 @@ export class WatchHub {
   #slice(): void {
     const { tables } = this.#source
     const compactedRevision = this.#source.compactedRevision()
-    const { ready, caughtUp } = this.#history.slice({ tables, compactedRevision, revision: this.#revision }, this.#sliceEvents)
+    this.#timer.start()
+    const { ready, caughtUp } = this.#history.slice({ tables, compactedRevision, revision: this.#revision }, this.#sliceEvents, this.#timer)
     for (const state of caughtUp) {
       state.standing = 'live'
       state.nextRevision = this.#revision + 1
@@ -408,12 +414,14 @@ export class WatchHub {
 
   /** Later: there is more of a revision, but very much that is for others lies before it. */
   #take(state: WatcherState, maxBytes: number): WatchDelivery | 'later' | null {
+    if (state.pending.length === 0) return null
+    this.#timer.start()
     const below = this.#history.completeBelow(state)
     let events: StoreEvent[] = []
     let bytes = 0
     let more = false
     const passedBefore = this.#events.passedBytes
-    const hasPassedMuch = (): boolean => this.#events.passedBytes - passedBefore >= STEP_BYTES
+    const hasPassedMuch = (): boolean => this.#events.passedBytes - passedBefore >= STEP_BYTES || this.#timer.isUp()
     for (let next = state.pending[0]; next !== undefined && next.revision < below && bytes < ENOUGH_BYTES; next = state.pending[0]) {
       const taken = this.#collect(state, next, maxBytes - bytes, hasPassedMuch)
       if (taken === null) {
@@ -435,7 +443,9 @@ export class WatchHub {
       if (events.length > 0 && hasPassedMuch()) break
     }
     if (events.length === 0) return more ? 'later' : null
-    return { type: 'events', revision: this.#revision, events, bytes, passedBytes: this.#events.passedBytes - passedBefore, more }
+    // The owner ends its turn by bytes, so a delivery that took its whole time counts as a full step.
+    const passedBytes = Math.max(this.#events.passedBytes - passedBefore, this.#timer.isUp() ? STEP_BYTES : 0)
+    return { type: 'events', revision: this.#revision, events, bytes, passedBytes, more }
   }
 
   /** What the watcher wants of a revision, up to `room` bytes but at least one event; or until `isEnough`. Null = it has been compacted. */
@@ -453,6 +463,8 @@ export class WatchHub {
           this.#events.passedBytes += PASSED_EVENT_BYTES
           continue
         }
+        // The previous value may have to be read.
+        if (state.previous && events.length > 0 && this.#timer.isUp()) return { events, bytes, nextPlace: event.place }
         const view = event.view(state.previous)
         const size = deliveredBytes(view)
         if (bytes + size > room && events.length > 0) return { events, bytes, nextPlace: event.place }

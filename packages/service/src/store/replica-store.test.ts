@@ -135,11 +135,11 @@ describe('ReplicaStore over a scripted replica', () => {
     expect(await execute()).toBe('DEADLINE')
   })
 
-  it('reads small ranges at once and others in slices', async () => {
+  it('reads one key at once, and any range in slices', async () => {
     const options = { consistency: 'linearizable', untilMs: 2000 } as const
     const kinds: [Partial<RangeQuery['request']>, string][] = [
       [{ rangeEnd: new Uint8Array(0) }, 'range'],
-      [{ limit: 10, counted: false }, 'range'],
+      [{ limit: 10, counted: false }, 'scan'],
       [{ limit: 10 }, 'scan'],
       [{ limit: 10, counted: false, minModRevision: 4 }, 'scan'],
       [{ limit: 10, counted: false, sortTarget: 'value' }, 'scan'],

@@ -7,7 +7,6 @@ import {
   type KvStateMachine,
   type MemberStatus,
   type RangeQuery,
-  type RangeRequest,
   type WatchHub,
 } from '@balsa/kv'
 import { type AgedAnswer, BalsaError, type Clock, diskFullRefusal, invariant, type MemberId, type Replica } from '@balsa/raft'
@@ -15,9 +14,9 @@ import { DURING_RECOVERY, RECOVERY } from '@balsa/raft/internal'
 import type { DowntimeCounter } from '../background/downtime.js'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
-import { ExpiredKeys } from './expired-keys.js'
 import { type LaggingReplica, LagWatch } from './lag-watch.js'
 import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
+import { ReadClock } from './read-clock.js'
 import { overloaded, type WriteAdmission } from './write-admission.js'
 
 export interface ReplicaStoreOptions {
@@ -28,7 +27,7 @@ export interface ReplicaStoreOptions {
   > &
     Partial<Pick<Replica, typeof RECOVERY>> &
     LaggingReplica
-  readonly machine: Pick<KvStateMachine, 'watches' | 'revision' | 'admit'> & Partial<Pick<KvStateMachine, 'isOverdue'>>
+  readonly machine: Pick<KvStateMachine, 'watches' | 'revision' | 'admit'> & Partial<Pick<KvStateMachine, 'timeMs' | 'timeSeenAtMs'>>
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
   readonly peers: Pick<PeerClient, 'write'>
   readonly clock: Clock
@@ -39,8 +38,6 @@ export interface ReplicaStoreOptions {
   readonly status: () => MemberStatus
 }
 
-/** A range of at most this many entries, with nothing to count or sort, is read at once. Others are read in time slices. */
-const SMALL_RANGE_ENTRIES = 128
 const RETRY_DELAY_MS = 20
 /** Large writes wait at the leader and occupy request slots of the connection. Half of the slots stay free for lease renewals. */
 const MAX_LARGE_RELAYED = 2048
@@ -55,7 +52,7 @@ export class ReplicaStore implements MemberStore {
   readonly watches: WatchHub
   readonly #options: ReplicaStoreOptions
   readonly #lag: LagWatch
-  readonly #expired: ExpiredKeys
+  readonly #readClock: ReadClock
   #largeRelayed = 0
   #hasReplayedLog = false
 
@@ -65,7 +62,7 @@ export class ReplicaStore implements MemberStore {
     this.memberId = options.replica.id
     this.watches = options.machine.watches
     this.#lag = new LagWatch(options.replica, options.clock, options.electionTimeoutMs)
-    this.#expired = new ExpiredKeys(this, options.machine, options.clock)
+    this.#readClock = new ReadClock(this, options.machine, options.clock)
   }
 
   term(): number {
@@ -112,14 +109,14 @@ export class ReplicaStore implements MemberStore {
       const diagnostic = { ...options, [DURING_RECOVERY]: true }
       return this.#readReplica(query, diagnostic)
     }
-    if (options.consistency === 'stale' || query.type === 'stats') return this.#readReplica(query, options)
-    const held = this.#holdRead(options)
+    if (query.type === 'stats') return this.#readReplica(query, options)
+    const held = options.consistency === 'stale' ? null : this.#holdRead(options)
     if (held !== null) return held.then(() => this.#read(query, options))
-    return this.#expired.mayExist ? this.#readUnexpired(query, options) : this.#readReplica(query, options)
+    return this.#readClock.read(options, (time) => this.#readReplica({ ...query, time }, options))
   }
 
   #readReplica<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
-    const isQuick = query.type !== 'range' || isSmall(query.request)
+    const isQuick = query.type !== 'range' || query.request.rangeEnd.length === 0
     const answer = isQuick ? this.#options.replica.readWithAge(query, options) : this.#scan(query, options)
     return answer as Promise<AgedAnswer<AnswerOf<Q>>>
   }
@@ -131,13 +128,6 @@ export class ReplicaStore implements MemberStore {
     this.#hasReplayedLog ||= downtime.isCounted
     if (this.#hasReplayedLog) return downtime.hold(null)
     return replica.readWithAge({ type: 'stats' }, options).then(() => (this.#hasReplayedLog = true))
-  }
-
-  async #readUnexpired<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
-    // Without a leader this is refused at once, whereas the deletion would wait for one.
-    await this.#options.replica.readWithAge({ type: 'stats' }, options)
-    await this.#expired.deleteFor(query, options.untilMs)
-    return this.#readReplica(query, options)
   }
 
   async #scan(query: RangeQuery, options: ReadOptions): Promise<AgedAnswer<KvAnswer>> {
@@ -234,14 +224,6 @@ function isVisibleAt(revision: number, result: CommandResult): boolean {
 /** Whether a read was refused only because of a leader election. */
 export const isElection = (error: unknown): error is BalsaError =>
   error instanceof BalsaError && (error.code === 'NO_LEADER' || error.code === 'NOT_LEADER')
-
-function isSmall(request: RangeRequest): boolean {
-  if (request.rangeEnd.length === 0) return true
-  const { limit, counted, countOnly, sortTarget, revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
-  const filtered = minModRevision > 0 || maxModRevision > 0 || minCreateRevision > 0 || maxCreateRevision > 0
-  const bounded = limit > 0 && limit <= SMALL_RANGE_ENTRIES
-  return bounded && !counted && !countOnly && sortTarget === 'key' && revision === 0 && !filtered
-}
 
 const rejected = async (error: unknown): Promise<never> => {
   throw error

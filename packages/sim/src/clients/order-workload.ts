@@ -1,6 +1,5 @@
 import type { Client } from '@balsa/client'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
 import { violate } from '../invariants/violate.js'
 import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
@@ -18,8 +17,6 @@ export class OrderWorkload {
   readonly #random: SeededRandom
   /** The numbers that were acknowledged, by key. */
   readonly #series = new Map<string, number[]>()
-  /** The clients that have seen a cluster version that checks the order. */
-  readonly #ordered = new Set<Client>()
 
   constructor(world: World, random: SeededRandom) {
     this.#world = world
@@ -27,7 +24,6 @@ export class OrderWorkload {
   }
 
   async write(client: Client): Promise<void> {
-    if (!this.#ordered.has(client)) return this.#checkVersion(client)
     const random = this.#random
     const name = `${this.#series.size}`
     const acknowledged: number[] = []
@@ -52,11 +48,6 @@ export class OrderWorkload {
 
   #failed(error: unknown): void {
     if (!(error instanceof BalsaError) || error.family === 'fatal') this.#world.fail(error)
-  }
-
-  async #checkVersion(client: Client): Promise<void> {
-    const { clusterVersion = 1 } = await client.status({ deadlineMs: DEADLINE_MS })
-    if (hasRule(clusterVersion, 'orderedWrites')) this.#ordered.add(client)
   }
 
   async audit(client: Client, deadlineMs: number): Promise<void> {

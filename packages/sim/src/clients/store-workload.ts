@@ -1,5 +1,6 @@
 import type { Client } from '@balsa/client'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { WatchEvent } from '@balsa/kv'
 import { violate } from '../invariants/violate.js'
 import { Violation } from '../world/violation.js'
@@ -8,6 +9,7 @@ import type { World } from '../world/world.js'
 import { CallLoops } from './call-loops.js'
 import { CounterWorkload } from './counter-workload.js'
 import { textOf } from './direct-client.js'
+import { ExpiryWorkload } from './expiry-workload.js'
 import { LockWorkload } from './lock-workload.js'
 import { OrderWorkload } from './order-workload.js'
 
@@ -47,7 +49,7 @@ class Seen {
 }
 
 /**
- * Transactions, ranges, leases and watches at once, and locks ({@link LockWorkload}), with what must hold of them:
+ * Transactions, ranges, leases and watches at once, and the workloads for locks, order and expiry, with what must hold of them:
  *
  * - txn-atomic: keys that are only ever written together are only ever seen together, in ranges and in watches.
  * - lease-early: no key of a lease vanishes before its time to live has passed since the grant or the renewal was sent, not even on the
@@ -71,6 +73,9 @@ export class StoreWorkload {
   readonly #loops: CallLoops
   readonly #counter: CounterWorkload
   readonly #order: OrderWorkload
+  readonly #expiry: ExpiryWorkload
+  /** The clients that have seen cluster version 4. */
+  readonly #upgraded = new Set<Client>()
   #next = 1
 
   constructor(world: World, random: SeededRandom, clients: readonly Client[], maxDrift: number, thinkMs: number) {
@@ -82,18 +87,21 @@ export class StoreWorkload {
     this.#clients = clients
     this.#locks = new LockWorkload(world, random.fork(), clients, Math.min(thinkMs, 400))
     this.#order = new OrderWorkload(world, random.fork())
+    this.#expiry = new ExpiryWorkload(world, random.fork(), clients, maxDrift)
     this.#maxDrift = maxDrift
   }
 
   start(): void {
     this.#locks.start()
+    for (const client of this.#clients.slice(0, 1))
+      this.#loops.repeat(this.#thinkMs, () => this.#ifUpgraded(client, () => this.#expiry.run(client)))
     for (const client of this.#clients) {
       this.#loops.repeat(this.#thinkMs, () => this.#transact(client))
       this.#loops.repeat(this.#thinkMs, () => this.#read(client))
       this.#loops.repeat(this.#thinkMs, () => this.#lease(client))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#counter.increment(client, DEADLINE_MS))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#expiringKey(client))
-      this.#loops.repeat(2 * this.#thinkMs, () => this.#order.write(client))
+      this.#loops.repeat(2 * this.#thinkMs, () => this.#ifUpgraded(client, () => this.#order.write(client)))
       const seen = new Seen()
       this.#seen.push(seen)
       this.#watch(client, seen).catch((error: unknown) => this.#loops.failed(error))
@@ -122,6 +130,16 @@ export class StoreWorkload {
       )
     await this.#served(this.#compare(client))
     for (const each of this.#clients) void each.close()
+  }
+
+  /** Older clusters promise neither the order of writes nor the rule of expiry. */
+  async #ifUpgraded(client: Client, work: () => Promise<void>): Promise<void> {
+    if (!this.#upgraded.has(client)) {
+      const { clusterVersion = 1 } = await client.status({ deadlineMs: DEADLINE_MS })
+      if (!hasRule(clusterVersion, 'orderedWrites')) return
+      this.#upgraded.add(client)
+    }
+    return work()
   }
 
   async #served(work: Promise<void>): Promise<void> {
@@ -324,7 +342,9 @@ export class StoreWorkload {
       if (key === END) seen.ended = true
       return
     }
-    if (before === undefined) this.#violate('watch-complete', `${key} was deleted at revision ${event.revision}, but never put`)
+    // A list leaves out an expired key whose deletion is still to come.
+    if (before === undefined && !key.startsWith(`${ROOT}l/ttl`))
+      this.#violate('watch-complete', `${key} was deleted at revision ${event.revision}, but never put`)
     seen.values.delete(key)
     const leased = this.#leased.find((one) => one.key === key && !one.gone)
     if (leased !== undefined) this.#vanished(leased, 'a watcher')

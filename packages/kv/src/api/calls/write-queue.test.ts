@@ -17,7 +17,9 @@ async function setup(clusterVersion: number, seed = 1) {
   const script = { route: (_value: string): Route => 1, skewMs: 0, sent: [] as string[] }
   const apply = (command: Uint8Array): CommandResult => {
     const timeMs = Math.floor(clock.now() + script.skewMs)
-    return machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs, command }])[0] as CommandResult
+    const [result] = machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs, command }])
+    if (result === undefined) throw new Error('the machine gave no result')
+    return result
   }
   apply(encodeCommand({ type: 'epoch', clusterVersion, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
   const propose = async (command: Uint8Array) => {

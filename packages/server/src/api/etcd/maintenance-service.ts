@@ -1,4 +1,4 @@
-import { type AlarmKind, type KvStats, PLAIN_RANGE } from '@balsa/kv'
+import { type AlarmKind, type KeyEntry, type KvStats, PLAIN_RANGE } from '@balsa/kv'
 import {
   type AlarmMember,
   type AlarmRequest,
@@ -183,7 +183,9 @@ export class MaintenanceService {
   async #hashAt(revision: number): Promise<{ readonly revision: number; readonly hash: number }> {
     const request = { ...PLAIN_RANGE, key: ZERO, rangeEnd: ZERO, revision, counted: false }
     const hash = new PairsHash()
-    const found = await this.#member.scan(request, true, (entries) => entries.forEach((entry) => hash.add(entry)))
+    const visit = (entries: readonly KeyEntry[]): void => entries.forEach((entry) => hash.add(entry))
+    const { answer } = await this.#member.read({ type: 'scan', request, maxBytes: Infinity, visit, includesExpired: true }, true)
+    const found = await answer.catch(rethrow)
     resultOf(found)
     return { revision: found.revision, hash: hash.value }
   }

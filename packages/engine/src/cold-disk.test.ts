@@ -1,0 +1,120 @@
+import { type Command, encodeCommand, keyFromString as bytes, KvStateMachine, PLAIN_RANGE, type TxnOperation } from '@balsa/kv'
+import { asIndex, asTerm, type Clock, MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { describe, expect, it } from 'vitest'
+import { open } from './engine.test-support.js'
+
+const KEYS = 300
+const READ_MS = 8
+/** A descent to a leaf and a value, for each of the two steps that begin a slice. */
+const FEW_READS = 10
+const ALL = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l') }
+const keyOf = (at: number): Uint8Array => bytes(`k${at}`)
+
+/** A state machine on reopened files, each read of which takes 8 ms. Keeps the highest number of reads in one event-loop iteration. */
+async function onColdDisk() {
+  const fileSystem = new MemoryFileSystem()
+  const disk = { nowMs: 0, reads: 0, maxReads: 0, total: 0 }
+  const clock: Clock = {
+    now: () => disk.nowMs,
+    setTimer: () => ({ cancel: () => undefined }),
+    defer: (callback) =>
+      void setImmediate(() => {
+        disk.reads = 0
+        callback()
+      }),
+  }
+  const entryOf = (machine: KvStateMachine, command: Command) => [
+    { index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: 0, command: encodeCommand(command) },
+  ]
+  const written = await open(fileSystem, { limits: {} })
+  const first = new KvStateMachine({ backend: written })
+  for (const at of new SeededRandom(1).shuffle(Array.from({ length: KEYS }, (_, each) => each)))
+    first.applyAtOnce(entryOf(first, { type: 'put', stamp: null, key: keyOf(at), value: new Uint8Array(1024) }))
+  await written.close()
+
+  const openFile = fileSystem.open.bind(fileSystem)
+  fileSystem.open = async (...parameters) => {
+    const handle = await openFile(...parameters)
+    const readSync = handle.readSync?.bind(handle)
+    handle.readSync = (position, into) => {
+      disk.nowMs += READ_MS
+      disk.total += 1
+      disk.maxReads = Math.max(disk.maxReads, ++disk.reads)
+      return readSync?.(position, into) ?? 0
+    }
+    return handle
+  }
+  const machine = new KvStateMachine({ backend: await open(fileSystem, { limits: {} }), clock })
+  const write = (success: TxnOperation[]) =>
+    machine.apply(entryOf(machine, { type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } }))
+  const reset = () => Object.assign(disk, { reads: 0, maxReads: 0, total: 0 })
+  reset()
+  return { machine, disk, clock, write, reset }
+}
+
+type Setup = Awaited<ReturnType<typeof onColdDisk>>
+
+const singleKeys = Array.from(
+  { length: KEYS },
+  (_, at): TxnOperation => ({ type: 'range', request: { ...ALL, key: keyOf(at), rangeEnd: bytes('') } }),
+)
+const PUT: TxnOperation = { type: 'put', key: bytes('other'), value: bytes(''), lease: 0n, previous: false }
+
+const list = async ({ machine }: Setup, revision = 0) =>
+  (await machine.scan({ type: 'scan', request: { ...ALL, revision }, maxBytes: Infinity })).result?.entries.length
+
+async function keysWritten({ write }: Setup, operations: TxnOperation[]) {
+  const [result] = await write(operations)
+  const responses = result?.type === 'txn' ? (result.responses ?? []) : []
+  return responses.flatMap((response) =>
+    response.type === 'range' ? response.entries : response.type === 'delete' ? response.previous : [],
+  ).length
+}
+
+/** Pulls as a connection does, which ends its turn after 64 KiB. */
+function watch({ machine, clock }: Setup): Promise<number> {
+  return new Promise((resolve) => {
+    let seen = 0
+    const pull = (): void => {
+      for (let room = 64 * 1024; room > 0; ) {
+        const delivery = watcher.pull(room)
+        if (delivery?.type !== 'events') return
+        room -= delivery.bytes + delivery.passedBytes
+        seen += delivery.events.length
+      }
+      if (seen < KEYS) clock.defer(pull)
+      else resolve(seen)
+    }
+    const request = { key: ALL.key, rangeEnd: ALL.rangeEnd, startRevision: 1, previous: true, noPut: false, noDelete: false }
+    const watcher = machine.watches.open(request, () => clock.defer(pull))
+    clock.defer(pull)
+  })
+}
+
+describe('on a cold disk, other work waits for a few reads at most', () => {
+  it.each<[string, (setup: Setup) => Promise<number | undefined>]>([
+    ['a list', (setup) => list(setup)],
+    [
+      'a list at an earlier revision',
+      async (setup) => {
+        await setup.write([{ type: 'delete', ...ALL, previous: false }])
+        setup.reset()
+        return list(setup, KEYS + 1)
+      },
+    ],
+    [
+      'a transaction that reads',
+      async ({ machine }) =>
+        (await machine.query({ type: 'txn', txn: { compares: [], success: singleKeys, failure: [] } }).answer).outcome?.responses.length,
+    ],
+    ['a transaction that writes and lists', (setup) => keysWritten(setup, [PUT, { type: 'range', request: ALL }])],
+    ['a transaction that writes and reads keys', (setup) => keysWritten(setup, [PUT, ...singleKeys])],
+    ['a deletion that returns its keys', (setup) => keysWritten(setup, [{ type: 'delete', ...ALL, previous: true }])],
+    ['a watch from the start', watch],
+  ])('%s', async (_, work) => {
+    const setup = await onColdDisk()
+    expect(await work(setup)).toBe(KEYS)
+    expect(setup.disk.total).toBeGreaterThan(KEYS / 2)
+    expect(setup.disk.maxReads).toBeLessThanOrEqual(FEW_READS)
+  })
+})

@@ -1,0 +1,86 @@
+/**
+ * The one rule for expiring keys: a key is gone once the time of the log has passed its deadline. Deleting it is background work, and every
+ * read, count and condition skips it until then. The time of the log is committed and never goes back, so the key cannot return.
+ *
+ * A read at an earlier revision skips the key too. Otherwise the later pages of a list would show what the first page hid.
+ */
+import { hasRule } from '@balsa/raft/internal'
+import type { TableReader } from '../backend/backend.js'
+import type { ByteString } from '../backend/byte-string.js'
+import { isKeyLease } from '../model/lease-ids.js'
+import { type ClusterState, downtimeOf } from './cluster-state.js'
+import { dueMs, hasKeyLeases, keysOfLease, leaseOf, leasesDue, livingLease } from './leases.js'
+import { decodeHead, type KeyEntry } from './record.js'
+
+/** How many leases, and keys of each, `expiresIn` checks before it assumes that one is in the range. */
+const MAX_CHECKED = 16
+
+/** From and to, half-open; null = no upper bound. */
+interface Bounds {
+  readonly from: ByteString
+  readonly to: ByteString | null
+}
+
+/** Which keys have expired at one cluster time. */
+export class Expiry {
+  readonly #tables: TableReader
+  readonly #cluster: ClusterState
+  readonly #timeMs: number
+  #hasBacklog: boolean | null = null
+
+  constructor(tables: TableReader, cluster: ClusterState, timeMs: number) {
+    this.#tables = tables
+    this.#cluster = cluster
+    this.#timeMs = timeMs
+  }
+
+  /** Null below the cluster version that has expiring keys. */
+  static at(tables: TableReader, cluster: ClusterState, timeMs: number): Expiry | null {
+    return hasRule(cluster.version, 'keyExpiry') ? new Expiry(tables, cluster, timeMs) : null
+  }
+
+  get hasExpiringKeys(): boolean {
+    return hasKeyLeases(this.#tables)
+  }
+
+  /** False if no expired key waits for its deletion. */
+  get hasBacklog(): boolean {
+    this.#hasBacklog ??= this.hasExpiringKeys && this.#leasesDue(Number.NEGATIVE_INFINITY, this.#timeMs, 1).length > 0
+    return this.#hasBacklog
+  }
+
+  /** Whether a stored key that has this lease has expired. */
+  hides(lease: bigint): boolean {
+    return isKeyLease(lease) && livingLease(this.#tables, lease, this.#timeMs, this.#cluster) === undefined
+  }
+
+  /** As `hides`, for a version from the history. A key that was rewritten in time has lost its old lease without expiring. */
+  hidesVersion({ key, lease, createRevision }: KeyEntry): boolean {
+    if (!this.hides(lease)) return false
+    const stored = this.#tables.get('current', key)
+    const current = stored === undefined ? undefined : decodeHead(stored)
+    return current?.createRevision !== createRevision || this.hides(current.lease)
+  }
+
+  /** Whether the lease is a key lease that has not expired yet, but has at the later time. */
+  endsBy(id: bigint, laterMs: number): boolean {
+    const lease = isKeyLease(id) ? leaseOf(this.#tables, id) : undefined
+    return lease !== undefined && dueMs(lease, this.#cluster) >= this.#timeMs && dueMs(lease, this.#cluster) < laterMs
+  }
+
+  /** False if no key in the ranges expires between now and the later time. */
+  expiresIn(ranges: readonly Bounds[], laterMs: number): boolean {
+    if (ranges.length === 0 || !this.hasExpiringKeys) return false
+    const leases = this.#leasesDue(this.#timeMs, laterMs, MAX_CHECKED)
+    const isCovered = (key: ByteString): boolean => ranges.some(({ from, to }) => key >= from && (to === null || key < to))
+    const hasCoveredKey = (id: bigint): boolean => {
+      const keys = keysOfLease(this.#tables, id, '', MAX_CHECKED)
+      return keys.length === MAX_CHECKED || keys.some(isCovered)
+    }
+    return leases.length === MAX_CHECKED || leases.filter(isKeyLease).some(hasCoveredKey)
+  }
+
+  #leasesDue(fromMs: number, toMs: number, limit: number): bigint[] {
+    return leasesDue(this.#tables, fromMs, toMs, limit, downtimeOf(this.#cluster))
+  }
+}

@@ -1,0 +1,221 @@
+/** The ways in which a range scan goes through the tables. */
+import type { TableEntry, TableRange } from '../backend/backend.js'
+import type { ByteString } from '../backend/byte-string.js'
+import { PAGE_BYTES } from '../backend/page.js'
+import { isKeyLease } from '../model/lease-ids.js'
+import type { StepTimer } from '../scheduling/step-timer.js'
+import { DeletedKeys } from './deleted-keys.js'
+import type { Expiry } from './expiry.js'
+import type { VersionReader } from './reader.js'
+import { decodeRecord, type KeyEntry, type KeyRecord, type StoredRecord } from './record.js'
+
+export const PAGE_KEYS = 64
+
+/** Goes through the living keys of a range in order, once. */
+export interface Walk {
+  /** The living ones of the next keys, PAGE_KEYS at most; null = the end. */
+  next(): readonly KeyEntry[] | null
+  /** Counts on from where `next` is, about `most` keys; null = the end. */
+  count(most: number): number | null
+}
+
+const entryOf = (key: ByteString, record: KeyRecord): KeyEntry => ({
+  key,
+  createRevision: record.createRevision,
+  modRevision: record.modRevision,
+  version: record.version,
+  lease: record.lease,
+  value: record.value,
+})
+
+/** What most ranges ask for. To read one key costs much less than to look for the first ones of a range. */
+export class SingleKey implements Walk {
+  readonly #reader: VersionReader
+  readonly #key: ByteString
+  readonly #revision: number | null
+  #isOver = false
+
+  constructor(reader: VersionReader, key: ByteString, revision: number | null) {
+    this.#reader = reader
+    this.#key = key
+    this.#revision = revision
+  }
+
+  next(): readonly KeyEntry[] | null {
+    if (this.#isOver) return null
+    this.#isOver = true
+    const record = this.#revision === null ? this.#reader.current(this.#key) : this.#reader.at(this.#key, this.#revision)
+    return record === undefined ? [] : [entryOf(this.#key, record)]
+  }
+
+  count(): number | null {
+    return this.next()?.length ?? null
+  }
+}
+
+export class CurrentWalk implements Walk {
+  readonly #reader: VersionReader
+  readonly #reverse: boolean
+  #pageKeys: number
+  #from: ByteString
+  #to: ByteString | null
+  #isCounted = false
+
+  constructor(reader: VersionReader, from: ByteString, to: ByteString | null, reverse: boolean, pageKeys: number) {
+    this.#reader = reader
+    this.#from = from
+    this.#to = to
+    this.#reverse = reverse
+    this.#pageKeys = pageKeys
+  }
+
+  next(): readonly KeyEntry[] | null {
+    const page = this.#reader.page(this.#range(), this.#pageKeys)
+    // A small limit needs a second page only if it has expired keys to skip.
+    this.#pageKeys = PAGE_KEYS
+    const last = page.at(-1)
+    if (last === undefined) return null
+    this.#passed(last.key)
+    return page.map(({ key, value }) => entryOf(key, decodeRecord(value)))
+  }
+
+  /** In ascending order, also when the walk is not: nobody reads on behind it. */
+  count(most: number): number | null {
+    if (this.#isCounted) return null
+    const { keys, rest } = this.#reader.tables.countSome('current', this.#range(), most)
+    if (rest === null) this.#isCounted = true
+    else this.#from = rest
+    return keys
+  }
+
+  #range(): TableRange {
+    return { from: this.#from, to: this.#to, reverse: this.#reverse }
+  }
+
+  #passed(key: ByteString): void {
+    if (this.#reverse) this.#to = key
+    else this.#from = `${key}\0`
+  }
+}
+
+/** At an old revision: the keys that live now and those that were deleted, merged. */
+export class PastWalk implements Walk {
+  /** Living keys that were read, and are not passed yet. */
+  readonly #ahead: TableEntry[] = []
+  readonly #reader: VersionReader
+  readonly #reverse: boolean
+  readonly #revision: number
+  readonly #deleted: DeletedKeys | null
+  #from: ByteString
+  #to: ByteString | null
+
+  /** With `hasFixedPages`, it looks at every key that `past` has, so that its pages end where those of every release do. */
+  constructor(reader: VersionReader, { from, to, reverse = false }: TableRange, revision: number, hasFixedPages: boolean) {
+    this.#deleted = hasFixedPages ? null : new DeletedKeys(reader, revision)
+    this.#reader = reader
+    this.#from = from
+    this.#to = to
+    this.#reverse = reverse
+    this.#revision = revision
+  }
+
+  /**
+   * Very many keys in a row may have been absent then: nobody waits until one is found that was there. And values that are small or gone
+   * may have been large.
+   */
+  next(): readonly KeyEntry[] | null {
+    const ahead = this.#ahead
+    if (ahead.length === 0) ahead.push(...this.#reader.page({ from: this.#from, to: this.#to, reverse: this.#reverse }, PAGE_KEYS))
+    const areAllPassed = ahead.length === 0
+    let past = this.#nextPast()
+    if (areAllPassed && past === undefined) return null
+    const found: KeyEntry[] = []
+    let mayHaveWaited = false
+    for (let looked = 0, pastBytes = 0; looked < PAGE_KEYS && pastBytes < PAGE_BYTES; looked++) {
+      if (mayHaveWaited && this.#reader.timer.isUp()) break
+      mayHaveWaited = true
+      const [living] = ahead
+      if (past !== undefined && (living === undefined ? areAllPassed : this.#isBefore(past, living.key))) {
+        pastBytes += this.#take(found, past)
+        past = this.#nextPast()
+        continue
+      }
+      if (living === undefined) break
+      ahead.shift()
+      const record = decodeRecord(living.value)
+      mayHaveWaited = record.modRevision > this.#revision || past === living.key
+      if (record.modRevision <= this.#revision) found.push(entryOf(living.key, record))
+      else pastBytes += this.#take(found, living.key, record)
+      this.#passed(living.key)
+      if (past === living.key) past = this.#nextPast()
+    }
+    return found
+  }
+
+  count(): number | null {
+    return this.next()?.length ?? null
+  }
+
+  #isBefore(a: ByteString, b: ByteString): boolean {
+    return this.#reverse ? a > b : a < b
+  }
+
+  #nextPast(): ByteString | undefined {
+    if (this.#deleted === null) return this.#reader.nextPast(this.#from, this.#to, this.#reverse)
+    return this.#deleted.first({ from: this.#from, to: this.#to, reverse: this.#reverse })
+  }
+
+  /** Answers the bytes of its value. */
+  #take(found: KeyEntry[], key: ByteString, current?: StoredRecord): number {
+    const record = this.#reader.pastAt(key, this.#revision, current)
+    if (record !== undefined) found.push(entryOf(key, record))
+    this.#passed(key)
+    return record?.value.length ?? 0
+  }
+
+  #passed(key: ByteString): void {
+    if (this.#reverse) this.#to = key
+    else this.#from = `${key}\0`
+  }
+}
+
+/** Leaves the expired keys out of another walk. */
+export class UnexpiredWalk implements Walk {
+  /** Whether the walk may have met an expiring key. If not, the same walk would find the same keys at any later time. */
+  dependsOnTime = false
+  readonly #walk: Walk
+  readonly #expiry: Expiry
+  readonly #isPast: boolean
+  readonly #timer: StepTimer
+  /** The rest of a page whose step ran out of time. */
+  #unchecked: readonly KeyEntry[] | null = null
+
+  constructor(walk: Walk, expiry: Expiry, isPast: boolean, timer: StepTimer) {
+    this.#walk = walk
+    this.#expiry = expiry
+    this.#isPast = isPast
+    this.#timer = timer
+  }
+
+  next(): readonly KeyEntry[] | null {
+    const entries = this.#unchecked ?? this.#walk.next()
+    this.#unchecked = null
+    if (entries === null || !entries.some(({ lease }) => isKeyLease(lease))) return entries
+    this.dependsOnTime = true
+    if (!this.#isPast && entries.length > 1 && !this.#expiry.hasBacklog) return entries
+    const shown: KeyEntry[] = []
+    for (const [at, entry] of entries.entries()) {
+      if (!(this.#isPast ? this.#expiry.hidesVersion(entry) : this.#expiry.hides(entry.lease))) shown.push(entry)
+      if (at + 1 === entries.length || !this.#timer.isUp()) continue
+      this.#unchecked = entries.slice(at + 1)
+      break
+    }
+    return shown
+  }
+
+  count(most: number): number | null {
+    if (this.#isPast || this.#unchecked !== null || this.#expiry.hasBacklog) return this.next()?.length ?? null
+    this.dependsOnTime ||= this.#expiry.hasExpiringKeys
+    return this.#walk.count(most)
+  }
+}

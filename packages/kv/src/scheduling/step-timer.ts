@@ -1,0 +1,35 @@
+import type { Clock } from '@balsa/raft'
+import type { Steps } from './steps.js'
+
+const STEP_MS = 2
+
+/**
+ * Bounds one step of long work by time. Counts of keys and bytes cannot, because any read may wait for the disk. It may decide where work is
+ * interrupted, and nothing else.
+ */
+export class StepTimer {
+  readonly #clock: Pick<Clock, 'now'> | null
+  #endMs = Number.POSITIVE_INFINITY
+
+  /** Without a clock, time is never up. */
+  constructor(clock: Pick<Clock, 'now'> | null) {
+    this.#clock = clock
+  }
+
+  start(): void {
+    if (this.#clock !== null) this.#endMs = this.#clock.now() + STEP_MS
+  }
+
+  /** Stays true until the next `start`. */
+  readonly isUp = (): boolean => this.#clock !== null && this.#clock.now() >= this.#endMs
+}
+
+export const UNTIMED: StepTimer = new StepTimer(null)
+
+/** Returns a function that runs the next step, with the timer started anew. */
+export const timedSteps =
+  <Result>(steps: Steps<Result>, timer: StepTimer) =>
+  (): IteratorResult<void, Result> => {
+    timer.start()
+    return steps.next()
+  }

@@ -1,0 +1,111 @@
+import { keyFromString, type Store } from '@balsa/kv'
+import { BalsaError, ManualClock } from '@balsa/raft'
+import { describe, expect, it } from 'vitest'
+import { ServiceCluster } from '../service-cluster.test-support.js'
+import type { ReadOptions } from './member-store.js'
+import { ReadClock } from './read-clock.js'
+
+/** Nothing logs the time unless a read does, as when the leader's event loop was blocked. */
+async function idleCluster(role: 'leader' | 'follower', version = 4) {
+  const cluster = await ServiceCluster.start([version, version, version], [0, 0, 0])
+  const member = cluster.withRole(role)
+  const store = cluster.storeOn(member)
+  await cluster.run(Promise.all([store.put('b/kept', 'kept'), store.put('b/code', 'expires', { ttlMs: 1000 })]))
+  for (const { service } of cluster.members) service.beginShutdown()
+  const entries = (): number => cluster.withRole('leader').replica.status().lastIndex
+  return { cluster, member, store, entries }
+}
+
+async function listed(store: Store, revision = 0): Promise<string[]> {
+  const values = []
+  for await (const entry of store.entries({ prefix: 'b/' }, { revision })) values.push(entry.text())
+  return values
+}
+
+describe('a read that starts after the TTL, before the log has that time', () => {
+  const shapes: [string, (store: Store) => Promise<unknown>, unknown][] = [
+    ['get', (store) => store.get('b/code'), null],
+    ['getMany', async (store) => (await store.getMany(['b/code', 'b/kept'])).map((entry) => entry?.text()), [undefined, 'kept']],
+    ['a count', async (store) => (await store.range({ prefix: 'b/' }, { countOnly: true })).count, 1],
+    ['entries at the current revision', (store) => listed(store, 3), ['kept']],
+  ]
+
+  it.each(shapes)('does not see the key: %s', async (_, read, expected) => {
+    for (const role of ['leader', 'follower'] as const) {
+      const { cluster, store } = await idleCluster(role, role === 'leader' ? 4 : 3)
+      expect(await cluster.run(store.get('b/code'))).not.toBeNull()
+      await cluster.clock.advanceAsync(1000)
+      expect(await cluster.run(read(store))).toEqual(expected)
+    }
+  })
+
+  it('shares its write with other reads, and needs none for other keys or long before the deadline', async () => {
+    const { cluster, store, entries } = await idleCluster('follower')
+    await cluster.run(store.get('b/code'))
+    const before = entries()
+    await cluster.run(Promise.all([store.get('b/code'), listed(store)]))
+    await cluster.clock.advanceAsync(1000)
+    await cluster.run(Promise.all([store.get('b/kept'), store.range({ prefix: 'c' })]))
+    expect(entries()).toBe(before)
+    await cluster.run(Promise.all(Array.from({ length: 50 }, () => store.get('b/code'))))
+    expect(entries()).toBe(before + 1)
+  })
+
+  it('lags by no more than its bound if it is stale', async () => {
+    const { cluster, store } = await idleCluster('follower')
+    const isSeen = async (maxStaleMs: number) => (await cluster.run(store.get('b/code', { consistency: 'stale', maxStaleMs }))) !== null
+    await cluster.clock.advanceAsync(2000)
+    expect([await isSeen(5000), await isSeen(500), await isSeen(5000)]).toEqual([true, false, false])
+  })
+
+  it('leaves the key gone for the next leader', async () => {
+    const { cluster, member, store } = await idleCluster('leader')
+    await cluster.clock.advanceAsync(1000)
+    expect(await cluster.run(store.get('b/code'))).toBeNull()
+    cluster.network.isolate(member.replica.id)
+    const others = cluster.members.filter((other) => other !== member)
+    await cluster.clock.until(() => others.some(({ replica }) => replica.role === 'leader'))
+    await cluster.clock.advanceAsync(100)
+    expect(others.map(({ machine }) => machine.query({ type: 'get', key: keyFromString('b/code') }).record)).toEqual([null, null])
+  })
+})
+
+it('reads do not wait for a backlog to be deleted', async () => {
+  const cluster = await ServiceCluster.start([4, 4, 4], [0, 0, 0])
+  const member = cluster.withRole('follower')
+  const store = cluster.storeOn(member)
+  await cluster.run(Promise.all(Array.from({ length: 1000 }, (_, at) => store.put(`b/${at}`, 'expires', { ttlMs: 1000 }))))
+  await cluster.run(store.put('b/kept', 'kept'))
+  for (const { service } of cluster.members) service.beginShutdown()
+  await cluster.clock.advanceAsync(1000)
+  expect(await cluster.run(listed(store))).toEqual(['kept'])
+  expect(member.service.status().keys).toBeGreaterThan(900)
+})
+
+describe('when the time cannot be logged', () => {
+  /** The key expires at cluster time 1000. Resolves to whether a read at 3000 sees it. */
+  function isSeen(failure: BalsaError | 'hangs', options: Partial<ReadOptions> = {}): Promise<boolean> {
+    const clock = new ManualClock(3000)
+    const execute = () => new Promise<never>((_, reject) => failure !== 'hangs' && reject(failure))
+    const reading = new ReadClock({ execute }, { timeMs: 0, timeSeenAtMs: 0 }, clock).read(
+      { consistency: 'linearizable', untilMs: 20_000, ...options },
+      async (time) => {
+        if (time === undefined || time.startMs <= 1000) return true
+        time.onUndecided()
+        return false
+      },
+    )
+    return clock.settled(reading)
+  }
+
+  it("a full disk leaves the decision to this member's clock", async () => {
+    expect(await isSeen(new BalsaError('NO_SPACE', 'scripted'))).toBe(false)
+  })
+
+  it('the read is refused otherwise', async () => {
+    await expect(isSeen(new BalsaError('OVERLOADED', 'scripted'))).rejects.toMatchObject({ code: 'OVERLOADED' })
+    await expect(isSeen(new BalsaError('OUTCOME_UNKNOWN', 'scripted'))).rejects.toMatchObject({ code: 'DEADLINE' })
+    await expect(isSeen('hangs')).rejects.toMatchObject({ code: 'DEADLINE' })
+    await expect(isSeen('hangs', { consistency: 'stale', maxStaleMs: 100 })).rejects.toMatchObject({ code: 'TOO_STALE' })
+  })
+})

@@ -1,0 +1,26 @@
+import { describe, expect, it } from 'vitest'
+import { ServiceCluster } from './service-cluster.test-support.js'
+
+const WRITES = 200
+
+describe.each([
+  ['cluster version 4', [4, 4, 4]],
+  ['a mixed deploy', [4, 3, 3]],
+])("one store's writes apply in the order of its calls when the leader fails: %s", (_, versions) => {
+  it.each(['embedded', 'connected'] as const)('%s', async (kind) => {
+    const cluster = await ServiceCluster.start(versions)
+    const [first, second] = cluster.members
+    if (first === undefined || second === undefined) throw new Error('the cluster has three members')
+    await cluster.lead(second)
+    const store = kind === 'embedded' ? cluster.storeOn(first) : cluster.clientOf(first)
+    const puts = []
+    for (let at = 0; at < WRITES; at++) {
+      if (at === 20) cluster.network.isolate(second.replica.id)
+      puts.push(store.put('k', `${at}`))
+      await cluster.clock.advanceAsync(5)
+    }
+    const versionsWritten = (await cluster.run(Promise.all(puts))).map(({ version }) => version)
+    expect(versionsWritten).toEqual(Array.from({ length: WRITES }, (_, at) => at + 1))
+    expect(cluster.members.some((member) => member !== second && member.replica.role === 'leader')).toBe(true)
+  })
+})
