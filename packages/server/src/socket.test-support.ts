@@ -3,7 +3,7 @@ import { type ClientRequest, decodeResponse, MAX_CLIENT_FRAME_BYTES, type Server
 import { crc32 } from '@balsa/host'
 import { ByteWriter, CLIENT_MAGIC, FrameDecoder } from '@balsa/raft'
 
-/** A connection under the control of a test: what it sends is not checked, what comes back is kept. */
+/** A test connection that sends arbitrary bytes and records everything it receives. */
 export class RawClient {
   readonly socket: Socket
   /** Resolves when the connection is gone, for whatever reason. */
@@ -13,13 +13,13 @@ export class RawClient {
   #watchers: (() => void)[] = []
   readonly #decoder = new FrameDecoder({ crc32, maxBodyBytes: MAX_CLIENT_FRAME_BYTES, magic: CLIENT_MAGIC })
   readonly responses: ServerResponse[] = []
-  /** Pieces in which bytes arrived. */
+  /** The number of chunks received. */
   pieces = 0
 
   private constructor(socket: Socket, decode: boolean) {
     this.socket = socket
     socket.on('error', () => undefined)
-    // The other side has ended: this one may still send, and then does not want to.
+    // Close this side too when the server closes its side.
     socket.on('end', () => socket.end())
     socket.on('data', (data: Buffer) => {
       this.pieces++
@@ -51,7 +51,7 @@ export class RawClient {
     return client
   }
 
-  /** After the handshake of the Balsa protocol. */
+  /** Connects and completes the native protocol's handshake. */
   static async balsa(address: string): Promise<RawClient> {
     const client = await RawClient.connect(address, { decode: true })
     client.send(CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 1, max: 1 } }))
@@ -71,7 +71,7 @@ export class RawClient {
     for (const piece of pieces) this.socket.write(piece)
   }
 
-  /** Waits for something that arriving bytes or the end of the connection can make true. */
+  /** Waits until received data or the connection's end makes the condition true. */
   async until(condition: () => boolean): Promise<void> {
     while (!condition()) {
       if (this.#isClosed)

@@ -4,7 +4,7 @@ import { certificateNameOf } from '@balsa/host'
 /** The client, as the transport knows it. */
 export interface Remote {
   readonly address: string
-  /** Common name of the certificate that it has proved to have; empty: none. */
+  /** The common name of the client's verified certificate, or empty if there is none. */
   readonly certificateName: string
   readonly isEncrypted?: boolean
 }
@@ -14,7 +14,7 @@ const IPV6_GROUPS = 8
 /** Node.js reports IPv4 as `::ffff:127.0.0.1` on a dual-stack listener. */
 export const addressOf = (socket: Socket): string => (socket.remoteAddress ?? 'unknown').replace(/^::ffff:/, '')
 
-/** Of IPv6 the first half: whoever has one address there has all others that begin so. */
+/** Returns an IPv4 address as it is, and the /64 prefix of an IPv6 address, because one client usually controls the whole prefix. */
 export function networkOf(address: string): string {
   const [head = '', tail] = address.split('::')
   if (!address.includes(':')) return address

@@ -1,4 +1,4 @@
-/** --auth-token and --auth-token-ttl. */
+/** Parses --auth-token and --auth-token-ttl. */
 import { JWT_ALGORITHMS, type JwtSetting } from '../auth/jwt-tokens.js'
 import { parseDuration } from './duration.js'
 import { configError, quoted, type Settings } from './settings.js'

@@ -36,7 +36,7 @@ interface Context {
   readonly hasClientTls: boolean
 }
 
-/** That of a DNS name: kubeadm names a member after its node. */
+/** The limit for a DNS name, because kubeadm names a member after its node. */
 const MAX_NAME_LENGTH = 253
 const MAX_INITIAL_MEMBERS = 15
 
@@ -56,7 +56,7 @@ const identityOf = (token: string, own: string, initial: readonly FoundingMember
   members: initial.map(({ name, address }) => ({ id: memberIdOf(token, name), name, address, clientAddress: '' })),
 })
 
-/** What a member name must be, if this one is invalid; otherwise null. */
+/** Returns null for a valid member name, and otherwise the rule that it breaks. */
 export const memberNameFault = (name: string): string | null =>
   name.length <= MAX_NAME_LENGTH && /^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(name)
     ? null

@@ -79,7 +79,7 @@ it.each([
   ['\nlisten-peer-urls: http://a', /line 2: --listen-peer-urls: .*no port/],
   ['\nforce-new-cluster: yes', /line 2: --force-new-cluster is not supported/],
   [Buffer.from('\nname: café', 'latin1'), /line 2 is not UTF-8/],
-])('names line and cause for %j', (content, message) => {
+])('reports the line and the cause for %j', (content, message) => {
   expect(() => parse(content)).toThrow(expect.objectContaining({ code: 'CONFIG', message: expect.stringMatching(message) }))
 })
 

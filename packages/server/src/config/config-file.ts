@@ -27,7 +27,7 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
     'peer-transport-security',
     new Map([
       ...[...TLS_KEYS, 'crl-file', 'skip-client-san-verification'].map((key) => [key, `peer-${key}`] as const),
-      // These two stand in sample files of older etcd releases.
+      // These two keys appear in the sample files of older etcd releases.
       ['ca-file', 'peer-trusted-ca-file'],
       ['peer-client-cert-auth', 'peer-client-cert-auth'],
       ['allowed-cn', 'peer-cert-allowed-cn'],

@@ -6,7 +6,7 @@ const THREE = 'n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2480,n3=http://127.0
 const three = (...flags: string[]) => ['--name', 'n1', '--initial-cluster', THREE, ...flags]
 
 describe('parseConfig', () => {
-  it('needs no flags: a cluster of one on loopback', () => {
+  it('defaults to a single-member cluster on loopback', () => {
     const config = parseConfig([], {})
     expect(config).toMatchObject({
       name: 'default',
@@ -40,7 +40,7 @@ describe('parseConfig', () => {
     expect(parseConfig(three('--initial-cluster-token', 'other'), {}).clusterId).not.toBe(one.clusterId)
   })
 
-  it('takes a flag over the environment, and the environment over the default', () => {
+  it('prefers a flag to the environment, and the environment to the default', () => {
     const environment = { BALSA_NAME: 'n1', BALSA_INITIAL_CLUSTER: THREE, BALSA_ELECTION_TIMEOUT: '700', BALSA_INSECURE: 'true' }
     expect(parseConfig([], environment)).toMatchObject({ name: 'n1', electionTimeoutMs: 700, insecure: true })
     expect(parseConfig(['--election-timeout=900', '--insecure=false'], environment)).toMatchObject({
@@ -49,7 +49,7 @@ describe('parseConfig', () => {
     })
   })
 
-  it('stands where etcd stood: its flags, its environment, and what changes nothing here', () => {
+  it("accepts etcd's flags and variables, and warns about those that have no effect", () => {
     const flags = ['--name', 'e1', '--snapshot-count=10000', '--logger', 'zap', '--strict-reconfig-check', '--pre-vote', 'true']
     const environment = {
       ETCD_INITIAL_CLUSTER: 'e1=http://127.0.0.1:2380',
@@ -80,7 +80,7 @@ describe('parseConfig', () => {
     expect(parseConfig([], { ETCD_PEER_CLIENT_CERT_AUTH: 'false' }).peerTlsSetting).toBeNull()
   })
 
-  it('passes over flags of every etcd from 3.4 to 3.6, under both names of what was an experiment', () => {
+  it('ignores the flags of etcd 3.4 to 3.6, with or without the experimental prefix', () => {
     const flags = [
       'compaction-batch-limit=1000',
       'compact-hash-check-time=1m',
@@ -95,12 +95,12 @@ describe('parseConfig', () => {
     expect(() => parseConfig(['--experimental-name=n1'], {})).toThrow(/unknown flag --experimental-name/)
   })
 
-  it('states the drift of clocks that leases rest on as a factor', () => {
+  it('converts the clock drift for lease reads from a percentage to a fraction', () => {
     expect(parseConfig(['--lease-reads'], {}).leaseReads).toEqual({ maxClockDrift: 0.1 })
     expect(parseConfig([], { BALSA_LEASE_READS: 'true', BALSA_MAX_CLOCK_DRIFT: '25' }).leaseReads).toEqual({ maxClockDrift: 0.25 })
   })
 
-  it('advertises what it is told, and allows other addresses with --insecure', () => {
+  it('advertises the given URLs, and allows non-loopback listeners with --insecure', () => {
     const flags = ['--listen-peer-urls=http://0.0.0.0:2380', '--initial-advertise-peer-urls=http://10.0.0.1:2380']
     const clients = ['--listen-client-urls=http://[::]:2379', '--advertise-client-urls=http://db.example.org:2379']
     const config = parseConfig([...flags, ...clients, '--insecure'], {})
@@ -108,7 +108,7 @@ describe('parseConfig', () => {
     expect(config.members[0]?.address).toBe('10.0.0.1:2380')
   })
 
-  it('takes what etcdctl prints for a member that joins while another one has not started yet', () => {
+  it("accepts etcdctl's join output while another member has not started yet", () => {
     const cluster = '=http://10.0.0.4:2380,n5=http://127.0.0.1:2380,n1=http://10.0.0.1:2380'
     const flags = ['--name=n5', `--initial-cluster=${cluster}`]
     const { members } = parseConfig([...flags, '--initial-cluster-state=existing'], {})
@@ -116,7 +116,7 @@ describe('parseConfig', () => {
     expect(() => parseConfig(flags, {})).toThrow(/a name must be 1 to 253/)
   })
 
-  it('takes what etcdctl prints for a member that joins while another one is being replaced under its name', () => {
+  it("accepts etcdctl's join output while another member is being replaced under the same name", () => {
     const cluster = 'n3=http://10.0.0.3:2380,n5=http://127.0.0.1:2380,n3=http://10.0.0.3:2380'
     const { members } = parseConfig(['--name=n5', `--initial-cluster=${cluster}`, '--initial-cluster-state=existing'], {})
     expect(members.map(({ name }) => name)).toEqual(['n3', 'n5'])
@@ -133,7 +133,7 @@ describe('parseConfig', () => {
   })
 })
 
-describe('wrong flags', () => {
+describe('invalid flags', () => {
   it.each<[readonly string[], RegExp, Record<string, string>?]>([
     // leases
     [['--max-clock-drift=20'], /^--max-clock-drift needs --lease-reads$/],
@@ -204,7 +204,7 @@ describe('wrong flags', () => {
 })
 
 describe('flags', () => {
-  it('all have help, a place in --help and a name in the environment', () => {
+  it('all have help text, a --help entry and an environment variable', () => {
     expect(describeFlags().map(({ environment }) => environment)).toEqual(FLAG_NAMES.map(environmentName))
     for (const { help } of describeFlags()) expect(help.length).toBeGreaterThan(20)
     expect(environmentName('listen-peer-urls')).toBe('BALSA_LISTEN_PEER_URLS')

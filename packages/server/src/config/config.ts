@@ -34,12 +34,12 @@ export interface ServerConfig extends Bootstrap {
   readonly advertiseClientUrls?: readonly string[]
   readonly heartbeatIntervalMs: number
   readonly electionTimeoutMs: number
-  /** Null: off. */
+  /** Null turns lease reads off. */
   readonly leaseReads: { readonly maxClockDrift: number } | null
-  /** A slow leader transfers its leadership. */
+  /** Whether a slow leader transfers its leadership. */
   readonly automaticTransfer: boolean
   readonly maxClusterVersion?: number
-  /** -1: no snapshots. */
+  /** -1 turns snapshots off. */
   readonly maxLogBytes: number
   readonly waitForDataDirMs?: number
   readonly maxHistoryBytes?: number
@@ -48,9 +48,9 @@ export interface ServerConfig extends Bootstrap {
   readonly maxTxnOperations: number
   readonly clientLimits: Pick<ClientLimits, 'maxConnections' | 'maxConnectionsPerAddress'>
   readonly grpcLimits?: Partial<GrpcLimits>
-  /** Infinity: no limit. */
+  /** Infinity means no limit. */
   readonly quotaBackendBytes: number
-  /** Null: the default retention. */
+  /** Null means the default retention. */
   readonly autoCompaction: AutoCompactionSetting | null
   readonly watchProgressIntervalMs: number
   /** Web origins; `*` means all. */
@@ -67,7 +67,7 @@ export interface ServerConfig extends Bootstrap {
   readonly logRotation?: LogRotation
   /** The format in which the member serves backups. Default `balsa`. */
   readonly snapshotFormat?: 'balsa' | 'etcd'
-  /** Null: no TLS. */
+  /** Null means no TLS. */
   readonly clientTlsSetting: TlsSetting | null
   readonly peerTlsSetting: TlsSetting | null
   readonly peerSecretFile?: string
@@ -151,7 +151,7 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
   }
 }
 
-/** The operator who swaps the program and keeps the flags expects etcd's data, not an empty store. */
+/** Refuses to start empty beside etcd's default data directory. An operator who swaps only the binary expects etcd's data. */
 function checkEtcdDirectory(settings: Settings, name: string): void {
   if (!existsSync(`${name}.etcd/member`)) return
   const message = `${name}.etcd holds the data of etcd, which Balsa does not read`

@@ -3,7 +3,7 @@
 const UNITS: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
 const PART = /(\d+(?:\.\d+)?|\.\d+)(ns|us|µs|ms|s|m|h)/gy
 
-/** Milliseconds of `72h`, `1h30m`, `100ms` or `0`. Null for any other text. */
+/** Parses a duration such as `72h`, `1h30m`, `100ms` or `0` to milliseconds. Returns null for any other text. */
 export function parseDuration(text: string): number | null {
   if (text === '0') return 0
   if (text === '' || text.replace(PART, '') !== '') return null

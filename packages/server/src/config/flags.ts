@@ -9,7 +9,7 @@ type Unit = 'ms' | 'seconds' | 'duration' | 'bytes' | 'count' | 'percent' | 'yea
 
 export type Flag = {
   readonly help: string
-  /** As the operator would write it. Absent if there is none, or if it follows from other flags. */
+  /** The default, written as on the command line. Absent if there is none, or if it follows from other flags. */
   readonly default?: string | undefined
   /** The placeholder in --help. */
   readonly value: string
@@ -43,7 +43,7 @@ const own = (flag: Flag): Flag => ({ ...flag, balsaOnly: true })
 const MIB = 1024 * 1024
 const TIB = MIB * MIB
 const ANY = Number.MAX_SAFE_INTEGER
-/** What a gigabit network carries. Sending at this rate takes about a tenth of the leader's event loop. */
+/** About one gigabit per second. Sending at this rate takes about a tenth of the leader's event loop. */
 export const DEFAULT_SNAPSHOT_BYTES_PER_SECOND: number = 120 * MIB
 export const TLS_VERSIONS = ['TLS1.2', 'TLS1.3'] as const
 

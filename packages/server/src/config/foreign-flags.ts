@@ -3,7 +3,7 @@
 export interface ForeignFlag {
   /** Why the flag has no effect, or what to do instead. */
   readonly reason: string
-  /** When a value that turns the feature on stops the start. Absent: never. */
+  /** When enabling this flag is a startup error. If absent, the flag only causes a warning. */
   readonly refused?: 'always' | 'atBootstrap'
 }
 

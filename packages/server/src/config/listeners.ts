@@ -68,7 +68,7 @@ function listenerOf(settings: Settings, url: ListenUrl, tls: TlsSetting | null):
   }
 }
 
-/** For a listener beyond loopback without authentication. */
+/** Warns about or refuses a non-loopback listener that has no authentication. */
 function checkOpenListener(settings: Settings, url: ListenUrl): void {
   const listener = `--${url.flag} ${formatUrl(url)}`
   if (url.flag === 'listen-metrics-urls') settings.warnings.push(`${listener} serves metrics and health checks to anyone who reaches it`)

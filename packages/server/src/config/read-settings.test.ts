@@ -9,7 +9,7 @@ it('reads the first variable of an environment file with a byte order mark', () 
   expect(parseConfig([], { '\ufeffETCD_DATA_DIR': 'data' }).dataDir).toBe('data')
 })
 
-it('takes the last value of a repeated flag, and says so', () => {
+it('uses the last value of a repeated flag, with a warning', () => {
   expect(parseConfig(['--name=a', '-name', 'b'], {})).toMatchObject({ name: 'b', warnings: [expect.stringContaining('more than once')] })
 })
 

@@ -7,7 +7,7 @@ import { configError, quoted, type Setting, Settings } from './settings.js'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** One environment file often serves both programs. */
+/** These cause no warning, because one environment file often serves both balsad and balsactl. */
 const VARIABLES_OF_BALSACTL = ['BALSA_ENDPOINTS', 'BALSA_USER', 'BALSA_PASSWORD']
 
 /**

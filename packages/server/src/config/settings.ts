@@ -1,4 +1,4 @@
-/** Typed access to the text of the flags, wherever it came from. */
+/** Typed access to the settings from the command line, the environment and the config file. */
 import { BalsaError, invariant } from '@balsa/raft'
 import { parseDuration } from './duration.js'
 import { type FlagName, FLAGS } from './flags.js'
@@ -41,9 +41,9 @@ function parseNumber(text: string, unit: string): number | null {
 
 /** The getters throw CONFIG with the flag, the value and what is expected. */
 export class Settings {
-  /** About input that did not become a setting. */
+  /** Warnings about input that did not become a setting. */
   readonly readWarnings: readonly string[]
-  /** About the values of settings. */
+  /** Warnings about the values of settings. */
   readonly warnings: string[] = []
   readonly #given: ReadonlyMap<string, Setting>
 
@@ -66,7 +66,7 @@ export class Settings {
     return this.#given.get(name)?.text ?? FLAGS[name].default ?? null
   }
 
-  /** Null also if the value is empty. */
+  /** Like `text`, but also returns null for an empty value. */
   path(name: FlagName): string | null {
     return this.text(name) || null
   }

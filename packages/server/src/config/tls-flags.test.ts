@@ -10,8 +10,8 @@ const PEER = [
 ]
 const DEMAND = ['--client-cert-auth', '--trusted-ca-file=c-ca.pem']
 
-describe('TLS in the flags', () => {
-  it('is for clients, for members, or for both; members always prove who they are', () => {
+describe('the TLS flags', () => {
+  it('configure client and peer TLS independently, and require peer certificates if a peer CA is set', () => {
     const client = { files: { cert: 'c.pem', key: 'c.key', ca: null }, demandCertificate: false }
     const peer = { files: { cert: 'p.pem', key: 'p.key', ca: 'p-ca.pem' }, demandCertificate: true }
     expect(parseConfig([], {})).toMatchObject({ clientTlsSetting: null, peerTlsSetting: null })
@@ -23,14 +23,14 @@ describe('TLS in the flags', () => {
     })
   })
 
-  it('warns of what means something else in etcd: an authority alone, and an advertised wildcard', () => {
+  it('warn where etcd differs: a CA without --client-cert-auth, and an advertised wildcard', () => {
     const warnings = (...flags: string[]) => parseConfig([...CLIENT, ...flags], {}).warnings
     expect(warnings('--trusted-ca-file=ca.pem')).toEqual([expect.stringMatching(/alone does not require client certificates/)])
     expect(warnings('--advertise-client-urls=https://0.0.0.0:2379')).toEqual([expect.stringMatching(/names no host/)])
     expect([warnings(), warnings(...DEMAND), warnings('--trusted-ca-file=ca.pem', '--client-cert-auth=false')].flat()).toEqual([])
   })
 
-  it('is all that an address beyond loopback needs, where certificates are demanded', () => {
+  it('allow a non-loopback listener if client certificates are required', () => {
     const everywhere = ['--listen-client-urls=https://0.0.0.0:2379', '--advertise-client-urls=https://db.example.org:2379']
     const config = parseConfig([...everywhere, ...CLIENT.slice(1), ...DEMAND], {})
     expect(config).toMatchObject({ insecure: false, advertiseClient: 'db.example.org:2379' })

@@ -11,7 +11,7 @@ export interface TlsSetting {
   /** The connecting side must present a trusted certificate. */
   readonly demandCertificate: boolean
   readonly policy?: TlsPolicy
-  /** Auto-TLS: generate `files`, unless they exist and are still good. */
+  /** For auto-TLS: generate `files`, unless they exist and are still valid. */
   readonly selfSigned?: { readonly hosts: readonly string[]; readonly years: number }
 }
 

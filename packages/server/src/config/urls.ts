@@ -44,7 +44,7 @@ const boundHost = (host: string): string => (host.toLowerCase() === 'localhost' 
 export const isSameAddress = (a: ListenAddress, b: ListenAddress): boolean =>
   a.path === b.path && a.port === b.port && boundHost(a.host) === boundHost(b.host)
 
-/** Whether a process cannot listen on both. */
+/** Whether the two addresses conflict, so that a process cannot listen on both. */
 export function overlaps(a: ListenAddress, b: ListenAddress): boolean {
   if (a.path !== undefined || b.path !== undefined) return a.path === b.path
   return a.port !== 0 && a.port === b.port && (isSameAddress(a, b) || isWildcard(a.host) || isWildcard(b.host))

@@ -29,7 +29,7 @@ const LIMITS: Partial<ClientLimits> = {
   sweepIntervalMs: 100,
 }
 
-/** Answers each get with the key as value, at once or when the test says so. */
+/** Responds to each get with the key as its value, at once or when the test releases it. */
 class ScriptedHandler implements RequestHandler {
   readonly waiting: { readonly request: MemberRequest; readonly answer: (answer: MemberAnswer) => void }[] = []
   held = false
@@ -38,9 +38,9 @@ class ScriptedHandler implements RequestHandler {
   readonly watching = { watches: this.machine.watches, barrier: async () => undefined, hasLeader: () => this.leader }
   value: Uint8Array | null = null
   seen = 0
-  /** Of the last request. */
+  /** The caller of the last request. */
   caller: QueryCaller | undefined
-  /** Whoever logged in slowly. */
+  /** Set when a slow login is aborted. */
   gone = false
   hasUsers = false
 
@@ -150,7 +150,7 @@ afterEach(async () => {
 })
 
 describe('the Balsa protocol', () => {
-  it('greets and answers many requests, all of one turn in one piece', async () => {
+  it('sends a welcome, and batches the responses of one event-loop iteration into one write', async () => {
     const address = await open()
     const made = await client(address, 'balsa')
     expect(made.responses[0]).toEqual({
@@ -176,7 +176,7 @@ describe('the Balsa protocol', () => {
     expect(metrics.requestDuration.count).toBe(100)
   })
 
-  it('says now and then that a query is being worked on, but not after its answer', async () => {
+  it('sends periodic "working" frames during a long query, and none after its response', async () => {
     const made = await client(await open(), 'balsa')
     handler.held = true
     made.send(frames({ type: 'query', id: 5, query: { type: 'leases', from: 0n }, consistency: 'stale' }))
@@ -200,7 +200,7 @@ describe('the Balsa protocol', () => {
     await vi.waitUntil(() => caller?.cancelled !== null)
   })
 
-  it('gives up the long query that is cancelled, no other one, and none that has been answered', async () => {
+  it('cancels only the named query, and ignores a cancel for a completed one', async () => {
     const made = await client(await open(), 'balsa')
     handler.held = true
     const callers: (QueryCaller | undefined)[] = []
@@ -221,7 +221,7 @@ describe('the Balsa protocol', () => {
     handler.releaseAll()
   })
 
-  it('reads a request that arrives byte by byte, behind the hello without waiting for the welcome', async () => {
+  it('reads a request that arrives byte by byte, pipelined behind the hello', async () => {
     const made = await client(await open())
     const all = Buffer.concat([CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 1, max: 9 } }, get(5))])
     made.socket.setNoDelay(true)
@@ -230,7 +230,7 @@ describe('the Balsa protocol', () => {
     expect(made.responses[1]).toMatchObject({ type: 'value', id: 5 })
   })
 
-  it('answers in whatever order the member does', async () => {
+  it('sends responses in completion order', async () => {
     handler.held = true
     const made = await client(await open(), 'balsa')
     made.send(frames(get(1), get(2), write(3)))
@@ -242,7 +242,7 @@ describe('the Balsa protocol', () => {
     expect(native.inFlight).toBe(0)
   })
 
-  it('answers what is under way to a client that has closed its side', async () => {
+  it('responds to requests in flight after the client half-closes', async () => {
     handler.held = true
     const made = await client(await open(), 'balsa')
     made.send(frames(get(1)))
@@ -253,7 +253,7 @@ describe('the Balsa protocol', () => {
     expect(made.responses).toHaveLength(2)
   })
 
-  it('lets nobody be confused by an answer after the connection ended', async () => {
+  it('drops a response that completes after its connection has closed', async () => {
     handler.held = true
     const made = await client(await open(), 'balsa')
     made.send(frames(get(1)))
@@ -283,7 +283,7 @@ describe('bad input', () => {
     ['a request with id 0', [CLIENT_MAGIC, hello, frames(get(0))], '0 is not a request'],
     ['letters of the protocol and then something else', [Buffer.from('BALSACxx')], 'framing version'],
     ['a frame larger than the limit', [CLIENT_MAGIC, hello, header(DEFAULT_CLIENT_LIMITS.maxFrameBytes + 1)], 'larger than the limit'],
-  ])('%s is answered by its reason and the end of the connection', async (_, pieces, reason) => {
+  ])('%s gets an error response, and the connection is closed', async (_, pieces, reason) => {
     const made = await client(await open())
     made.send(...pieces)
     await made.closed
@@ -302,7 +302,7 @@ describe('bad input', () => {
     ])
   })
 
-  it('a command of a newer version is refused, and the connection goes on', async () => {
+  it('refuses a command of a newer version, and keeps the connection open', async () => {
     const made = await client(await open(), 'balsa')
     made.send(frames({ type: 'write', id: 4, command: Uint8Array.of(99, 1) }, get(5)))
     await made.until(() => made.responses.length === 3)
@@ -312,7 +312,7 @@ describe('bad input', () => {
     ])
   })
 
-  it('a broken command is answered under its id before the connection ends', async () => {
+  it('reports a malformed command under its request ID, then closes the connection', async () => {
     const made = await client(await open(), 'balsa')
     made.send(frames({ type: 'write', id: 6, command: write(6).command.subarray(0, 2) }))
     await made.closed
@@ -325,7 +325,7 @@ describe('bad input', () => {
     ['a TLS hello', Buffer.from('16030100a5010000a10303', 'hex')],
     ['almost the preface of HTTP/2', Buffer.from('PRI * HTTP/2.1\r\n\r\nSM\r\n\r\n')],
     ['the peers’ protocol', Buffer.from('BALSAP\0\u0001')],
-  ])('%s gets at most a 400 and the end of the connection', async (_, bytes) => {
+  ])('%s gets at most a 400, and the connection is closed', async (_, bytes) => {
     const address = await open()
     const made = await RawClient.connect(address)
     clients.push(made)
@@ -340,7 +340,7 @@ describe('bad input', () => {
 })
 
 describe('limits', () => {
-  it('closes connections above the total and lets the others live', async () => {
+  it('refuses connections above the total limit, and keeps the existing ones', async () => {
     const address = await open({ maxConnections: 2 })
     const first = await client(address, 'balsa')
     await client(address, 'balsa')
@@ -351,7 +351,7 @@ describe('limits', () => {
     await first.until(() => first.responses.length === 2)
   })
 
-  it('closes connections above the number for one address, and counts those that end', async () => {
+  it('refuses connections above the per-address limit until one closes', async () => {
     const address = await open({ maxConnectionsPerAddress: 1 })
     const first = await client(address, 'balsa')
     await (await client(address)).closed
@@ -366,7 +366,7 @@ describe('limits', () => {
     ['half a magic', [CLIENT_MAGIC.subarray(0, 3)]],
     ['a magic without hello', [CLIENT_MAGIC]],
     ['half a hello', [CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 1, max: 1 } }).subarray(0, 9)]],
-  ])('cuts %s after the handshake time-out', async (_, pieces) => {
+  ])('disconnects a client after the handshake timeout: %s', async (_, pieces) => {
     const made = await client(await open())
     made.send(...pieces)
     await until(
@@ -381,7 +381,7 @@ describe('limits', () => {
     expect(cut('handshakeTimeout')).toBe(1)
   })
 
-  it('cuts a frame that does not become whole, however often a byte of it comes', async () => {
+  it('disconnects a client whose frame stays incomplete, even if bytes keep arriving', async () => {
     const made = await client(await open(), 'balsa')
     const whole = frames(get(1, 'x'.repeat(100)))
     for (let at = 0; at < 25; at++) {
@@ -394,7 +394,7 @@ describe('limits', () => {
     expect(cut('frameTimeout')).toBe(1)
   })
 
-  it('cuts whoever makes partial frames exceed the memory for them', async () => {
+  it('disconnects the client whose partial frame exceeds the shared memory limit', async () => {
     const address = await open({ maxPartialBytes: 100_000 })
     const [one, two] = [await client(address, 'balsa'), await client(address, 'balsa')]
     one.send(header(1_000_000, 60_000))
@@ -406,7 +406,7 @@ describe('limits', () => {
     await until(() => native.partialFrames.bytes < 100_000)
   })
 
-  it('cuts those instead who have held theirs for seconds', async () => {
+  it('prefers to disconnect a client that has held a partial frame for seconds', async () => {
     const address = await open({ maxPartialBytes: 100_000, frameTimeoutMs: 20_000 })
     const [silent, late] = [await client(address, 'balsa'), await client(address, 'balsa')]
     silent.send(header(1_000_000, 60_000))
@@ -417,9 +417,9 @@ describe('limits', () => {
     expect([silent.isClosed, late.isClosed]).toEqual([true, false])
   })
 
-  it('lets those go on who hold nothing of that memory', async () => {
+  it('keeps serving clients without partial frames while that memory is exhausted', async () => {
     const made = await client(await open({ maxPartialBytes: 100_000 }), 'balsa')
-    // Of somebody who is being cut.
+    // Memory held by a connection that is being closed.
     const other = { evict: () => undefined }
     native.partialFrames.hold(other, 100_001)
     made.send(frames(get(1)))
@@ -428,7 +428,7 @@ describe('limits', () => {
     native.partialFrames.hold(other, 0)
   })
 
-  it('refuses requests above those in flight of a connection, and of all, as OVERLOADED', async () => {
+  it('refuses requests above the per-connection and total in-flight limits with OVERLOADED', async () => {
     handler.held = true
     const address = await open({ maxInFlightPerConnection: 2, maxInFlight: 3 })
     const [one, two] = [await client(address, 'balsa'), await client(address, 'balsa')]
@@ -451,7 +451,7 @@ describe('limits', () => {
     expect(metrics.requests.get({ type: 'get', outcome: 'refused' })).toBe(2)
   })
 
-  it('bounds what it keeps for a reader that does not read, then cuts it', async () => {
+  it('bounds the memory queued for a client that does not read, then disconnects it', async () => {
     handler.value = new Uint8Array(1_000_000)
     const address = await open({ maxQueuedBytes: 4_000_000, pauseAboveBytes: 1_000_000 })
     const made = await RawClient.connect(address, { reads: false })
@@ -462,7 +462,7 @@ describe('limits', () => {
     ask()
     await until(() => metrics.requests.get({ type: 'get', outcome: 'ok' }) >= 4)
     const [before, resident] = [handler.seen, process.memoryUsage().arrayBuffers]
-    // The kernel may take in tens of megabytes before nothing moves any more.
+    // The kernel may buffer tens of megabytes before the socket blocks.
     await until(() => {
       if (!made.isClosed) ask()
       clock.advance(20)
@@ -474,7 +474,7 @@ describe('limits', () => {
     await made.closed
   })
 
-  it('closes a connection without requests after a long time, and not one with a request under way', async () => {
+  it('closes an idle connection, but not one with a request in flight', async () => {
     handler.held = true
     const address = await open()
     const [idle, busy] = [await client(address, 'balsa'), await client(address, 'balsa')]
@@ -489,7 +489,7 @@ describe('limits', () => {
 })
 
 describe('HTTP on the same port', () => {
-  it('is recognised, in one piece or byte by byte, and keeps the connection', async () => {
+  it('is recognized in one chunk or byte by byte, and keeps the connection alive', async () => {
     const address = await open()
     const made = await RawClient.connect(address)
     clients.push(made)
@@ -514,7 +514,7 @@ describe('HTTP on the same port', () => {
 describe('a login', () => {
   const login = (id: number, password: string) => ({ type: 'login', id, user: 'ann', password, token: '' }) as const
 
-  it('decides who answers from then on; a wrong one changes nothing', async () => {
+  it('sets the user for later requests, unless it fails', async () => {
     const made = await client(await open(), 'balsa')
     made.send(frames(login(1, 'wrong'), get(2)))
     await made.until(() => made.responses.length === 3)
@@ -527,7 +527,7 @@ describe('a login', () => {
     expect(Buffer.from((made.responses[4] as { record: { value: Uint8Array } }).record.value).toString()).toBe('for ann')
   })
 
-  it('is nobody’s any more when the connection has gone', async () => {
+  it('is aborted when its connection closes', async () => {
     const made = await client(await open(), 'balsa')
     made.send(frames(login(1, 'slow'), get(2)))
     await made.until(() => made.responses.length === 2)
@@ -535,14 +535,14 @@ describe('a login', () => {
     while (!handler.gone) await new Promise((resolve) => setImmediate(resolve))
   })
 
-  it('is one at a time on a connection', async () => {
+  it('is refused while another login is in flight on the connection', async () => {
     const made = await client(await open(), 'balsa')
     made.send(frames(login(1, 'slow'), login(2, 'right')))
     await made.until(() => made.responses.length === 2)
     expect(made.responses[1]).toMatchObject({ id: 2, type: 'error', error: { code: 'OVERLOADED' } })
   })
 
-  it('comes before a fair share of the member: a stranger gets a few answers in each turn, and all in the end', async () => {
+  it('is needed for full throughput: an unauthenticated client gets a few responses per time slice', async () => {
     handler.hasUsers = true
     const made = await client(await open(), 'balsa')
     made.send(frames(...Array.from({ length: 100 }, (_, at) => get(at + 1))))
@@ -553,7 +553,7 @@ describe('a login', () => {
     await made.until(() => made.responses.length === 102)
   })
 
-  it('comes before anything long is looked at', async () => {
+  it('is needed before a large request is processed', async () => {
     handler.hasUsers = true
     const made = await client(await open(), 'balsa')
     const command = encodeCommand({ type: 'put', stamp: null, key: Buffer.from('k'), value: new Uint8Array(10_000) })
@@ -562,7 +562,7 @@ describe('a login', () => {
     expect([made.responses[1], handler.seen]).toMatchObject([{ id: 7, type: 'error', error: { code: 'UNAUTHENTICATED' } }, 0])
   })
 
-  it('lasts as long as it holds; others have to connect anew, and what is under way is answered', async () => {
+  it('keeps its connection on a recheck, while unauthenticated ones finish their requests and close', async () => {
     const address = await open()
     const [known, unknown] = [await client(address, 'balsa'), await client(address, 'balsa')]
     known.send(frames(login(1, 'right')))
@@ -583,7 +583,7 @@ describe('a login', () => {
   })
 })
 
-it('whoever was not asked who he is when he sent something may say so, and send it again', async () => {
+it('reports UNAVAILABLE, which is retriable, for requests sent before authentication was enabled', async () => {
   handler.hasUsers = true
   const unknown = await client(await open(), 'balsa')
   handler.held = true
@@ -598,7 +598,7 @@ it('whoever was not asked who he is when he sent something may say so, and send 
 })
 
 describe('listening', () => {
-  it('refuses an address beyond loopback unless told that it is meant', async () => {
+  it('refuses a non-loopback address unless insecure is set', async () => {
     const listen = { host: '0.0.0.0', port: 0 }
     const options = { listen, clock, metrics, logger: SILENT_LOGGER, native: nativeServer(), grpc, http, httpInFlight: () => 0 }
     port = new ClientPort({ ...options, insecure: false })
@@ -611,7 +611,7 @@ describe('listening', () => {
     expect(port.address).toMatch(/^0\.0\.0\.0:\d+$/)
   })
 
-  it('says which address is taken', async () => {
+  it('names the address that is already in use', async () => {
     const address = await open()
     const other = new ClientPort({
       listen: { host: '127.0.0.1', port: Number(address.split(':')[1]) },
@@ -629,7 +629,7 @@ describe('listening', () => {
 })
 
 describe('stopping', () => {
-  it('takes no new requests or connections, answers those under way, then ends', async () => {
+  it('refuses new requests and connections, and completes those in flight', async () => {
     handler.held = true
     const address = await open()
     const made = await client(address, 'balsa')
@@ -649,7 +649,7 @@ describe('stopping', () => {
   })
 })
 
-/** Waits for something that only the server's side can tell. */
+/** Polls a server-side condition. */
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve))
 }

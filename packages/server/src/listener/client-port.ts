@@ -20,10 +20,10 @@ import { restrictToProbes } from './http.js'
 import { createWebSocketServer, isWebSocketRequest } from './websocket.js'
 import { addressOf, remoteOf } from '../base/remote.js'
 
-/** How clients and a member prove to each other who they are. */
+/** The TLS settings of the client port. */
 export interface ClientTls {
   readonly source: TlsSource
-  /** Only clients with a certificate of a trusted authority get in. */
+  /** Whether clients must present a certificate from a trusted CA. */
   readonly demandCertificate: boolean
 }
 
@@ -38,31 +38,31 @@ export interface ClientPortOptions {
   readonly listen: ClientListener
   /** More listeners, which share the limits of the first. */
   readonly alsoListen?: readonly ClientListener[] | undefined
-  /** Default: everything goes in the clear (null). */
+  /** Default: null, no TLS. */
   readonly tls?: ClientTls | null
-  /** Allows an address beyond loopback although anybody who reaches it gets in. */
+  /** Allows a non-loopback address without authentication. */
   readonly insecure: boolean
   /** Offer only HTTP/1.1 in the TLS handshake. */
   readonly http1Only?: boolean
   readonly clock: Clock
   readonly metrics: MemberMetrics
   readonly logger: Logger
-  /** Gets every connection of the native protocol, and has the limits. Closed with the port. */
+  /** Serves native protocol connections, and supplies the limits. Closed with the port. */
   readonly native: Pick<NativeServer, 'limits' | 'inFlight' | 'accept' | 'drain' | 'close'>
-  /** Gets every connection that begins as HTTP/2 does. Closed with the port. */
+  /** Serves connections that start with the HTTP/2 preface. Closed with the port. */
   readonly grpc: Pick<GrpcServer, 'attach' | 'drain' | 'close'>
-  /** Gets every connection that is neither that nor begins with the letters of the Balsa protocol. Closed with the port. */
+  /** Serves all other connections. Closed with the port. */
   readonly http: HttpServer
-  /** Requests on `http` that are worth waiting for. */
+  /** The number of `http` requests that `drain` waits for. */
   readonly httpInFlight: () => number
 }
 
-/** What a connection of the Balsa protocol begins with; the two bytes behind it are its version. */
+/** The first bytes of a native protocol connection. The next two bytes are its version. */
 const LETTERS = Buffer.from('BALSAC', 'latin1')
-/** No method of HTTP/1.1 is called so. */
+/** No HTTP/1.1 request starts with these bytes. */
 const HTTP2_START = Buffer.from(PREFACE).subarray(0, 'PRI * HTTP/2.0'.length)
 const TLS_HANDSHAKE_RECORD = 0x16
-/** How long a connection may take to take over the last answers before it is destroyed. */
+/** How long a closing connection may take to flush its last responses before it is destroyed. */
 const LINGER_MS = 1000
 const REFUSED_TOLD_EVERY_MS = 60_000
 /** Metrics listeners may exceed the connection limits by this much, so that a busy member still passes its liveness probe. */
@@ -76,7 +76,7 @@ interface Client {
   kind: Kind
 }
 
-/** `new`: too few bytes to tell. */
+/** Detects the protocol from the first bytes. Returns `new` if there are too few. */
 function kindOf(head: Buffer): Kind {
   for (const [kind, start] of [
     ['balsa', LETTERS],
@@ -89,8 +89,8 @@ function kindOf(head: Buffer): Kind {
 }
 
 /**
- * One TCP port for clients and operators: the first bytes of a connection tell the Balsa protocol, HTTP/2 and HTTP/1.1 from each other.
- * Nothing that a client does, sends or leaves undone may cost more than its limits.
+ * The client listeners. The first bytes of a connection select the native protocol, HTTP/2 or HTTP/1.1. The limits bound what any client
+ * can cost, whether it floods or stalls.
  */
 export class ClientPort {
   readonly clock: Clock
@@ -100,7 +100,7 @@ export class ClientPort {
   readonly #options: ClientPortOptions
   readonly #webSockets: HttpServer
   readonly #servers: readonly { readonly listener: ClientListener; readonly server: Server }[]
-  /** All connections, also those whose TLS handshake has not ended. */
+  /** All connections, including those still in their TLS handshake. */
   readonly #sockets = new Set<Socket>()
   readonly #clients = new Set<Client>()
   readonly #byAddress = new Map<string, number>()
@@ -116,7 +116,7 @@ export class ClientPort {
     this.#webSockets = createWebSocketServer(options.http)
     this.#servers = [options.listen, ...(options.alsoListen ?? [])].map((listener) => {
       const server = options.tls && listener.plain !== true ? this.#tlsServer(options.tls, listener) : this.#plainServer(listener)
-      // Before anything that TLS does: a connection too many costs no handshake.
+      // Runs before TLS, so that a connection above the limit costs no handshake.
       server.prependListener('connection', (socket: Socket) => this.#admit(socket, listener))
       return { listener, server }
     })
@@ -142,7 +142,7 @@ export class ClientPort {
     return server
   }
 
-  /** An expired certificate of an application has to be found here, too; but strangers must not fill the log. */
+  /** Warns at most once a minute, so that a client's expired certificate is visible but attackers cannot flood the log. */
   #tellOfRefused(remote: string, detail: string): void {
     const nowMs = this.clock.now()
     const level = nowMs - this.#toldOfRefusedMs < REFUSED_TOLD_EVERY_MS ? 'debug' : 'warn'
@@ -150,7 +150,7 @@ export class ClientPort {
     this.#options.logger[level]({ remote, reason: 'tls', detail }, 'TLS handshake with a client failed (logged once a minute)')
   }
 
-  /** Throws CONFIG (fatal): not loopback and not insecure, or the address cannot be listened on. */
+  /** Throws CONFIG for an unauthenticated non-loopback address without `insecure`, or if listening fails. */
   async listen(): Promise<void> {
     const { insecure, tls } = this.#options
     for (const { listener, server } of this.#servers) {
@@ -166,7 +166,7 @@ export class ClientPort {
     this.#sweeper = sweepEvery(this.clock, this.limits.sweepIntervalMs, () => this.#sweep())
   }
 
-  /** `host:port` that is listened on; null before `listen` and after `close`. */
+  /** The bound `host:port`, or null before `listen` and after `close`. */
   get address(): string | null {
     const bound = this.#servers[0]?.server.address() ?? null
     return bound === null || typeof bound === 'string' ? bound : formatAddress({ host: bound.address, port: bound.port })
@@ -178,7 +178,7 @@ export class ClientPort {
     return count
   }
 
-  /** Takes no connections and no requests any more, and waits until those under way are answered, or for `timeoutMs`. */
+  /** Refuses new connections and requests, and waits up to `timeoutMs` for those in flight. */
   async drain(timeoutMs: number): Promise<void> {
     this.draining = true
     for (const { server } of this.#servers) server.close()
@@ -211,12 +211,12 @@ export class ClientPort {
     this.#options.http.closeAllConnections()
     this.#options.http.close()
     await Promise.all(sockets)
-    // What is left has not got through its TLS handshake.
+    // The remaining sockets have not completed their TLS handshake.
     for (const socket of this.#sockets) socket.destroy()
     await Promise.all(listeners)
   }
 
-  /** Counts a connection, or closes it at once. */
+  /** Counts a new connection, or closes it at once if it exceeds a limit. */
   #admit(socket: Socket, { serves }: ClientListener): void {
     const remote = addressOf(socket)
     this.#logErrors(socket)
@@ -232,7 +232,7 @@ export class ClientPort {
     socket.once('close', () => this.#forget(socket, remote))
   }
 
-  /** From here on bytes may be sent. With TLS it is another socket than the one that was admitted. */
+  /** Starts to serve a connection. With TLS, `socket` wraps the one that was admitted. */
   #accept(socket: Socket, { serves }: ClientListener, secure?: Server): void {
     if (socket.destroyed) return
     if ('encrypted' in socket) this.#logErrors(socket)
@@ -243,7 +243,7 @@ export class ClientPort {
     this.#sniff(client, serves, secure)
   }
 
-  /** What happens to a connection is no reason to end the process; the close event follows. */
+  /** A socket error must not crash the process. The close event follows it. */
   #logErrors(socket: Socket): void {
     const remote = addressOf(socket)
     socket.on('error', (error) => this.#options.logger.debug({ remote, error: error.message }, 'client connection failed'))
@@ -324,7 +324,7 @@ export class ClientPort {
     }
   }
 
-  /** A socket that was ended but whose peer takes nothing would stay for ever. */
+  /** Destroys an ended socket after a timeout. It would otherwise stay open forever if the client stopped reading. */
   #linger(socket: Socket, timeoutMs = LINGER_MS): void {
     const timer = this.clock.setTimer(timeoutMs, () => socket.destroy())
     socket.once('close', () => timer.cancel())

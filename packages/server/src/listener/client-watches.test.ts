@@ -29,7 +29,7 @@ function put(key: string, value: string | Uint8Array = ''): void {
   machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: 1, command }])
 }
 
-/** What the events of a watch said, in their order; progress as numbers. */
+/** What a watch received, in order: keys for events, and numbers for progress. */
 function seen(id: number): (string | number)[] {
   return client.responses.flatMap((response): (string | number)[] => {
     if (response.type !== 'events' || response.id !== id) return []
@@ -95,7 +95,7 @@ afterEach(async () => {
 })
 
 describe('watches on the client port', () => {
-  it('tell where they begin, then events, until they are cancelled', async () => {
+  it('report their start position, then events until they are cancelled', async () => {
     await open()
     put('a')
     client.send(watch(1), watch(2, { startRevision: 0 }), watch(3, { key: bytes('b'), rangeEnd: new Uint8Array(0) }))
@@ -116,7 +116,7 @@ describe('watches on the client port', () => {
     expect(machine.watches.size).toBe(2)
   })
 
-  it('send no more than there is credit for, and begin again with more', async () => {
+  it('pause when their credit is used up, and resume with more', async () => {
     await open()
     for (let at = 0; at < 10; at++) put(`k${at}`, new Uint8Array(1000))
     client.send(watch(1, {}, 2500))
@@ -127,7 +127,7 @@ describe('watches on the client port', () => {
     expect(seen(1).slice(1)).toEqual(Array.from({ length: 10 }, (_, at) => `k${at}`))
   })
 
-  it('cost a slow reader’s position only: nothing is lost when it reads on', async () => {
+  it('lose no events when a slow reader resumes', async () => {
     await open({ pauseAboveBytes: 64 * 1024, maxQueuedBytes: 128 * 1024 })
     client.socket.pause()
     client.send(watch(1, {}, 0xffff_ffff))
@@ -141,7 +141,7 @@ describe('watches on the client port', () => {
     expect(seen(1).filter((one) => typeof one === 'string')).toEqual(Array.from({ length: 300 }, (_, at) => `k${at}`))
   })
 
-  it('tell how far they are when nothing happens to their keys', async () => {
+  it('report progress while their keys do not change', async () => {
     await open()
     client.send(watch(1, { key: bytes('x'), rangeEnd: new Uint8Array(0) }))
     await client.until(() => seen(1).length === 1)
@@ -152,7 +152,7 @@ describe('watches on the client port', () => {
     expect(seen(1).at(-1)).toBe(3)
   })
 
-  it('end when the history is gone, when there is no leader for long, when the member stops, and when there are too many', async () => {
+  it('fail on compacted history, a long time without a leader, shutdown and the watch limit', async () => {
     await open({ maxWatchesPerConnection: 2 })
     put('a')
     put('b')
@@ -198,7 +198,7 @@ describe('watches on the client port', () => {
     expect([error(1), error(2), machine.watches.size]).toEqual(['UNAVAILABLE', 'UNAVAILABLE', 0])
   })
 
-  it('vanish with their connection', async () => {
+  it('are closed with their connection', async () => {
     await open()
     client.send(watch(1))
     await client.until(() => seen(1).length === 1)

@@ -40,7 +40,7 @@ async function open(limits?: HttpLimits, front: HttpFront | null = null): Promis
   ready = true
   metrics = createMemberMetrics()
   server = createHttpServer(source, metrics, front, limits)
-  // As the client port does: connections are handed over, the server itself never listens.
+  // As in ClientPort, the HTTP server never listens and is given its connections.
   listener = createTcpServer({ allowHalfOpen: true }, (socket) => void server.emit('connection', socket))
   await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve))
   const bound = listener.address()
@@ -59,10 +59,10 @@ async function get(path: string, init: RequestInit = {}) {
 }
 
 describe('pages', () => {
-  // Time-outs that no slow machine meets: a client may use its connection again at any moment.
+  // Use the long default timeouts, because a client on a slow machine may reuse its connection at any time.
   beforeEach(() => open())
 
-  it('/healthz says whether the process is beyond help', async () => {
+  it('/healthz reports a fatal error, and mentions an alarm', async () => {
     expect(await get('/healthz')).toEqual({ code: 200, type: 'text/plain; charset=utf-8', text: 'ok\n' })
     fatal = 'SYNC_FAILED'
     for (const path of ['/healthz', '/livez']) expect(await get(path)).toMatchObject({ code: 503, text: 'fatal: SYNC_FAILED\n' })
@@ -73,7 +73,7 @@ describe('pages', () => {
     expect((await get('/healthz?format=json')).text).toBe('{"healthy":true,"reason":"alive","alarm":"states differ"}\n')
   })
 
-  it('/readyz says why, in text and in JSON', async () => {
+  it('/readyz gives its reason as text and as JSON', async () => {
     expect(await get('/readyz')).toMatchObject({ code: 200, text: 'ready: leader in term 3\n' })
     ready = false
     expect(await get('/readyz')).toMatchObject({ code: 503, text: 'not ready: no leader is known\n' })
@@ -81,7 +81,7 @@ describe('pages', () => {
     expect(await get('/readyz', { headers: { accept: 'application/json' } })).toEqual(json)
   })
 
-  it('/metrics and /status have their types', async () => {
+  it('/metrics and /status have the right content types', async () => {
     expect(await get('/metrics')).toEqual({ code: 200, type: 'text/plain; version=0.0.4; charset=utf-8', text: 'balsa_term 3\n' })
     expect(await get('/status')).toEqual({ code: 200, type: 'application/json; charset=utf-8', text: '{"role":"leader"}\n' })
   })
@@ -97,7 +97,7 @@ describe('pages', () => {
 })
 
 describe('hostile requests', () => {
-  // Time-outs that no slow machine meets: the answer must be to the request, not to its lateness.
+  // Use the long default timeouts, so that a slow machine does not turn these responses into timeouts.
   beforeEach(() => open())
 
   it.each([
@@ -111,7 +111,7 @@ describe('hostile requests', () => {
     ['a NUL in a header', 'GET /healthz HTTP/1.1\r\nHost: x\r\nA: \0\r\n\r\n', /^HTTP\/1\.1 400/],
     ['headers above 16 KiB', `GET /healthz HTTP/1.1\r\nHost: x\r\nA: ${'x'.repeat(20_000)}\r\n\r\n`, /^HTTP\/1\.1 431/],
     ['a tunnel', 'CONNECT x:1 HTTP/1.1\r\nHost: x\r\n\r\n', /^$/],
-  ])('%s', async (_, request, answer) => {
+  ])('refuses %s', async (_, request, answer) => {
     const client = await RawClient.connect(address)
     client.send(request)
     await client.closed
@@ -119,7 +119,7 @@ describe('hostile requests', () => {
   })
 })
 
-it('answers over HTTP/1.1 who offers another protocol, also on the same connection', async () => {
+it('ignores an h2c upgrade offer, and keeps serving the connection over HTTP/1.1', async () => {
   await open()
   const client = await RawClient.connect(address)
   const offer = 'Host: x\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAAAAIAAAAB\r\n'
@@ -133,17 +133,17 @@ it('answers over HTTP/1.1 who offers another protocol, also on the same connecti
   expect(client.text.match(/HTTP\/1\.1 \d+/g)).toEqual(['HTTP/1.1 200', 'HTTP/1.1 405', 'HTTP/1.1 200'])
 })
 
-describe('an expectation', () => {
+describe('an Expect header', () => {
   beforeEach(() => open(undefined, { handle: (_path, _query, request, response) => request.pipe(response) === response }))
 
-  it('that nobody knows ends its connection unanswered: Node would answer thousands in one go', async () => {
+  it('closes the connection if its value is unknown, because Node would send thousands of responses at once', async () => {
     const client = await RawClient.connect(address)
     client.send('GET / HTTP/1.1\r\nHost: x\r\nExpect: wonders\r\n\r\n'.repeat(3))
     await client.until(() => client.isClosed || client.text !== '')
     expect(client.text).toBe('')
   })
 
-  it('to be asked for the body is met, as curl has it for long ones', async () => {
+  it('gets 100 Continue, which curl waits for before a large body', async () => {
     const client = await RawClient.connect(address)
     client.send('POST / HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 8\r\n\r\n')
     await client.until(() => client.text === 'HTTP/1.1 100 Continue\r\n\r\n')
@@ -160,7 +160,7 @@ describe('slow requests', () => {
     ['a head that never ends', 'GET /healthz HTTP/1.1\r\nHost: x\r\nA: b'],
     ['a body that never comes', 'POST /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nx'],
     ['an idle connection behind an answer', 'GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n'],
-  ])('%s is ended by a time-out', async (_, request) => {
+  ])('%s is ended by a timeout', async (_, request) => {
     const client = await RawClient.connect(address)
     client.send(request)
     await client.closed
@@ -177,7 +177,7 @@ describe('the console', () => {
   }
   const BROWSER = 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8'
 
-  it('answers a browser at / and everybody at /console; others get a list of the pages at /', async () => {
+  it('is served at /console, and at / to browsers, while other clients get a list of pages at /', async () => {
     const shown = await page('/console', '*/*')
     expect([shown.code, shown.headers.get('content-type')]).toEqual([200, 'text/html; charset=utf-8'])
     expect(shown.text).toMatch(/^<!doctype html>/)
@@ -192,7 +192,7 @@ describe('the console', () => {
     expect(metrics.httpRequests.get({ path: '/console' })).toBe(5)
   })
 
-  it('is not framed, not sniffed, and allows exactly its own script and style', async () => {
+  it('forbids framing and sniffing, and allows only its own script and style', async () => {
     const { headers, text } = await page('/console', BROWSER)
     const policy = headers.get('content-security-policy') ?? ''
     expect(policy).toMatch(/^default-src 'none'; /)
@@ -210,7 +210,7 @@ describe('the console', () => {
     }
   })
 
-  it('/console/cluster says what the members say, or why not', async () => {
+  it("/console/cluster returns the members' reports, or the reason for a failure", async () => {
     expect(await get('/console/cluster')).toMatchObject({ code: 200, text: '{"members":[]}\n' })
     fatal = 'SYNC_FAILED'
     expect(await get('/console/cluster')).toMatchObject({ code: 500, text: 'cannot query the members: SYNC_FAILED\n' })
@@ -218,7 +218,7 @@ describe('the console', () => {
   })
 })
 
-describe('a request that is being answered', () => {
+describe('a response in progress', () => {
   let cut = false
   const echo: HttpFront = {
     handle: (path, _query, request, response) => {
@@ -233,7 +233,7 @@ describe('a request that is being answered', () => {
   }
   beforeEach(() => open(SHORT, echo))
 
-  it('may last longer than others', async () => {
+  it('may stream for longer than the request timeout', async () => {
     const stream = await RawClient.connect(address)
     stream.send('POST /stream HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n3\r\none\r\n')
     await stream.until(() => stream.text.includes('one'))
@@ -246,7 +246,7 @@ describe('a request that is being answered', () => {
     await stream.closed
   })
 
-  it('is cut when its client does not read', async () => {
+  it('is disconnected if its client does not read', async () => {
     const slow = await RawClient.connect(address, { reads: false })
     slow.send('POST /long HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n')
     await expect.poll(() => cut).toBe(true)
@@ -254,7 +254,7 @@ describe('a request that is being answered', () => {
   })
 })
 
-describe('requests in one packet', () => {
+describe('pipelined requests', () => {
   const REQUEST = 'GET /wait HTTP/1.1\r\nHost: x\r\n\r\n'
   let asked: ServerResponse[]
   beforeEach(() => {
@@ -262,7 +262,7 @@ describe('requests in one packet', () => {
     return open(undefined, { handle: (path, _query, _request, response) => path === '/wait' && asked.push(response) > 0 })
   })
 
-  it('are answered one after the other: nobody else waits for all of them', async () => {
+  it('are served one at a time, without blocking other connections', async () => {
     const client = await RawClient.connect(address)
     client.send(REQUEST.repeat(3))
     for (const answered of [0, 1, 2]) {
@@ -275,7 +275,7 @@ describe('requests in one packet', () => {
     client.socket.destroy()
   })
 
-  it('end their connection when they are very many', async () => {
+  it('close their connection if too many are queued', async () => {
     const client = await RawClient.connect(address)
     client.send(REQUEST.repeat(200))
     await client.closed
@@ -283,7 +283,7 @@ describe('requests in one packet', () => {
   })
 })
 
-describe('requests of many connections in one turn', () => {
+describe('requests from many connections in one event-loop iteration', () => {
   let asked: string[]
   let costMs: number
   beforeEach(() => {
@@ -294,7 +294,7 @@ describe('requests of many connections in one turn', () => {
     return open(undefined, { handle: (path) => asked.push(path) > 0 })
   })
 
-  /** No socket: with those it is up to the system what arrives in the same turn. */
+  /** Uses a fake connection, because with real sockets the kernel decides what arrives in the same iteration. */
   function arrive(path: string): Duplex {
     const connection = new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() })
     server.emit('connection', connection)
@@ -303,7 +303,7 @@ describe('requests of many connections in one turn', () => {
   }
   const turn = () => new Promise((resolve) => setImmediate(resolve))
 
-  /** Those that were begun together, turn by turn. */
+  /** Returns the started requests, grouped by event-loop iteration. */
   async function turnsUntil(last: string): Promise<string[][]> {
     const turns: string[][] = []
     while (!asked.includes(last)) {
@@ -313,7 +313,7 @@ describe('requests of many connections in one turn', () => {
     return turns.filter(({ length }) => length > 0)
   }
 
-  it('are begun until it has lasted long; the others get later turns', async () => {
+  it('are started until the time slice is used up, and the rest are deferred', async () => {
     costMs = 15
     for (const path of ['/a', '/b', '/c', '/d']) arrive(path)
     expect(await turnsUntil('/d')).toEqual([
@@ -325,7 +325,7 @@ describe('requests of many connections in one turn', () => {
   it.each([
     ['without a host', 'GET / HTTP/1.1\r\n\r\n'],
     ['with one', 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'],
-  ])('are not answered by Node itself when thousands come together: %s', async (_, request) => {
+  ])('are not answered by Node itself when thousands are pipelined: %s', async (_, request) => {
     const answers = vi.spyOn(ServerResponse.prototype, 'writeHead')
     onTestFinished(() => answers.mockRestore())
     const connection = arrive('/first')
@@ -334,7 +334,7 @@ describe('requests of many connections in one turn', () => {
     expect(answers.mock.calls.length).toBeLessThan(2)
   })
 
-  it('are not begun when their client has gone while they waited', async () => {
+  it('are skipped if their client disconnects while they are queued', async () => {
     costMs = 25
     const [, gone] = ['/a', '/gone', '/c'].map(arrive)
     await turnsUntil('/a')

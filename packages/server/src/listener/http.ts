@@ -9,33 +9,33 @@ import { CONSOLE_HEADERS, CONSOLE_HTML } from '../api/console/page.js'
 import type { HttpPath, MemberMetrics } from '../base/metrics/member-metrics.js'
 import type { HttpFront } from '../transport/http-front.js'
 
-/** What the pages show. Asked for every request anew. */
+/** The data behind the HTTP pages. It is read again for every request. */
 export interface HttpSource {
   /** The member's scheduler. Default: one for this server alone. */
   readonly scheduler?: Scheduler
-  /** Why the process is beyond help, or null. */
+  /** The fatal error that stopped the member, or null. */
   fatal(): string | null
   readiness(): Readiness
-  /** What an operator must look into although the member serves, or null. */
+  /** A problem that needs an operator although the member still serves, or null. */
   alarm?(): string | null
-  /** JSON without secrets. */
+  /** The /status document. It must contain no secrets. */
   status(): object
   metricsText(): string
   /** Host names that requests without TLS may use, against DNS rebinding. None, or `*`, allows all. */
   readonly allowedHosts?: readonly string[] | undefined
-  /** What all members say of themselves, as JSON without secrets. */
+  /** The status of all members, for the console. It must contain no secrets. */
   cluster(): Promise<object>
 }
 
 export interface HttpLimits {
-  /** For the head of a request. */
+  /** The time limit for receiving a request's headers. */
   readonly headersTimeoutMs: number
-  /** For a whole request. */
+  /** The time limit for receiving a whole request. */
   readonly requestTimeoutMs: number
   readonly keepAliveTimeoutMs: number
-  /** A client that takes nothing for so long, although an answer waits, is cut. */
+  /** A client that reads nothing of a pending response for this long is disconnected. */
   readonly slowReaderTimeoutMs: number
-  /** How often connections are looked through for those over their time. */
+  /** How often connections are checked for timeouts. */
   readonly checkIntervalMs: number
 }
 
@@ -47,10 +47,10 @@ const DEFAULT_HTTP_LIMITS: HttpLimits = {
   checkIntervalMs: 1000,
 }
 
-/** Requests behind one that is being answered: each takes some KiB, and clients send none before they have read. */
+/** The limit on pipelined requests per connection. Each takes a few KiB, and ordinary clients do not pipeline. */
 const MAX_WAITING_PER_CONNECTION = 100
 const MAX_HEADER_BYTES = 16 * 1024
-/** What the console asks; relative to its page, at either address. */
+/** The console's data endpoint. The page's relative URL resolves to it from both `/` and `/console`. */
 const CLUSTER = '/console/cluster'
 
 interface Page {
@@ -104,7 +104,7 @@ export function createHttpServer(
       connectionsCheckingInterval: limits.checkIntervalMs,
       maxHeaderSize: MAX_HEADER_BYTES,
       insecureHTTPParser: false,
-      // Node would refuse thousands in one go, as it would behind `maxRequestsPerSocket`.
+      // Checked below instead, because Node would refuse thousands of pipelined requests at once, as with `maxRequestsPerSocket`.
       requireHostHeader: false,
       joinDuplicateHeaders: false,
     },
@@ -120,11 +120,11 @@ export function createHttpServer(
   )
   server.timeout = limits.slowReaderTimeoutMs
   endWhatIsLate(server, answers)
-  // Nobody listens for 'upgrade': who offers another protocol, as Java's client does with HTTP/2, is answered over this one.
+  // There is no 'upgrade' listener, so a client that offers h2c, as Java's does, gets an HTTP/1.1 response.
   server.on('connect', (_request, socket) => socket.destroy())
-  // Node would answer these by itself, thousands in one go.
+  // Without this listener, Node would respond to thousands of pipelined requests at once.
   server.on('checkExpectation', ({ socket }: IncomingMessage) => socket.destroy())
-  // The time-outs above are enforced only by a server that believes that it listens.
+  // Node enforces the timeouts above only after the 'listening' event.
   server.emit('listening')
   return server
 }
@@ -134,12 +134,12 @@ const STATUS_OF_ERROR: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
 }
 
-/** What each connection is being answered, or was last. */
+/** The current or latest response of each connection. */
 type Answers = WeakMap<Duplex, ServerResponse>
 
 /**
- * A client may send a thousand requests in one packet, and Node.js hands them over in one go: whoever else is connected would wait for all
- * of their answers, and so would consensus. Here each waits until the one before it has left, and others have had their turn.
+ * Serves a connection's pipelined requests one at a time, yielding to the event loop between them. Node.js would deliver a thousand
+ * requests from one packet at once, which would stall other clients and Raft.
  */
 function oneAtATime(answers: Answers, scheduler: Scheduler, handle: RequestListener): RequestListener {
   const waiting = new WeakMap<Duplex, (() => void)[]>()
@@ -151,7 +151,7 @@ function oneAtATime(answers: Answers, scheduler: Scheduler, handle: RequestListe
   return (request, response) => {
     const { socket } = request
     if (socket.destroyed) return
-    // What a peer does to its connection is no reason to end the process.
+    // A connection error must not crash the process.
     request.on('error', () => response.destroy())
     response.on('error', () => response.destroy())
     response.once('close', () => setImmediate(next, socket))
@@ -168,7 +168,7 @@ function oneAtATime(answers: Answers, scheduler: Scheduler, handle: RequestListe
   }
 }
 
-/** As Node.js does it, but for streams of both sides: a request that is being answered may last as long as its client wants, and reads. */
+/** Enforces timeouts as Node.js does, except for streams: once its response has begun, a request lasts as long as its client reads. */
 function endWhatIsLate(server: Server, answers: Answers): void {
   const isAnswering = (socket: Duplex): boolean => {
     const current = answers.get(socket)
@@ -180,7 +180,7 @@ function endWhatIsLate(server: Server, answers: Answers): void {
     if (socket.writable && !isAnswering(socket)) socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`)
     socket.destroy()
   })
-  // Nothing has moved on the connection. An answer may be long in coming, as of a lock that somebody else holds.
+  // The connection is idle. Keep it if its response is still being computed, for example while it waits for a lock.
   server.on('timeout', (socket: Socket) => {
     const isWaiting = answers.get(socket)?.writableEnded === false
     if (!isWaiting || socket.writableLength > 0) socket.destroy()
@@ -236,7 +236,7 @@ function pathOf(path: string): HttpPath {
     case '/status':
     case '/console':
       return path
-    // What manifests for etcd ask, beside /readyz.
+    // Kubernetes manifests for etcd probe /livez and /readyz.
     case '/livez':
       return '/healthz'
     case '/':
@@ -263,7 +263,7 @@ function pageOf(request: IncomingMessage, asked: string, query: string, source: 
       const code = fatal === null ? 200 : 503
       const alarm = source.alarm?.() ?? null
       if (wantsJson) return json(code, { healthy: fatal === null, reason: fatal ?? 'alive', ...(alarm === null ? {} : { alarm }) })
-      // A restart does not mend it: whoever restarts what is not healthy must not.
+      // An alarm keeps status 200, because a restart by the supervisor would not fix it.
       const alive = alarm === null ? 'ok' : `ok, but: ${alarm}`
       return text(code, fatal === null ? alive : `fatal: ${fatal}`)
     }
@@ -279,7 +279,7 @@ function pageOf(request: IncomingMessage, asked: string, query: string, source: 
   }
 }
 
-/** People get the console, programs a text. */
+/** Serves the console to browsers, and plain text to other clients. */
 function rootOf(request: IncomingMessage): Page {
   const page = (request.headers.accept ?? '').includes('text/html') ? CONSOLE : text(200, `a member of a Balsa cluster; there are ${PAGES}`)
   return { ...page, headers: { ...page.headers, Vary: 'Accept' } }

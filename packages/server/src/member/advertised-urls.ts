@@ -1,6 +1,6 @@
 /**
- * The full URL lists for etcd's MemberList. The Raft configuration holds one address per member and no scheme, so each member asks the
- * others for theirs whenever they connect.
+ * The full URL lists for etcd's MemberList. The Raft configuration holds one address per member and no scheme, so members exchange their
+ * lists whenever they connect.
  */
 import type { Listener } from '@balsa/host'
 import { BalsaError, type MemberId, type Replica } from '@balsa/raft'

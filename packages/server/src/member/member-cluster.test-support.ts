@@ -62,7 +62,7 @@ export class MemberCluster {
   }
 }
 
-/** Waits for something that no event tells. */
+/** Polls a condition that has no event. */
 export async function eventually(condition: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 5))
 }

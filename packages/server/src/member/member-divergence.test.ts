@@ -75,7 +75,7 @@ it.each(['leader', 'follower'] as const)('a %s that the majority contradicts sto
   await eventually(() => cluster.members.every(({ divergence }) => divergence === null))
 })
 
-it('without a majority both members report the difference and verify their data, and the damaged one repairs itself', async () => {
+it('without a majority, both members report the divergence and verify their data, and the corrupt one repairs itself', async () => {
   await start(2)
   const [good, bad] = [cluster.leader(), cluster.follower()]
   let findDamage = (): void => undefined

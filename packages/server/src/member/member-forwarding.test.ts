@@ -21,7 +21,7 @@ describe('forwarding between real members', () => {
   let cluster: MemberCluster
   afterEach(() => cluster.close())
 
-  it('takes writes and reads on every member, also when the leader has changed', async () => {
+  it('accepts writes and reads on every member, before and after a leader change', async () => {
     cluster = await MemberCluster.start(3)
     await cluster.ready()
     const untilMs = performance.now() + 20_000
@@ -85,7 +85,7 @@ describe('forwarding between real members', () => {
   })
 
   it('at cluster version 1, gives up on a silent former leader once there is a new one', async () => {
-    // Each member is reached through a line of its own, which can go silent without being closed.
+    // Each member is reached through its own proxy, which can drop traffic without closing the connection.
     const silent = new Set<number>()
     const lines: Server[] = []
     const sockets: Socket[] = []

@@ -30,11 +30,11 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly maxHistoryBytes?: number
   /** Shared secret that authenticates and encrypts peer traffic (TLS-PSK), instead of `peerTls`. */
   readonly peerSecret?: string | Uint8Array
-  /** Also accepted, while the cluster changes its secret. */
+  /** A second secret that is also accepted, during a secret rotation. */
   readonly peerPreviousSecret?: string | Uint8Array | undefined
   /** The format of the backups that the client port serves. Default `balsa`. */
   readonly snapshotFormat?: 'balsa' | 'etcd'
-  /** `name` replaces another name in the data directory if the member is alone, or still at its peer address. Default false. */
+  /** Lets `name` replace the name in the data directory, if the member is alone or still has its peer address. Default false. */
   readonly allowRename?: boolean
   /** The cluster's id, the same on every member. */
   readonly clusterId: number
@@ -61,7 +61,7 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly moreClientListeners?: readonly ClientListener[]
   /** Other addresses to try for the initial members. */
   readonly peerAddresses?: ReadonlyMap<MemberId, readonly string[]>
-  /** For etcd's MemberList. Default: one URL each, from `advertisePeer` and `advertiseClient`. */
+  /** The peer URLs that etcd's MemberList reports. Default: one URL, from `advertisePeer`. */
   readonly advertisePeerUrls?: readonly string[]
   /** The client URLs that etcd's MemberList reports. Default: one URL, from `advertiseClient`. */
   readonly advertiseClientUrls?: readonly string[]
@@ -140,7 +140,7 @@ const DEFAULTS = {
   divergenceCheckMs: 5000,
 } as const satisfies Partial<MemberOptions>
 
-/** The same, with what is not said as it is by default. */
+/** `MemberOptions` with the defaults filled in. */
 export type MemberSettings = MemberOptions & Required<Pick<MemberOptions, keyof typeof DEFAULTS>>
 
 export const hasPeerPort = ({ ports }: MemberSettings): boolean => ports === 'all' || ports === 'peer'
@@ -153,7 +153,7 @@ export function advertisedPeerAddress({ advertisePeer, members, memberId, listen
   return advertisePeer ?? members.find(({ id }) => id === memberId)?.address ?? (listenPeer.port === 0 ? '' : formatAddress(listenPeer))
 }
 
-/** What peers are told. A port that the system chooses is not known yet when they are dialled: then they find out by asking. */
+/** The client address that peers are told. It is empty for port 0, which is not yet bound when peers connect, so they request it later. */
 export function advertisedClientAddress({ advertiseClient, listenClient }: MemberOptions): string {
   return advertiseClient ?? (listenClient.port === 0 ? '' : formatAddress(listenClient))
 }

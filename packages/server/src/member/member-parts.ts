@@ -89,7 +89,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   const clients = hasClientPort(options) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
   if (hasPeerPort(options)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
   const reserve = new DiskReserve(fileSystem, lock.path, ports.random)
-  // After a crash, the start may need its space.
+  // Free the reserved disk space, which recovery after a crash may need.
   await reserve.release()
   const host = { ...ports, options, logger, health, reserve, directory: lock.path }
   const newest: Newest = {}
@@ -163,7 +163,7 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
       'the heap limit is below 256 MB, which large commands can exhaust; set --max-old-space-size=256 or more in NODE_OPTIONS',
     )
   const settings = { clock, crc32, maxClusterVersion, maxReadHeapBytes: heapBytes / 4 }
-  // Before the log is opened, because it refuses the state of a newer release.
+  // Open the tables before the log, because this step refuses the state of a newer release.
   const tables = options.stateMachine === undefined ? { backend: await openMemberTables(host, context, metrics) } : undefined
   const machine = options.stateMachine ?? new KvStateMachine({ ...settings, ...tables })
   const hooks: ReplicaHooks = { service: null }
@@ -191,7 +191,7 @@ function networkOf({ options, clock, random }: MemberHost, newest: Newest): Memb
   const { advertisePeer } = options
   const clientAddress = hasClientPort(options) ? advertisedClientAddress(options) : ''
   return {
-    // A listen address is no proof that the log is wrong.
+    // Only an explicitly advertised address may override the one in the log. A listen address may not.
     advertise: advertisePeer === undefined ? undefined : { peer: advertisePeer, client: clientAddress },
     mayRename: (configuration) => options.allowRename === true && mayRename(configuration, options),
     aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, advertisedPeerAddress(options)),

@@ -18,7 +18,7 @@ const put = (member: Member, key: string): Promise<CommandResult> =>
   member.store.execute({ type: 'put', stamp: null, key: bytes(key), value: new Uint8Array(MIB / 2) }, { untilMs: untilMs() })
 const refusalOf = (result: CommandResult): string | null => (result.type === 'refused' ? result.code : null)
 
-/** Until it is refused. */
+/** Writes until NO_SPACE, and returns the number of accepted writes. */
 async function fill(): Promise<number> {
   let taken = 0
   await eventually(async () => {
@@ -39,7 +39,7 @@ async function deleteAndCompact(): Promise<void> {
 
 const answers = async (member: Member): Promise<string> => (await fetch(`http://${member.clientAddress}/health`)).text()
 
-it('is kept by every member alike, through a change of the leader; space comes back after deleting and compacting', async () => {
+it('enforces the quota on every member across a leader change, until keys are deleted and compacted', async () => {
   await start(() => 8 * MIB)
   const taken = await fill()
   expect(taken).toBeGreaterThan(8)
@@ -50,7 +50,7 @@ it('is kept by every member alike, through a change of the leader; space comes b
   const before = cluster.leader()
   await before.replica.transferLeadership()
   await eventually(() => cluster.members.some((member) => member !== before && member.status().role === 'leader'))
-  // At once: it is in the state, and the new leader knows its own size.
+  // No delay is needed: the alarm is replicated, and the new leader knows its own size.
   for (const member of cluster.members) expect(refusalOf(await put(member, 'again'))).toBe('NO_SPACE')
   expect(cluster.leader().status().keys).toBe(taken)
   await deleteAndCompact()
@@ -58,7 +58,7 @@ it('is kept by every member alike, through a change of the leader; space comes b
   for (const member of cluster.members) await eventually(async () => (await answers(member)).includes('"health":"true"'))
 }, 120_000)
 
-it('is told by a member that follows, when its own is used up and that of the leader is not', async () => {
+it('refuses writes when only a follower has used up its quota', async () => {
   await start((at) => (at === 0 ? 4 * MIB : 0) || Number.POSITIVE_INFINITY)
   const small = cluster.members[0] ?? cluster.leader()
   if (small.status().role === 'leader') {

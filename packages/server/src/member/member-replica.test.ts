@@ -2,8 +2,8 @@ import { Replica } from '@balsa/raft'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { MemberCluster } from './member-cluster.test-support.js'
 
-// That a replica keeps its rate is shown in virtual time, by cluster.test.ts of @balsa/raft.
-it('hands its replica the rate at which the operator allows states to be sent', async () => {
+// cluster.test.ts in @balsa/raft checks, in virtual time, that a replica keeps to this rate.
+it('passes the configured snapshot rate to its replica', async () => {
   const open = vi.spyOn(Replica, 'open')
   onTestFinished(() => open.mockRestore())
   const cluster = await MemberCluster.start(1, { snapshotBytesPerSecond: 3_000_000 })

@@ -6,25 +6,26 @@ import type { MemberSettings } from './member-options.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import { meteredStateMachine } from '../base/metrics/metered-ports.js'
 
-/** A command is its key and value and at most this much beside them. */
+/** The most that a command adds to the size of its keys and values. */
 const COMMAND_OVERHEAD_BYTES = 1024
-/** Applied in one go, at some 20 us each, unless that takes too long: then others have their turn. */
+/** The most entries applied in one batch, at about 20 µs each. A slow batch yields to the event loop earlier. */
 const MAX_APPLY_ENTRIES = 256
 
 /**
- * A timer can do no less. Whoever waits is mostly joined before: only what nobody joins takes so much longer, and that is not tried often.
+ * The group commit delay, at the smallest value that a timer supports. Most batches fill sooner, and waits that gain nothing are tried
+ * rarely.
  */
 const GATHER_MS = 1
 /**
- * Of three members one is idle for three quarters of the time, while a lone caller writes. Nobody notices: whoever reads or watches there
- * makes it get everything at once.
+ * How long appends to a follower outside the quorum may be delayed. With one sequential writer, one member in three then idles three
+ * quarters of the time. A read or watch on that member makes it catch up at once.
  */
 const SPARE_DELAY_MS = 20
-/** Longer than a restart takes, and a few seconds of writes are little beside the whole state. */
+/** How long the leader retains log entries for an unreachable follower. This outlasts a restart, and is small beside a full snapshot. */
 export const ABSENCE_MS = 10_000
-/** A piece of a snapshot costs the event loop less than a millisecond. */
+/** A chunk of this size takes less than a millisecond of the event loop. */
 const SNAPSHOT_CHUNK_BYTES = 1024 * 1024
-/** So much of it is under way: enough that its way there and back does not decide how long gigabytes take. */
+/** The snapshot bytes in flight: enough that the round-trip time does not limit a transfer of gigabytes. */
 const SNAPSHOT_WINDOW_BYTES = 16 * 1024 * 1024
 
 /** The replica calls back into the service, which can only be created after it. */
@@ -34,7 +35,7 @@ export interface ReplicaHooks {
 
 const isRead = ({ type }: KvQuery): boolean => type === 'get' || type === 'range' || type === 'scan' || type === 'txn'
 
-/** Consensus with the limits of a server: a member answers thousands of callers, and what one of them wants may not hold up the others. */
+/** The replica's settings for a server, where thousands of clients share a member and none may hold up the others. */
 export function replicaOptions(
   options: MemberSettings,
   parts: { readonly clock: Clock; readonly machine: KvStateMachine; readonly metrics: MemberMetrics; readonly hooks: ReplicaHooks },

@@ -1,4 +1,4 @@
-/** Members whose ports speak TLS, to clients and to each other: everything that they serve in the clear, and nothing for strangers. */
+/** Tests members with client and peer TLS: they serve every protocol, and refuse unauthenticated clients. */
 import { request } from 'node:https'
 import { connect as connectPlain } from 'node:net'
 import { connect } from 'node:tls'
@@ -23,7 +23,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close())
 
-/** Over HTTP/1.1, at this member. */
+/** Sends an HTTPS request to a member. */
 function ask(member: Member, path: string, body: string | null, tls: TlsOptions = credentials('client')): Promise<string> {
   const { ca, cert, key } = tls
   const options = {
@@ -47,7 +47,7 @@ function ask(member: Member, path: string, body: string | null, tls: TlsOptions 
 const cuts = (member: Member): number => member.metrics.connectionsCut.get({ reason: 'tls' })
 
 describe('with a certificate', () => {
-  it('everything is served, also by members that have to ask the leader', async () => {
+  it('serves the gateway and the native protocol, even through a follower', async () => {
     const follower = cluster.follower()
     expect(JSON.parse(await ask(follower, '/v3/kv/put', '{"key":"YQ==","value":"MQ=="}'))).toMatchObject({ header: { revision: '2' } })
     expect(await ask(follower, '/health', null)).toContain('"true"')
@@ -60,14 +60,14 @@ describe('with a certificate', () => {
     expect((await client.get('b'))?.value.length).toBe(1_000_000)
   })
 
-  it('a member says in its URLs that it speaks TLS', async () => {
+  it('advertises https URLs', async () => {
     const { members } = JSON.parse(await ask(cluster.leader(), '/v3/cluster/member/list', '{}')) as {
       members: { clientURLs: string[]; peerURLs: string[] }[]
     }
     for (const { clientURLs, peerURLs } of members) for (const url of [...clientURLs, ...peerURLs]) expect(url).toMatch(/^https:/)
   })
 
-  it('clients of gRPC and of HTTP/1.1 get what they offer', async () => {
+  it('negotiates h2 or HTTP/1.1 from what the client offers', async () => {
     const chosen = (protocols: string[]) =>
       new Promise((resolve, reject) => {
         const [host = '', port] = cluster.leader().clientAddress.split(':')
@@ -85,18 +85,18 @@ describe('with a certificate', () => {
   })
 })
 
-describe('strangers get nothing, and are counted', () => {
+describe('an unauthenticated client', () => {
   it.each([
     ['without a certificate', { ca: pem('ca.pem') }],
     ['with one that nobody has signed', { ...credentials('stranger') }],
-  ])('%s', async (_who, tls) => {
+  ])('is refused and counted %s', async (_who, tls) => {
     const member = cluster.leader()
     const before = cuts(member)
     await expect(ask(member, '/health', null, tls)).rejects.toThrow()
     await eventually(() => cuts(member) > before)
   })
 
-  it('the log tells of them, but not of each', async () => {
+  it('is logged, with a rate limit', async () => {
     for (let at = 0; at < 2; at++) await expect(ask(cluster.leader(), '/health', null, { ca: pem('ca.pem') })).rejects.toThrow()
     await eventually(() => cuts(cluster.leader()) > 1)
     const told = said.filter((line) => 'message' in line && String(line.message).startsWith('TLS handshake'))
@@ -104,7 +104,7 @@ describe('strangers get nothing, and are counted', () => {
     expect(told.length).toBeLessThanOrEqual(cluster.members.length)
   })
 
-  it('in the clear, and whoever says nothing', async () => {
+  it('is refused and counted if it sends plain text or nothing', async () => {
     const member = cluster.leader()
     const [host = '', port = ''] = member.clientAddress.split(':')
     for (const words of ['GET /health HTTP/1.1\r\n\r\n', '']) {

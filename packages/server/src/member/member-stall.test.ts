@@ -19,7 +19,7 @@ class HangingFileSystem extends NodeFileSystem {
 const post = ({ clientAddress }: Member, path: string, body: object) =>
   fetch(`http://${clientAddress}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })
 
-it('a member whose disk hangs says so, and sends etcd clients elsewhere', { timeout: 60_000 }, async () => {
+it('a member whose disk hangs reports it, and fails etcd calls with UNAVAILABLE', { timeout: 60_000 }, async () => {
   const disks = [0, 1, 2].map(() => new HangingFileSystem())
   const logged: string[] = []
   const log = (_fields: object, message: string) => void logged.push(message)

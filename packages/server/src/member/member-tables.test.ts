@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { Member } from './member.js'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
 
-/** Members whose store lies on disk and whose log is short. */
+/** Tests members with on-disk tables and a short log. */
 
 let cluster: MemberCluster
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -18,7 +18,7 @@ afterAll(() => cluster.close())
 
 const leading = (): Member | undefined => cluster.members.find((member) => member.replica.status().role === 'leader')
 
-/** The same keys may be written twice: a busy machine changes its leader now and then. */
+/** Retries each batch, because a busy machine occasionally changes the leader. */
 async function write(from: number, to: number): Promise<void> {
   const put = (at: number): Uint8Array =>
     encodeCommand({ type: 'put', stamp: null, key: bytes(`k${at}`), value: new Uint8Array(50).fill(at) })
@@ -45,14 +45,14 @@ async function restart(at: number): Promise<Member> {
   return member
 }
 
-it('come back from their own disk, also with what they were given as a whole', async () => {
+it('restarts from its own tables, including after it installed a snapshot', async () => {
   await write(0, 200)
   const member = cluster.members.find((candidate) => candidate !== leading()) ?? cluster.follower()
   const away = cluster.members.indexOf(member)
   await eventually(() => keysOf(member) === 200)
   await member.close()
   await write(200, 2600)
-  // What the member lacks is not in the log of anybody any more, beside the newest 1024 entries.
+  // Write until the leader has compacted the entries that the member lacks. A log keeps its newest 1024 entries.
   while ((leading()?.replica.status().firstIndex ?? 0) <= 400) await write(0, 100)
   const back = await restart(away)
   expect(keysOf(back)).toBe(200)

@@ -8,7 +8,7 @@ import { Member } from './member.js'
 import type { MemberOptions } from './member-options.js'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
 
-/** Data directories that a member finds: written by one whose store was in memory alone, and with tables that are not those of this log. */
+/** Tests starting from a directory written by an in-memory store, and from tables that do not match the log. */
 
 const clusters: MemberCluster[] = []
 const directories: string[] = []
@@ -62,7 +62,7 @@ async function start(cluster: MemberCluster, at: number, options: MemberOptions)
   return member
 }
 
-/** A copy that goes when the test ends. */
+/** Makes a copy that is removed when the test ends. */
 async function copyOf(path: string): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-takeover-'))
   directories.push(directory)
@@ -71,7 +71,7 @@ async function copyOf(path: string): Promise<string> {
 }
 
 describe('a directory that was written before the tables were on disk', () => {
-  it('is taken over at the first start: what is in the snapshot and in the log, versions and revisions too', async () => {
+  it('is migrated at the first start from its snapshot and log, keeping its keys and revision', async () => {
     const cluster = await started(1, { maxLogBytes: 20_000, stateMachine: new KvStateMachine({ clock: new NodeClock() }) })
     await put(sole(cluster), 0, 1500)
     await put(sole(cluster), 0, 500)
@@ -89,7 +89,7 @@ describe('a directory that was written before the tables were on disk', () => {
     expect(await valueOf(member, 'k7')).toEqual(new Uint8Array(100).fill(7))
     expect(await valueOf(member, 'k1699')).toEqual(new Uint8Array(100).fill(1699))
 
-    // And from then on it comes back from its own disk, log and snapshot as short as they are.
+    // Later starts use the new tables.
     await put(member, 2000, 2500)
     await member.close()
     const again = await start(cluster, 0, optionsOf(cluster))
@@ -98,7 +98,7 @@ describe('a directory that was written before the tables were on disk', () => {
 })
 
 describe('tables that do not belong to the log', () => {
-  it('newer ones are refused: the log that they need is gone', async () => {
+  it('are refused if they are ahead of the log', async () => {
     const cluster = await started(1, {})
     await put(sole(cluster), 0, 100)
     await sole(cluster).close()
@@ -115,7 +115,7 @@ describe('tables that do not belong to the log', () => {
     })
   })
 
-  it('older ones, and none, are rebuilt from a log that is still complete', async () => {
+  it('are rebuilt from a complete log if they are outdated or missing', async () => {
     const cluster = await started(1, { maxLogBytes: 20_000 })
     await put(sole(cluster), 0, 100)
     await sole(cluster).close()
@@ -135,7 +135,7 @@ describe('tables that do not belong to the log', () => {
     }
   })
 
-  it('files that are no tables are set aside and rebuilt', async () => {
+  it('are quarantined and rebuilt if their files are corrupt', async () => {
     const cluster = await started(1, {})
     await put(sole(cluster), 0, 10)
     await sole(cluster).close()
@@ -152,7 +152,7 @@ describe('tables that do not belong to the log', () => {
     }
   })
 
-  it('those of another cluster are found by the hash of the state and replaced', async () => {
+  it('are detected by the state hash and replaced if they come from another cluster', async () => {
     const other = await started(1, {})
     await put(sole(other), 0, 50)
     await sole(other).close()

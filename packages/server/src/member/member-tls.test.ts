@@ -11,7 +11,7 @@ const files = (name: string) => ({ cert: pemFile(`${name}.pem`), key: pemFile(`$
 const config = { clientTlsSetting: null, peerTlsSetting: null, advertiseClient: 'localhost:1', advertisePeer: 'localhost:2' }
 const parts = () => ({ clock: new ManualClock(), logger: SILENT_LOGGER, today: () => Date.parse('2026-12-19') })
 
-it('reads certificates for both ports, or for none', async () => {
+it('reads the client and peer certificates that are configured', async () => {
   expect(await openMemberTls(config, parts())).toMatchObject({ clientTls: null, peerTls: null })
   const clientTlsSetting = { files: files('server-only'), demandCertificate: false }
   const peerTlsSetting = { files: files('client'), demandCertificate: true }
@@ -20,7 +20,7 @@ it('reads certificates for both ports, or for none', async () => {
   expect(peerTls?.current.ca).toBe(pem('ca.pem'))
 })
 
-it('refuses certificates that others would not take: members are clients of each other', async () => {
+it('refuses a peer certificate that other members would reject', async () => {
   const open = (change: Partial<typeof config>, name: string, today = '2026-12-19') => {
     const setting = { files: files(name), demandCertificate: true }
     return openMemberTls({ ...config, ...change, peerTlsSetting: setting }, { ...parts(), today: () => Date.parse(today) })
@@ -36,7 +36,7 @@ it('refuses certificates that others would not take: members are clients of each
   await expect(open({}, 'none')).rejects.toThrow(/none\.pem cannot be read/)
 })
 
-it('tells what becomes of certificates that are replaced', async () => {
+it('reloads a replaced certificate, and keeps the old one if the new one does not fit', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'balsa-tls-'))
   try {
     const names = { cert: join(folder, 'cert'), key: join(folder, 'key'), ca: null }
@@ -68,7 +68,7 @@ it('tells what becomes of certificates that are replaced', async () => {
   }
 })
 
-it('tells once when a certificate is going to end that is in use, and once when it has ended', async () => {
+it('warns once when a certificate is about to expire, and once when it has expired', async () => {
   const lines: string[] = []
   let day = '2026-12-19'
   const given = { ...parts(), logger: { ...SILENT_LOGGER, warn: (_fields: object, line: string) => lines.push(line) } }

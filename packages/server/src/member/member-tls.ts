@@ -31,7 +31,7 @@ interface Usage {
   readonly flag: string
   readonly address: string
   readonly purposes: readonly ('server' | 'client')[]
-  /** A certificate for another host or purpose stops the start. Otherwise it causes a warning. */
+  /** Whether a certificate for the wrong host or purpose is a startup error, instead of a warning. */
   readonly mustFit: boolean
 }
 

@@ -8,7 +8,7 @@ import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 const id = asMemberId(0xabc)
 
 describe('watchReplica', () => {
-  /** A replica that says what it is told to. */
+  /** A fake replica that emits the events that the test gives it. */
   function teller() {
     const listeners = new Map<string, (event: never) => void>()
     const configuration = foundingConfiguration([{ id: asMemberId(77_777), name: 'n2', address: '', clientAddress: '' }])
@@ -26,7 +26,7 @@ describe('watchReplica', () => {
     }
   }
 
-  it('tells once that elections fail, however often, and counts them all', () => {
+  it('logs repeated failed elections once, but counts them all', () => {
     const { replica, tell } = teller()
     const said: object[] = []
     const metrics = createMemberMetrics()
@@ -39,7 +39,7 @@ describe('watchReplica', () => {
     expect(metrics.preVotes.get({})).toBe(102)
   })
 
-  it('says why a slow leader hands its leadership over, and counts how that ends', () => {
+  it('logs why a slow leader transfers its leadership, and counts the outcomes', () => {
     const { replica, tell } = teller()
     const said: object[] = []
     const metrics = createMemberMetrics()
@@ -56,7 +56,7 @@ describe('watchReplica', () => {
 })
 
 describe('withNames', () => {
-  it('puts names for numbers, where there are some', () => {
+  it('replaces member IDs with names where they are known', () => {
     const members = [
       { id: asMemberId(1234567), name: 'n1', address: '', clientAddress: '' },
       { id: asMemberId(7654321), name: '', address: '', clientAddress: '' },
@@ -67,7 +67,7 @@ describe('withNames', () => {
   })
 })
 
-it('tells why there is no connection to a peer when the reason is news, not at every attempt', () => {
+it('logs a failed peer connection only when the reason changes', () => {
   const told: unknown[] = []
   const log = transportLog({ ...SILENT_LOGGER, info: (fields) => told.push(fields) })
   for (const reason of ['ENOTFOUND', 'ENOTFOUND', 'ECONNREFUSED', 'ECONNREFUSED'])

@@ -16,7 +16,7 @@ const TRANSFER_TEXTS = {
 
 type Watched = Pick<Replica, 'on' | 'status' | 'id'> & Partial<Pick<Replica, 'onStall'>>
 
-/** Counts and logs what the replica tells. Answers the set of connected peers, which it keeps current. */
+/** Counts and logs the replica's events. Returns a live set of the connected peers. */
 export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): ReadonlySet<MemberId> {
   const peersUp = new Set<MemberId>()
   let lastLeader: MemberId | null = null
@@ -28,7 +28,7 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
       metrics.leaderChanges.increment({})
       lastLeader = leaderId
     }
-    // Without a majority it campaigns several times a second, for as long as that lasts: what else happens must not drown in that.
+    // Skip repeats. Without a quorum a member campaigns several times a second, which would flood the log.
     const told = `${role} ${term} ${leaderId} ${reason}`
     if (told === lastTold) return
     lastTold = told
@@ -80,7 +80,10 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
   return peersUp
 }
 
-/** Attempts to connect fail several times a second: why is told when it is news, since it is all that shows a wrong name or a firewall. */
+/**
+ * Logs transport events. Connection attempts fail several times a second, so a failure is logged at info level only when its reason
+ * changes. That reason is the only sign of a wrong host name or a firewall.
+ */
 export function transportLog(logger: Logger): (event: TransportEvent) => void {
   const told = new Map<string, string>()
   return (event) => {

@@ -42,7 +42,7 @@ const http = async (member: Member, path: string) => {
   return { code: response.status, text: await response.text() }
 }
 
-/** The last entry that a new leader writes by itself is its clock. */
+/** Waits for a new leader's wall-clock entry, which is the last one that it writes on its own. */
 const untilIdle = (member: Member) =>
   eventually(async () => sampleOf((await http(member, '/metrics')).text, 'balsa_downtime_counted') === 1)
 
@@ -53,7 +53,7 @@ afterEach(async () => {
 })
 
 describe('three members', () => {
-  it('replicate writes; every member serves linearizable reads, and names the leader for writes', async () => {
+  it('replicate writes, serve linearizable reads on every member, and redirect writes to the leader', async () => {
     const { ready, members } = { ready: (await start(3)).ready(), members: cluster?.members ?? [] }
     await ready
     const leader = cluster?.leader()
@@ -75,7 +75,7 @@ describe('three members', () => {
     expect(welcomed).toMatchObject({ welcome: { clusterId: leader.status().clusterId, leaderAddress: leader.clientAddress } })
   })
 
-  it('confirm all reads of one turn together, also on a follower', async () => {
+  it('batch concurrent reads on a follower into few ReadIndex rounds', async () => {
     const { members } = await start(3)
     await cluster?.ready()
     const follower = members.find((member) => member.status().role !== 'leader')
@@ -89,7 +89,7 @@ describe('three members', () => {
     expect(rounds() - before).toBeLessThan(20)
   })
 
-  it('answers lease reads only where leases are on, and stale reads only as young as they are asked for', async () => {
+  it('serve lease reads only if they are enabled, and stale reads only within maxStaleMs', async () => {
     await start(3, { leaseReads: { maxClockDrift: 0.1 } })
     await cluster?.ready()
     const [leader, follower] = [cluster?.leader(), cluster?.follower()]
@@ -114,7 +114,7 @@ describe('three members', () => {
     }
   })
 
-  it('without a majority: writes and reads end by their deadline, stale reads still work, and readiness says why', async () => {
+  it('fail writes and reads by their deadline without a majority, still serve stale reads, and report why they are not ready', async () => {
     const { members } = await start(3, { requestTimeoutMs: 400 })
     await cluster?.ready()
     const leader = cluster?.leader()
@@ -136,7 +136,7 @@ describe('three members', () => {
     expect((await http(leader, '/healthz')).code).toBe(200)
   })
 
-  it('a member that stops hands leadership over, and the next writes go on', async () => {
+  it('transfer leadership when the leader stops, and keep accepting writes', async () => {
     const { members } = await start(3)
     await cluster?.ready()
     const leader = cluster?.leader()
@@ -155,7 +155,7 @@ describe('three members', () => {
 })
 
 describe('one member', () => {
-  it('keeps what was acknowledged over a restart, and is ready only after it has caught up', async () => {
+  it('keeps acknowledged writes across a restart, and is ready only after it has caught up', async () => {
     const { members, options } = await start(1)
     const [first] = members
     if (first === undefined || options[0] === undefined) throw new Error('no member')
@@ -173,7 +173,7 @@ describe('one member', () => {
     expect(await ask(await client(again), get(1, 'key 20'))).toMatchObject({ type: 'value', record: { version: 1 } })
   })
 
-  it('refuses what the data model and its own limit refuse, without asking the log', async () => {
+  it('refuses invalid and oversized requests without writing to the log', async () => {
     const { members } = await start(1, { maxRequestBytes: 2000 })
     await cluster?.ready()
     const [member] = members
@@ -191,7 +191,7 @@ describe('one member', () => {
     expect(member.status().lastIndex).toBe(before + 1)
   })
 
-  it('tells its status in both protocols alike', async () => {
+  it('reports the same status over the native protocol and HTTP', async () => {
     const { members } = await start(1)
     await cluster?.ready()
     const [member] = members
@@ -212,7 +212,7 @@ describe('one member', () => {
     })
   })
 
-  it('moves its metrics, in valid exposition format, without a word of its clients', async () => {
+  it('updates its metrics, in valid exposition format and without any client data', async () => {
     const { members } = await start(1, { maxLogBytes: 4096 })
     await cluster?.ready()
     const [member] = members
@@ -270,7 +270,7 @@ describe('one member', () => {
 })
 
 describe('a disk that fails', () => {
-  it('stops the member for good: the write is unknown, health says why, later requests are refused', async () => {
+  it("stops the member: the write's outcome is unknown, /healthz gives the cause, and later requests are refused", async () => {
     let broken = false
     const real = new NodeFileSystem()
     const fileSystem: FileSystem = {
@@ -313,7 +313,7 @@ async function openFilesIn(directory: string): Promise<string[]> {
 }
 
 describe('starting', () => {
-  it('a second member on the same data directory is refused, and the first goes on', async () => {
+  it('refuses a second member on the same data directory, and leaves the first running', async () => {
     const { members, options } = await start(1)
     await cluster?.ready()
     if (options[0] === undefined || members[0] === undefined) throw new Error('no member')
@@ -325,7 +325,7 @@ describe('starting', () => {
     expect(await ask(await client(members[0]), put(1, 'a'))).toMatchObject({ type: 'result' })
   })
 
-  it('refuses the data directory of another member, one open to others, and a taken port, and holds nothing afterwards', async () => {
+  it('refuses a port in use, a wrong identity, an open listener or a bad directory, and leaks no timer or file', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-member-'))
     const { members, options } = await start(1)
     const [own] = options
@@ -344,8 +344,7 @@ describe('starting', () => {
     await expect(Member.start({ ...own, name: 'other' })).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH' })
     const open = { listenClient: { host: '0.0.0.0', port: 0 }, autoCompaction: { mode: 'periodic', retentionMs: 3_600_000 } } as const
     await expect(Member.start({ ...own, ...open })).rejects.toMatchObject({ code: 'CONFIG' })
-    // What others have left may still go meanwhile.
-    // Not vi.waitFor, whose own two timers would be counted from its second attempt on.
+    // Timers of other tests may still expire meanwhile. vi.waitFor is not used, because its own two timers would be counted.
     for (let attempt = 0; attempt < 50 && timers() > before; attempt++) await new Promise((resolve) => setTimeout(resolve, 20))
     expect(timers()).toBeLessThanOrEqual(before)
     await eventually(async () => (await openFilesIn(own.dataDir)).length === 0)
@@ -353,14 +352,14 @@ describe('starting', () => {
       code: 'DATA_DIRECTORY',
       message: expect.stringContaining('not a directory'),
     })
-    // The taken port has founded nothing: with another one it may be another cluster.
+    // The start that failed on its port bootstrapped nothing, so the directory can serve another cluster.
     const again = await Member.start({ ...own, dataDir, clusterId: own.clusterId + 1 })
     await again.close()
     await rm(directory, { recursive: true, force: true })
   })
 })
 
-it('a member whose data directory is removed stops, instead of acknowledging what no restart would find', async ({ skip }) => {
+it('stops if its data directory is removed, instead of acknowledging writes that a restart would lose', async ({ skip }) => {
   skip(process.platform === 'win32', 'Windows refuses to remove a directory that is in use')
   await (await start(1)).ready()
   const member = cluster?.leader()

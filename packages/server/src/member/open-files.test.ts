@@ -6,7 +6,7 @@ import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 
 describe('openFileLimit', () => {
-  it('is the soft limit; null where nobody tells', () => {
+  it('returns the soft limit, or null if it is unknown', () => {
     const folder = mkdtempSync(join(tmpdir(), 'balsa-limits-'))
     const file = join(folder, 'limits')
     const read = (text: string): number | null => {
@@ -24,14 +24,14 @@ describe('openFileLimit', () => {
 })
 
 describe('demandOpenFiles', () => {
-  it('says what to do when there are too few for a member', () => {
+  it('throws with a hint if the limit is too low for a member', () => {
     expect(() => demandOpenFiles(20)).toThrow(expect.objectContaining({ code: 'CONFIG', hint: expect.stringContaining('ulimit -n') }))
     for (const files of [128, Number.POSITIVE_INFINITY, null]) expect(() => demandOpenFiles(files)).not.toThrow()
   })
 })
 
 describe('withinOpenFiles', () => {
-  it('leaves files for the log, whoever connects to either port, and says what to do', () => {
+  it('reserves descriptors for the log on both ports, and warns how to raise the limit', () => {
     const { limits, peerConnections, warning } = withinOpenFiles(DEFAULT_CLIENT_LIMITS, 1024)
     expect([limits.maxConnections, limits.maxConnectionsPerAddress, peerConnections]).toEqual([672, 672, 256])
     expect(warning).toMatch(/may open 1024 files: clients get 672 connections .*ulimit -n/)
@@ -41,7 +41,7 @@ describe('withinOpenFiles', () => {
     }
   })
 
-  it('changes nothing when there are enough, or nobody knows', () => {
+  it('changes nothing if the limit is high enough or unknown', () => {
     for (const files of [1_000_000, Number.POSITIVE_INFINITY, null])
       expect(withinOpenFiles(DEFAULT_CLIENT_LIMITS, files)).toEqual({ limits: DEFAULT_CLIENT_LIMITS, peerConnections: 256, warning: null })
   })

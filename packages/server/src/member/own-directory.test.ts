@@ -12,20 +12,20 @@ const met = (...others: readonly MemberId[]) => ({
   hasOthersThan: (members: readonly MemberId[]) => others.some((id) => !members.includes(id)),
 })
 
-describe('a member that is alone by its log', () => {
+describe('a member that is the only one in its configuration', () => {
   const reachable = '10.0.0.1:2380'
   const founded = directory(options(`http://${reachable}`))
 
-  it('waits for members that know better, before its log begins', () => {
+  it('waits for former peers before it leads, but only while its log is empty', () => {
     expect(aloneAfterMs(founded, met(), reachable)).toBeGreaterThan(2000)
     expect(aloneAfterMs(directory(options(`http://${reachable}`), asIndex(1)), met(), reachable)).toBe(0)
   })
 
-  it.each(['127.0.0.1:2380', 'localhost:2380', '[::1]:2380'])('not at %s, where no other machine reaches it', (address) => {
+  it.each(['127.0.0.1:2380', 'localhost:2380', '[::1]:2380'])('does not wait at %s, which no other machine can reach', (address) => {
     expect(aloneAfterMs(founded, met(), address)).toBe(0)
   })
 
-  it('waits again, wherever it is, once somebody has called whom the log does not tell of', () => {
+  it('waits even on loopback if it has met a peer that is not in its configuration', () => {
     const local = options('http://127.0.0.1:2380')
     const log = directory(local, asIndex(9))
     expect(aloneAfterMs(log, met(asMemberId(7)), '127.0.0.1:2380')).toBeGreaterThan(2000)

@@ -1,4 +1,4 @@
-/** What the data directory tells a member of itself before it starts. */
+/** What a member learns from its data directory before it starts. */
 import { DEFAULT_LIMITS, isLocalHost, parseAddress } from '@balsa/host'
 import type { Configuration, IncarnationTable, Storage } from '@balsa/raft'
 
@@ -7,14 +7,15 @@ type Recovered = Pick<Storage, 'recovered'>
 const configurationIn = ({ recovered }: Recovered): Configuration =>
   recovered.configurations.at(-1)?.configuration ?? recovered.baseConfiguration
 
-/** Members call one that is down at least this often; the rest is for being called back, and told. */
+/** Peers redial a lost member within the maximum backoff. The extra second covers the return connection and their message. */
 const HEARD_WITHIN_MS = DEFAULT_LIMITS.maxBackoffMs + 1000
 
 /**
- * How long a member that is alone by its log keeps still before it leads. Whoever once founded a cluster alone does so again on an empty
- * disk, also when the cluster has grown since: what it acknowledged would be lost as soon as the others refuse it. They call it, and it
- * cannot call them. Nobody waits where nobody can be expected: the log has begun, or other machines were never told how to reach this one;
- * unless somebody has called whom the log does not tell of. `address`: where other members reach this one.
+ * How long a member that is alone in its configuration waits before it leads. `address` is its peer address.
+ *
+ * A member that bootstrapped a cluster alone does so again after losing its disk, even if the cluster has grown since. Writes that it
+ * acknowledged would be lost once the others reject it. It does not know them, so it waits for them to connect. It skips the wait if its
+ * log is not empty or its address is local, unless it has met a peer that is not in its configuration.
  */
 export function aloneAfterMs(storage: Recovered, memory: Pick<IncarnationTable, 'hasOthersThan'>, address: string): number {
   const { members } = configurationIn(storage)

@@ -1,4 +1,4 @@
-/** The peer listeners and dialer that a member's options ask for. */
+/** Builds the peer listeners and dialer from a member's options. */
 import { PeerPort, pskPeerSockets, type TcpTransportOptions, tlsPeerSockets } from '@balsa/host'
 import { viewJson } from '@balsa/host/internal'
 import type { Clock } from '@balsa/raft'

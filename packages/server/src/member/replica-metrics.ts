@@ -1,4 +1,4 @@
-/** The log and metrics of a member that is not a store: the store's messages and series for consensus, peers and disk. */
+/** Logging and metrics for a member that is not a store. It reuses the store's messages and series for Raft, peers and the disk. */
 import { freeDiskBytes } from '@balsa/host'
 import type { Clock, Replica } from '@balsa/raft'
 import type { Meters, StorageHealth } from '@balsa/raft/internal'
@@ -7,7 +7,7 @@ import { collectConsensus } from '../base/metrics/collect.js'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 import { exportHealth, metersOf, watchReplica } from './member-watch.js'
 
-/** The others would always be zero. */
+/** The series that apply to such a member. The others would always be zero. */
 const SERIES =
   /^(?:# \w+ )?balsa_(?:role|members|has_leader|term|(?:commit|applied|snapshot)_index|log_|follower_lag|elections|pre_votes|leader_changes|automatic_transfers|peer|disk_|corruptions|repairs|snapshots_).*\n/gm
 
@@ -37,7 +37,7 @@ export class ReplicaMetrics {
     }
   }
 
-  /** In the Prometheus text format. */
+  /** Renders the metrics in the Prometheus text format. */
   render(): string {
     return this.#metrics.registry.render().match(SERIES)?.join('') ?? ''
   }

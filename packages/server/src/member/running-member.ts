@@ -71,7 +71,7 @@ export class RunningMember implements MemberFront {
   }
 
   async #listen(): Promise<void> {
-    // Most of the server's code, which an embedded member without a client port never needs.
+    // Loaded on demand: this is most of the server's code, and an embedded member without a client port never needs it.
     const { ClientEndpoint } = await import('./client-endpoint.js')
     // Corruption starts a repair, which a restart would only interrupt.
     const fatal = (): string | null => {

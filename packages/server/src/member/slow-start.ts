@@ -1,4 +1,4 @@
-/** What a member does during a start that takes long: it answers probes. */
+/** Options for a start that takes long. The member responds to health probes meanwhile. */
 import type { Clock } from '@balsa/raft'
 import type { StorageHealth } from '@balsa/raft/internal'
 import { errorFields } from '../base/logger.js'
@@ -12,7 +12,7 @@ export interface StartOptions {
   readonly waitForSpace?: boolean
 }
 
-/** An ordinary start is over by then, and its port serves clients from the moment it opens. */
+/** A normal start finishes sooner, so that its port serves real clients from the moment it opens. */
 const PROBE_DELAY_MS = 1000
 
 /** Answers probes until `work` ends. The client listeners are free again afterwards. */

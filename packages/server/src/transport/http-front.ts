@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 
-/** Answers requests of other interfaces on the same server. */
+/** Serves another API, such as the JSON gateway, on the same HTTP server. */
 export interface HttpFront {
-  /** True = it is one of its paths, and the request will be answered. */
+  /** Returns true if it owns the path, and then responds to the request. */
   handle(path: string, query: string, request: IncomingMessage, response: ServerResponse): boolean
 }

@@ -49,7 +49,7 @@ describe('MeteredTransport', () => {
 })
 
 describe('MeteredFileSystem', () => {
-  it('counts bytes and times syncs, also none that failed', async () => {
+  it('counts written bytes, and times only successful syncs', async () => {
     const metrics = createMemberMetrics()
     const clock = new ManualClock()
     let fail = false
@@ -104,7 +104,7 @@ describe('meteredStateMachine', () => {
     restore: async () => undefined,
   })
 
-  it('times batches whether they are applied at once or later, and changes no result', async () => {
+  it('times synchronous and asynchronous batches, and passes their results on unchanged', async () => {
     const metrics = createMemberMetrics()
     const clock = new ManualClock()
     const atOnce = meteredStateMachine(

@@ -1,4 +1,4 @@
-/** Ports of consensus that count what passes through them, so that nothing inside has to know of metrics. */
+/** Wrappers that meter the Raft ports, so that the Raft code needs no knowledge of metrics. */
 import type {
   AppliedCommand,
   Clock,
@@ -174,7 +174,7 @@ export class MeteredFileSystem implements FileSystem {
   }
 }
 
-/** The same state machine, whose batches are timed, and its reads counted: those for which `isRead` holds. */
+/** Wraps a state machine to time its batches and to count the queries for which `isRead` is true. */
 export function meteredStateMachine<Result, Query, Answer>(
   inner: StateMachine<Result, Query, Answer>,
   clock: Clock,

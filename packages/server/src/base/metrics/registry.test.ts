@@ -3,7 +3,7 @@ import { parseExposition, sampleOf } from './exposition.test-support.js'
 import { exponentialBounds, Registry } from './registry.js'
 
 describe('Registry', () => {
-  it('renders what a scraper can read, with every series from the start', () => {
+  it('renders valid exposition text, including series that are still zero', () => {
     const registry = new Registry()
     const requests = registry.counter('requests_total', 'Requests.', { type: ['get', 'put'], ok: ['yes', 'no'] })
     registry.gauge('level', 'A\nlevel \\ here.').set({}, -1.5)
@@ -26,7 +26,7 @@ describe('Registry', () => {
     expect([...(parseExposition(registry.render()).get('odd')?.samples[0]?.labels.values() ?? [])]).toEqual([odd])
   })
 
-  it('refuses label values that were not declared: a client cannot make series', () => {
+  it('refuses undeclared label values, so that clients cannot create series', () => {
     const registry = new Registry()
     const counter = registry.counter('c_total', 'x', { type: ['a'] })
     for (const type of ['b', '__proto__', 'constructor', 'a"} 1\nevil 2']) {
@@ -35,7 +35,7 @@ describe('Registry', () => {
     expect(parseExposition(registry.render()).get('c_total')?.samples).toHaveLength(1)
   })
 
-  it('counts histogram values into the bucket whose limit they do not exceed', () => {
+  it('counts a value in the first bucket whose bound it does not exceed', () => {
     const registry = new Registry()
     const histogram = registry.histogram('h_seconds', 'x', [0.1, 1])
     for (const value of [0, 0.1, 0.2, 1, 5]) histogram.observe(value)
@@ -58,7 +58,7 @@ describe('Registry', () => {
     expect(() => registry.counter('c_total', 'x').increment({}, -1)).toThrow(/grows/)
   })
 
-  it('asks its collectors before it renders', () => {
+  it('runs its collectors before it renders', () => {
     const registry = new Registry()
     const gauge = registry.gauge('now', 'x')
     let value = 0

@@ -1,10 +1,10 @@
 /**
- * A registry of metrics and its text for Prometheus (exposition format 0.0.4). The values of every label are listed when the metric is
- * declared, so nothing that a client says can become a label, and the number of series is known in advance.
+ * A metrics registry that renders the Prometheus text format 0.0.4. Every label value is declared with its metric, so client input can
+ * never become a label, and the number of series is known in advance.
  */
 import { invariant } from '@balsa/raft'
 
-/** Label name -> every value it can have. */
+/** Maps each label name to all of its possible values. */
 export type LabelSets = Readonly<Record<string, readonly string[]>>
 type LabelValues<L extends LabelSets> = { readonly [Name in keyof L]: L[Name][number] }
 
@@ -28,18 +28,17 @@ export class Registry {
   readonly #metrics = new Map<string, Metric>()
   readonly #collectors: (() => void)[] = []
 
-  /** Something that only grows. Its name ends in `_total`. */
+  /** Declares a counter. Its name must end in `_total`. */
   counter<const L extends LabelSets = Record<never, never>>(name: string, help: string, labels?: L): Counter<L> {
     invariant(name.endsWith('_total'), 'the name of a counter ends in _total', { name })
     return this.#add(new Counter<L>(name, 'counter', help, (labels ?? {}) as L))
   }
 
-  /** Something that goes up and down. */
   gauge<const L extends LabelSets = Record<never, never>>(name: string, help: string, labels?: L): Gauge<L> {
     return this.#add(new Gauge<L>(name, 'gauge', help, (labels ?? {}) as L))
   }
 
-  /** `bounds`: upper limits of the buckets, ascending, in the unit of the name. */
+  /** `bounds` are the buckets' upper limits, in ascending order. */
   histogram(name: string, help: string, bounds: readonly number[]): Histogram {
     return this.#add(new Histogram(name, help, bounds))
   }
@@ -49,7 +48,7 @@ export class Registry {
     this.#collectors.push(collector)
   }
 
-  /** What there is, sorted by name. */
+  /** Lists the declared metrics, sorted by name. */
   describe(): readonly MetricDescription[] {
     return [...this.#metrics.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -76,13 +75,13 @@ export class Registry {
   }
 }
 
-/** One series: its labels as they are shown, and where it stands. */
+/** One series: its formatted labels and its current value. */
 interface Cell {
   readonly text: string
   value: number
 }
 
-/** By the value of the next label; behind the last one stands the series. */
+/** A tree with one level per label, keyed by label value. The leaves are the series. */
 type Cells = Cell | ReadonlyMap<string, Cells>
 
 /** One number per combination of label values. */
@@ -109,7 +108,7 @@ class Series<L extends LabelSets> implements Metric {
     return this.#find(labels)?.value ?? 0
   }
 
-  /** Counted for every message and command: text is made of the labels only when somebody looks. */
+  /** Finds a series without formatting its labels, because this runs for every message and command. */
   protected cell(labels: LabelValues<L>): Cell {
     const cell = this.#find(labels)
     if (cell === undefined) invariant(false, 'label values are declared with the metric', { name: this.name, labels })
@@ -181,7 +180,7 @@ export class Histogram implements Metric {
   observe(value: number): void {
     this.#count++
     this.#sum += value
-    // Most values are small: from below is fewer comparisons than halving.
+    // Most values are small, so a linear search needs fewer comparisons than a binary one.
     for (let at = 0; at < this.#bounds.length; at++) {
       if (value <= (this.#bounds[at] ?? 0)) {
         this.#counts[at] = (this.#counts[at] ?? 0) + 1
@@ -218,6 +217,6 @@ export function formatValue(value: number): string {
   return String(value)
 }
 
-/** `count` bounds from `first` on, each `factor` times the one before. Rounded to 12 digits, for the eye. */
+/** Returns `count` bounds, starting at `first` and growing by `factor`. They are rounded to 12 digits for readability. */
 export const exponentialBounds = (first: number, factor: number, count: number): readonly number[] =>
   Array.from({ length: count }, (_, at) => Number((first * factor ** at).toPrecision(12)))

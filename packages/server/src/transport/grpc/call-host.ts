@@ -8,12 +8,12 @@ import { GrpcCode, GrpcError } from './status.js'
 export class CallHost {
   readonly clock: Clock
   readonly limits: GrpcLimits
-  /** Of request messages that are not whole, or not taken by their handlers. */
+  /** The memory of request messages that are incomplete or that their handlers have not read. */
   readonly requests: RequestMemory
-  /** Whose request has not arrived, or whose handler has not settled. */
+  /** The number of calls whose request has not arrived or whose handler has not settled. */
   openCalls = 0
   metrics = new GrpcMetrics(new Map())
-  /** Told of each response that has to wait for its client, with its bytes. */
+  /** Called with the size of each response that has to be queued for its client. */
   onQueued: (bytes: number) => void = () => undefined
   readonly #byAddress = new Map<string, number>()
   readonly #onError: (error: unknown, path: string) => GrpcError | undefined
@@ -47,7 +47,7 @@ export class CallHost {
     return this.clock.now()
   }
 
-  /** Status for what a handler threw that is no GrpcError. Its text stays here: it may hold what is none of the client's business. */
+  /** Returns the status for a handler's unexpected error. Its text is not sent, because it may be confidential. */
   statusOf(error: unknown, path: string): GrpcError {
     return this.#onError(error, path) ?? new GrpcError(GrpcCode.UNKNOWN, 'the handler failed')
   }

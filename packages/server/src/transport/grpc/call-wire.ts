@@ -1,11 +1,11 @@
 import type { FlatFields } from '../http2/hpack/decoder.js'
 import type { Remote } from '../http2/stream.js'
 
-/** The stream below a call: ours, or one of node:http2. */
+/** The HTTP/2 stream that carries a call: Balsa's own, or one from node:http2. */
 export interface CallWire {
   readonly remote: Remote
   readonly queuedBytes: number
-  /** `constant`: the list lives as long as the program. `end`: nothing follows. */
+  /** Sends the response headers. `constant` means that the list never changes and may be cached. `end` also ends the stream. */
   respond(fields: FlatFields, constant: boolean, end: boolean): void
   send(prefix: Uint8Array, message: Uint8Array): boolean
   end(trailers: FlatFields, constant: boolean): void

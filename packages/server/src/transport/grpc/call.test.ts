@@ -1,4 +1,4 @@
-/** What a call may make the server hold. All else is in grpc-conformance.test.ts. */
+/** Tests the memory limits of calls. grpc-conformance.test.ts covers everything else. */
 import { ManualClock } from '@balsa/raft'
 import { beforeEach, expect, it } from 'vitest'
 import type { FlatFields } from '../http2/hpack/decoder.js'
@@ -10,7 +10,7 @@ import { readRequest } from './request-info.js'
 
 const MIB = 1024 * 1024
 const FIELDS: FlatFields = [':method', 'POST', ':path', '/t.T/Ignore', 'content-type', 'application/grpc']
-/** Takes nothing of what its client sends. */
+/** A handler that never reads its requests. */
 const IGNORE = { kind: 'bidi', handler: () => new Promise<void>(() => undefined) } as const
 const EMPTY_MESSAGES = Buffer.alloc(5 * 1000)
 
@@ -22,7 +22,7 @@ beforeEach(() => {
   host = new CallHost(clock, { ...DEFAULT_GRPC_LIMITS, maxHeldBytes: 16 * MIB }, () => undefined)
 })
 
-/** A call whose client sends as much as it may; what it heard in the end. */
+/** Opens a call and sends as much as flow control allows. */
 function flooded(
   chunk: Buffer,
   method: Method = IGNORE,
@@ -49,7 +49,7 @@ function flooded(
   return { sentBytes, refused, call }
 }
 
-it('messages that nobody takes stop their client by the memory that they need, also empty ones', () => {
+it('applies backpressure by the memory of unread messages, even empty ones', () => {
   const { sentBytes, refused, call } = flooded(EMPTY_MESSAGES)
   expect(refused).toBe(false)
   expect(sentBytes).toBeLessThan(MIB / 2)
@@ -57,13 +57,13 @@ it('messages that nobody takes stop their client by the memory that they need, a
   expect(host.requests.bytes).toBe(0)
 })
 
-it('all calls together hold no more than one server can bear', () => {
+it('limits the total request memory of all calls', () => {
   const calls = Array.from({ length: 20 }, () => flooded(Buffer.concat([Buffer.from([0, 0, 0, 0x27, 0x10]), Buffer.alloc(10_000)])))
   expect(calls.map(({ refused }) => refused)).toContain(true)
   expect(host.requests.bytes).toBeLessThanOrEqual(16 * MIB)
 })
 
-it('those that hold it for long give way to a new one', () => {
+it('evicts calls that have held request memory for seconds, to admit a new one', () => {
   const message = Buffer.concat([Buffer.from([0, 0, 0, 0x27, 0x10]), Buffer.alloc(10_000)])
   const calls = Array.from({ length: 20 }, () => flooded(message))
   clock.advance(5000)
@@ -72,7 +72,7 @@ it('those that hold it for long give way to a new one', () => {
   expect(host.requests.bytes).toBeLessThanOrEqual(16 * MIB)
 })
 
-it('so do long requests whose handlers wait; short ones may wait for ever', () => {
+it('evicts large requests whose handlers are waiting, but never small ones', () => {
   const method = { kind: 'unary', handler: () => new Promise<Uint8Array>(() => undefined) } as const
   const waiting = (bytes: number): GrpcCall => {
     const { call } = flooded(Buffer.alloc(DEFAULT_GRPC_LIMITS.streamWindowBytes + 1), method)
@@ -88,14 +88,14 @@ it('so do long requests whose handlers wait; short ones may wait for ever', () =
   expect(calls.flatMap(({ cancelled }, at) => (cancelled === null ? [] : [at]))).toEqual([1])
 })
 
-it('a stream whose handler fails is cancelled, for whatever the handler has begun', async () => {
+it("aborts a stream's signal when its handler fails", async () => {
   const { call } = flooded(EMPTY_MESSAGES, { kind: 'bidi', handler: () => Promise.reject(new Error('failed')) })
   const { signal } = call
   await clock.advanceAsync(0)
   expect(signal.aborted).toBe(true)
 })
 
-it('a single address cannot take all calls, and has its own again when they end', () => {
+it('limits open calls per address, and frees the slots when they end', () => {
   const limited = new CallHost(new ManualClock(), { ...DEFAULT_GRPC_LIMITS, maxOpenCalls: 3, maxOpenCallsPerAddress: 2 }, () => undefined)
   for (let count = 0; count < 2; count++) limited.began('10.0.0.1')
   expect(['10.0.0.1', '10.0.0.2'].map((address) => limited.hasRoomFor(address))).toEqual([false, true])
@@ -105,7 +105,7 @@ it('a single address cannot take all calls, and has its own again when they end'
   expect(limited.hasRoomFor('10.0.0.1')).toBe(true)
 })
 
-it('counts as open from its first frame on: requests that never arrive take memory, too', () => {
+it('counts a call as open from its first frame, because an incomplete request uses memory too', () => {
   const method = { kind: 'unary', handler: () => Promise.resolve(new Uint8Array(0)) } as const
   const wire = {
     remote: { address: '', certificateName: '' },

@@ -18,7 +18,7 @@ const OK: FlatFields = ['grpc-status', '0']
 const NONE: FlatFields = []
 const NO_BYTES = new Uint8Array(0)
 
-/** Shared: copied by whoever sends it. */
+/** A shared buffer, which the stream copies when it sends. */
 const prefix = new Uint8Array(MESSAGE_PREFIX_BYTES)
 
 function prefixOf(length: number): Uint8Array {
@@ -29,10 +29,10 @@ function prefixOf(length: number): Uint8Array {
   return prefix
 }
 
-/** One for all: a connection may end with ten thousand calls, and each error would write down where it was made. */
+/** Shared, because a connection may close with ten thousand calls, and each new error would capture a stack trace. */
 const GONE = new GrpcError(GrpcCode.CANCELLED, 'the client is gone')
 const NO_ROOM = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, 'too many unfinished requests')
-/** No refusal: its handler may have done what was asked. */
+/** Not RESOURCE_EXHAUSTED, because the handler may already have applied the request. */
 const ENDED_FOR_ROOM = new GrpcError(
   GrpcCode.UNAVAILABLE,
   'request cancelled: the server needs the memory that it has held for over five seconds',
@@ -40,7 +40,7 @@ const ENDED_FOR_ROOM = new GrpcError(
 
 const cardinality = (text: string): GrpcError => new GrpcError(GrpcCode.INTERNAL, `grpc: cardinality violation: ${text}`)
 
-/** One call: requests to its handler, responses and the status back, whatever HTTP/2 is below. */
+/** One gRPC call. Delivers its requests to the handler and sends the responses and the status, over either HTTP/2 implementation. */
 export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   readonly #host: CallHost
   readonly #wire: CallWire
@@ -50,16 +50,16 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   readonly #metrics: MethodMetrics | undefined
   cancelled: GrpcError | null = null
   #reader: MessageReader | null = null
-  /** It counts in the memory of all requests. Most never do. */
+  /** Whether this call counts towards the shared request memory. Most calls never do. */
   #holds = false
   /** The only request of unary and serverStreaming calls. */
   #request: Uint8Array | null = null
   #requests: MessageQueue | null = null
-  /** Taken from the window of the client and not given back. */
+  /** Received bytes that have not been returned to the client's flow-control window. */
   #owedBytes = 0
   #requestEnded = false
   #running = false
-  /** Among the open calls of the host. */
+  /** Whether the host counts this call as open. */
   #isOpen = false
   #headersSent = false
   #done = false
@@ -146,7 +146,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     return this.#writable.promise
   }
 
-  /** The header fields were all of the request so far. `last`: nothing follows. */
+  /** Starts the call after its headers have arrived. `last` means that the request has no body. */
   begin(last: boolean): void {
     this.#isOpen = true
     this.#host.began(this.#wire.remote.address)
@@ -175,7 +175,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#repay()
   }
 
-  /** The common case: a request that is one frame. */
+  /** The fast path for a request that arrives in one frame. */
   #takeWhole(bytes: Buffer, start: number, end: number): boolean {
     const length = end - start - MESSAGE_PREFIX_BYTES
     if (this.#reader !== null || this.#requests !== null || length < 0 || bytes[start] !== 0) return false
@@ -226,14 +226,14 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#request = message
   }
 
-  /** What this call holds of requests. Throws GrpcError when all of them together hold too much. */
+  /** Reports this call's request memory. Throws GrpcError if the shared limit is exceeded. */
   #countHeld(): void {
     const bytes = (this.#reader?.heldBytes ?? 0) + (this.#request?.length ?? 0) + (this.#requests?.bytes ?? 0)
     this.#holds = bytes > 0
     if (!this.#host.requests.hold(this, bytes)) throw NO_ROOM
   }
 
-  /** Its handler has taken a message. */
+  /** Called when the handler has read a message. */
   #taken(): void {
     if (this.#done) return
     this.#countHeld()
@@ -321,7 +321,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     else this.#wire.end([...OK, ...this.#trailers], false)
   }
 
-  /** To join the parts of a long one would hold everybody up. */
+  /** Sends the parts one by one, because concatenating a large message would block the event loop. */
   #sendMessage(message: Uint8Array | readonly Uint8Array[]): boolean {
     if (message instanceof Uint8Array) return this.#sendPart(prefixOf(message.length), message)
     let head = prefixOf(message.reduce((sum, { length }) => sum + length, 0))
@@ -344,7 +344,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     if (this.#done) return
     const status = error instanceof GrpcError ? error : this.#host.statusOf(error, this.path)
     this.#answer(status)
-    // What the handler of a stream has begun beside itself would go on taking requests, counted by no limit.
+    // Background work of a stream's handler would otherwise keep reading requests, outside every limit.
     if (this.#method.kind !== 'unary' && this.#method.kind !== 'unaryMessage') this.#cancel(status)
   }
 
@@ -355,7 +355,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#wire.end(['grpc-status', String(error.code), 'grpc-message', encodeGrpcMessage(error.message), ...trailers], false)
   }
 
-  /** The server ends the call whatever its handler does; what is queued is dropped, so that the status arrives. */
+  /** Ends the call regardless of its handler. If responses are queued, resets the stream, because a status would wait behind them. */
   #giveUp(error: GrpcError): void {
     if (this.#done) return
     const stuck = this.#wire.queuedBytes > 0
@@ -364,7 +364,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#cancel(error)
   }
 
-  /** Nobody waits for the handler any more. */
+  /** Marks the call as cancelled and notifies its handler. */
   #cancel(reason: GrpcError): void {
     this.cancelled = reason
     this.#close(reason.code)

@@ -1,4 +1,4 @@
-/** One suite, two servers: ours and the one on node:http2, driven by @grpc/grpc-js and by the client of node:http2. */
+/** Runs one suite against Balsa's HTTP/2 server and the node:http2 one, with @grpc/grpc-js and node:http2 as clients. */
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { NodeClock } from '@balsa/host'
@@ -14,7 +14,7 @@ import { GrpcCode, GrpcError } from './status.js'
 const same = (bytes: Buffer): Buffer => bytes
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
 const cancelled: string[] = []
-/** Ends only when nobody waits for it any more. */
+/** A handler that ends only when its call is cancelled. */
 const hang = (call: ServerCall): Promise<never> =>
   new Promise((_, reject) => {
     call.onCancelled((reason) => {
@@ -148,7 +148,7 @@ describe.each([
       )
     })
 
-  /** A request of node:http2: response headers and trailers together. */
+  /** Sends a raw node:http2 request, and returns its response headers and trailers merged. */
   const raw = (headers: Record<string, string>, ...chunks: readonly Buffer[]): Promise<Record<string, unknown>> =>
     new Promise((resolve, reject) => {
       const stream = session.request({ ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers', ...headers })
@@ -162,7 +162,7 @@ describe.each([
       stream.end()
     })
 
-  it('unary, at once and later, of all sizes', async () => {
+  it('serves unary calls of all sizes with synchronous and asynchronous handlers', async () => {
     for (const size of [0, 1, 300, 16_384 - 5, 16_384, 100_000, 2_500_000]) {
       const request = Buffer.alloc(size, 'ab')
       expect((await unary('Echo', request)).equals(request)).toBe(true)
@@ -170,17 +170,17 @@ describe.each([
     }
   })
 
-  it('an answer that comes in parts is one message', async () => {
+  it('sends a response given in parts as one message', async () => {
     expect(text(await unary('Parts', 'a'))).toBe('a'.repeat(40_000))
     expect(text(await unary('Parts', 'abc'))).toBe(['a', 'b', 'c'].map((part) => part.repeat(40_000)).join(''))
   })
 
-  it('many calls at once', async () => {
+  it('serves many concurrent calls', async () => {
     const calls = Array.from({ length: 500 }, (_, at) => unary(at % 2 === 0 ? 'Echo' : 'Later', `call ${at}`))
     expect((await Promise.all(calls)).map(text)).toEqual(calls.map((_, at) => `call ${at}`))
   })
 
-  it('errors: status and message, nothing of bugs', async () => {
+  it("sends an error's status and message, but hides the text of an unexpected exception", async () => {
     await expect(unary('Fail', '')).rejects.toMatchObject({ code: status.FAILED_PRECONDITION, details: 'zu spät: 100% \n' })
     await expect(unary('Fail', 'bug')).rejects.toMatchObject({ code: status.UNKNOWN, details: 'the handler failed' })
     await expect(unary('Nothing', '')).rejects.toMatchObject({
@@ -189,11 +189,11 @@ describe.each([
     })
   })
 
-  it('a message above the limit', async () => {
+  it('refuses a message above the size limit', async () => {
     await expect(unary('Echo', Buffer.alloc(3_000_001))).rejects.toMatchObject({ code: status.RESOURCE_EXHAUSTED })
   })
 
-  it('metadata both ways', async () => {
+  it('passes metadata in both directions', async () => {
     const metadata = new Metadata()
     metadata.set('ask', 'what?')
     metadata.set('ask-bin', Buffer.from([0, 255, 1]))
@@ -212,7 +212,7 @@ describe.each([
     expect(got[1]?.get('tail-bin')).toEqual([Buffer.from([0, 255, 1])])
   })
 
-  it('deadlines end calls on both sides', async () => {
+  it('ends a call on both sides at its deadline', async () => {
     cancelled.length = 0
     await expect(unary('Hang', '', new Metadata(), 50)).rejects.toMatchObject({ code: status.DEADLINE_EXCEEDED })
     await expect.poll(() => cancelled.length).toBe(1)
@@ -221,7 +221,7 @@ describe.each([
     await expect.poll(() => server.openCalls).toBe(0)
   })
 
-  it('a cancelled call tells its handler', async () => {
+  it('notifies the handler of a cancelled call', async () => {
     cancelled.length = 0
     const call = client.makeServerStreamRequest('/t.T/HangStream', same, same, Buffer.alloc(0))
     const error = new Promise<ServiceError>((resolve) => call.on('error', (reason) => resolve(reason as ServiceError)))
@@ -232,14 +232,14 @@ describe.each([
     await expect.poll(() => server.openCalls).toBe(0)
   })
 
-  it('a stream of responses, larger than every window, in order', async () => {
+  it('streams responses in order, beyond every flow-control window', async () => {
     const call = client.makeServerStreamRequest('/t.T/Count', same, same, Buffer.from('3000'))
     let next = 0
     for await (const message of call) expect(Number(text(message as Buffer))).toBe(next++)
     expect(next).toBe(3000)
   })
 
-  it('a handler that floods a client that does not read is stopped', async () => {
+  it('cancels a handler that floods a client that does not read', async () => {
     cancelled.length = 0
     const call = client.makeServerStreamRequest('/t.T/Flood', same, same, Buffer.alloc(0))
     call.on('error', () => {})
@@ -248,7 +248,7 @@ describe.each([
     expect(text(await unary('Echo', 'others go on'))).toBe('others go on')
   })
 
-  it('a stream of requests', async () => {
+  it('reads a stream of requests', async () => {
     const sum = new Promise<string>((resolve, reject) => {
       const call = client.makeClientStreamRequest('/t.T/Sum', same, same, (error, response) =>
         error === null ? resolve(text(response ?? Buffer.alloc(0))) : reject(error),
@@ -259,7 +259,7 @@ describe.each([
     expect(await sum).toBe('3000000')
   })
 
-  it('both at once, until the server has enough', async () => {
+  it('streams in both directions until the handler throws', async () => {
     const call = client.makeBidiStreamRequest('/t.T/Chat', same, same)
     const got: string[] = []
     const ended = new Promise<number>((resolve) => call.on('status', ({ code }) => resolve(code)))
@@ -293,11 +293,11 @@ describe.each([
     ['another method of HTTP', { ':method': 'GET' }, [], { ':status': 405 }],
     ['a malformed time-out', { 'grpc-timeout': '5' }, [one], { 'grpc-status': '13' }],
     ['an announced giant', {}, [Buffer.from([0, 255, 255, 255, 255])], { 'grpc-status': '8' }],
-  ])('%s', async (_name, headers, chunks, expected) => {
+  ])('returns the expected status for %s', async (_name, headers, chunks, expected) => {
     expect(await raw({ ':path': '/t.T/Echo', ...headers }, ...chunks)).toMatchObject(expected)
   })
 
-  it('a request that never ends', async () => {
+  it('times out a request that never ends', async () => {
     const stream = session.request({ ':method': 'POST', ':path': '/t.T/Echo', 'content-type': 'application/grpc' })
     const fields = await new Promise<Record<string, unknown>>((resolve) => {
       stream.on('response', resolve)
@@ -307,7 +307,7 @@ describe.each([
     stream.destroy()
   })
 
-  it('drains: what was begun is finished, then the connections end', async () => {
+  it('finishes open calls on drain, then closes the connections', async () => {
     const other = connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`)
     const stream = other.request({ ':method': 'POST', ':path': '/t.T/Chat', 'content-type': 'application/grpc' })
     let received = 0
@@ -326,8 +326,8 @@ describe.each([
   })
 })
 
-it('takes what comes late in a long turn in parts, and in its order', async () => {
-  // Every turn has lasted long, by this clock, when it is asked for the second time.
+it('reads input in order, in small parts, when the time slice is used up', async () => {
+  // With this clock, every time slice is over by the second check.
   let skippedMs = 0
   const real = new NodeClock()
   const clock = { now: () => real.now() + (skippedMs += 21), setTimer: real.setTimer.bind(real), defer: real.defer.bind(real) }
@@ -346,48 +346,45 @@ it('takes what comes late in a long turn in parts, and in its order', async () =
   listener.close()
 })
 
-it.each([10, 3_600_000])(
-  'ends the connection for which most waits when all together do not read too much (swept every %i ms)',
-  async (ms) => {
-    const server = createGrpcServer({
-      methods: METHODS,
-      clock: new NodeClock(),
-      limits: { maxAllQueuedBytes: 1_000_000, sweepIntervalMs: ms },
+it.each([10, 3_600_000])('closes the connection with the most unread responses at the shared limit (sweep every %i ms)', async (ms) => {
+  const server = createGrpcServer({
+    methods: METHODS,
+    clock: new NodeClock(),
+    limits: { maxAllQueuedBytes: 1_000_000, sweepIntervalMs: ms },
+  })
+  const listener = createServer((socket) => server.attach(socket))
+  await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve))
+  const ask = async (parts: readonly string[]): Promise<ClientHttp2Session> => {
+    const session = connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`, { settings: { initialWindowSize: 0 } })
+    session.on('error', () => undefined)
+    await new Promise((resolve) => session.once('remoteSettings', resolve))
+    const headers = { ':method': 'POST', ':path': '/t.T/Parts', 'content-type': 'application/grpc', te: 'trailers' }
+    const answered = parts.map((part) => {
+      const stream = session.request(headers).on('error', () => undefined)
+      stream.end(prefixed(Buffer.from(part)))
+      return new Promise((resolve) => stream.once('response', resolve).once('close', resolve))
     })
-    const listener = createServer((socket) => server.attach(socket))
-    await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve))
-    const ask = async (parts: readonly string[]): Promise<ClientHttp2Session> => {
-      const session = connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`, { settings: { initialWindowSize: 0 } })
-      session.on('error', () => undefined)
-      await new Promise((resolve) => session.once('remoteSettings', resolve))
-      const headers = { ':method': 'POST', ':path': '/t.T/Parts', 'content-type': 'application/grpc', te: 'trailers' }
-      const answered = parts.map((part) => {
-        const stream = session.request(headers).on('error', () => undefined)
-        stream.end(prefixed(Buffer.from(part)))
-        return new Promise((resolve) => stream.once('response', resolve).once('close', resolve))
-      })
-      await Promise.all(answered)
-      return session
-    }
-    // One answer may be longer than all of them should be.
-    const alone = await ask(['x'.repeat(30)])
-    await new Promise((resolve) => alone.ping((...answer) => resolve(answer)))
-    expect(server.connections).toBe(1)
-    const greedy = await ask(['x'.repeat(40), 'x'.repeat(40)])
-    await expect.poll(() => greedy.destroyed).toBe(true)
-    await expect.poll(() => server.connections).toBe(1)
-    expect(alone.closed).toBe(false)
-    alone.destroy()
-    await server.close()
-    listener.close()
-  },
-)
+    await Promise.all(answered)
+    return session
+  }
+  // A single response may exceed the shared limit.
+  const alone = await ask(['x'.repeat(30)])
+  await new Promise((resolve) => alone.ping((...answer) => resolve(answer)))
+  expect(server.connections).toBe(1)
+  const greedy = await ask(['x'.repeat(40), 'x'.repeat(40)])
+  await expect.poll(() => greedy.destroyed).toBe(true)
+  await expect.poll(() => server.connections).toBe(1)
+  expect(alone.closed).toBe(false)
+  alone.destroy()
+  await server.close()
+  listener.close()
+})
 
-it('counts each stream whose answer waits, however short that is, and none of a connection for which nothing waits', async () => {
+it('counts a fixed cost for each stream with a queued response, and nothing for connections without one', async () => {
   const MIB = 1024 * 1024
   const clock = new ManualClock()
   const zeros: Method = { kind: 'unary', handler: (request) => new Uint8Array(Number(text(request))) }
-  // Of this limit a stream weighs 128 bytes.
+  // With this limit, a stream's fixed cost is 128 bytes.
   const limits = { maxAllQueuedBytes: 16 * MIB, sweepIntervalMs: 10 }
   const server = createGrpcServer({ methods: new Map([...METHODS, ['/t.T/Zeros', zeros]]), clock, limits })
   const listener = createServer((socket) => server.attach(socket))
@@ -412,12 +409,12 @@ it('counts each stream whose answer waits, however short that is, and none of a 
 
   for (let count = 0; count < 200; count++) call(idle, '/t.T/Hang', '')
   await expect.poll(() => server.openCalls, { timeout: 30_000 }).toBe(200)
-  // What is left is less than 200 streams weigh, and more than their answers. All is counted after the first, and after another MiB.
+  // Leave room for 200 empty responses, but not for their fixed cost. The total is checked after the first call, and after each MiB.
   await ask(15 * MIB)
   await ask(MIB - 16 * 1024)
   clock.advance(limits.sweepIntervalMs)
   expect(await isServed(slow)).toBe(true)
-  // No sweep comes any more.
+  // The clock stands still, so no sweep runs from here on.
   await Promise.all(Array.from({ length: 200 }, () => ask(0)))
   expect([await isServed(idle), await isServed(slow)]).toEqual([true, false])
 })

@@ -25,11 +25,11 @@ export interface GrpcServerOptions {
   readonly metrics?: GrpcMetrics
   /** Gets each request that is not gRPC, as an HTTP/1.1 connection. Default: such requests are refused. */
   readonly serveHttp?: ((connection: Duplex) => void) | undefined
-  /** What a handler threw that is no GrpcError: for a log, and to give it a status of its own. Default: UNKNOWN without the text. */
+  /** Called when a handler throws something other than a GrpcError. May return a status. Default: UNKNOWN, without the error's text. */
   readonly onError?: (error: unknown, path: string) => GrpcError | undefined
   /** Subscribes to the moments at which clients should reconnect, so that a load balancer or DNS name can send them elsewhere. */
   readonly onUnhealthy?: (listener: () => void) => (() => void) | undefined
-  /** A connection has ended: error code of HTTP/2 (0 regular), and the reason in words. */
+  /** Called when a connection has ended, with its HTTP/2 error code (0 for a normal end) and a description. */
   readonly onConnectionEnd?: (end: { readonly code: number; readonly reason: string; readonly remoteAddress: string }) => void
 }
 
@@ -39,19 +39,19 @@ export interface GrpcServer {
   readonly openCalls: number
   /** Takes over a connected socket, plain or TLS, whose first bytes may have been read already. The socket must not have other readers. */
   attach(socket: Socket, firstBytes?: Uint8Array): void
-  /** Takes no new calls, tells every client, and resolves when all connections have ended, or after `timeoutMs`. */
+  /** Sends GOAWAY to every client and refuses new calls. Resolves when all connections have ended, or after `timeoutMs`. */
   drain(timeoutMs: number): Promise<void>
   /** Ends every connection now. Resolves when no socket is left. */
   close(): Promise<void>
 }
 
-/** gRPC on our own HTTP/2. */
+/** Creates a gRPC server on Balsa's own HTTP/2 implementation. */
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   return new OwnGrpcServer(options)
 }
 
 const TOO_MANY_CALLS = trailersOnly(GrpcCode.RESOURCE_EXHAUSTED, 'too many calls')
-/** A stream whose answer waits is no open call any more, and takes a KiB of the heap however short that answer is. */
+/** A stream with a queued response no longer counts as an open call, but takes about 1 KiB of heap however short the response is. */
 const MOST_WAITING_STREAMS = 2 ** 17
 /** Open requests that are not gRPC. Each costs about as much as two HTTP/1.1 connections. */
 const MAX_HTTP_REQUESTS = 4096
@@ -67,7 +67,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   #sweeper: Timer | null = null
   #draining = false
   #httpRequests = 0
-  /** Of responses that began to wait since all were counted. */
+  /** The response bytes queued since the total was last checked. */
   #newlyQueuedBytes = 0
   #whenEmpty: (() => void)[] = []
 
@@ -128,7 +128,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
 
   needsFlush(transport: Http2Transport): void {
     this.#dirty.push(transport)
-    // Behind everything that this turn has already caused: answers that were settled together leave together.
+    // Flush after the pending work of this tick, so that responses that settle together are sent in one write.
     if (this.#dirty.length === 1) process.nextTick(() => this.#flush())
   }
 
@@ -170,7 +170,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     return this.#transports.size === 0 ? Promise.resolve() : new Promise((resolve) => void this.#whenEmpty.push(resolve))
   }
 
-  /** Kept with the header block: the next request with the same bytes has the same meaning. */
+  /** The result is cached on the header block, which the decoder reuses for requests with identical bytes. */
   #read(head: HeaderBlock): RequestInfo {
     head.derived ??= readRequest(head.fields ?? [], head.method, head.path, this.#options.methods)
     return head.derived as RequestInfo
@@ -188,7 +188,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     this.#endSlowest()
   }
 
-  /** Of all that may wait for clients. */
+  /** A small share of the limit on all queued responses. */
   get #littleBytes(): number {
     return this.#limits.maxAllQueuedBytes / 16
   }
@@ -201,23 +201,23 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     return queuedBytes === 0 ? 0 : queuedBytes + openStreams * this.#streamBytes
   }
 
-  /** Between two sweeps clients can ask for gigabytes. */
+  /** Checks the total between sweeps too, because clients can request gigabytes in one sweep interval. */
   #queued(bytes: number): void {
     this.#newlyQueuedBytes += bytes + this.#streamBytes
     if (this.#newlyQueuedBytes < this.#littleBytes) return
     this.#newlyQueuedBytes = 0
-    // Not in the midst of a call, whose connection it may be.
+    // Deferred, because the check may close the current call's connection.
     process.nextTick(() => this.#endSlowest())
   }
 
-  /** As many as it takes to get below the limit. */
+  /** Closes the connections with the most queued bytes until the total is within the limit. */
   #endSlowest(): void {
     let queued = 0
     for (const { connection } of this.#transports) queued += this.#weightOf(connection)
     if (queued <= this.#limits.maxAllQueuedBytes) return
     for (const transport of [...this.#transports].sort((a, b) => this.#weightOf(b.connection) - this.#weightOf(a.connection))) {
       const { connection } = transport
-      // Others have a few bytes on their way at any moment.
+      // Allow one oversized response. Other connections always have a few bytes queued.
       const isOneAnswer = connection.openStreams === 1 && queued - this.#weightOf(connection) < this.#littleBytes
       if (queued <= this.#limits.maxAllQueuedBytes || isOneAnswer) return
       queued -= this.#weightOf(connection)

@@ -1,36 +1,36 @@
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from '../http2/limits.js'
 
-/** What callers may take. Times in ms, sizes in bytes. */
+/** The limits of a gRPC server. Times are in ms and sizes in bytes. */
 export interface GrpcLimits extends Http2Limits {
-  /** Of one request message; a larger one ends its call with RESOURCE_EXHAUSTED. */
+  /** The largest request message. A larger one ends its call with RESOURCE_EXHAUSTED. */
   readonly maxMessageBytes: number
-  /** Request messages of streams that their handler has not taken: above it the client gets no more window. */
+  /** The limit on a stream's unread request messages. Above it, the client gets no more flow-control window. */
   readonly maxUnreadBytes: number
-  /** Responses of one stream that wait for the client: a handler that sends more ends its call with RESOURCE_EXHAUSTED. */
+  /** The limit on a stream's queued responses. A handler that sends more ends its call with RESOURCE_EXHAUSTED. */
   readonly maxQueuedBytes: number
   /**
-   * Responses of all connections that wait for their clients: above it, the connections for which most waits are ended, unless nearly
-   * all is for one answer.
+   * The limit on the queued responses of all connections. Above it, the connections with the most are closed, unless a single response
+   * accounts for nearly all of it.
    */
   readonly maxAllQueuedBytes: number
   /**
-   * Request messages of all connections that are not whole, or that their handlers have not taken; a call that needs more ends with
-   * RESOURCE_EXHAUSTED, or those do that have held theirs for seconds.
+   * The limit on incomplete and unread request messages of all connections. Above it, calls that have held memory for seconds are evicted,
+   * or else the call that needs more ends with RESOURCE_EXHAUSTED.
    */
   readonly maxHeldBytes: number
-  /** Calls of all connections whose request has not arrived, or whose handler has not settled; more end with RESOURCE_EXHAUSTED. */
+  /** The limit on calls whose request has not arrived or whose handler has not settled. Further calls end with RESOURCE_EXHAUSTED. */
   readonly maxOpenCalls: number
-  /** Below the other one: a single machine must not be able to keep all others out. */
+  /** Lower than `maxOpenCalls`, so that one machine cannot lock out all others. */
   readonly maxOpenCallsPerAddress: number
-  /** A request of one message must be whole after this time. */
+  /** The time limit for receiving a single-message request. */
   readonly requestTimeoutMs: number
-  /** Responses that wait for a client above which its requests are no longer read. */
+  /** A blocked connection is no longer read once this many response bytes are queued. */
   readonly pauseAboveBytes: number
-  /** A client that takes nothing for so long, although responses wait, is cut. */
+  /** A client that reads nothing of its queued responses for this long is disconnected. */
   readonly slowReaderTimeoutMs: number
-  /** How long a client may take to take over what was said at the end of its connection. */
+  /** How long a client has to read the last frames of a closing connection. */
   readonly lingerMs: number
-  /** How often connections are looked through for those over their time. */
+  /** How often connections are checked for timeouts. */
   readonly sweepIntervalMs: number
 }
 

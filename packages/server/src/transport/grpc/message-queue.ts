@@ -6,19 +6,19 @@ interface Waiting {
   readonly reject: (error: GrpcError) => void
 }
 
-/** What a message takes beside its content, about: an empty one is five bytes on the wire. */
+/** The approximate memory overhead of a message. An empty one takes only five bytes on the wire. */
 const MESSAGE_BYTES = 200
 
 const DONE: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined }
 
-/** Messages of a client between their arrival and the handler that iterates over them. For one reader. */
+/** Buffers a client's messages until the handler iterates over them. Supports one reader. */
 export class MessageQueue implements AsyncIterableIterator<Uint8Array, undefined> {
   readonly #messages = new Fifo<Uint8Array>()
   readonly #onTaken: () => void
   #waiting: Waiting | null = null
   #ended = false
   #error: GrpcError | null = null
-  /** Memory for the messages that nobody has taken yet. */
+  /** The memory of the unread messages. */
   bytes = 0
 
   constructor(onTaken: () => void) {
@@ -31,7 +31,7 @@ export class MessageQueue implements AsyncIterableIterator<Uint8Array, undefined
       this.#waiting = null
       return waiting.resolve({ done: false, value: message })
     }
-    // A view would keep alive all that came with it.
+    // Copy the message, because a view would keep the whole receive buffer alive.
     this.#messages.push(new Uint8Array(message))
     this.bytes += message.length + MESSAGE_BYTES
   }
@@ -42,7 +42,7 @@ export class MessageQueue implements AsyncIterableIterator<Uint8Array, undefined
     this.#waiting = null
   }
 
-  /** What is queued is dropped; the reader gets the error. */
+  /** Drops the queued messages, and rejects the reader with the error. */
   fail(error: GrpcError): void {
     if (this.#ended && this.#messages.length === 0) return
     this.#error = error
@@ -64,7 +64,7 @@ export class MessageQueue implements AsyncIterableIterator<Uint8Array, undefined
     return new Promise((resolve, reject) => (this.#waiting = { resolve, reject }))
   }
 
-  /** The reader wants no more. */
+  /** Called when the reader stops iterating. */
   return(): Promise<IteratorResult<Uint8Array, undefined>> {
     this.#ended = true
     this.#messages.clear()

@@ -2,14 +2,12 @@ import { gunzipSync } from 'node:zlib'
 import { readUint32 } from '../http2/frames.js'
 import { GrpcCode, GrpcError } from './status.js'
 
-/** Flag and length in front of each message. */
+/** Each message starts with a compression flag and a 32-bit length. */
 export const MESSAGE_PREFIX_BYTES = 5
 
 const FIRST_BUFFER_BYTES = 1024
 
-/**
- * Cuts the content of a call into messages, whatever frames they came in. Memory follows what has arrived, never what a prefix announces.
- */
+/** Splits a call's data into messages, regardless of frame boundaries. Allocates for the bytes received, never for an announced length. */
 export class MessageReader {
   readonly #maxMessageBytes: number
   readonly #onMessage: (message: Uint8Array) => void
@@ -20,33 +18,30 @@ export class MessageReader {
   #partial: Buffer | null = null
   #partialLength = 0
 
-  /** `gzip`: the call has announced it, so messages may be compressed. */
+  /** `gzip` means that the call announced gzip encoding, so its messages may be compressed. */
   constructor(maxMessageBytes: number, onMessage: (message: Uint8Array) => void, gzip = false) {
     this.#gzip = gzip
     this.#maxMessageBytes = maxMessageBytes
     this.#onMessage = onMessage
   }
 
-  /** A message has begun and is not whole. */
+  /** Whether a message is partly received. */
   get isPartial(): boolean {
     return this.#prefixLength > 0
   }
 
-  /** What is held of it. */
+  /** The memory allocated for the partial message. */
   get heldBytes(): number {
     return this.#partial?.length ?? 0
   }
 
-  /**
-   * Throws GrpcError: RESOURCE_EXHAUSTED when a message is larger than allowed, INTERNAL when it is compressed although no compression was
-   * agreed.
-   */
+  /** Throws GrpcError: RESOURCE_EXHAUSTED for an oversized message, or INTERNAL for a compressed one that was not announced. */
   push(bytes: Buffer, start: number, end: number): void {
     let at = start
     while (at < end) {
       if (this.#prefixLength < MESSAGE_PREFIX_BYTES) {
         at = this.#takePrefix(bytes, at, end)
-        // An empty message is done with its prefix; otherwise the bytes have run out.
+        // Either the message was empty and has been delivered, or the input ended inside the prefix.
         if (this.#prefixLength < MESSAGE_PREFIX_BYTES) continue
       }
       const whole = this.#partialLength === 0 && end - at >= this.#expected
@@ -86,7 +81,7 @@ export class MessageReader {
   }
 }
 
-/** Length that the prefix at `at` announces. Throws like `MessageReader.push`. */
+/** Returns the length in the message prefix at `at`. Throws like `MessageReader.push`. */
 export function checkedLength(bytes: Uint8Array, at: number, maxMessageBytes: number, gzip = false): number {
   if (bytes[at] !== 0 && !(gzip && bytes[at] === 1))
     throw new GrpcError(GrpcCode.INTERNAL, 'grpc: compressed flag set with identity or empty encoding')

@@ -5,7 +5,7 @@ const RESERVED = /^(?::|grpc-|content-type$|te$)/
 const NAME = /^[0-9a-z_.-]+$/
 const TEXT = /^[\x20-\x7e]*$/
 
-/** What a client sent with its call, beside the message. Names are lower case. */
+/** The headers of a call. Names are in lower case. */
 export class RequestMetadata {
   readonly #fields: FlatFields
 
@@ -13,7 +13,7 @@ export class RequestMetadata {
     this.#fields = fields
   }
 
-  /** First value of the field; undefined when it is absent. Characters are bytes. */
+  /** Returns the field's first value as Latin-1 text, or undefined if it is absent. */
   get(name: string): string | undefined {
     const fields = this.#fields
     for (let at = 0; at < fields.length; at += 2) if (fields[at] === name) return fields[at + 1]
@@ -24,13 +24,13 @@ export class RequestMetadata {
     return this.#fields.filter((_, at) => at % 2 === 1 && this.#fields[at - 1] === name)
   }
 
-  /** Of a field whose name ends in `-bin`: the bytes of its first value, which several values may share with commas. */
+  /** Decodes the first value of a `-bin` field, whose values may be comma-separated. */
   getBytes(name: string): Uint8Array | undefined {
     const value = this.get(name)?.split(',', 1)[0]
     return value === undefined ? undefined : Buffer.from(value, 'base64')
   }
 
-  /** Without the fields of the protocol itself. */
+  /** Lists all fields except the protocol's own. */
   entries(): readonly (readonly [string, string])[] {
     const entries: [string, string][] = []
     for (let at = 0; at < this.#fields.length; at += 2) {
@@ -44,8 +44,8 @@ export class RequestMetadata {
 export type MetadataEntry = readonly [name: string, value: string | Uint8Array]
 
 /**
- * Metadata of a response as header fields. Bytes go with a name that ends in `-bin`, in base64 without padding; text is printable ASCII.
- * Throws TypeError: a name or value that the protocol does not allow.
+ * Converts response metadata to header fields. Binary values need a name that ends in `-bin`, and become unpadded base64. Text must be
+ * printable ASCII. Throws TypeError for a name or value that the protocol forbids.
  */
 export function responseFields(entries: readonly MetadataEntry[]): FlatFields {
   const fields: string[] = []

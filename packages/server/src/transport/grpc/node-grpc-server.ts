@@ -20,8 +20,8 @@ import { DEFAULT_GRPC_LIMITS } from './limits.js'
 import { readRequest } from './request-info.js'
 
 /**
- * The same methods on node:http2: some ten times slower, complete, and somebody else's HTTP/2. It is what ours is compared with, in tests
- * and benchmarks. Limits of HTTP/2 itself are those of Node.js, except the number of streams and the size of header lists.
+ * Serves the same methods on node:http2, about ten times slower. Tests and benchmarks use it as an independent reference for Balsa's
+ * HTTP/2. The HTTP/2 limits are Node's, except for the number of streams and the header list size.
  */
 export function createNodeGrpcServer(options: GrpcServerOptions): GrpcServer {
   const limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits }
@@ -84,7 +84,7 @@ export function createNodeGrpcServer(options: GrpcServerOptions): GrpcServer {
   }
 }
 
-/** Pseudo fields and repeated ones as in a header block. */
+/** Flattens Node's headers into a list, including pseudo-headers and repeated fields. */
 function flat(headers: IncomingHttpHeaders): FlatFields {
   const fields: string[] = []
   for (const [name, value] of Object.entries(headers)) for (const one of [value ?? []].flat()) fields.push(name, one)
@@ -145,17 +145,17 @@ class NodeWire implements CallWire {
     this.#stream.close(code)
   }
 
-  /** Node.js gives windows back by itself. */
+  /** Node.js updates the flow-control window itself. */
   consumed(): void {}
 
   get #gone(): boolean {
     return this.#stream.destroyed || this.#stream.closed
   }
 
-  /** The rest of the request is not wanted. */
+  /** Discards the rest of the request. */
   #finish(trailersFollow: boolean): void {
     const stream = this.#stream
-    // Not before the trailers have left: a reset would overtake them.
+    // Wait until the trailers are sent, or the reset would overtake them.
     const drop = (): void => void setImmediate(() => stream.close(constants.NGHTTP2_NO_ERROR))
     if (!stream.readableEnded) stream.once(trailersFollow ? 'wantTrailers' : 'finish', drop)
   }

@@ -1,4 +1,4 @@
-/** The small parts of gRPC over HTTP/2 that need no connection. */
+/** Unit tests of the gRPC helpers that need no connection. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { MessageQueue } from './message-queue.js'
@@ -16,12 +16,12 @@ describe('grpc-message', () => {
     ['ä\n', '%C3%A4%0A'],
     [' x ', '%20x%20'],
     ['', ''],
-  ])('%j', (message, encoded) => expect(encodeGrpcMessage(message)).toBe(encoded))
-  it('with a million spaces in its midst is no work for an hour', () => {
+  ])('encodes %j', (message, encoded) => expect(encodeGrpcMessage(message)).toBe(encoded))
+  it('encodes a million inner spaces without quadratic work', () => {
     const message = `a${' '.repeat(1_000_000)}b`
     expect(encodeGrpcMessage(message) === message).toBe(true)
   })
-  it('comes back as it was', () => {
+  it('round-trips any text', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (message) => {
         const encoded = encodeGrpcMessage(message)
@@ -45,11 +45,11 @@ describe('grpc-timeout', () => {
     ['5x', null],
     ['-5S', null],
     ['123456789S', null],
-  ])('%j', (value, ms) => expect(parseGrpcTimeout(value)).toBe(ms))
+  ])('parses %j', (value, ms) => expect(parseGrpcTimeout(value)).toBe(ms))
 })
 
 describe('message reader', () => {
-  it('finds the same messages however the bytes are cut', () => {
+  it('finds the same messages however the bytes are chunked', () => {
     fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 3000 }), { maxLength: 8 }),
@@ -71,7 +71,7 @@ describe('message reader', () => {
       ),
     )
   })
-  it('holds what has arrived, not what was announced', () => {
+  it('allocates for the bytes received, not for the announced length', () => {
     const reader = new MessageReader(1 << 30, () => {})
     reader.push(Buffer.from([0, 63, 0, 0, 0, 1, 2, 3]), 0, 8)
     expect(reader.heldBytes).toBeLessThanOrEqual(1024)
@@ -79,7 +79,7 @@ describe('message reader', () => {
 })
 
 describe('message queue', () => {
-  it('gives back in order, waits, ends', async () => {
+  it('yields messages in order, waits for more, and ends', async () => {
     const queue = new MessageQueue(() => {})
     queue.push(Uint8Array.of(1))
     const first = queue.next()
@@ -119,7 +119,7 @@ describe('metadata', () => {
 })
 
 describe('request', () => {
-  it('of an unknown name that every object has is unknown', () => {
+  it('is UNIMPLEMENTED if its path names Object.prototype properties', () => {
     const info = readRequest(['content-type', 'application/grpc'], 'POST', '/__proto__/constructor', new Map())
     expect(info.refusal).toContain('12')
   })
@@ -128,7 +128,7 @@ describe('request', () => {
     ['/a.B/Nothing', 'unknown method Nothing for service a.B'],
     ['/a.C/Do', 'unknown service a.C'],
     ['/a', 'malformed method name: "/a"'],
-  ])('to %s hears what is unknown of it', (path, text) => {
+  ])('to %s is told which part of its path is unknown', (path, text) => {
     const methods: MethodTable = new Map([['/a.B/Do', { kind: 'unary', handler: (request) => request }]])
     expect(readRequest(['content-type', 'application/grpc'], 'POST', path, methods).refusal).toContain(text)
   })

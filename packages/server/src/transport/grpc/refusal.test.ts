@@ -15,7 +15,7 @@ const data = (bytes: number, flags = 0): Buffer => frame(FrameType.DATA, flags, 
 const said = (peer: Peer): number[] => peer.take().map(({ type }) => type)
 
 describe('the refusal of a request', () => {
-  it('follows the content that was announced, gives window for it, and resets nothing', () => {
+  it('is sent after the announced body, which gets window updates, without a reset', () => {
     const peer = refused(['content-length', '32000'])
     expect(said(peer)).toEqual([])
     expect(said(peer.send(data(16_000)))).toEqual([FrameType.WINDOW_UPDATE])
@@ -23,18 +23,18 @@ describe('the refusal of a request', () => {
     expect(peer.connection.openStreams).toBe(0)
   })
 
-  it.each([0, 3])('waits for an end that comes in a frame of its own, after %i bytes', (bytes) => {
+  it.each([0, 3])('waits for an END_STREAM in a separate frame, after %i bytes', (bytes) => {
     const peer = refused(['content-length', String(bytes)])
     expect(said(peer.send(data(bytes)))).toEqual([])
     expect(said(peer.send(data(0, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])
   })
 
-  it('comes at once when no length was announced, or nothing follows', () => {
+  it('is sent at once if there is no content-length or no body', () => {
     expect(said(refused([]))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
     expect(said(refused(['content-length', '0'], true))).toEqual([FrameType.HEADERS])
   })
 
-  it('does not wait for ever, although content trickles in', () => {
+  it('is sent after a timeout if the body only trickles in', () => {
     const peer = refused(['content-length', '100'])
     expect(said(peer.tick(BEGIN_MS + REFUSAL_PATIENCE_MS - 1).send(data(1)))).toEqual([])
     expect(said(peer.tick(BEGIN_MS + REFUSAL_PATIENCE_MS))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])

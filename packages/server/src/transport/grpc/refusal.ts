@@ -1,13 +1,13 @@
 import type { FlatFields } from '../http2/hpack/decoder.js'
 import type { Http2Stream } from '../http2/stream.js'
 
-/** How long a refusal waits for the content of its request. The stream is counted by no limit of calls meanwhile. */
+/** How long a refusal waits for the request's body. No call limit counts the stream meanwhile. */
 export const REFUSAL_PATIENCE_MS = 5000
 
 /**
- * Answers a request that will not be served. An answer that is whole before its request is followed by RST_STREAM (RFC 9113 8.1), upon
- * which curl 7.88 throws it away and reports "Stream error in the HTTP/2 framing layer". So content whose length was announced is read and
- * dropped first. Clients of gRPC announce none, and may wait for the answer before they go on: they get it at once.
+ * Responds to a request that will not be served. A response that completes before its request is followed by RST_STREAM (RFC 9113 8.1),
+ * which makes curl 7.88 discard it and report "Stream error in the HTTP/2 framing layer". So a body with a content-length is read and
+ * dropped first. gRPC clients send no length and may be waiting for the response, so they get it at once.
  */
 export function refuse(stream: Http2Stream, answer: FlatFields, nowMs: number): void {
   const respond = (): void => stream.respond(answer, false, true)

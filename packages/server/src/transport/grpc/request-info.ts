@@ -6,18 +6,18 @@ import { parseGrpcTimeout } from './timeout.js'
 
 export const CONTENT_TYPE = 'application/grpc'
 
-/** What the header fields of a request ask for. Immutable: one object may stand for many calls with the same fields. */
+/** The parsed headers of a request. It is immutable, because calls with identical headers share one object. */
 export interface RequestInfo {
   readonly path: string
   /** Null exactly when `refusal` is not. */
   readonly method: Method | null
-  /** A whole response: the request is not to be served. */
+  /** The complete response, if the request is refused. */
   readonly refusal: FlatFields | null
   readonly timeoutMs: number | null
   readonly metadata: RequestMetadata
 }
 
-/** A response that is its own trailers. */
+/** Builds a gRPC Trailers-Only response. */
 export const trailersOnly = (code: GrpcCode, message: string, more: FlatFields = []): FlatFields => [
   ':status',
   '200',
@@ -30,7 +30,7 @@ export const trailersOnly = (code: GrpcCode, message: string, more: FlatFields =
   ...more,
 ]
 
-/** A request that is no gRPC gets an answer of HTTP, with a status for those who look for one nevertheless. */
+/** Builds an HTTP error for a request that is not gRPC. It includes a gRPC status for clients that look for one. */
 const httpError = (status: string, message: string, more: FlatFields = []): FlatFields => [
   ':status',
   status,
@@ -43,7 +43,7 @@ const httpError = (status: string, message: string, more: FlatFields = []): Flat
   ...more,
 ]
 
-/** `fields` are those of the request, pseudo fields included. */
+/** `fields` are the request's headers, including pseudo-headers. */
 export function readRequest(fields: FlatFields, verb: string, path: string, methods: MethodTable): RequestInfo {
   const metadata = new RequestMetadata(fields)
   const timeout = metadata.get('grpc-timeout')
@@ -66,10 +66,10 @@ function refusalOf(metadata: RequestMetadata, verb: string, path: string, method
   return trailersOnly(GrpcCode.UNIMPLEMENTED, message, ['grpc-accept-encoding', 'identity,gzip'])
 }
 
-/** A few bytes of a request may stand for a field of kilobytes that came before (HPACK): the answer must not repeat them all. */
+/** Truncates echoed text. With HPACK, a few request bytes can refer to a field of kilobytes, which the response must not repeat. */
 const cited = (value: string): string => value.slice(0, 200)
 
-/** In the words of gRPC for Go: by them clients tell an older server from a wrong address. */
+/** Uses the texts of gRPC for Go, which clients match to tell an older server from a wrong address. */
 function whatIsUnknown(path: string, methods: MethodTable): string {
   const end = path.lastIndexOf('/')
   if (end === 0) return `malformed method name: ${JSON.stringify(path)}`

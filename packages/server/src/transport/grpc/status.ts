@@ -4,7 +4,7 @@ import type { MetadataEntry } from './metadata.js'
 
 export { GrpcCode }
 
-/** The end of a call that has no result. The message goes to the client. */
+/** A call's failure status. The message is sent to the client. */
 export class GrpcError extends Error {
   /** `instanceof` also holds for the errors of another copy of Balsa. */
   static override [Symbol.hasInstance](value: unknown): boolean {
@@ -12,7 +12,7 @@ export class GrpcError extends Error {
   }
 
   readonly code: GrpcCode
-  /** Go with the status. */
+  /** Sent with the status. */
   readonly trailers: readonly MetadataEntry[]
 
   constructor(code: GrpcCode, message: string, trailers: readonly MetadataEntry[] = []) {
@@ -23,7 +23,7 @@ export class GrpcError extends Error {
   }
 }
 
-/** `grpc-message`: UTF-8 with everything but printable ASCII, and the percent sign, percent-encoded (gRPC over HTTP/2, "Responses"). */
+/** Encodes `grpc-message`: UTF-8, with `%` and all but printable ASCII percent-encoded (gRPC over HTTP/2, "Responses"). */
 export function encodeGrpcMessage(message: string): string {
   if (/^[\x20-\x24\x26-\x7e]*$/.test(message)) return trimmed(message)
   let encoded = ''
@@ -34,5 +34,5 @@ export function encodeGrpcMessage(message: string): string {
   return trimmed(encoded)
 }
 
-/** A field value neither begins nor ends with a space (RFC 9113 8.2.1). The outermost alone: ` +$` is quadratic in a run of spaces. */
+/** A field value must not start or end with a space (RFC 9113 8.2.1). Only the outermost is escaped, because ` +$` takes quadratic time. */
 const trimmed = (text: string): string => text.replace(/^ | $/g, '%20')

@@ -1,4 +1,4 @@
-/** A growing buffer that frames are written into: what a connection has to send in this turn of the event loop. */
+/** A growing buffer for the frames that a connection sends in one event-loop iteration. */
 export class ByteOutput {
   /** Valid from 0 to `length`; replaced when it grows. */
   bytes: Buffer
@@ -35,18 +35,18 @@ export class ByteOutput {
     this.length += this.bytes.write(text, this.length, 'latin1')
   }
 
-  /** The content as a view. It is overwritten by what follows, unless `giveAway` is called. */
+  /** Returns the content as a view. Later writes overwrite it, unless `giveAway` is called. */
   view(): Buffer {
     return this.bytes.subarray(0, this.length)
   }
 
-  /** Starts again in the same memory: only when nobody holds the view any more. */
+  /** Empties the buffer and reuses its memory. Call it only when the view is no longer in use. */
   rewind(): void {
     this.length = 0
     if (this.bytes.length > this.#keptBytes) this.giveAway()
   }
 
-  /** Starts again in new memory; the view stays valid for whoever holds it. */
+  /** Empties the buffer and allocates new memory, so that the view stays valid. */
   giveAway(): void {
     this.length = 0
     this.bytes = Buffer.allocUnsafeSlow(this.#initialBytes)
@@ -59,7 +59,7 @@ export class ByteOutput {
   }
 }
 
-/** Below this a loop is faster than the call into the engine. */
+/** Up to this size, a loop is faster than a call to `set`. */
 const SMALL_BYTES = 32
 
 export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, at: number): void {
@@ -70,5 +70,5 @@ export function copyBytes(source: Uint8Array, start: number, end: number, target
   for (let from = start, to = at; from < end; from++, to++) target[to] = source[from] as number
 }
 
-/** A copy, of Buffers too: their own `slice` is a view. */
+/** Copies bytes, even from a Buffer, whose own `slice` returns a view. */
 export const copyOf = (bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array => Uint8Array.prototype.slice.call(bytes, start, end)

@@ -1,19 +1,19 @@
-/** How long ids are remembered one by one. */
+/** How many reset stream IDs are remembered individually. */
 const REMEMBERED = 1024
 const REMEMBERED_GAPS = 64
 
 /**
- * What is still known of streams that are no longer open. Frames that were on their way when we reset a stream are no fault of the client;
- * on a stream that it ended itself they are (RFC 9113 5.1).
+ * Remembers how streams were closed. A client may send frames on a stream that the server reset, because they were already in flight.
+ * Frames on a stream that the client itself ended are an error (RFC 9113 5.1).
  */
 export class ClosedStreams {
   readonly #reset = new Set<number>()
-  /** Ids up to this one have been forgotten: their clients get the benefit of the doubt. */
+  /** IDs up to this one are no longer tracked, and are assumed to have been reset. */
   #forgotten = 0
-  /** First and last id of ranges that were skipped, hence never opened. */
+  /** The first and last IDs of ranges that the client skipped. */
   readonly #gaps: (readonly [number, number])[] = []
 
-  /** We have reset the stream, or refused it. */
+  /** Records that the server has reset or refused the stream. */
   addReset(id: number): void {
     this.#reset.add(id)
     if (this.#reset.size <= REMEMBERED) return
@@ -22,7 +22,7 @@ export class ClosedStreams {
     this.#forgotten = Math.max(this.#forgotten, oldest)
   }
 
-  /** The client opens `id` after `last`: those between can not be opened any more (RFC 9113 5.1.1). */
+  /** Records that the client opened `id` after `last`. The IDs between them can no longer be opened (RFC 9113 5.1.1). */
   skip(last: number, id: number): void {
     this.#gaps.push([last + 2, id - 2])
     if (this.#gaps.length > REMEMBERED_GAPS) this.#gaps.shift()

@@ -1,4 +1,4 @@
-/** Frames of chance, mostly sound ones: the machine never throws, never holds more than its limits, and tells every stream how it ended. */
+/** Fuzzes a connection with mostly valid frames. It must never throw or exceed its limits, and must notify every stream of its end. */
 import { SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { Flag, FrameType } from './frames.js'
@@ -65,8 +65,8 @@ function run(seed: number): void {
   }
 }
 
-describe('frames of chance', () => {
-  it(`seeds ${FIRST_SEED} to ${FIRST_SEED + ROUNDS - 1}`, () => {
+describe('random frames', () => {
+  it(`keep the connection within its limits, seeds ${FIRST_SEED} to ${FIRST_SEED + ROUNDS - 1}`, () => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS; seed++) {
       try {
         run(seed)

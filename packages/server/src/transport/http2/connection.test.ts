@@ -1,4 +1,4 @@
-/** Every rule of RFC 9113 sections 3 to 6 and 8 that a server has to check, by section, and every limit of ours. */
+/** Tests every server-side rule of RFC 9113 sections 3 to 6 and 8, by section, and each of Balsa's limits. */
 import { describe, expect, it } from 'vitest'
 import { Http2Code as Code } from './errors.js'
 import { Flag, FrameType as Type, PREFACE, readUint32 } from './frames.js'
@@ -13,7 +13,7 @@ const data = (id: number, text: string, flags = 0): Buffer => frame(Type.DATA, f
 const padded = (padding: number, text: string): Buffer => Buffer.concat([Buffer.from([padding]), Buffer.from(text)])
 const PRIORITY = Buffer.concat([uint32(0), Buffer.from([1])])
 
-/** Rule -> what the client sends (streams: 1 is open, 3 ended by both sides, 5 half-closed by the client) -> verdict. */
+/** Each row has a rule, the client's frames and the expected result. Stream 1 is open, 3 is closed, and 5 is half-closed by the client. */
 const RULES: readonly (readonly [rule: string, frames: (peer: Peer) => readonly Buffer[], verdict: string])[] = [
   ['4.1 unknown flags and the reserved bit are ignored', () => [frame(Type.PING, 0xf0, 0x8000_0000, Buffer.alloc(8))], 'fine'],
   ['4.2 a DATA frame above SETTINGS_MAX_FRAME_SIZE', () => [data(1, 'x'.repeat(16_385))], GOAWAY(Code.FRAME_SIZE_ERROR)],
@@ -166,7 +166,7 @@ const RULES: readonly (readonly [rule: string, frames: (peer: Peer) => readonly 
 
 const frameOf = (type: number, id: number, payload: Buffer) => ({ type, flags: 0, id, payload })
 
-/** 3 is answered and ended, 1 and 5 are not. */
+/** Opens streams 1, 3 and 5, and completes only stream 3. */
 function prepared(limits: Partial<Http2Limits> = {}): Peer {
   const peer = Peer.greeted(limits, (seen) => {
     if (seen.stream.id === 3) seen.stream.respond([':status', '200'], false, true)
@@ -181,7 +181,7 @@ describe('RFC 9113', () => {
     const whole = prepared()
     whole.send(...frames(whole))
     expect(whole.verdict()).toBe(verdict)
-    // The same a byte at a time.
+    // Repeat, one byte at a time.
     const slow = prepared()
     for (const byte of Buffer.concat(frames(slow))) slow.send(Buffer.from([byte]))
     expect(slow.verdict()).toBe(verdict)
@@ -220,12 +220,12 @@ describe('RFC 9113', () => {
     expect(peer.verdict()).toBe(RST(1, Code.PROTOCOL_ERROR))
   })
 
-  it('3.4 a wrong preface, from the first wrong byte', () => {
+  it('3.4 fails at the first wrong byte of the preface', () => {
     expect(new Peer().send(Buffer.from('PRI * HTTP/2.0\r\n\r\nXX')).verdict()).toBe(GOAWAY(Code.PROTOCOL_ERROR))
     expect(new Peer().send(Buffer.from('G')).verdict()).toBe(GOAWAY(Code.PROTOCOL_ERROR))
   })
 
-  it('3.4 the first frame is not SETTINGS', () => {
+  it('3.4 fails if the first frame is not SETTINGS', () => {
     const peer = new Peer()
     expect(peer.send(Buffer.from(PREFACE), frame(Type.PING, 0, 0, Buffer.alloc(8))).verdict()).toBe(GOAWAY(Code.PROTOCOL_ERROR))
     expect(new Peer().send(Buffer.from(PREFACE), frame(Type.SETTINGS, Flag.ACK, 0)).verdict()).toBe(GOAWAY(Code.PROTOCOL_ERROR))
@@ -238,7 +238,7 @@ describe('RFC 9113', () => {
     expect(peer.take()).toMatchObject([{ type: Type.SETTINGS, flags: Flag.ACK, id: 0 }])
   })
 
-  it('5.1 what was on its way when the server reset a stream is ignored, and counts for the windows', () => {
+  it('5.1 ignores frames in flight after a server reset, but counts them for flow control', () => {
     const peer = prepared()
     peer.seen[0]?.stream.reset(Code.CANCEL)
     expect(peer.verdict()).toBe(RST(1, Code.CANCEL))
@@ -249,7 +249,7 @@ describe('RFC 9113', () => {
     expect(small.send(data(1, 'x'.repeat(10_000))).take()).toEqual([frameOf(Type.WINDOW_UPDATE, 0, uint32(10_000))])
   })
 
-  it('8.1 an answer that is whole before its request: no error, and what is on its way is ignored', () => {
+  it('8.1 resets without an error if the response completes first, and ignores the rest of the request', () => {
     const peer = prepared()
     peer.seen[0]?.stream.respond([':status', '200'], false, true)
     expect(peer.verdict()).toBe(RST(1, Code.NO_ERROR))
@@ -258,7 +258,7 @@ describe('RFC 9113', () => {
     expect(peer.seen[0]).toMatchObject({ body: '', closed: Code.NO_ERROR })
   })
 
-  it('5.1.2 a stream too many is refused; the table of fields stays the same on both sides', () => {
+  it('5.1.2 refuses a stream above the limit, and keeps the HPACK tables in sync', () => {
     const peer = Peer.greeted({ maxConcurrentStreams: 1 })
     peer.send(peer.headers(1), frame(Type.HEADERS, 5, 3, Buffer.from('828684400161016241 0178'.replace(' ', ''), 'hex')))
     expect(peer.verdict()).toBe(RST(3, Code.REFUSED_STREAM))
@@ -270,7 +270,7 @@ describe('RFC 9113', () => {
     expect(peer.connection.ended).toBe(false)
   })
 
-  it('5.4.1 nothing is heard after a connection error, and every stream is told', () => {
+  it('5.4.1 ignores input after a connection error, and notifies every open stream', () => {
     const peer = prepared()
     peer.send(data(0, 'x'), peer.headers(7))
     expect(peer.connection.end?.code).toBe(Code.PROTOCOL_ERROR)
@@ -285,15 +285,15 @@ describe('RFC 9113', () => {
     expect(peer.seen[0]?.closed).toBe(Code.CANCEL)
   })
 
-  it('6.1 padding is no content, and is given back to the window', () => {
+  it('6.1 strips padding and returns it to the window', () => {
     const peer = prepared({ streamWindowBytes: 10 })
-    // Nobody says that the content was consumed: what comes back is the padding and its length.
+    // The content is never consumed, so only the padding and its length byte are returned.
     peer.send(frame(Type.DATA, Flag.PADDED, 1, padded(4, 'helloxxxx')))
     expect(peer.seen[0]?.body).toBe('hello')
     expect(peer.take()).toEqual([frameOf(Type.WINDOW_UPDATE, 1, uint32(5))])
   })
 
-  it('6.2 and 6.10 a header block over several frames, padded, with a priority', () => {
+  it('6.2 and 6.10 accepts a padded header block with a priority, split over several frames', () => {
     const peer = Peer.greeted()
     const block = peer.block(REQUEST)
     const first = Buffer.concat([Buffer.from([3]), PRIORITY, block.subarray(0, 2), Buffer.alloc(3)])
@@ -303,24 +303,24 @@ describe('RFC 9113', () => {
     expect(peer.verdict()).toBe('fine')
   })
 
-  it('6.5.3 SETTINGS that are not acknowledged in time', () => {
+  it('6.5.3 fails if SETTINGS are not acknowledged in time', () => {
     const peer = new Peer({ settingsTimeoutMs: 1000 }).send(Buffer.from(PREFACE), frame(Type.SETTINGS, 0, 0))
     expect(peer.tick(999).verdict()).toBe('fine')
     expect(peer.tick(1000).verdict()).toBe(GOAWAY(Code.SETTINGS_TIMEOUT))
   })
 
-  it('6.5.2 INITIAL_WINDOW_SIZE above 2^31-1, also without any stream whose window it would be', () => {
+  it('6.5.2 refuses an INITIAL_WINDOW_SIZE above 2^31-1, even without open streams', () => {
     const peer = Peer.greeted().send(frame(Type.SETTINGS, 0, 0, setting(Setting.INITIAL_WINDOW_SIZE, 2 ** 31)))
     expect(peer.verdict()).toBe(GOAWAY(Code.FLOW_CONTROL_ERROR))
   })
 
-  it('6.7 a PING is answered with its content, an answer is not', () => {
+  it('6.7 echoes a PING, but not a PING acknowledgement', () => {
     const peer = Peer.greeted()
     peer.send(frame(Type.PING, 0, 0, Buffer.from('12345678')), frame(Type.PING, Flag.ACK, 0, Buffer.alloc(8)))
     expect(peer.take()).toMatchObject([{ type: Type.PING, flags: Flag.ACK, payload: Buffer.from('12345678') }])
   })
 
-  it('6.8 a client that leaves gets what it has begun', () => {
+  it("6.8 finishes open streams after the client's GOAWAY", () => {
     const peer = prepared()
     peer.send(frame(Type.GOAWAY, 0, 0, uint32(0, 0)), data(1, 'x', Flag.END_STREAM))
     expect(peer.connection.ended).toBe(false)
@@ -328,7 +328,7 @@ describe('RFC 9113', () => {
     expect(peer.connection.end).toEqual({ code: Code.NO_ERROR, reason: 'drained' })
   })
 
-  it('6.8 the server leaves: an announcement, the last id, the end', () => {
+  it('6.8 drains with a first GOAWAY, then one with the last stream ID, then closes', () => {
     const peer = prepared()
     peer.connection.drain()
     const [announced, ping] = peer.take()
@@ -343,7 +343,7 @@ describe('RFC 9113', () => {
     expect(peer.connection.end?.code).toBe(Code.NO_ERROR)
   })
 
-  it('6.8 the last id never grows again, whatever the client has opened since', () => {
+  it('6.8 never raises the last stream ID in a later GOAWAY', () => {
     const peer = prepared()
     peer.connection.drain()
     const [, ping] = peer.take()
@@ -365,7 +365,7 @@ describe('flow control', () => {
   const sent = (peer: Peer, id: number): number =>
     peer.take().reduce((sum, { type, id: on, payload }) => sum + (type === Type.DATA && on === id ? payload.length : 0), 0)
 
-  it('6.9.1 the server keeps to the windows of stream and connection, and goes on when they open', () => {
+  it('6.9.1 respects the stream and connection windows, and resumes when they open', () => {
     const peer = Peer.greeted({}, (seen) => respond(seen, 100_000))
     peer.send(peer.headers(1))
     expect(sent(peer, 1)).toBe(65_535)
@@ -391,7 +391,7 @@ describe('flow control', () => {
     expect(sent(peer, 1)).toBe(4465)
   })
 
-  it('content of no bytes makes no frame: clients take many of them for an attack (CVE-2019-9518)', () => {
+  it('sends no empty DATA frames, which clients treat as an attack (CVE-2019-9518)', () => {
     const peer = Peer.greeted({}, ({ stream }) => {
       stream.respond([':status', '200'], false, false)
       for (const part of ['a', '', 'b', '']) expect(stream.send(new Uint8Array(0), Buffer.from(part))).toBe(true)
@@ -401,7 +401,7 @@ describe('flow control', () => {
     expect(answer.filter(({ type }) => type === Type.DATA).map(({ payload }) => String(payload))).toEqual(['a', 'b'])
   })
 
-  it('streams share the connection, a frame each', () => {
+  it('interleaves streams one frame at a time', () => {
     const peer = Peer.greeted({}, (seen) => respond(seen, 40_000))
     peer.send(frame(Type.SETTINGS, 0, 0, setting(Setting.INITIAL_WINDOW_SIZE, 0)))
     peer.send(peer.headers(1), peer.headers(3))
@@ -411,7 +411,7 @@ describe('flow control', () => {
     expect(order.slice(0, 4).map(({ id }) => id)).toEqual([1, 3, 1, 3])
   })
 
-  it('a full transport stops content, not control frames', () => {
+  it('holds back DATA, but not control frames, while the transport is blocked', () => {
     const peer = Peer.greeted({}, (seen) => respond(seen, 1000))
     peer.connection.setBlocked(true)
     peer.send(peer.headers(1), frame(Type.PING, 0, 0, Buffer.alloc(8)))
@@ -420,7 +420,7 @@ describe('flow control', () => {
     expect(peer.take().map(({ type }) => type)).toEqual([Type.DATA, Type.HEADERS])
   })
 
-  it('6.5.3 the values of SETTINGS count in their order', () => {
+  it('6.5.3 applies SETTINGS values in order', () => {
     const peer = Peer.greeted({}, (seen) => respond(seen, 500))
     const [small, large] = [setting(Setting.INITIAL_WINDOW_SIZE, 100), setting(Setting.INITIAL_WINDOW_SIZE, 300)]
     peer.send(frame(Type.SETTINGS, 0, 0, Buffer.concat([large, small])), peer.headers(1))
@@ -429,7 +429,7 @@ describe('flow control', () => {
     expect(sent(peer, 1)).toBe(200)
   })
 
-  it('6.9.1 a client that sends more than its window', () => {
+  it('6.9.1 fails a client that exceeds its window', () => {
     const peer = Peer.greeted({ streamWindowBytes: 10 })
     peer.send(peer.headers(1, { end: false }), data(1, 'x'.repeat(11)))
     expect(peer.verdict()).toBe(RST(1, Code.FLOW_CONTROL_ERROR))
@@ -439,12 +439,12 @@ describe('flow control', () => {
     expect(whole.send(data(1, 'x'.repeat(10_002))).verdict()).toBe(GOAWAY(Code.FLOW_CONTROL_ERROR))
     const other = Peer.greeted({ connectionWindowBytes: 65_535, streamWindowBytes: 200_000 })
     other.send(other.headers(1, { end: false }))
-    // What is taken is given back at once: a single burst can not go beyond half of the window more.
+    // The connection window is replenished as soon as half of it is used.
     for (let turn = 0; turn < 40; turn++) other.send(data(1, 'x'.repeat(1000)))
     expect(other.take().some(({ type, id }) => type === Type.WINDOW_UPDATE && id === 0)).toBe(true)
   })
 
-  it('a header block larger than the frames of the client is split', () => {
+  it("splits a header block that exceeds the client's frame size", () => {
     const peer = Peer.greeted({}, ({ stream }) => stream.respond([':status', '200', 'a', '\0'.repeat(20_000)], false, true))
     peer.send(peer.headers(1))
     const [first, second] = peer.take()
@@ -464,18 +464,18 @@ describe('abuse', () => {
     return peer.verdict()
   }
 
-  it('rapid reset (CVE-2023-44487)', () => {
+  it('closes the connection on a rapid reset attack (CVE-2023-44487)', () => {
     const peer = Peer.greeted()
     expect(flood(peer, 1100, (turn) => [peer.headers(2 * turn + 1), frame(Type.RST_STREAM, 0, 2 * turn + 1, uint32(8))])).toBe(calm)
     expect(peer.connection.openStreams).toBe(0)
   })
 
-  it('streams that the client makes the server reset (CVE-2025-8671)', () => {
+  it('closes the connection if the client provokes many server resets (CVE-2025-8671)', () => {
     const peer = Peer.greeted()
     expect(flood(peer, 1100, (turn) => [peer.headers(2 * turn + 1), frame(Type.WINDOW_UPDATE, 0, 2 * turn + 1, uint32(0))])).toBe(calm)
   })
 
-  it('resets now and then are fine', () => {
+  it('allows occasional resets', () => {
     const peer = Peer.greeted()
     for (let turn = 0; turn < 5000; turn++) {
       peer.nowMs += 20
@@ -493,11 +493,11 @@ describe('abuse', () => {
     ['WINDOW_UPDATE of 1', () => frame(Type.WINDOW_UPDATE, 0, 0, uint32(1))],
     ['unknown frames', () => frame(0xfa, 0, 0)],
     ['RST_STREAM on closed streams', () => frame(Type.RST_STREAM, 0, 3, uint32(8))],
-  ])('flood of %s', (_, next) => {
+  ])('closes the connection on a flood of %s', (_, next) => {
     expect(flood(prepared(), 5000, () => [next()])).toBe(calm)
   })
 
-  it('SETTINGS that give thousands of streams a new window, again and again', () => {
+  it('closes the connection if SETTINGS repeatedly resize the windows of thousands of streams', () => {
     const sizes = (change: number): string => {
       const peer = Peer.greeted({ maxConcurrentStreams: 5000 })
       for (let id = 1; id < 10_000; id += 2) peer.send(peer.headers(id, { end: false }))
@@ -506,7 +506,7 @@ describe('abuse', () => {
     expect([sizes(0), sizes(1)]).toEqual(['fine', calm])
   })
 
-  it('CONTINUATION flood (CVE-2024-27983): by count and by size', () => {
+  it('limits a CONTINUATION flood by count and by size (CVE-2024-27983)', () => {
     const empty = Peer.greeted()
     empty.send(empty.headers(1, { flags: 0 }))
     expect(flood(empty, 100, () => [frame(Type.CONTINUATION, 0, 1)])).toBe(calm)
@@ -515,7 +515,7 @@ describe('abuse', () => {
     expect(flood(large, 100, () => [frame(Type.CONTINUATION, 0, 1, Buffer.alloc(16_000))])).toBe(calm)
   })
 
-  it('a header block above the limit, in one frame or in several, before its end', () => {
+  it('refuses an oversized header block, in one frame or several, before it ends', () => {
     const limits = { maxHeaderBlockBytes: 1000 }
     const whole = Peer.greeted(limits)
     expect(whole.send(frame(Type.HEADERS, Flag.END_HEADERS, 1, Buffer.alloc(1001))).verdict()).toBe(calm)
@@ -525,7 +525,7 @@ describe('abuse', () => {
     expect(parts.send(frame(Type.CONTINUATION, 0, 1, Buffer.alloc(1))).verdict()).toBe(calm)
   })
 
-  it('a header list above the limit gets 431, the connection goes on', () => {
+  it('responds to an oversized header list with 431, and keeps the connection', () => {
     const peer = Peer.greeted({ maxHeaderListBytes: 300 })
     peer.send(peer.headers(1, { fields: [...REQUEST, 'a', 'b'.repeat(300)] }))
     const [answer] = peer.take()
@@ -534,7 +534,7 @@ describe('abuse', () => {
     expect(peer.seen).toHaveLength(1)
   })
 
-  it('a client that causes answers but does not read them', () => {
+  it('closes the connection of a client that does not read its PING acknowledgements', () => {
     const peer = Peer.greeted({ maxStuckBytes: 1000 })
     peer.connection.setBlocked(true)
     for (let turn = 0; turn < 100; turn++) peer.send(frame(Type.PING, 0, 0, Buffer.alloc(8)))
@@ -545,7 +545,7 @@ describe('abuse', () => {
     ['an unfinished frame', { frameTimeoutMs: 50 }, (peer) => peer.send(Buffer.from([0, 0])), calm],
     ['an unfinished header block', { frameTimeoutMs: 50 }, (peer) => peer.send(peer.headers(7, { flags: 0 })), calm],
     ['silence after a ping', { keepAliveMs: 30, keepAliveTimeoutMs: 40 }, (peer) => peer.tick(30), GOAWAY(Code.NO_ERROR)],
-  ])('time-out of %s', (_, limits, begin, verdict) => {
+  ])('times out on %s', (_, limits, begin, verdict) => {
     const peer = prepared(limits)
     begin(peer)
     peer.take()
@@ -553,9 +553,9 @@ describe('abuse', () => {
     expect(peer.tick(100).verdict()).toBe(verdict)
   })
 
-  it('no preface in time', () => expect(new Peer().tick(5000).verdict()).toBe(GOAWAY(Code.PROTOCOL_ERROR)))
+  it('times out if the preface does not arrive', () => expect(new Peer().tick(5000).verdict()).toBe(GOAWAY(Code.PROTOCOL_ERROR)))
 
-  it('a response whose client gives no window is dropped in the end; others go on', () => {
+  it('resets a response that gets no window, and keeps the connection', () => {
     const peer = Peer.greeted({ stallTimeoutMs: 1000 }, ({ stream }) => {
       stream.respond([':status', '200'], false, false)
       stream.send(new Uint8Array(0), new Uint8Array(100))

@@ -26,19 +26,19 @@ import { parseSettings, writeGreeting } from './settings.js'
 import { Http2Stream, type Remote, type StreamOwner } from './stream.js'
 import { TokenBucket } from './token-bucket.js'
 
-/** Who answers the requests of a connection. */
+/** Handles the requests of a connection. */
 export interface Http2Handler {
-  /** A well-formed request. Sets `stream.consumer`, unless it answers at once. `last`: no content follows. */
+  /** Receives a well-formed request. Must set `stream.consumer`, unless it responds at once. `last` means that there is no body. */
   onRequest(stream: Http2Stream, head: HeaderBlock, last: boolean): void
 }
 
 export interface Http2ConnectionOptions {
   readonly limits: Http2Limits
   readonly handler: Http2Handler
-  /** Time now, by the clock that `receive` and `tick` are told. */
+  /** The current time, on the same clock as for `receive` and `tick`. */
   readonly nowMs: number
   readonly remote?: Remote
-  /** Something was put into the output by a stream. */
+  /** Called when a stream has added to the output. */
   readonly onOutput?: () => void
 }
 
@@ -52,19 +52,19 @@ const TOO_LARGE: FlatFields = [
   'grpc-message',
   'header list too large',
 ]
-/** Payloads of our own pings: keep-alive, and the one that shows that the client has seen the announcement of the end. */
+/** The payloads of the server's pings: one for keep-alive, and one to confirm that the client has seen the first GOAWAY. */
 const PING_ALIVE = 1
 const PING_DRAIN = 2
-/** Control frames that each answer pays for: clients measure with pings and open windows while they read. */
+/** The control frames that each sent DATA frame earns the client, which sends pings and window updates while it reads. */
 const PAID_CONTROLS = 10
 
 /**
- * The server side of one HTTP/2 connection (RFC 9113) as a machine without socket, timer or clock: bytes go in with `receive`, time with
- * `tick`, requests come out at the handler, and what has to be sent is in `output`. After every call the owner writes the output, and
- * closes the transport once `ended`.
+ * The server side of one HTTP/2 connection (RFC 9113), as a state machine without a socket, timer or clock. Bytes enter through `receive`
+ * and time through `tick`. Requests go to the handler, and bytes to send collect in `output`. After every call the owner writes the output,
+ * and closes the transport once `ended` is true.
  *
- * Everything a client can make it hold or do is bounded by its limits. A breach of the protocol, or of a limit that only an attack reaches,
- * ends the connection with GOAWAY; what concerns one stream resets that one.
+ * The limits bound all memory and work that a client can cause. A protocol violation, or a limit that only an attack reaches, ends the
+ * connection with GOAWAY. An error on one stream resets only that stream.
  */
 export class Http2Connection implements FrameSink, StreamOwner {
   readonly remote: Remote
@@ -91,7 +91,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
   #partialSinceMs: number | null = null
   #streamlessSinceMs: number
   #drainingSinceMs: number | null = null
-  /** Streams above it are not served any more. */
+  /** Streams with a higher ID are not served. */
   #goawayLastId = MAX_31_BITS
   #clientLeaves = false
   #endCode: number | null = null
@@ -121,22 +121,22 @@ export class Http2Connection implements FrameSink, StreamOwner {
     writeGreeting(this.#sender.out, limits)
   }
 
-  /** What has to be sent. */
+  /** The bytes to send. */
   get output(): ByteOutput {
     return this.#sender.out
   }
 
-  /** More content would be sent if the output were written. */
+  /** Whether more data is ready to send once the output has been written. */
   get hasMore(): boolean {
     return this.#sender.hasMore
   }
 
-  /** True once nothing follows the output: the transport is to be closed behind it. */
+  /** Whether the output is final. The owner closes the transport after writing it. */
   get ended(): boolean {
     return this.#endCode !== null
   }
 
-  /** Error code of the end (0 for a regular one), and the reason in words; null while it goes on. */
+  /** The error code (0 for a normal end) and reason of the connection's end, or null while it is open. */
   get end(): { readonly code: number; readonly reason: string } | null {
     return this.#endCode === null ? null : { code: this.#endCode, reason: this.#endReason }
   }
@@ -149,7 +149,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     return this.#nowMs
   }
 
-  /** Bytes of responses in queues and output. */
+  /** The response bytes in the stream queues and the output. */
   get queuedBytes(): number {
     return this.#sender.queuedBytes + this.#sender.out.length
   }
@@ -172,7 +172,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     }
   }
 
-  /** Time passes: to be called every half second or so. */
+  /** Checks the timeouts. Call it about twice a second. */
   tick(nowMs: number): void {
     if (this.ended) return
     this.#nowMs = this.#sender.nowMs = nowMs
@@ -196,20 +196,20 @@ export class Http2Connection implements FrameSink, StreamOwner {
     if (this.#drainingSinceMs !== null && nowMs - this.#drainingSinceMs >= limits.drainNoticeMs) this.#drainFinally()
   }
 
-  /** The transport takes nothing more (true), or takes again. */
+  /** Reports that the transport is full (true) or writable again (false). */
   setBlocked(blocked: boolean): void {
     this.#sender.blocked = blocked
     if (!blocked && !this.ended) this.#sender.pump()
   }
 
-  /** To be called after the output was written: moves queued content up. */
+  /** Moves queued data to the output. Call it after the output has been written. */
   pump(): void {
     if (!this.ended) this.#sender.pump()
   }
 
   /**
-   * Serves what was begun, takes nothing new, then ends. First an announcement that refuses nothing yet, so that requests on their way are
-   * still served; the last id follows when the client has seen it (RFC 9113 6.8).
+   * Shuts down gracefully (RFC 9113 6.8). A first GOAWAY refuses nothing, so that requests in flight are still served. Once the client has
+   * seen it, a second names the last stream ID. The connection ends when the open streams have finished.
    */
   drain(): void {
     if (this.ended || this.#drainingSinceMs !== null) return
@@ -224,7 +224,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     if (!this.ended) this.#fail(code, reason)
   }
 
-  /** The transport is gone. */
+  /** Reports that the transport has closed. */
   lost(): void {
     if (!this.ended) this.#finish(Http2Code.CANCEL, 'connection lost')
   }
@@ -319,7 +319,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     return chunk.subarray(count)
   }
 
-  /** A frame that moves no request. */
+  /** Charges the rate limit for a frame that advances no request. */
   #control(cost = 1): void {
     if (!this.#controls.take(this.#nowMs, cost)) throw calm('too many control frames')
     if (this.#sender.out.length > this.limits.maxStuckBytes) throw calm('answers are not read')
@@ -361,7 +361,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     if (last) this.#remoteEnded(stream)
   }
 
-  /** The window of the connection limits the rate only: what is held is counted by the owners of the streams. */
+  /** The connection window is replenished at once, so it limits only the rate. The streams' consumers limit the memory. */
   #takeWindow(length: number): void {
     this.#receiveWindow -= length
     if (this.#receiveWindow < 0) throw flowControlError('more DATA than the window of the connection')
@@ -405,7 +405,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
 
   #onBlock(id: number, bytes: Buffer, start: number, end: number, last: boolean): void {
     if (end - start > this.limits.maxHeaderBlockBytes) throw calm('header block too large')
-    // Always decoded, whatever becomes of it: the table of the connection has to stay the same on both sides.
+    // Decode even a block that will be refused, to keep the HPACK tables of both sides in sync.
     const block = this.#decoder.decode(bytes, start, end)
     const stream = this.#streams.get(id)
     if (stream !== undefined) this.#onTrailers(stream, block, last)
@@ -440,7 +440,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#remoteEnded(stream)
   }
 
-  /** A frame on a stream that is not open (RFC 9113 5.1). */
+  /** Handles a frame on a stream that is not open (RFC 9113 5.1). */
   #onClosedStream(id: number, type: string): void {
     if (id > this.#lastStreamId) throw protocolError(`${type} on an idle stream`)
     if (id > this.#goawayLastId) return
@@ -449,7 +449,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#control()
   }
 
-  /** RFC 9113 6.3: ignored, but not unchecked. */
+  /** RFC 9113 6.3. Priorities are validated and then ignored. */
   #onPriority(id: number, bytes: Buffer, start: number, end: number): void {
     if (id === 0) throw protocolError('PRIORITY on stream 0')
     this.#control()
@@ -458,7 +458,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     if (!wrongSize && !onItself) return
     const code = wrongSize ? Http2Code.FRAME_SIZE_ERROR : Http2Code.PROTOCOL_ERROR
     const stream = this.#streams.get(id)
-    // A stream that is not open cannot be reset (RFC 9113 5.1): what is left is the connection.
+    // A stream that is not open cannot be reset (RFC 9113 5.1), so this is a connection error.
     if (stream === undefined) throw new Http2ConnectionError(code, 'PRIORITY')
     this.#streamError(stream, code)
   }
@@ -486,7 +486,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     }
     const settings = parseSettings(bytes, start, end, this.#sender.peer)
     this.#gotSettings = true
-    // Every stream gets its new window.
+    // A new window size touches every stream, so it costs more.
     this.#control(settings.initialWindowBytes === this.#sender.peer.initialWindowBytes ? 1 : 1 + this.#streams.size / 100)
     if (!this.#sender.applySettings(settings, this.#streams.values())) throw flowControlError('SETTINGS make a window too large')
     writeFrameHeader(this.#sender.out, 0, FrameType.SETTINGS, Flag.ACK, 0)
@@ -533,7 +533,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     else if (!this.#sender.widenStream(stream, increment)) this.#streamError(stream, Http2Code.FLOW_CONTROL_ERROR)
   }
 
-  /** The client is at fault on one stream (RFC 9113 5.4.2). Counts like a reset of its own: both make us throw work away. */
+  /** Resets a stream for a client error (RFC 9113 5.4.2). It counts like a reset by the client, because both waste work. */
   #streamError(stream: Http2Stream, code: number): void {
     this.#countReset()
     this.reset(stream, code)
@@ -545,7 +545,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
 
   #localEnded(stream: Http2Stream): void {
     if (stream.remoteEnded) this.#remove(stream, Http2Code.NO_ERROR)
-    // RFC 9113 8.1: the answer is whole, the rest of the request is not wanted.
+    // RFC 9113 8.1: the response is complete, so the rest of the request is not needed.
     else this.reset(stream, Http2Code.NO_ERROR)
   }
 
@@ -583,7 +583,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
   }
 
   #fail(code: number, reason: string): void {
-    // Never more than was said before: the client may have sent the rest elsewhere (RFC 9113 6.8).
+    // Never raise the last stream ID of an earlier GOAWAY: the client may have retried those streams elsewhere (RFC 9113 6.8).
     writeGoaway(this.#sender.out, Math.min(this.#lastStreamId, this.#goawayLastId), code, reason)
     this.#finish(code, reason)
   }

@@ -28,5 +28,5 @@ export class Http2ConnectionError extends Error {
 export const protocolError = (message: string): Http2ConnectionError => new Http2ConnectionError(Http2Code.PROTOCOL_ERROR, message)
 export const frameSizeError = (message: string): Http2ConnectionError => new Http2ConnectionError(Http2Code.FRAME_SIZE_ERROR, message)
 export const flowControlError = (message: string): Http2ConnectionError => new Http2ConnectionError(Http2Code.FLOW_CONTROL_ERROR, message)
-/** The client costs more than it may. */
+/** The error for a client that exceeds a resource limit. */
 export const calm = (message: string): Http2ConnectionError => new Http2ConnectionError(Http2Code.ENHANCE_YOUR_CALM, message)

@@ -1,19 +1,19 @@
 import { FRAME_HEADER_BYTES, readUint32 } from './frames.js'
 
 export interface FrameSink {
-  /** The payload is `bytes[start, end)`; nobody overwrites it. False: nothing more is wanted. */
+  /** The payload is `bytes[start, end)`, and is never overwritten. Returns false to stop reading. */
   onFrame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): boolean
-  /** A header announces more than allowed; the payload is not read. */
+  /** Called for a frame header that announces an oversized payload, which is not read. */
   onOversized(type: number, streamId: number, length: number): void
 }
 
-/** Cuts what arrives into frames (RFC 9113 4.1). Whole frames are not copied; of a partial one only what has arrived is held. */
+/** Splits the input into frames (RFC 9113 4.1). Complete frames are not copied, and a partial one is buffered as its bytes arrive. */
 export class FrameReader {
   readonly #maxPayloadBytes: number
   readonly #sink: FrameSink
   #partial: Buffer | null = null
   #partialLength = 0
-  /** Whole ones so far. */
+  /** The number of complete frames so far. */
   frames = 0
 
   constructor(maxPayloadBytes: number, sink: FrameSink) {
@@ -21,7 +21,7 @@ export class FrameReader {
     this.#sink = sink
   }
 
-  /** A frame has begun and is not whole. */
+  /** Whether a frame is partly received. */
   get isPartial(): boolean {
     return this.#partialLength > 0
   }
@@ -47,7 +47,7 @@ export class FrameReader {
     if (at < chunk.length) this.#hold(chunk, at, chunk.length)
   }
 
-  /** Fills the partial frame up. Returns where the next one begins; -1 when nothing is left to do. */
+  /** Continues the partial frame. Returns the offset of the next frame, or -1 if there is nothing more to read. */
   #complete(chunk: Buffer): number {
     let at = 0
     if (this.#partialLength < FRAME_HEADER_BYTES) {

@@ -15,9 +15,9 @@ export const FrameType = {
 } as const
 
 export const Flag = {
-  /** Of SETTINGS and PING. */
+  /** For SETTINGS and PING. */
   ACK: 0x1,
-  /** Of DATA and HEADERS. */
+  /** For DATA and HEADERS. */
   END_STREAM: 0x1,
   END_HEADERS: 0x4,
   PADDED: 0x8,
@@ -27,14 +27,14 @@ export const Flag = {
 export const FRAME_HEADER_BYTES = 9
 /** What a client sends first (RFC 9113 3.4). */
 export const PREFACE: Uint8Array = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1')
-/** Of windows, and of stream ids. */
+/** The largest window and the largest stream ID. */
 export const MAX_31_BITS = 0x7fff_ffff
-/** Window of every connection and stream before anybody says otherwise (RFC 9113 6.9.2). */
+/** The initial window of every connection and stream (RFC 9113 6.9.2). */
 export const DEFAULT_WINDOW_BYTES = 65_535
 export const DEFAULT_FRAME_BYTES = 16_384
 export const LARGEST_FRAME_BYTES = 16_777_215
 
-/** `at` must have nine bytes of room. */
+/** `target` must have room for nine bytes at `at`. */
 export function putFrameHeader(target: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): void {
   target[at] = length >>> 16
   target[at + 1] = length >>> 8

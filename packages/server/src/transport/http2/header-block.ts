@@ -1,20 +1,20 @@
 import type { FlatFields } from './hpack/decoder.js'
 
-/** A decoded header block: of a request, or its trailers. One object may stand for many requests with the same block: nobody changes it. */
+/** The decoded headers or trailers of a request. Requests with identical bytes share one object, so it must not be modified. */
 export class HeaderBlock {
-  /** Null: larger than allowed, and not kept. */
+  /** Null if the list exceeded the size limit. */
   readonly fields: FlatFields | null
-  /** Why RFC 9113 8.2 and 8.3 call it malformed; null when they do not. */
+  /** Why the block is malformed under RFC 9113 8.2 and 8.3, or null. */
   readonly malformed: string | null
-  /** Pseudo fields; '' when absent. */
+  /** The pseudo-headers. An absent one is ''. */
   readonly method: string
   readonly scheme: string
   readonly path: string
   readonly authority: string
-  /** Bytes; -1 when the field is absent. */
+  /** -1 if the field is absent. */
   readonly contentLength: number
   readonly #pseudoFields: number
-  /** What a user of the connection derives from the block, kept as long as the block is remembered. */
+  /** A slot in which the handler can cache what it derives from this block. */
   derived: unknown = null
 
   constructor(fields: FlatFields | null) {
@@ -30,7 +30,7 @@ export class HeaderBlock {
     this.malformed = scan.malformed
   }
 
-  /** Why this is no request (RFC 9113 8.3.1); null when it is one. */
+  /** Returns why this is not a valid request (RFC 9113 8.3.1), or null. */
   requestFault(): string | null {
     if (this.malformed !== null || this.fields === null) return this.malformed
     if (this.method === '') return 'no :method'
@@ -39,15 +39,15 @@ export class HeaderBlock {
     return this.path.startsWith('/') || (this.path === '*' && this.method === 'OPTIONS') ? null : 'bad :path'
   }
 
-  /** Why these are no trailers (RFC 9113 8.1); null when they are. */
+  /** Returns why these are not valid trailers (RFC 9113 8.1), or null. */
   trailerFault(): string | null {
     return this.malformed ?? (this.#pseudoFields > 0 ? 'pseudo field in trailers' : null)
   }
 }
 
-/** What a client may say about its request before the first other field (RFC 9113 8.3.1). */
+/** The pseudo-headers that a request may have (RFC 9113 8.3.1). */
 const REQUEST_PSEUDO = new Set([':method', ':scheme', ':path', ':authority'])
-/** RFC 9113 8.2.2: they belong to HTTP/1.1. */
+/** HTTP/1.1 fields that HTTP/2 forbids (RFC 9113 8.2.2). */
 const CONNECTION_SPECIFIC = new Set(['connection', 'proxy-connection', 'keep-alive', 'transfer-encoding', 'upgrade'])
 const NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/
 const BAD_VALUE = /[\0\r\n]|^[ \t]|[ \t]$/

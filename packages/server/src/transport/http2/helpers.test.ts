@@ -1,4 +1,4 @@
-/** The small parts that the machine is put together from. */
+/** Unit tests of the connection's helper classes. */
 import { describe, expect, it } from 'vitest'
 import { ByteOutput, copyOf } from './byte-output.js'
 import { ClosedStreams } from './closed-streams.js'
@@ -7,8 +7,8 @@ import { Sender } from './sender.js'
 import type { Http2Stream } from './stream.js'
 import { TokenBucket } from './token-bucket.js'
 
-describe('output', () => {
-  it('grows, is used again, or is given away', () => {
+describe('ByteOutput', () => {
+  it('grows, keeps a view valid after giveAway, and shrinks on rewind', () => {
     const out = new ByteOutput(4, 64)
     out.append(Buffer.from('hello'))
     out.latin1(' world')
@@ -20,7 +20,7 @@ describe('output', () => {
     out.rewind()
     expect([out.length, out.bytes.length]).toEqual([0, 4])
   })
-  it('a copy of a Buffer is a copy', () => {
+  it('copyOf copies a Buffer instead of returning a view', () => {
     const bytes = Buffer.from('abc')
     const copy = copyOf(bytes, 1)
     bytes.fill(0)
@@ -28,7 +28,7 @@ describe('output', () => {
   })
 })
 
-it('token bucket: a burst, then by time, never more than the burst', () => {
+it('TokenBucket allows a burst, then refills over time up to the burst size', () => {
   const bucket = new TokenBucket(3, 10, 0)
   const takes = (nowMs: number): number => {
     let count = 0
@@ -40,14 +40,14 @@ it('token bucket: a burst, then by time, never more than the burst', () => {
   expect(takes(1_000_000)).toBe(2)
 })
 
-it('keep-alive: silence, ping, end; any word calms it', () => {
+it('KeepAlive pings after silence and then ends the connection, unless data arrives', () => {
   const alive = new KeepAlive(100, 20, 0)
   expect([alive.check(99), alive.check(100), alive.check(119)]).toEqual(['nothing', 'ping', 'nothing'])
   alive.heard(119)
   expect([alive.check(120), alive.check(219), alive.check(239)]).toEqual(['nothing', 'ping', 'end'])
 })
 
-it('closed streams: remembered up to a bound, beyond it with the benefit of the doubt', () => {
+it('ClosedStreams tracks a bounded number of resets, and treats older IDs as reset', () => {
   const closed = new ClosedStreams()
   closed.skip(1, 9)
   expect([closed.wasSkipped(3), closed.wasSkipped(7), closed.wasSkipped(9)]).toEqual([true, true, false])
@@ -55,7 +55,7 @@ it('closed streams: remembered up to a bound, beyond it with the benefit of the 
   expect([closed.wasReset(11), closed.wasReset(4009), closed.wasReset(4011)]).toEqual([true, true, false])
 })
 
-it('a stream that is reset leaves the line of those that wait to send', () => {
+it('Sender removes a reset stream from its send queue', () => {
   const sender = new Sender(1000, { ended: () => undefined, paid: () => undefined })
   const stream = { id: 1, queuedBytes: 0, sendWindow: 100, inLine: false } as Http2Stream
   sender.blocked = true

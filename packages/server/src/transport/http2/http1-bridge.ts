@@ -19,7 +19,7 @@ export class Http1Bridge implements StreamConsumer {
   readonly #onDone: () => void
   #request: ClientRequest | null = null
   #response: IncomingMessage | null = null
-  /** Request bytes for which the client has not got its window back. */
+  /** Request bytes that have not been returned to the client's flow-control window. */
   #owedBytes = 0
   #isAnswered = false
   #answeredMs: number | null = null

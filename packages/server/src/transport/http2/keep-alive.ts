@@ -1,12 +1,12 @@
-/** Finds clients that are gone without a word: silence is answered by a ping, silence after that by the end. */
+/** Detects dead clients: pings a silent one, and ends the connection if it stays silent. */
 export class KeepAlive {
   readonly #afterMs: number
   readonly #timeoutMs: number
   #heardMs: number
-  /** Null while no answer is waited for. */
+  /** When the unanswered ping was sent, or null. */
   #pingedMs: number | null = null
 
-  /** `afterMs` 0: never. */
+  /** An `afterMs` of 0 turns pings off. */
   constructor(afterMs: number, timeoutMs: number, nowMs: number) {
     this.#afterMs = afterMs
     this.#timeoutMs = timeoutMs
@@ -18,7 +18,7 @@ export class KeepAlive {
     this.#pingedMs = null
   }
 
-  /** What is to be done at this time. */
+  /** Returns the action that is due. */
   check(nowMs: number): 'nothing' | 'ping' | 'end' {
     if (this.#pingedMs !== null) return nowMs - this.#pingedMs >= this.#timeoutMs ? 'end' : 'nothing'
     if (this.#afterMs === 0 || nowMs - this.#heardMs < this.#afterMs) return 'nothing'

@@ -1,43 +1,43 @@
-/** What one HTTP/2 connection may take. Times in ms, sizes in bytes. */
+/** The limits of one HTTP/2 connection. Times are in ms and sizes in bytes. */
 export interface Http2Limits {
   /** SETTINGS_MAX_CONCURRENT_STREAMS. More are answered with REFUSED_STREAM. */
   readonly maxConcurrentStreams: number
-  /** SETTINGS_MAX_HEADER_LIST_SIZE: sum of name, value and 32 of every field of a request. More is answered with status 431. */
+  /** SETTINGS_MAX_HEADER_LIST_SIZE. Each field counts as its name, its value and 32 bytes. A larger request gets status 431. */
   readonly maxHeaderListBytes: number
-  /** Compressed header block over all its frames; more ends the connection. */
+  /** The limit for a compressed header block across all its frames. A larger one ends the connection. */
   readonly maxHeaderBlockBytes: number
-  /** Frames of one header block; more end the connection. */
+  /** The limit on frames per header block. More end the connection. */
   readonly maxHeaderFrames: number
   /** SETTINGS_HEADER_TABLE_SIZE. */
   readonly headerTableBytes: number
-  /** What a client may send on one stream, and on all together, before we have taken it. */
+  /** The flow-control windows of one stream and of the whole connection. */
   readonly streamWindowBytes: number
   readonly connectionWindowBytes: number
-  /** Frames waiting to be written above which streams are no longer served from their queues. */
+  /** Stream queues are not drained while the output buffer holds this much. */
   readonly maxOutputBytes: number
-  /** Frames waiting to be written above which a connection that goes on causing more is cut: its client does not read. */
+  /** A client that keeps sending control frames while this much output is unread is disconnected. */
   readonly maxStuckBytes: number
-  /** Streams that end by RST_STREAM of either side: so many at once, and so many each second after that. */
+  /** The rate limit for streams reset by the client or for its errors: a burst, and a rate per second. */
   readonly resetBurst: number
   readonly resetsPerSecond: number
-  /** Frames that move no request: so many at once, and each second after that; answers sent give some back. */
+  /** The rate limit for frames that advance no request: a burst, and a rate per second. Sent responses earn credit. */
   readonly controlBurst: number
   readonly controlsPerSecond: number
-  /** From the start to the client's preface and SETTINGS. */
+  /** The time limit for the client's preface and SETTINGS. */
   readonly handshakeTimeoutMs: number
-  /** Until our SETTINGS are acknowledged. */
+  /** The time limit for the acknowledgement of the server's SETTINGS. */
   readonly settingsTimeoutMs: number
-  /** A frame or header block that has begun must be whole after this time. */
+  /** The time limit for completing a frame or header block. */
   readonly frameTimeoutMs: number
-  /** A response whose client gives no window for so long is reset. */
+  /** A response that gets no flow-control window for this long is reset. */
   readonly stallTimeoutMs: number
-  /** Without a byte from the client for so long it is pinged; 0 never. */
+  /** A client that is silent for this long is pinged. 0 turns pings off. */
   readonly keepAliveMs: number
-  /** Time for the answer to that ping. */
+  /** The time limit for the response to that ping. */
   readonly keepAliveTimeoutMs: number
-  /** Without a stream for so long the connection is closed; 0 never. */
+  /** A connection without streams for this long is closed. 0 keeps it open. */
   readonly idleTimeoutMs: number
-  /** Between the announcement of the end (GOAWAY) and the first refused stream, at most. */
+  /** The longest time between the first GOAWAY and the final one, after which new streams are refused. */
   readonly drainNoticeMs: number
 }
 

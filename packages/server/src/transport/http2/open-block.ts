@@ -2,7 +2,7 @@ import { ByteOutput } from './byte-output.js'
 import { calm } from './errors.js'
 import type { Http2Limits } from './limits.js'
 
-/** A header block that has begun and whose CONTINUATION frames are awaited (RFC 9113 4.3): nothing else may come in between. */
+/** An incomplete header block that is waiting for CONTINUATION frames. No other frame may come in between (RFC 9113 4.3). */
 export class OpenBlock {
   readonly streamId: number
   readonly endStream: boolean

@@ -1,4 +1,4 @@
-/** A client of the machine, frame by frame: it may do everything that a real one must not. */
+/** A frame-level test client for Http2Connection, which can also violate the protocol. */
 import { ByteOutput } from './byte-output.js'
 import { Http2Connection } from './connection.js'
 import { Flag, FrameType, PREFACE, putFrameHeader, putUint32, readUint32 } from './frames.js'
@@ -73,7 +73,7 @@ export class Peer {
     })
   }
 
-  /** With preface and SETTINGS exchanged, the greeting thrown away. */
+  /** Returns a peer that has completed the handshake, with the server's first frames discarded. */
   static greeted(limits: Partial<Http2Limits> = {}, answer: (seen: Seen) => void = () => {}): Peer {
     const peer = new Peer(limits, answer)
     peer.send(Buffer.from(PREFACE), frame(FrameType.SETTINGS, 0, 0), frame(FrameType.SETTINGS, Flag.ACK, 0))
@@ -103,7 +103,7 @@ export class Peer {
     return frame(FrameType.HEADERS, flags, id, this.block(options.fields ?? REQUEST))
   }
 
-  /** What the server has sent since the last time. */
+  /** Returns the frames that the server has sent since the last call. */
   take(): Frame[] {
     const bytes = Buffer.from(this.connection.output.view())
     this.connection.output.rewind()
@@ -121,7 +121,7 @@ export class Peer {
     return this.#decoder.decode(frameOfHeaders.payload)
   }
 
-  /** `GOAWAY 1`, `RST 3 5`: how the server judged what it got; the last word of the output. */
+  /** Returns the server's last error frame, such as `GOAWAY 1` or `RST 3 5`, or else `ended` or `fine`. */
   verdict(): string {
     const judged = this.take().filter(({ type }) => type === FrameType.GOAWAY || type === FrameType.RST_STREAM)
     const last = judged.at(-1)

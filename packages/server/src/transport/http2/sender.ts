@@ -15,22 +15,22 @@ import { HpackEncoder, type Indexing } from './hpack/encoder.js'
 import { defaultPeerSettings, type PeerSettings } from './settings.js'
 import type { Http2Stream } from './stream.js'
 
-/** Fields whose few values come again and again. Everything else would push them out of the client's table. */
+/** Fields with few, recurring values. Indexing any others would evict these from the client's table. */
 const REPEATED = new Set(['content-type', 'grpc-status', 'grpc-encoding', 'grpc-accept-encoding', 'server', ':status'])
 const indexing = (name: string): Indexing => (REPEATED.has(name) ? 'incremental' : 'none')
 
 const MIN_PAID_BYTES = 256
 
 export interface SenderEvents {
-  /** Our side of the stream has ended. */
+  /** The server's side of the stream has ended. */
   ended(stream: Http2Stream): void
-  /** Content left that pays for control frames of the client. */
+  /** A DATA frame was sent that earns the client credit for control frames. */
   paid(): void
 }
 
 /**
- * The sending half of a connection: frames into one output, content within the windows of stream and connection (RFC 9113 5.2, 6.9), the
- * rest in a queue of its stream. Streams with queued content take turns, a frame each.
+ * The sending half of a connection. Writes frames to one output buffer, and queues data per stream when the flow-control windows are
+ * exhausted (RFC 9113 5.2, 6.9). Streams with queued data are served round-robin, one frame each.
  */
 export class Sender {
   readonly out = new ByteOutput()
@@ -39,11 +39,11 @@ export class Sender {
   readonly #maxOutputBytes: number
   peer: PeerSettings = defaultPeerSettings()
   window = DEFAULT_WINDOW_BYTES
-  /** The transport takes nothing more at present. */
+  /** Whether the transport is full. */
   blocked = false
-  /** By the clock of whoever drives the connection. */
+  /** The connection's current time. */
   nowMs = 0
-  /** Content in the queues of all streams. */
+  /** The bytes in all stream queues. */
   queuedBytes = 0
   #line: Http2Stream[] = []
 
@@ -52,17 +52,17 @@ export class Sender {
     this.#events = events
   }
 
-  /** Whether frames of content may go to the output now. */
+  /** Whether DATA frames may be written to the output now. */
   get #open(): boolean {
     return !this.blocked && this.out.length < this.#maxOutputBytes
   }
 
-  /** Some stream has content that only the transport holds back. */
+  /** Whether a stream has data that is waiting only for the transport. */
   get hasMore(): boolean {
     return this.#line.length > 0 && this.window > 0
   }
 
-  /** `constant`: the list lives as long as the program. `end`: nothing follows. */
+  /** Writes a header block. `constant` means that the list never changes and may be cached. `end` also ends the stream. */
   headers(stream: Http2Stream, fields: FlatFields, constant: boolean, end: boolean): void {
     const { out } = this
     const flags = end ? Flag.END_STREAM | Flag.END_HEADERS : Flag.END_HEADERS
@@ -78,7 +78,7 @@ export class Sender {
     if (end) this.#ended(stream)
   }
 
-  /** A block larger than a frame: HEADERS and as many CONTINUATION as it takes. */
+  /** Splits an oversized header block into HEADERS and CONTINUATION frames. */
   #split(streamId: number, at: number, flags: number): void {
     const { out } = this
     const block = copyOf(out.bytes, at + FRAME_HEADER_BYTES, out.length)
@@ -95,12 +95,12 @@ export class Sender {
   }
 
   /**
-   * Content: `head` is copied, `body` must not change until it has left. False when some of it had to be queued: the caller should send no
-   * more before `onWritable`.
+   * Sends data. `head` is copied, but `body` must not change until it is sent. Returns false if data was queued, and the caller should then
+   * wait for `onWritable`.
    */
   data(stream: Http2Stream, head: Uint8Array, body: Uint8Array): boolean {
     const length = head.length + body.length
-    // Clients count frames without content, and cut who sends too many.
+    // Clients disconnect a server that sends too many empty frames.
     if (length === 0) return stream.queuedBytes === 0
     if (
       stream.queuedBytes === 0 &&
@@ -132,7 +132,7 @@ export class Sender {
     return stream.queuedBytes === 0
   }
 
-  /** Ends our side with trailers, or without any, behind what is queued. */
+  /** Ends the response after its queued data, with trailers unless the list is empty. */
   end(stream: Http2Stream, trailers: FlatFields, constant: boolean): void {
     if (stream.queuedBytes === 0) this.#finish(stream, trailers, constant)
     else stream.ending = trailers
@@ -143,19 +143,19 @@ export class Sender {
     writeRstStream(this.out, stream.id, code)
   }
 
-  /** Drops what is queued. */
+  /** Drops the stream's queued data. */
   forget(stream: Http2Stream): void {
     this.queuedBytes -= stream.queuedBytes
     stream.queuedBytes = 0
     stream.queue?.clear()
     stream.offset = 0
     stream.ending = null
-    // The line moves only while the client gives a window: one that never does would leave every stream in it.
+    // Remove the stream now. The list advances only when the client grants a window, so reset streams could otherwise pile up.
     if (stream.inLine) this.#line.splice(this.#line.indexOf(stream), 1)
     stream.inLine = false
   }
 
-  /** False: a window above 2^31-1 (RFC 9113 6.9.1). */
+  /** Returns false if the window exceeds 2^31-1 (RFC 9113 6.9.1). */
   widenConnection(increment: number): boolean {
     this.window += increment
     if (this.window > MAX_31_BITS) return false
@@ -163,7 +163,7 @@ export class Sender {
     return true
   }
 
-  /** False: a window above 2^31-1. */
+  /** Returns false if the window exceeds 2^31-1. */
   widenStream(stream: Http2Stream, increment: number): boolean {
     stream.sendWindow += increment
     if (stream.sendWindow > MAX_31_BITS) return false
@@ -174,7 +174,7 @@ export class Sender {
     return true
   }
 
-  /** False: a window above 2^31-1 (RFC 9113 6.9.2). */
+  /** Returns false if a stream's window exceeds 2^31-1 (RFC 9113 6.9.2). */
   applySettings(settings: PeerSettings, streams: Iterable<Http2Stream>): boolean {
     const change = settings.initialWindowBytes - this.peer.initialWindowBytes
     this.peer = settings
@@ -189,7 +189,7 @@ export class Sender {
     return true
   }
 
-  /** Moves queued content to the output as far as windows, transport and size of the output allow. */
+  /** Moves queued data to the output, as far as the windows, the transport and the output limit allow. */
   pump(): void {
     while (this.#line.length > 0 && this.window > 0 && this.#open) {
       const stream = this.#line.shift() as Http2Stream
@@ -226,7 +226,7 @@ export class Sender {
     stream.sendWindow -= length
     this.window -= length
     stream.progressMs = this.nowMs
-    // Tiny frames come of tiny windows: they pay for nothing.
+    // Tiny frames earn no credit, because a client can force them with a tiny window.
     if (length >= MIN_PAID_BYTES) this.#events.paid()
   }
 

@@ -23,7 +23,7 @@ export const Setting = {
   MAX_HEADER_LIST_SIZE: 0x6,
 } as const
 
-/** What the peer has said that a server has to keep to. */
+/** The client's settings that a server must respect. */
 export interface PeerSettings {
   headerTableBytes: number
   initialWindowBytes: number
@@ -37,8 +37,8 @@ export const defaultPeerSettings = (): PeerSettings => ({
 })
 
 /**
- * The settings of a frame on top of those before, in their order; unknown ones are ignored. Throws Http2ConnectionError: FRAME_SIZE_ERROR
- * when the length is no multiple of six, PROTOCOL_ERROR or FLOW_CONTROL_ERROR when a value is outside of what RFC 9113 6.5.2 allows.
+ * Applies a SETTINGS frame to the previous settings, in order, ignoring unknown ones. Throws Http2ConnectionError: FRAME_SIZE_ERROR if the
+ * length is not a multiple of six, and PROTOCOL_ERROR or FLOW_CONTROL_ERROR for a value that RFC 9113 6.5.2 forbids.
  */
 export function parseSettings(bytes: Uint8Array, start: number, end: number, before: PeerSettings): PeerSettings {
   if ((end - start) % 6 !== 0) throw frameSizeError('length of SETTINGS')
@@ -66,7 +66,7 @@ export function parseSettings(bytes: Uint8Array, start: number, end: number, bef
   return after
 }
 
-/** What a server says first: its SETTINGS, and the window of the connection, which they do not cover. */
+/** Writes the server's first frames: SETTINGS, and a WINDOW_UPDATE for the connection window, which no setting covers. */
 export function writeGreeting(out: ByteOutput, limits: Http2Limits): void {
   const settings = [
     [Setting.MAX_CONCURRENT_STREAMS, limits.maxConcurrentStreams],

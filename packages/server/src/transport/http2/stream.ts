@@ -3,18 +3,18 @@ import type { HeaderBlock } from './header-block.js'
 import type { FlatFields } from './hpack/decoder.js'
 import type { Remote } from '../../base/remote.js'
 
-/** Who gets what arrives on a stream. Nothing is called any more after `onClosed`. */
+/** Receives a stream's data and events. No method is called after `onClosed`. */
 export interface StreamConsumer {
   /**
-   * Content at `bytes[start, end)`; nobody overwrites it, so views may be kept (they keep up to 64 KiB alive). `last`: the client has ended
-   * its side. Whoever takes it says so with `consumed` of the stream, or the client runs out of window.
+   * Receives the data `bytes[start, end)`. It is never overwritten, so views may be retained, but each keeps up to 64 KiB alive. `last`
+   * means that the client has ended its side. The consumer must call the stream's `consumed`, or the client runs out of window.
    */
   onData(bytes: Buffer, start: number, end: number, last: boolean): void
   /** The client has ended its side without content, perhaps with trailers. */
   onEnd(trailers: HeaderBlock | null): void
-  /** All that was queued has left. */
+  /** The stream's queue has drained. */
   onWritable(): void
-  /** Every sweep. */
+  /** Called on every timeout sweep. */
   onTick(nowMs: number): void
   /** The stream was reset by either side, or the connection was lost, before both sides had ended. */
   onClosed(code: number): void
@@ -22,7 +22,7 @@ export interface StreamConsumer {
 
 export type { Remote }
 
-/** The connection of a stream, as the stream needs it. */
+/** The operations that a stream needs from its connection. */
 export interface StreamOwner {
   readonly remote: Remote
   respond(stream: Http2Stream, fields: FlatFields, constant: boolean, end: boolean): void
@@ -39,26 +39,26 @@ export class Http2Stream {
   consumer: StreamConsumer | null = null
   /** The client has sent END_STREAM: half-closed (remote). */
   remoteEnded = false
-  /** We have sent END_STREAM: half-closed (local). */
+  /** The server has sent END_STREAM: half-closed (local). */
   localEnded = false
-  /** Left the table: nothing is sent or delivered any more. */
+  /** The connection has removed the stream. Nothing more is sent or delivered. */
   closed = false
   headersSent = false
   sendWindow: number
   receiveWindow: number
-  /** Taken from the client but not given back to its window yet. */
+  /** Consumed bytes that have not yet been returned to the client's window. */
   unreturned = 0
-  /** Content that the announced content-length still asks for; -1 when none was announced. */
+  /** The bytes of the announced content-length that have not arrived, or -1 if there is none. */
   bodyLeft = -1
-  /** Content that waits for windows, from `offset` on in the first; null: none ever did. */
+  /** The data waiting for a window, starting at `offset` in the first chunk. Null until first needed. */
   queue: Fifo<Uint8Array> | null = null
   offset = 0
   queuedBytes = 0
-  /** What follows the queue: trailers, an empty list for an end without; null when more content may come. */
+  /** The trailers to send after the queue, which may be empty. Null while more data may follow. */
   ending: FlatFields | null = null
-  /** In the sender's line. */
+  /** Whether the stream is in the sender's round-robin list. */
   inLine = false
-  /** When content last left, while some waits. */
+  /** When the queue last made progress. */
   progressMs = 0
 
   constructor(owner: StreamOwner, id: number, sendWindow: number, receiveWindow: number) {
@@ -72,12 +72,12 @@ export class Http2Stream {
     return this.#owner.remote
   }
 
-  /** Response fields: once, before any content. `constant`: the list lives as long as the program. `end`: nothing follows. */
+  /** Sends the response headers, once and before any data. `constant` means that the list may be cached. `end` also ends the stream. */
   respond(fields: FlatFields, constant: boolean, end: boolean): void {
     this.#owner.respond(this, fields, constant, end)
   }
 
-  /** Content: `head` is copied, `body` is not and must not change. False: wait for `onWritable` before sending more. */
+  /** Sends data. `head` is copied, but `body` must not change. If it returns false, wait for `onWritable` before sending more. */
   send(head: Uint8Array, body: Uint8Array): boolean {
     return this.#owner.send(this, head, body)
   }
@@ -91,7 +91,7 @@ export class Http2Stream {
     this.#owner.reset(this, code)
   }
 
-  /** So much content was taken: the client may send as much more. */
+  /** Returns consumed bytes to the client's flow-control window. */
   consumed(bytes: number): void {
     this.#owner.consumed(this, bytes)
   }

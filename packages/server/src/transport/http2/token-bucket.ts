@@ -1,4 +1,4 @@
-/** So many at once, so many each second after that. Time is the caller's. */
+/** A rate limiter with a burst size and a refill rate per second. The caller supplies the time. */
 export class TokenBucket {
   #tokens: number
   #filledMs: number
@@ -12,7 +12,7 @@ export class TokenBucket {
     this.#filledMs = nowMs
   }
 
-  /** False when there are not so many left. */
+  /** Returns false if too few tokens are left. */
   take(nowMs: number, count = 1): boolean {
     if (this.#tokens < count) this.#fill(nowMs)
     if (this.#tokens < count) return false
@@ -20,7 +20,7 @@ export class TokenBucket {
     return true
   }
 
-  /** Gives some back. */
+  /** Adds tokens, up to the burst size. */
   credit(count: number): void {
     this.#tokens = Math.min(this.#burst, this.#tokens + count)
   }

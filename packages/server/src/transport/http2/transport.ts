@@ -5,24 +5,24 @@ import { ReadThrottle } from '@balsa/service'
 import type { Http2Connection } from './connection.js'
 
 export interface TransportLimits {
-  /** Responses that wait for the client above which its requests are no longer read. */
+  /** A blocked connection is no longer read once this many response bytes are queued. */
   readonly pauseAboveBytes: number
-  /** A client that takes nothing for so long, although output waits, is cut. */
+  /** A client that reads nothing of its pending output for this long is disconnected. */
   readonly slowReaderTimeoutMs: number
-  /** How long a client may take to take over the last words. */
+  /** How long a client has to read the last frames of a closing connection. */
   readonly lingerMs: number
 }
 
 export interface TransportEvents {
-  /** There is something to send at the end of this turn. */
+  /** The transport has output to write at the end of this tick. */
   needsFlush(transport: Http2Transport): void
   /** The socket is closed. Called once. */
   closed(transport: Http2Transport): void
 }
 
 /**
- * Joins a connection to its socket (net or tls): one write per turn, a full socket stops the streams, a client that does not read is not
- * read either.
+ * Connects an Http2Connection to its TCP or TLS socket. Writes once per tick, blocks the streams while the socket is full, and stops
+ * reading from a client that does not read.
  */
 export class Http2Transport {
   readonly connection: Http2Connection
@@ -33,7 +33,7 @@ export class Http2Transport {
   readonly #events: TransportEvents
   #flushScheduled = false
   #blocked = false
-  /** Since when the socket has taken nothing, and what it held then. */
+  /** When the socket last made progress, and how many bytes it held then. */
   #stuckSinceMs: number | null = null
   #stuckBytes = 0
   #ended = false
@@ -49,7 +49,7 @@ export class Http2Transport {
     socket.on('data', (chunk: Buffer) => this.receive(chunk))
     socket.on('drain', () => this.#drained())
     socket.on('end', () => this.#peerEnded())
-    // What happens to a connection is no reason to end the process; the close event follows.
+    // A socket error must not crash the process. The close event follows it.
     socket.on('error', () => {})
     socket.once('close', () => this.#closed())
   }
@@ -69,7 +69,7 @@ export class Http2Transport {
     this.#checkProgress(nowMs)
   }
 
-  /** Asks for a write at the end of this turn, because something was put into the connection from outside. */
+  /** Schedules a write at the end of this tick, if the connection has output or has ended. */
   touch(): void {
     if (this.#flushScheduled || (this.connection.output.length === 0 && !this.connection.ended)) return
     this.#flushScheduled = true
@@ -82,7 +82,7 @@ export class Http2Transport {
     const socket = this.#socket
     if (!this.#blocked && connection.output.length > 0) {
       const free = socket.write(connection.output.view())
-      // Everything went to the kernel at once: nobody holds the memory any more.
+      // The buffer can be reused if the kernel took all of it.
       if (socket.writableLength === 0) connection.output.rewind()
       else connection.output.giveAway()
       if (!free) this.#block()
@@ -128,7 +128,7 @@ export class Http2Transport {
     } else if (nowMs - this.#stuckSinceMs >= this.#limits.slowReaderTimeoutMs) this.#socket.destroy()
   }
 
-  /** The client closed its side: HTTP/2 has no half-closed connections. */
+  /** The client has closed its side, which ends the connection because HTTP/2 has no half-close. */
   #peerEnded(): void {
     this.connection.lost()
     this.touch()
@@ -138,7 +138,7 @@ export class Http2Transport {
     if (this.#ended) return
     this.#ended = true
     this.#socket.end()
-    // Read on and thrown away: unread input would make the kernel drop the last words.
+    // Keep reading and discarding input. Unread input would make the kernel drop the last frames.
     this.#throttle.release()
     this.#linger = this.#clock.setTimer(this.#limits.lingerMs, () => this.#socket.destroy())
   }

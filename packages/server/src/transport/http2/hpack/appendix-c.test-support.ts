@@ -1,4 +1,4 @@
-/** Known answers of RFC 7541 appendix C. Each group shares one connection; sizes are of the dynamic table after the block. */
+/** The test vectors of RFC 7541 appendix C. Each group shares one connection. Sizes are those of the dynamic table after each block. */
 export interface Vector {
   readonly fields: readonly string[]
   readonly hex: string

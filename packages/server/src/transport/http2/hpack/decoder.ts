@@ -4,22 +4,22 @@ import { HpackError } from './hpack-error.js'
 import { huffmanDecode } from './huffman.js'
 import { STATIC_ENTRIES, STATIC_NAMES, STATIC_VALUES } from './static-table.js'
 
-/** Names and values in turn, in the order of the block. Characters are bytes (0 to 255). */
+/** Alternating names and values, in block order. Each character is one byte (0 to 255). */
 export type FlatFields = readonly string[]
 
 export interface HpackDecoderOptions {
-  /** What our SETTINGS_HEADER_TABLE_SIZE allows the peer, bytes. */
+  /** The table size that the server's SETTINGS_HEADER_TABLE_SIZE allows the peer. */
   readonly maxTableBytes: number
-  /** Sum of name, value and 32 over the fields of one block (SETTINGS_MAX_HEADER_LIST_SIZE), bytes. */
+  /** The limit for one block (SETTINGS_MAX_HEADER_LIST_SIZE). Each field counts as its name, its value and 32 bytes. */
   readonly maxListBytes: number
-  /** Blocks whose meaning is remembered by their bytes; 0 switches it off. */
+  /** The number of decoded blocks to cache. 0 turns the cache off. */
   readonly memoEntries?: number
 }
 
 interface Memo<T> {
   readonly block: Uint8Array
   readonly meaning: T
-  /** Version of the dynamic table that the meaning holds for; -1 when the block refers to the static table only. */
+  /** The dynamic table version for which the cached result is valid, or -1 if the block uses only the static table. */
   readonly version: number
 }
 
@@ -27,15 +27,14 @@ interface Memo<T> {
 const MAX_MEMO_BYTES = 512
 const DEFAULT_MEMO_ENTRIES = 8
 
-/** For decoded Huffman strings. Shared: decoding is never interrupted. */
+/** A buffer for decoded Huffman strings. It can be shared, because decoding is synchronous. */
 let scratch = Buffer.allocUnsafeSlow(4096)
 
 /**
- * RFC 7541. `interpret` turns the fields of a block into what the caller works with; it gets null when the list was larger than allowed.
+ * An HPACK decoder (RFC 7541). `interpret` converts a block's fields to the caller's type, and gets null for an oversized list.
  *
- * Clients repeat their header blocks byte by byte. The meaning of a block is therefore remembered by its bytes, under two conditions:
- * decoding it did not change the dynamic table (else it has to be done again for its effect), and the table is the same as then (its
- * references would mean something else), or the block does not refer to it.
+ * Clients repeat their header blocks exactly, so results are cached by a block's bytes. A block that changes the dynamic table is not
+ * cached, because its effect must be repeated. A block that refers to the dynamic table is reused only while that table is unchanged.
  */
 export class HpackDecoder<T> {
   readonly table: DynamicTable
@@ -88,7 +87,7 @@ export class HpackDecoder<T> {
     this.#nextMemo = (this.#nextMemo + 1) % this.#memoEntries
   }
 
-  /** Null when the list is larger than allowed: the rest is decoded for its effect on the table only. */
+  /** Returns null for an oversized list, whose remaining fields are decoded only for their effect on the table. */
   #fields(bytes: Uint8Array, start: number, end: number): FlatFields | null {
     let fields: string[] | null = []
     let listBytes = 0
@@ -142,7 +141,7 @@ export class HpackDecoder<T> {
     return position
   }
 
-  /** RFC 7541 5.1. No length or index of a block within any limit needs more than four bytes behind the prefix. */
+  /** RFC 7541 5.1. No valid length or index needs more than four bytes after the prefix. */
   #integer(bytes: Uint8Array, end: number, prefixBits: number): number {
     const mask = (1 << prefixBits) - 1
     let value = (bytes[this.#at++] as number) & mask

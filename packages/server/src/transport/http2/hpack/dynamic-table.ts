@@ -1,13 +1,13 @@
-/** What an entry costs beside its name and value (RFC 7541 4.1). */
+/** The size of an entry in addition to its name and value (RFC 7541 4.1). */
 export const ENTRY_OVERHEAD = 32
 
-/** RFC 7541 2.3.2: the newest entry has the index 0; the oldest leave first. Both sides of a connection keep one for each direction. */
+/** The dynamic table (RFC 7541 2.3.2). The newest entry has index 0, and the oldest is evicted first. Each direction has its own. */
 export class DynamicTable {
-  /** Rises with every change: what was derived from the table stays true as long as this stays the same. */
+  /** Increases with every change, so that cached results can be checked against it. */
   version = 0
   #names: string[] = []
   #values: string[] = []
-  /** Entries before this position have left. */
+  /** Entries before this position have been evicted. */
   #first = 0
   #size = 0
   #maxSize: number
@@ -55,7 +55,7 @@ export class DynamicTable {
     this.#evict(maxSize)
   }
 
-  /** Index of the entry with this name and value; of one with this name as -2 - index; -1 without either. */
+  /** Returns the index of an exact match, -2 - index if only the name matches, or -1 if nothing matches. */
   find(name: string, value: string): number {
     let found = -1
     for (let at = this.#names.length - 1; at >= this.#first; at--) {
@@ -74,7 +74,7 @@ export class DynamicTable {
       this.#names[at] = ''
       this.#values[at] = ''
     }
-    // Moved together only when half is empty: each entry is moved once on average.
+    // Compact only when half of the array is empty, so that each entry is moved once on average.
     if (this.#first > 32 && this.#first * 2 > this.#names.length) {
       this.#names = this.#names.slice(this.#first)
       this.#values = this.#values.slice(this.#first)

@@ -4,18 +4,16 @@ import { DynamicTable } from './dynamic-table.js'
 import { huffmanEncode, huffmanLength } from './huffman.js'
 import { STATIC_ENTRIES, staticFieldIndex, staticNameIndex } from './static-table.js'
 
-/** Larger tables of peers are not used: what a server repeats is short. */
+/** A larger table is not used even if the peer allows it, because the fields that a server repeats are short. */
 const MAX_TABLE_BYTES = 4096
 
-/**
- * How a field that neither table holds is sent (RFC 7541 6.2): kept by both sides, not kept, or kept by nobody on the way either (secrets).
- */
+/** How a literal field is sent (RFC 7541 6.2): added to the table, not added, or never indexed even by proxies (for secrets). */
 export type Indexing = 'incremental' | 'none' | 'never'
 
 export interface HpackEncoderOptions {
-  /** For every field that no table holds. Default: incremental. */
+  /** Chooses the indexing of each literal field. Default: incremental. */
   readonly indexing?: (name: string, value: string) => Indexing
-  /** Default: true, when it is not longer. */
+  /** Uses Huffman coding unless it makes a string longer. Default true. */
   readonly huffman?: boolean
 }
 
@@ -29,9 +27,9 @@ export class HpackEncoder {
   readonly table = new DynamicTable(MAX_TABLE_BYTES)
   readonly #indexing: (name: string, value: string) => Indexing
   readonly #huffman: boolean
-  /** Blocks of lists that callers use again and again, by identity. */
+  /** The cached encodings of constant lists, keyed by identity. */
   readonly #constants = new Map<FlatFields, Encoded>()
-  /** Smallest limit since the last block, when an update is due (RFC 7541 4.2). */
+  /** The smallest table size since the last block, or null if no size update is due (RFC 7541 4.2). */
   #pendingMinimum: number | null = null
 
   constructor(options: HpackEncoderOptions = {}) {
@@ -39,7 +37,7 @@ export class HpackEncoder {
     this.#huffman = options.huffman ?? true
   }
 
-  /** SETTINGS_HEADER_TABLE_SIZE of the peer. The next block begins with the update. */
+  /** Applies the peer's SETTINGS_HEADER_TABLE_SIZE. The next block starts with the size update. */
   limitTable(maxBytes: number): void {
     const size = Math.min(maxBytes, MAX_TABLE_BYTES)
     if (size === this.table.maxSize) return
@@ -52,10 +50,7 @@ export class HpackEncoder {
     for (let at = 0; at < fields.length; at += 2) this.#field(fields[at] as string, fields[at + 1] as string, out)
   }
 
-  /**
-   * Like `encode`, for a list that lives as long as the program and never changes. Its bytes are kept and used again while the table is the
-   * one they were made with and they do not change it.
-   */
+  /** Like `encode`, for a constant list. If encoding it leaves the table unchanged, its bytes are reused until the table changes. */
   encodeConstant(fields: FlatFields, out: ByteOutput): void {
     const known = this.#constants.get(fields)
     if (known !== undefined && known.version === this.table.version && this.#pendingMinimum === null) {

@@ -1,7 +1,4 @@
-/**
- * A header block that cannot be decoded. The dynamic tables of both sides differ from here on: always the end of the connection (RFC 9113
- * 4.3).
- */
+/** A header block could not be decoded. The two dynamic tables are then out of sync, so the connection must end (RFC 9113 4.3). */
 export class HpackError extends Error {
   constructor(message: string) {
     super(message)

@@ -1,4 +1,4 @@
-/** RFC 7541: the known answers of appendix C, each rule with its section, properties of encoder and decoder together, and noise. */
+/** Tests HPACK with the vectors of RFC 7541 appendix C, each rule by section, round-trip properties and random input. */
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -27,7 +27,7 @@ function encode(encoder: HpackEncoder, fields: FlatFields): Buffer {
 }
 
 describe.each(APPENDIX_C)('RFC 7541 $section', ({ maxTableBytes, huffman, vectors }) => {
-  it('is decoded, with and without memory of blocks', () => {
+  it('is decoded, with and without the block cache', () => {
     for (const memoEntries of [0, 8]) {
       const { hpack, decode } = decoder({ maxTableBytes, memoEntries })
       for (const vector of vectors) {
@@ -37,7 +37,7 @@ describe.each(APPENDIX_C)('RFC 7541 $section', ({ maxTableBytes, huffman, vector
     }
   })
 
-  it('is what the encoder makes', () => {
+  it("matches the encoder's output", () => {
     const encoder = new HpackEncoder({ huffman })
     encoder.limitTable(maxTableBytes)
     const update = maxTableBytes === 4096 ? '' : '3fe101'
@@ -54,13 +54,13 @@ describe('RFC 7541 C.1 and C.2', () => {
     ['C.2.2 literal without indexing', '040c2f73616d706c652f70617468', [':path', '/sample/path'], 0],
     ['C.2.3 literal never indexed', '100870617373776f726406736563726574', ['password', 'secret'], 0],
     ['C.2.4 indexed', '82', [':method', 'GET'], 0],
-  ])('%s', (_, text, fields, size) => {
+  ])('decodes %s', (_, text, fields, size) => {
     const { hpack, decode } = decoder()
     expect(decode(text)).toEqual(fields)
     expect(hpack.table.size).toBe(size)
   })
 
-  it('C.1 integers: 10 in five bits, 1337 in five bits, 42 in eight', () => {
+  it('decodes the integers of C.1', () => {
     const { hpack, decode } = decoder()
     decode('2a')
     expect(hpack.table.maxSize).toBe(10)
@@ -70,7 +70,7 @@ describe('RFC 7541 C.1 and C.2', () => {
     expect(decode(`0001612a${'62'.repeat(42)}`)).toEqual(['a', 'b'.repeat(42)])
   })
 
-  it.each(['incremental', 'none', 'never'] as const)('the encoder keeps %s representations apart', (indexing) => {
+  it.each(['incremental', 'none', 'never'] as const)('encodes a literal with %s indexing', (indexing) => {
     const encoder = new HpackEncoder({ huffman: false, indexing: () => indexing })
     const first = { incremental: '40', none: '00', never: '10' }[indexing]
     expect(encode(encoder, ['password', 'secret']).toString('hex')).toBe(`${first}0870617373776f726406736563726574`)
@@ -78,7 +78,7 @@ describe('RFC 7541 C.1 and C.2', () => {
   })
 })
 
-describe('what cannot be decoded', () => {
+describe('invalid blocks', () => {
   it.each([
     ['5.1 an integer without an end', '1fffffffffffffffffff'],
     ['5.1 an integer that would overflow', 'ffffffffff7f'],
@@ -95,7 +95,7 @@ describe('what cannot be decoded', () => {
     ['6.2 a name behind both tables', '7f0001'],
     ['4.2 a table size update behind a field', '8220'],
     ['4.2 a table size above the limit', '3fe23f'],
-  ])('%s', (_, text) => {
+  ])('are refused: %s', (_, text) => {
     expect(() => decoder().decode(text)).toThrow(HpackError)
   })
 
@@ -106,7 +106,7 @@ describe('what cannot be decoded', () => {
 })
 
 describe('dynamic table', () => {
-  it('4.4 an entry larger than the table empties it, and is no error', () => {
+  it('4.4 is emptied, without an error, by an entry larger than itself', () => {
     const { hpack, decode } = decoder({ maxTableBytes: 64 })
     decode('4001610162')
     expect(hpack.table.count).toBe(1)
@@ -114,7 +114,7 @@ describe('dynamic table', () => {
     expect(hpack.table.count).toBe(0)
   })
 
-  it('4.3 shrinks with an update, and the oldest leave first', () => {
+  it('4.3 shrinks on a size update, evicting the oldest entries first', () => {
     const { hpack, decode } = decoder()
     decode('40016101624001630164')
     expect(hpack.table.size).toBe(68)
@@ -135,29 +135,29 @@ describe('dynamic table', () => {
 })
 
 describe('limits', () => {
-  it('a list above the limit is null, but its effect on the table stays', () => {
+  it('decodes an oversized list as null, but still updates the table', () => {
     const { hpack, decode } = decoder({ maxListBytes: 100 })
     expect(decode(`4001610162${'be'.repeat(5)}`)).toBeNull()
     expect(hpack.table.count).toBe(1)
     expect(decode('be')).toEqual(['a', 'b'])
   })
 
-  it('a bomb of references costs neither memory nor a crash', () => {
+  it('decodes an HPACK bomb as null', () => {
     const value = '63'.repeat(100)
     const { decode } = decoder({ maxListBytes: 16_384 })
     expect(decode(`40016164${value}${'be'.repeat(60_000)}`)).toBeNull()
   })
 })
 
-describe('memory of blocks', () => {
-  it('a block that only refers is interpreted once', () => {
+describe('the block cache', () => {
+  it('interprets a repeated block of indexed fields once', () => {
     const { decode, interpreted } = decoder()
     decode('828684')
     expect(decode('828684')).toEqual([':method', 'GET', ':scheme', 'http', ':path', '/'])
     expect(interpreted()).toBe(1)
   })
 
-  it('a block that changes the table is done again each time', () => {
+  it('does not cache a block that changes the table', () => {
     const { hpack, decode } = decoder()
     for (let turn = 1; turn <= 3; turn++) {
       decode('4001610162')
@@ -165,7 +165,7 @@ describe('memory of blocks', () => {
     }
   })
 
-  it('a reference means something else after the table has changed', () => {
+  it('is invalidated when the dynamic table changes', () => {
     const { decode } = decoder()
     decode('4001610162')
     expect(decode('be')).toEqual(['a', 'b'])
@@ -177,13 +177,13 @@ describe('memory of blocks', () => {
     expect(() => decode('be')).toThrow(HpackError)
   })
 
-  it('the encoder does the same for constant lists', () => {
+  it("keeps the encoder's constant lists correct as the table changes", () => {
     const encoder = new HpackEncoder()
     const { hpack } = decoder()
     const out = new ByteOutput()
     const constant = [':status', '200', 'content-type', 'application/grpc']
     const send = (turn: number, fields: FlatFields, how: 'encode' | 'encodeConstant'): FlatFields | null => {
-      // The memory is used again, as a connection does: what is kept must be a copy.
+      // Reuse the buffer as a connection does, which checks that the cache holds a copy.
       out.rewind()
       if (turn % 2 === 0) out.byte(0)
       const start = out.length
@@ -204,7 +204,7 @@ describe('properties', () => {
   const fields = fc.array(fc.tuple(name, fc.oneof(fc.constantFrom('', '/', 'x'), text)), { maxLength: 12 }).map((pairs) => pairs.flat())
   const block = fc.record({ fields, table: fc.option(fc.integer({ min: 0, max: 5000 }), { nil: undefined, freq: 5 }) })
 
-  it('what is encoded is decoded, whatever happens to the tables', () => {
+  it('round-trips any fields across table size changes', () => {
     const indexings: readonly Indexing[] = ['incremental', 'none', 'never']
     const choose = (field: string): Indexing => indexings[createHash('md5').update(field, 'latin1').digest().readUInt8() % 3] ?? 'none'
     fc.assert(
@@ -220,7 +220,7 @@ describe('properties', () => {
     )
   })
 
-  it('noise is decoded or refused, nothing else', () => {
+  it('decodes random bytes or throws HpackError', () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 80 }), { maxLength: 20 }), (blocks) => {
         const { hpack } = decoder({ maxListBytes: 500 })

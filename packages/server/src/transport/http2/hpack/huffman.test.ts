@@ -22,12 +22,12 @@ describe('Huffman code of RFC 7541', () => {
     ['custom-value', '25a849e95bb8e8b4bf'],
     ['Mon, 21 Oct 2013 20:13:21 GMT', 'd07abe941054d444a8200595040b8166e082a62d1bff'],
     ['', ''],
-  ])('appendix C: %s', (text, hex) => {
+  ])('matches appendix C for %s', (text, hex) => {
     expect(encoded(text).toString('hex')).toBe(hex)
     expect(decoded(Buffer.from(hex, 'hex'))).toBe(text)
   })
 
-  it('every byte alone and in pairs', () => {
+  it('round-trips pairs that start with every byte value', () => {
     for (let first = 0; first < 256; first++) {
       for (let second = 0; second < 256; second += 15) {
         const text = String.fromCharCode(first, second)
@@ -36,7 +36,7 @@ describe('Huffman code of RFC 7541', () => {
     }
   })
 
-  it('any bytes, with the length foretold', () => {
+  it('round-trips any bytes, and predicts their encoded length', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         const text = Buffer.from(bytes).toString('latin1')
@@ -47,7 +47,7 @@ describe('Huffman code of RFC 7541', () => {
     )
   })
 
-  it('noise is decoded to what encodes to the same bytes, or refused', () => {
+  it('decodes random bytes reversibly or throws HpackError', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {

@@ -1,11 +1,11 @@
 /**
- * Huffman code of RFC 7541 appendix B. The code is canonical, so the lengths alone say everything. Decoding goes through a table by half
- * bytes: a state is an inner node of the code tree, and no code is shorter than five bits, so half a byte ends at most one symbol.
+ * The Huffman code of RFC 7541 appendix B. It is canonical, so the code lengths define it. The decoder is a table indexed by state and
+ * nibble, where a state is an inner node of the code tree. No code is shorter than five bits, so a nibble completes at most one symbol.
  */
 import type { ByteOutput } from '../byte-output.js'
 import { HpackError } from './hpack-error.js'
 
-/** Bits of the code of each symbol; the last one is EOS. */
+/** The code length of each symbol in bits. The last symbol is EOS. */
 // biome-ignore format: a table
 const LENGTHS: readonly number[] = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 28, 6, 10, 10, 12,
@@ -21,15 +21,12 @@ const EOS = 256
 const codes = new Uint32Array(LENGTHS.length)
 const lengths = Uint8Array.from(LENGTHS)
 
-/**
- * Of one step: bits 0-7 the symbol, then whether there is one, whether the text may end here, whether the code is wrong, and the next state
- * above.
- */
+/** The layout of a step: bits 0-7 hold the symbol, the next three are these flags, and the remaining bits hold the next state. */
 const EMITS = 1 << 8
 const MAY_END = 1 << 9
 const WRONG = 1 << 10
 const STATE_SHIFT = 11
-/** state * 16 + half byte -> step. */
+/** The step for each `state * 16 + nibble`. */
 const steps = buildSteps(buildTree())
 
 function buildTree(): Int32Array[] {
@@ -76,7 +73,7 @@ function buildSteps(tree: readonly Int32Array[]): Uint32Array {
   return table
 }
 
-/** Inner nodes that up to seven one-bits lead to: the padding is the beginning of EOS, and shorter than a byte (RFC 7541 5.2). */
+/** Returns the nodes at which a string may end. Padding is a prefix of EOS, up to seven one-bits (RFC 7541 5.2). */
 function nodesOfPadding(tree: readonly Int32Array[]): ReadonlySet<number> {
   const nodes = new Set<number>([0])
   let node = 0
@@ -88,8 +85,8 @@ function nodesOfPadding(tree: readonly Int32Array[]): ReadonlySet<number> {
 }
 
 /**
- * Decodes `bytes[start, end)` into `target` from 0 and returns how many bytes came out. `target` needs room for 8/5 of the input.
- * Throws HpackError: EOS inside, or padding that is no beginning of EOS or a byte or longer.
+ * Decodes `bytes[start, end)` to the start of `target`, which needs 8/5 of the input's size, and returns the decoded length. Throws
+ * HpackError for an embedded EOS or invalid padding.
  */
 export function huffmanDecode(bytes: Uint8Array, start: number, end: number, target: Uint8Array): number {
   let length = 0
@@ -110,7 +107,7 @@ export function huffmanDecode(bytes: Uint8Array, start: number, end: number, tar
   return length
 }
 
-/** Bytes that `text` (characters up to 255) takes in Huffman code. */
+/** Returns the Huffman-coded size of a Latin-1 text in bytes. */
 export function huffmanLength(text: string): number {
   let bits = 0
   for (let at = 0; at < text.length; at++) bits += lengths[text.charCodeAt(at) & 0xff] as number
@@ -124,7 +121,7 @@ export function huffmanEncode(text: string, out: ByteOutput): void {
     const symbol = text.charCodeAt(at) & 0xff
     let code = codes[symbol] as number
     let length = lengths[symbol] as number
-    // At most 7 bits are held: more than 24 at once would not fit into 32.
+    // Up to 7 bits are pending, so a code above 24 bits is split to fit into 32.
     if (length > 24) {
       const upper = length - 24
       held = (held << upper) | (code >>> 24)

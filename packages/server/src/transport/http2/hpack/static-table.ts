@@ -10,10 +10,10 @@ const FIELDS =
 
 const parts = FIELDS.split('|')
 
-/** Number of entries: the dynamic table begins behind it. */
+/** The number of static entries. Dynamic table indices follow them. */
 export const STATIC_ENTRIES = 61
 
-/** By index; the entry 0 does not exist. */
+/** Indexed from 1. */
 export const STATIC_NAMES: readonly string[] = ['', ...parts.filter((_, at) => at % 2 === 0)]
 export const STATIC_VALUES: readonly string[] = ['', ...parts.filter((_, at) => at % 2 === 1)]
 
@@ -26,8 +26,8 @@ for (let index = 1; index <= STATIC_ENTRIES; index++) {
   if (value !== '') byField.set(`${name}\0${value}`, index)
 }
 
-/** First index with this name; 0 when there is none. */
+/** Returns the first index with this name, or 0. */
 export const staticNameIndex = (name: string): number => byName.get(name) ?? 0
 
-/** Index with this name and value; 0 when there is none. */
+/** Returns the index with this name and value, or 0. */
 export const staticFieldIndex = (name: string, value: string): number => byField.get(`${name}\0${value}`) ?? 0
