@@ -48,11 +48,15 @@ const UNKNOWN_HINT = 'The write may have been applied, or may still be. Read the
 const endOf = (error: BalsaError): BalsaError =>
   error.code === 'STOPPED' && error.cause instanceof BalsaError && error.cause.family === 'fatal' ? error.cause : error
 
+let lastId = 0
+
 /**
  * One request from its first attempt to its only outcome. The rule behind every rejection: `undecided` counts the attempts that were made
  * and not refused for certain. A refusal is reported only when it is 0, because any of those attempts may have taken effect, or may yet.
  */
 export class Call {
+  /** Its key in a CallMap. Nothing else may depend on it, because all stores share the counter. */
+  readonly id: number = ++lastId
   readonly #environment: CallEnvironment
   readonly #owner: CallOwner
   /** The request changes something when it is repeated: its outcome can be unknown. */

@@ -31,7 +31,8 @@ export class ClientSession {
 
   /** Nobody will ask for this one again, whatever came of it. */
   answered(sequence: number): void {
-    this.#answered.add(sequence)
+    if (sequence === this.#firstUnanswered) this.#firstUnanswered += 1
+    else this.#answered.add(sequence)
     while (this.#answered.delete(this.#firstUnanswered)) this.#firstUnanswered += 1
   }
 }

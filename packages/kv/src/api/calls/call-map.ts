@@ -1,0 +1,64 @@
+import { NumberMap } from '@balsa/raft'
+
+interface Node<Key, Value> {
+  readonly key: Key
+  readonly value: Value
+  previous: Node<Key, Value> | null
+  next: Node<Key, Value> | null
+}
+
+/**
+ * A map from calls to values, in insertion order. A Map that every call passes through makes V8 promote the calls and their buffers to the
+ * old generation (see NumberMap). Here a removed entry points to nothing.
+ */
+export class CallMap<Key extends { readonly id: number }, Value> {
+  readonly #nodes = new NumberMap<Node<Key, Value>>()
+  #first: Node<Key, Value> | null = null
+  #last: Node<Key, Value> | null = null
+
+  get size(): number {
+    return this.#nodes.size
+  }
+
+  /** The oldest entry. */
+  get first(): { readonly key: Key; readonly value: Value } | null {
+    return this.#first
+  }
+
+  get(key: Key): Value | undefined {
+    return this.#nodes.get(key.id)?.value
+  }
+
+  /** The entry that follows that of `key`, which must be present. */
+  after(key: Key): { readonly key: Key; readonly value: Value } | null {
+    return this.#nodes.get(key.id)?.next ?? null
+  }
+
+  /** Appends an entry for a key that is not present. */
+  add(key: Key, value: Value): void {
+    const node: Node<Key, Value> = { key, value, previous: this.#last, next: null }
+    if (this.#last === null) this.#first = node
+    else this.#last.next = node
+    this.#last = node
+    this.#nodes.set(key.id, node)
+  }
+
+  /** Returns the value that was removed. */
+  remove(key: Key): Value | undefined {
+    const node = this.#nodes.get(key.id)
+    if (node === undefined) return undefined
+    this.#nodes.delete(key.id)
+    if (node.previous === null) this.#first = node.next
+    else node.previous.next = node.next
+    if (node.next === null) this.#last = node.previous
+    else node.next.previous = node.previous
+    node.previous = node.next = null
+    return node.value
+  }
+
+  keys(): Key[] {
+    const keys: Key[] = []
+    for (let node = this.#first; node !== null; node = node.next) keys.push(node.key)
+    return keys
+  }
+}
