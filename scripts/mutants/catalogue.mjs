@@ -9,6 +9,7 @@ import { durability } from './catalogue/durability.mjs'
 import { elections } from './catalogue/elections.mjs'
 import { engine } from './catalogue/engine.mjs'
 import { host } from './catalogue/host.mjs'
+import { jobs } from './catalogue/jobs.mjs'
 import { lifecycle } from './catalogue/lifecycle.mjs'
 import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
@@ -55,6 +56,7 @@ export const catalogue = [
   ...service,
   ...applications,
   ...deploys,
+  ...jobs,
   ...host,
 ]
 

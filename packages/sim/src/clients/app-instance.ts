@@ -1,6 +1,6 @@
 import { Client } from '@balsa/client'
 import type { JobPorts } from '@balsa/kv/internal'
-import { type Clock, crc32 } from '@balsa/raft'
+import { type Clock, type Connection, crc32, type Dialer } from '@balsa/raft'
 import type { SimStreams } from '../network/sim-streams.js'
 import { MemberClock } from '../world/member-clock.js'
 import type { EventOwner, ScheduledEvent } from '../world/scheduler.js'
@@ -24,6 +24,7 @@ export class AppInstance implements EventOwner {
   readonly store: Client
   readonly #world: World
   readonly #clock: Clock
+  readonly #connections: Connection[] = []
   #held: ScheduledEvent[] = []
 
   constructor(world: World, streams: SimStreams, { number, wallStartMs, jobs }: AppInstanceOptions) {
@@ -36,8 +37,16 @@ export class AppInstance implements EventOwner {
       setTimer: (delayMs, callback) => own.setTimer(delayMs, callback),
       defer: (callback) => own.defer(callback),
     }
+    const network = streams.dialer(number, this)
+    const dialer: Dialer = {
+      dial: (endpoint, handlers) => {
+        const connection = network.dial(endpoint, handlers)
+        this.#connections.push(connection)
+        return connection
+      },
+    }
     const endpoints = random.shuffle(world.members.map(({ id }) => `m${id}:client`))
-    this.store = Client.open({ endpoints, dialer: streams.dialer(number, this), clock: this.#clock, random, crc32, jobs, deadlineMs: 3000 })
+    this.store = Client.open({ endpoints, dialer, clock: this.#clock, random, crc32, jobs, deadlineMs: 3000 })
   }
 
   hold(event: ScheduledEvent): void {
@@ -56,6 +65,7 @@ export class AppInstance implements EventOwner {
 
   kill(): void {
     this.alive = false
+    for (const connection of this.#connections) connection.close()
   }
 
   freeze(ms: number): void {

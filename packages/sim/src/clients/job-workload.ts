@@ -190,7 +190,7 @@ export class JobWorkload {
     const random = this.#random
     while (this.#isRunning && this.#instances.includes(instance)) {
       const kind = random.pick(['alone', 'own', 'shared'])
-      const group = kind === 'alone' ? undefined : kind === 'own' ? ownGroup : `shared${random.int(2)}`
+      const group = kind === 'alone' ? undefined : kind === 'own' ? ownGroup : `shared${random.int(4)}`
       const payloads = Array.from({ length: 1 + random.int(2) }, () => this.#payload(group, kind === 'shared'))
       const note = ({ n }: Payload, adding: Promise<unknown>): void => {
         const added = this.#added.get(n) as Added
@@ -217,7 +217,7 @@ export class JobWorkload {
     const n = this.#added.size
     const commits = group !== undefined || this.#random.bool()
     this.#added.set(n, { group, commits, isWitnessed, outcome: 'unknown' })
-    if (!isWitnessed || !this.#random.bool(0.2)) return { n, commits }
+    if (!isWitnessed || !this.#random.bool(0.4)) return { n, commits }
     this.#added.set(n + 1, { group, commits, isWitnessed, outcome: 'unknown' })
     return { n, commits, next: n + 1 }
   }

@@ -5,6 +5,7 @@ const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'replicat
 /** These profiles end with a repair drill or run an exclusive workload. Both need a fixed membership, one version and intact disks. */
 export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
   const { profile, seed } = drawn
+  if (profile === 'jobs') return withJobs(drawn)
   if (!FOCUSED.includes(profile) || drawn.service === undefined) return drawn
   const { storeThinkMs: _store, ...usual } = drawn
   const plan: Plan = {
@@ -48,4 +49,16 @@ export function recreated(plan: Plan, noFaults: FaultRates): Plan {
   const core = { ...plan.core, maxPendingReads: Math.max(100, plan.core.maxPendingReads ?? 0) }
   const limits = { ...plan.limits, maxPendingReads: Math.max(50, plan.limits.maxPendingReads) }
   return { ...plan, core, limits, chaosMs: 3000, rates: { ...noFaults, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
+}
+
+/** Keeps the drawn faults. Workers renew short leases, so the cluster must be quick, and their batches need the default limits. */
+function withJobs({ storeThinkMs: _store, ...plan }: Plan): Plan {
+  return {
+    ...plan,
+    chaosMs: 12_000,
+    core: { heartbeatIntervalMs: 30, electionTimeoutMs: 150 },
+    limits: { maxPendingProposals: 10_000, maxPendingReads: 10_000, maxCommandBytes: 1024 * 1024 },
+    workload: { ...plan.workload, clients: 1, parallel: 1, thinkMs: 500 },
+    ...(plan.service === undefined ? {} : { service: { ...plan.service, access: false } }),
+  }
 }

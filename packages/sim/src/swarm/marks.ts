@@ -24,6 +24,8 @@ const INPUTS = Object.keys({
 
 /** Rare states and moments that a batch of seeds should reach: the reachable part of the list that the simulator is specified by. */
 const STATES: readonly string[] = [
+  'job commit fenced',
+  'job instance killed',
   'file in use removed',
   'file in use replaced',
   'file in use cut',

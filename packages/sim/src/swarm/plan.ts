@@ -32,6 +32,7 @@ export const PROFILES = [
   'recreated',
   'growth',
   'touched',
+  'jobs',
   'calm',
   'drills',
   'load',
@@ -202,6 +203,7 @@ const ALWAYS: Readonly<Partial<Record<Profile, readonly FaultName[]>>> = {
   sessions: ['clientCut', 'maroon', 'transfer', 'crash', 'takeSnapshot'],
   lone: ['crash', 'slowDisk', 'takeSnapshot'],
   store: ['partition', 'crash', 'pause', 'transfer', 'clientCut', 'takeSnapshot'],
+  jobs: ['partition', 'crash', 'pause', 'transfer', 'clientCut'],
   upgrade: ['partition', 'transfer', 'takeSnapshot'],
 }
 
@@ -236,7 +238,7 @@ const GATHER_TURNS = 4
 const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profile>(SHARES[profile] ?? 0).fill(profile))
 
 /** Each takes about one seed in twenty instead of a share, so that other seeds stay what they were. Re-creations are too rare to yield. */
-const BY_REMAINDER: Readonly<Record<number, Profile>> = { 13: 'growth', 18: 'touched' }
+const BY_REMAINDER: Readonly<Record<number, Profile>> = { 3: 'jobs', 13: 'growth', 18: 'touched' }
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
   const random = new SeededRandom(seed)

@@ -6,6 +6,7 @@ import { AccessWorkload } from '../clients/access-workload.js'
 import { DirectClient } from '../clients/direct-client.js'
 import { CallLoops } from '../clients/call-loops.js'
 import type { ExclusiveWorkload } from '../clients/exclusive-workload.js'
+import { JobWorkload } from '../clients/job-workload.js'
 import { LastingKeys } from '../clients/lasting-keys.js'
 import { ModelWorkload } from '../clients/model-workload.js'
 import { SessionWorkload } from '../clients/session-workload.js'
@@ -244,6 +245,7 @@ class Run {
       activities.push(new StoreWorkload(world, world.random.fork(), clients, plan.maxDrift, plan.storeThinkMs))
       if (plan.profile === 'store' || plan.seed % 2 === 0) activities.push(new EtcdWatcher(world, members))
     }
+    if (plan.profile === 'jobs') activities.push(new JobWorkload(world, this.streams, plan.seed))
     if (drawSurroundings(plan).hasWrongClocks) activities.push(new LastingKeys(world, workload.openClient(141, Infinity)))
     return activities
   }

@@ -22,7 +22,7 @@ export interface ServicePlan {
 /** Profiles that tune their own workload to reach one kind of situation. */
 const TUNED: readonly Profile[] = ['churn', 'deposed', 'leases', 'lone', 'late', 'repair']
 /** Their clients live for the whole run and know only the initial members, so these must stay. */
-const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade']
+const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade', 'jobs']
 /** Register calls per run, roughly. Beyond this a run mostly repeats the fault-free path, and another seed is worth more. */
 const MAX_CALLS = 600
 

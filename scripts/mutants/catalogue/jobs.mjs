@@ -1,0 +1,78 @@
+// @ts-check
+/** Bugs in job queues and schedules. */
+
+const swarm = ['jobs']
+const SCENARIOS = ['packages/balsa/src/jobs/scenarios.test.ts']
+const COST = ['packages/balsa/src/jobs/cost.test.ts']
+
+/** @type {readonly import('../catalogue.mjs').Mutant[]} */
+export const jobs = [
+  {
+    key: 'J1',
+    title: "a commit that adds to its own group drops the group's token",
+    patches: [['kv/api/jobs/run', '...this.#ending(job, mode)]', "...this.#ending(job, 'close')]"]],
+    swarm,
+  },
+  {
+    key: 'J2',
+    title: 'a job commits without checking its claim',
+    patches: [
+      ['kv/api/jobs/run', 'const compare = [layout.unchanged(held.path, held.revision), isStored(layout, job)]', 'const compare = []'],
+    ],
+    swarm,
+  },
+  {
+    key: 'J3',
+    title: "a group is ordered by its jobs' ids instead of their commits",
+    patches: [['kv/api/jobs/heads', 'a[0] - b[0] || ', '']],
+    swarm,
+  },
+  {
+    key: 'J4',
+    title: 'a worker runs a group although another token is the valid one',
+    patches: [['kv/api/jobs/heads', 'if (valid !== name)', 'if (false)']],
+    swarm,
+  },
+  {
+    key: 'J5',
+    title: 'an instance enqueues a tick although another has done so',
+    patches: [['kv/api/jobs/schedule', "compare: [layout.unchanged('schedule', input.stateRevision)]", 'compare: []']],
+    swarm,
+  },
+  {
+    key: 'J6',
+    title: 'the fastest clock fires a tick',
+    patches: [['kv/api/jobs/ticks', '[count >> 1]', '[0]']],
+    swarm,
+  },
+  {
+    key: 'J7',
+    title: 'a claim relies on an outdated count of running jobs',
+    patches: [['kv/api/jobs/worker', 'when([isCounted], ', 'when([], ']],
+    swarm,
+  },
+  {
+    key: 'J8',
+    title: 'a worker forgets a claim whose outcome was unknown',
+    patches: [['kv/api/jobs/worker', 'this.#recover(view, true)', 'this.#recover(view, false)']],
+    swarm,
+  },
+  {
+    key: 'J9',
+    title: 'a handler is not told that its worker has lost its lease',
+    patches: [['kv/api/jobs/presence', 'this.#options.onLost?.(reason)', '']],
+    swarm,
+  },
+  {
+    key: 'J10',
+    title: 'a job that may have crashed a process runs beside others',
+    patches: [['kv/api/jobs/picker', '(token.crashes ?? 0) > 0', 'false']],
+    tests: SCENARIOS,
+  },
+  {
+    key: 'J11',
+    title: 'a worker scans a group for each of its jobs',
+    patches: [['kv/api/jobs/run', 'if (job.isLast)', 'if (true)']],
+    tests: COST,
+  },
+]
