@@ -5,7 +5,7 @@
  *   --only A1,B7        these mutants, with their variants
  *   --checks            one mutant for each check of the simulator
  *   --stale             mutants without a recorded catch: new, changed or surviving ones
- *   --quick             a few that are caught within a few seeds; records nothing (part of npm test)
+ *   --quick             a few that are caught within a few seeds; records nothing (part of test:full)
  *   --first-twenty      the twenty most important Raft bugs
  *   --seeds N           at most N simulator runs per mutant (default 200, or the mutant's own budget)
  *   --seconds N         at most N CPU seconds of simulation per mutant (default 200)
@@ -13,20 +13,20 @@
  *   --again             ignores cached results of this build
  *   --json FILE         writes the results to FILE
  *   --no-tests          uses the simulator only
- *   --no-table          leaves docs/mutants.md and results.json unchanged
+ *   --no-table          leaves results.json unchanged
+ *   --table             prints the recorded results as Markdown
  *   --no-build          uses the last build
  *   --list              lists the mutants and their results on this build
  *   --replay A1 --profile P --seed N   shows one run of a mutant
  *   --help              prints this text
  *
  * Results are cached per build in node_modules/.cache/balsa-mutants, so an interrupted run resumes. They are merged into
- * scripts/mutants/results.json and docs/mutants.md. The exit code is 1 if a mutant survives.
+ * scripts/mutants/results.json. The exit code is 1 if a mutant survives.
  */
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { fileURLToPath } from 'node:url'
 import { catalogue, entryOf, FIRST_TWENTY, mutantOf, patchedFiles } from './mutants/catalogue.mjs'
-import { buildHash, isRecorded, Ledger, updateRecord } from './mutants/ledger.mjs'
+import { buildHash, isRecorded, Ledger, readRecord, updateRecord } from './mutants/ledger.mjs'
 import { SeedRunner } from './mutants/processes.mjs'
 import { Progress } from './mutants/progress.mjs'
 import { checkProvedBy } from './mutants/proofs.mjs'
@@ -52,6 +52,7 @@ const values = readFlags(import.meta.url, {
   checks: { type: 'boolean', default: false },
   stale: { type: 'boolean', default: false },
   quick: { type: 'boolean', default: false },
+  table: { type: 'boolean', default: false },
   list: { type: 'boolean', default: false },
   replay: { type: 'string' },
   profile: { type: 'string', default: 'default' },
@@ -61,8 +62,9 @@ const values = readFlags(import.meta.url, {
 /** One of each kind, found within a few runs. */
 const QUICK = 'A2 B2b B13 C8 D2 E1 F14 G3 I7 L11 S5 S6 S11 S14'.split(' ')
 
-if (!values['no-build']) await build([tool('tsc'), '-b'])
-if (values.list) list()
+if (!values['no-build'] && !values.table) await build([tool('tsc'), '-b'])
+if (values.table) console.log(document(readRecord()))
+else if (values.list) list()
 else if (values.replay === undefined) await huntAll()
 else await replay(values.replay)
 
@@ -140,6 +142,5 @@ function conclude(fresh, ledger, failures) {
   for (const failure of failures) console.log(`the clean build fails as well, which proves nothing: ${failure}`)
   if (survivors.length > 0) process.exitCode = 1
   if (values.quick || values['no-table']) return
-  const record = updateRecord(ledger.build, ledger.results())
-  writeFileSync(fileURLToPath(new URL('../docs/mutants.md', import.meta.url)), document(record))
+  updateRecord(ledger.build, ledger.results())
 }

@@ -88,7 +88,7 @@ export class Ledger {
 }
 
 /**
- * What docs/mutants.md tells: the results of this build, and of the last build before it for mutants that have not been run on this one.
+ * Writes results.json: the results of this build, and the earlier result of each mutant that has not run on it.
  * @param {string} build @param {ReadonlyMap<string, Result>} results @returns {Map<string, Recorded>}
  */
 export function updateRecord(build, results) {

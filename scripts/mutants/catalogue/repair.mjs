@@ -65,7 +65,10 @@ export const repair = [
   {
     key: 'R11',
     title: 'a session of replicate() applies a retried command again',
-    patches: [['raft/sessions/session-table', 'session.applied.get(sequence) ?? ', '']],
+    patches: [
+      ['raft/sessions/session-table', 'session.applied.get(sequence) ?? ', ''],
+      ['raft/sessions/session-table', 'commands?.has(sequence) !== true', 'true'],
+    ],
     swarm: ['replicated'],
   },
   {
