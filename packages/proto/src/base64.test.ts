@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { fromBase64, toBase64 } from './base64.js'
 
 describe('base64', () => {
-  it('is what Node.js makes of the same bytes, and comes back in either alphabet, padded or not', () => {
+  it('encodes like Node.js, and decodes both alphabets with or without padding', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const theirs = Buffer.from(bytes)
@@ -13,7 +13,7 @@ describe('base64', () => {
     )
   })
 
-  it('reads a view of something larger as the view alone', () => {
+  it('encodes only the bytes of a subarray', () => {
     const whole = Uint8Array.from([1, 2, 3, 4, 5, 6])
     expect(toBase64(whole.subarray(1, 5))).toBe('AgMEBQ==')
   })

@@ -1,9 +1,9 @@
-/** Base64 (RFC 4648) without a host's help. */
+/** Base64 (RFC 4648) without Buffer or any other host API. */
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 const PADDING = 61
 const CODES = new Uint8Array(64)
-/** Also the alphabet for URLs. */
+/** Maps a character code to its value, in the standard and the URL-safe alphabet. */
 const DIGITS = new Uint8Array(128)
 for (let digit = 0; digit < 64; digit++) {
   CODES[digit] = ALPHABET.charCodeAt(digit)
@@ -31,7 +31,7 @@ export function toBase64(bytes: Uint8Array): string {
   return ascii.decode(text)
 }
 
-/** Of a text that is base64, with or without padding, in either alphabet. */
+/** Decodes valid base64 in either alphabet, with or without padding. It does not check its input. */
 export function fromBase64(text: string): Uint8Array {
   let end = text.length
   while (end > 0 && text.charCodeAt(end - 1) === PADDING) end--

@@ -1,4 +1,4 @@
-/** The generated codecs: answers worked out by hand, a foreign implementation, and bytes from people who mean no good. */
+/** Tests the generated codecs against fixed vectors, against protobufjs and with malformed input. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { allTypes, anyMessage, type ForeignRoot, foreignRoot, protobufjs, protobufjsDescriptors } from './foreign.test-support.js'
@@ -9,21 +9,21 @@ const hex = (data: Uint8Array): string => Buffer.from(data).toString('hex')
 const unhex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(' ', ''), 'hex'))
 const foreign: ForeignRoot = foreignRoot()
 
-describe('known answers', () => {
-  it('PutRequest', () => {
+describe('test vectors', () => {
+  it('encode and decode a PutRequest', () => {
     const put = { key: bytes('foo'), value: bytes('bar'), lease: 1n, prevKv: true, ignoreValue: false, ignoreLease: true }
     const wire = '0a 03 666f6f 12 03 626172 18 01 20 01 30 01'
     expect(hex(etcdserverpb.encodePutRequest(put))).toBe(wire.replaceAll(' ', ''))
     expect(etcdserverpb.decodePutRequest(unhex(wire))).toEqual(put)
   })
 
-  it('defaults are not written, and absent fields have them', () => {
+  it('omit default values, and decode absent fields as defaults', () => {
     expect(etcdserverpb.encodeRangeRequest({}).length).toBe(0)
     expect(etcdserverpb.encodeRangeRequest(etcdserverpb.newRangeRequest()).length).toBe(0)
     expect(etcdserverpb.decodeRangeRequest(new Uint8Array(0))).toEqual(etcdserverpb.newRangeRequest())
   })
 
-  it('ids use all 64 bits, with and without sign', () => {
+  it('use all 64 bits of signed and unsigned IDs', () => {
     const header = { clusterId: 0xffff_ffff_ffff_ffffn, memberId: 1n << 63n, revision: 0, raftTerm: 2 }
     const wire = '08 ffffffffffffffffff01 10 80808080808080808001 20 02'
     expect(hex(etcdserverpb.encodeResponseHeader(header))).toBe(wire.replaceAll(' ', ''))
@@ -32,7 +32,7 @@ describe('known answers', () => {
     expect(lease.ID).toBe(-1n)
   })
 
-  it('a comparison with its far field 64 and a oneof that holds zero', () => {
+  it('encode a Compare with field number 64 and a oneof that holds zero', () => {
     const compare = {
       result: etcdserverpb.Compare_CompareResult.GREATER,
       target: etcdserverpb.Compare_CompareTarget.CREATE,
@@ -45,7 +45,7 @@ describe('known answers', () => {
     expect(etcdserverpb.decodeCompare(unhex(wire))).toEqual(compare)
   })
 
-  it('transactions in transactions', () => {
+  it('encode nested transactions', () => {
     const inner = { compare: [], success: [{ request: { case: 'requestPut', value: { key: bytes('k') } } as const }], failure: [] }
     const wire = '12 09 22 07 12 05 12 03 0a 01 6b'
     const outer = { success: [{ request: { case: 'requestTxn', value: inner } as const }] }
@@ -58,7 +58,7 @@ describe('known answers', () => {
     })
   })
 
-  it('repeated numbers are written packed and read either way', () => {
+  it('write repeated numbers packed, and read them packed or unpacked', () => {
     const wire = '2a 02 00 01'
     expect(hex(etcdserverpb.encodeWatchCreateRequest({ filters: [0, 1] }))).toBe(wire.replaceAll(' ', ''))
     for (const form of [wire, '28 00 28 01', '2a 01 00 28 01', '28 00 2a 01 01']) {
@@ -67,19 +67,19 @@ describe('known answers', () => {
     expect(reflectionv1.decodeExtensionNumberResponse(unhex('12 0a ffffffffffffffffff01')).extensionNumber).toEqual([-1])
   })
 
-  it('optional fields tell absent from zero', () => {
+  it('distinguish an absent optional field from zero', () => {
     expect(balsav1.decodeStatusResponse(new Uint8Array(0)).leaderId).toBeNull()
     expect(hex(balsav1.encodeStatusResponse({ leaderId: 0n }))).toBe('2800')
     expect(balsav1.decodeStatusResponse(unhex('2800')).leaderId).toBe(0n)
   })
 
-  it('enums keep values that are not known here', () => {
+  it('preserve unknown enum values', () => {
     expect(mvccpb.decodeEvent(unhex('08 63')).type).toBe(99)
     expect(hex(mvccpb.encodeEvent({ type: 99 }))).toBe('0863')
     expect(mvccpb.decodeEvent(unhex('08 ffffffffffffffffff01')).type).toBe(-1)
   })
 
-  it('bounds of requests beyond 53 bits mean the largest number; elsewhere they are refused', () => {
+  it("clamp a request's limit above 53 bits, and refuse such a number elsewhere", () => {
     expect(etcdserverpb.decodeRangeRequest(unhex('18 ffffffffffffffff7f')).limit).toBe(Number.MAX_SAFE_INTEGER)
     expect(() => mvccpb.decodeKeyValue(unhex('10 ffffffffffffffff7f'))).toThrow(
       expect.objectContaining({ code: 'MALFORMED', message: 'mvccpb.KeyValue: field 2 at byte 10: a number of more than 53 bits' }),
@@ -87,19 +87,19 @@ describe('known answers', () => {
   })
 })
 
-describe('fields that come again', () => {
-  it('replace what was there', () => {
+describe('a field that occurs twice', () => {
+  it('keeps its last value', () => {
     expect(etcdserverpb.decodePutRequest(unhex('0a 01 61 0a 01 62')).key).toEqual(bytes('b'))
     expect(etcdserverpb.decodePutRequest(unhex('20 01 20 00')).prevKv).toBe(false)
   })
 
-  it('merge messages', () => {
+  it('is merged if it is a message', () => {
     expect(mvccpb.decodeEvent(unhex('12 03 0a 01 61 12 02 20 05')).kv).toMatchObject({ key: bytes('a'), version: 5 })
     const twice = etcdserverpb.decodeRequestOp(unhex('12 03 0a 01 61 12 03 12 01 62')).request
     expect(twice).toMatchObject({ case: 'requestPut', value: { key: bytes('a'), value: bytes('b') } })
   })
 
-  it('of a oneof leave the last', () => {
+  it('keeps the last case of a oneof', () => {
     expect(etcdserverpb.decodeRequestOp(unhex('12 03 0a 01 61 0a 03 0a 01 62')).request).toMatchObject({
       case: 'requestRange',
       value: { key: bytes('b') },
@@ -112,7 +112,7 @@ describe.each(allTypes.map((type) => ({ name: type.name, type })))('$name', ({ n
   const other = foreign.lookupType(name)
   const message = anyMessage(type)
 
-  it('comes back, from the wire and through another implementation', () => {
+  it('round-trips, and matches protobufjs', () => {
     fc.assert(
       fc.property(message, (value) => {
         const wire = type.encode(value)
@@ -123,7 +123,7 @@ describe.each(allTypes.map((type) => ({ name: type.name, type })))('$name', ({ n
     )
   })
 
-  it('damaged, is refused or is another message, and never anything else', () => {
+  it('either decodes or throws MALFORMED when its bytes are corrupted', () => {
     const edits = fc.array(fc.tuple(fc.nat(), fc.nat({ max: 255 })), { minLength: 1, maxLength: 4 })
     fc.assert(
       fc.property(message, edits, fc.nat(), (value, changes, cut) => {
@@ -142,8 +142,8 @@ describe.each(allTypes.map((type) => ({ name: type.name, type })))('$name', ({ n
   })
 })
 
-describe('hostile bytes', () => {
-  it('at random are refused or read', () => {
+describe('the decoder', () => {
+  it('either decodes random bytes or throws MALFORMED', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.constantFrom(...allTypes), (data, type) => {
         try {
@@ -156,20 +156,20 @@ describe('hostile bytes', () => {
     )
   })
 
-  it('do not nest without end', () => {
+  it('limits the nesting depth', () => {
     let wire: Uint8Array = new Uint8Array(0)
     const wrap = (tag: number, content: Uint8Array): Uint8Array => {
       const length = content.length < 128 ? [content.length] : [(content.length & 127) | 128, content.length >> 7]
       return Uint8Array.from([tag, ...length, ...content])
     }
-    // Two levels each: the operation and the transaction in it.
+    // Each iteration adds two levels: an operation and the transaction in it.
     for (let level = 0; level < MAX_DEPTH / 2 - 1; level++) wire = wrap(0x12, wrap(0x22, wire))
     expect(() => etcdserverpb.decodeTxnRequest(wire)).not.toThrow()
     wire = wrap(0x12, wrap(0x22, wire))
     expect(() => etcdserverpb.decodeTxnRequest(wire)).toThrow(expect.objectContaining({ code: 'MALFORMED' }))
   })
 
-  it('cost no more than their size', () => {
+  it('handles a field that is repeated 500,000 times', () => {
     const repeated = new Uint8Array(1_000_000)
     for (let at = 0; at < repeated.length; at += 2) repeated[at] = 0x0a
     expect(etcdserverpb.decodePutResponse(repeated).header).toEqual(etcdserverpb.newResponseHeader())
@@ -180,7 +180,7 @@ describe('hostile bytes', () => {
 describe('descriptors', () => {
   const files = FILE_DESCRIPTORS.map((file) => Buffer.from(file.base64, 'base64'))
 
-  it('make another implementation understand every message', () => {
+  it('let protobufjs round-trip every message', () => {
     const descriptors = protobufjsDescriptors()
     const set = descriptors.FileDescriptorSet.decode(Buffer.concat(files.flatMap((file) => [lengthDelimited(file.length), file])))
     const root = protobufjs().Root.fromDescriptor(set)
@@ -196,7 +196,7 @@ describe('descriptors', () => {
     }
   })
 
-  it('name their files, imports and symbols', () => {
+  it('list their files, imports and symbols', () => {
     const kv = FILE_DESCRIPTORS.find(({ name }) => name === 'etcdserverpb/kv.proto')
     expect(kv?.imports).toEqual(['etcdserverpb/header.proto', 'mvccpb/kv.proto'])
     expect(kv?.symbols).toEqual(expect.arrayContaining(['etcdserverpb.KV', 'etcdserverpb.KV.Range', 'etcdserverpb.RangeRequest.SortOrder']))
@@ -210,7 +210,7 @@ function lengthDelimited(length: number): Uint8Array {
   return Uint8Array.from([...prefix, rest])
 }
 
-it('services know their paths', () => {
+it("describes each method's gRPC path, streaming and gateway paths", () => {
   const { Range, RangeStream } = etcdserverpb.KVService.methods
   expect(Range).toMatchObject({ path: '/etcdserverpb.KV/Range', clientStreaming: false, serverStreaming: false, http: ['/v3/kv/range'] })
   expect(RangeStream).toMatchObject({ serverStreaming: true, http: [] })

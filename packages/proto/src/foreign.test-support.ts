@@ -1,4 +1,4 @@
-/** The same .proto files read by protobufjs, which comes with grpc-js, the foreign client of the tests; and messages at random. */
+/** Loads the .proto files with protobufjs (a dependency of grpc-js) as a reference implementation, and generates random messages. */
 import { readdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -81,7 +81,7 @@ function scalar(field: FieldType): fc.Arbitrary<unknown> {
   }
 }
 
-/** Complete messages, as decoding gives them. */
+/** Generates messages with every field set, as decoding returns them. */
 export function anyMessage(type: MessageType, depth = 0): fc.Arbitrary<object> {
   const value = (field: FieldType): fc.Arbitrary<unknown> =>
     field.message === undefined ? scalar(field) : anyMessage(field.message(), depth + 1)

@@ -1,11 +1,11 @@
 /**
- * Codecs of every message that `balsad` speaks over gRPC and its JSON gateway: etcd's v3 API, health, reflection, and balsa.v1. One
- * namespace for each package of the .proto files. For a message `Name` there are the interface `Name` (what decoding gives, complete),
- * `NameInit` (what encoding takes), `encodeName`, `decodeName`, `newName`, and `NameType` for code that handles any message; for a service
- * `Name` there is the table `NameService`.
+ * Codecs for every message that `balsad` serves over gRPC and its JSON gateway: etcd's v3 API, health, reflection and balsa.v1. Each
+ * protobuf package is a namespace. A message `Name` has the interfaces `Name` (decoded, with every field) and `NameInit` (the input for
+ * encoding), the functions `encodeName`, `decodeName` and `newName`, and `NameType` for generic code. A service `Name` has the method table
+ * `NameService`.
  *
- * Values: `bytes` is a Uint8Array, decoded as a view of the input; 64-bit numbers are `number` or `bigint` as the .proto file says; an
- * absent message or oneof is null; an enum is an open union of numbers, with a constant of its names.
+ * A `bytes` field is a Uint8Array, decoded as a view of the input. A 64-bit integer is a `number` or a `bigint`, as its .proto file
+ * specifies. An absent message or oneof is null. An enum is an open union of numbers, with a constant that names them.
  */
 export * as authpb from './generated/authpb.js'
 export * as balsav1 from './generated/balsa-v1.js'

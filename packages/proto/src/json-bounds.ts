@@ -1,13 +1,13 @@
 /**
- * Bounds what JSON.parse is given. Whoever can reach the port may send some MB of it, before any login, and a text of nothing but brackets
- * holds the event loop for a second or more.
+ * Limits the input of JSON.parse. An unauthenticated client can send several MB, and a text of only brackets would block the event loop for
+ * a second or more.
  */
 import { BalsaError } from '@balsa/raft'
 import { MAX_DEPTH } from './runtime/reader.js'
 
-/** A message is an object, at most in an array. */
+/** Each message level is one object, possibly inside an array. */
 const MAX_JSON_DEPTH = 2 * MAX_DEPTH
-/** The longest transactions have half as many. */
+/** Twice as many as the largest transaction needs. */
 export const MAX_JSON_VALUES = 20_000
 
 const QUOTE = 0x22
@@ -18,7 +18,7 @@ const CLOSE_ARRAY = 0x5d
 const OPEN_OBJECT = 0x7b
 const CLOSE_OBJECT = 0x7d
 
-/** Throws MALFORMED (refused). Whether it is JSON at all, the parser says. */
+/** Throws MALFORMED if the text is nested too deeply or has too many values. It does not check the syntax. */
 export function checkJsonBounds(text: string, maxValues: number = MAX_JSON_VALUES): void {
   let depth = 0
   let values = 1
@@ -43,7 +43,7 @@ export function checkJsonBounds(text: string, maxValues: number = MAX_JSON_VALUE
   }
 }
 
-/** Of its last quote. Values are long: this finds it without a look at each character. */
+/** Returns the index of the string's closing quote. Uses `indexOf`, because strings can be long. */
 function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {
     let before = end

@@ -7,8 +7,8 @@ const { PutRequestType, RangeRequestType, RangeResponseType, TxnRequestType, Lea
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const malformed = (message: RegExp): object => expect.objectContaining({ code: 'MALFORMED', message: expect.stringMatching(message) })
 
-describe('writes', () => {
-  it('what the gateway of etcd answers', () => {
+describe('JSON encoding', () => {
+  it("matches the output of etcd's gateway", () => {
     const response = {
       header: { clusterId: 14_841_639_068_965_178_418n, memberId: 10_276_657_743_932_975_437n, revision: 3, raftTerm: 2 },
       kvs: [{ ...mvccpb.newKeyValue(), key: bytes('foo'), createRevision: 2, modRevision: 3, version: 2, value: bytes('bar') }],
@@ -21,7 +21,7 @@ describe('writes', () => {
     )
   })
 
-  it('present but empty messages, names as in the .proto files, small numbers as numbers, enums by name', () => {
+  it('keeps empty messages, and writes .proto field names, 32-bit numbers as numbers and enums by name', () => {
     const put = { ...etcdserverpb.newPutResponse(), header: etcdserverpb.newResponseHeader() }
     expect(toJson(etcdserverpb.PutResponseType, put)).toEqual({ header: {} })
     const ttl = { ...etcdserverpb.newLeaseTimeToLiveResponse(), ID: 7n, TTL: -1, grantedTTL: 5, keys: [bytes('a'), bytes('')] }
@@ -31,18 +31,18 @@ describe('writes', () => {
     expect(toJson(mvccpb.EventType, { type: 9, kv: null, prevKv: null })).toEqual({ type: 9 })
   })
 
-  it('a oneof that holds zero, and an optional field that does', () => {
+  it('writes a zero in a oneof or an optional field', () => {
     const compare = { ...etcdserverpb.newCompare(), targetUnion: { case: 'version', value: 0 } as const }
     expect(toJson(etcdserverpb.CompareType, compare)).toEqual({ version: '0' })
     expect(toJson(balsav1.RoleEventType, { ...balsav1.newRoleEvent(), leaderId: 0n })).toEqual({ leader_id: '0' })
   })
 })
 
-describe('a long message', () => {
+describe('a large message', () => {
   const kvs = Array.from({ length: 1000 }, (_, at) => ({ ...mvccpb.newKeyValue(), key: bytes(`k${at}`), value: bytes('v'.repeat(100)) }))
   const whole = { ...etcdserverpb.newRangeResponse(), header: etcdserverpb.newResponseHeader(), kvs, count: 1000 }
 
-  it('comes in pieces, also when it is given in parts', () => {
+  it('is written in chunks, whether it is given whole or in parts', () => {
     const { header, count } = whole
     const parts = [{ header }, { kvs: kvs.slice(0, 600) }, { kvs: [] }, { kvs: kvs.slice(600) }, { count }]
     for (const given of [[whole], parts as unknown as (typeof whole)[]]) {
@@ -53,7 +53,7 @@ describe('a long message', () => {
     }
   })
 
-  it('comes in pieces when what is long stands deep in it', () => {
+  it('is written in chunks if its large list is deeply nested', () => {
     const responses = [{ response: { case: 'responseRange', value: whole } as const }]
     const txn = { ...etcdserverpb.newTxnResponse(), responses }
     const pieces = [...toJsonPieces(etcdserverpb.TxnResponseType, [txn])]
@@ -62,8 +62,8 @@ describe('a long message', () => {
   })
 })
 
-describe('reads', () => {
-  it('both kinds of names, and ignores what it does not know', () => {
+describe('JSON decoding', () => {
+  it('accepts snake_case and camelCase names, and ignores unknown fields', () => {
     const text = '{"key":"Zm9v","range_end":"AA==","sortOrder":"DESCEND","sort_target":4,"keysOnly":true,"what":{"ever":[1]},"limit":null}'
     const expected = {
       ...etcdserverpb.newRangeRequest(),
@@ -76,11 +76,11 @@ describe('reads', () => {
     expect(fromJsonText(RangeRequestType, text)).toEqual(expected)
   })
 
-  it.each(['', ' \n', '{}'])('an empty message from %j', (text) =>
+  it.each(['', ' \n', '{}'])('reads %j as an empty message', (text) =>
     expect(fromJsonText(RangeRequestType, text)).toEqual(etcdserverpb.newRangeRequest()),
   )
 
-  it('64-bit numbers as texts and as numbers, exactly', () => {
+  it('reads 64-bit integers exactly, from strings and from numbers', () => {
     const lease = (text: string): bigint => fromJsonText(PutRequestType, `{"lease": ${text}}`).lease
     expect(lease('"7587862094632321111"')).toBe(7587862094632321111n)
     expect(lease('7587862094632321111')).toBe(7587862094632321111n)
@@ -90,26 +90,26 @@ describe('reads', () => {
     expect(fromJsonText(LeaseGrantRequestType, '{"TTL":9223372036854775807, "ID":"1"}').TTL).toBe(Number.MAX_SAFE_INTEGER)
   })
 
-  it('long numbers without touching texts that look like them', () => {
+  it('reads long numbers without changing digits inside strings', () => {
     const text = '{"name":"7587862094632321111\\\\\\" 7587862094632321112","member":{"ID":7587862094632321113},"x":0.12345678901234567890}'
     expect(fromJsonText(etcdserverpb.AuthenticateRequestType, text).name).toBe('7587862094632321111\\" 7587862094632321112')
     expect(fromJsonText(etcdserverpb.MemberAddResponseType, text).member?.ID).toBe(7587862094632321113n)
   })
 
-  it('base64 with and without padding, of both alphabets', () => {
+  it('accepts base64 in both alphabets, with and without padding', () => {
     for (const text of ['+/+/8A==', '+/+/8A', '-_-_8A==', '-_-_8A']) {
       expect(fromJson(PutRequestType, { key: text }).key).toEqual(Uint8Array.of(0xfb, 0xff, 0xbf, 0xf0))
     }
     expect(fromJson(PutRequestType, { key: '' }).key.length).toBe(0)
   })
 
-  it('base64 in lines, as many encoders write it', () => {
+  it('accepts base64 with line breaks', () => {
     for (const text of ['Zm9vYmFy\n', 'Zm9v\nYmFy\n', 'Zm\r\n9vYmFy'])
       expect(fromJson(PutRequestType, { key: text }).key).toEqual(bytes('foobar'))
     expect(fromJson(PutRequestType, { key: 'Zg==\n' }).key).toEqual(bytes('f'))
   })
 
-  it('transactions', () => {
+  it('reads transactions', () => {
     const json = {
       compare: [{ target: 'MOD', key: 'Zm9v', mod_revision: '5', result: 'EQUAL' }],
       success: [{ requestPut: { key: 'Zm9v', value: 'YmFy' } }],
@@ -122,7 +122,7 @@ describe('reads', () => {
   })
 })
 
-describe('refuses', () => {
+describe('JSON decoding', () => {
   it.each([
     ['no JSON', '{"key":', /^not JSON/],
     ['an array', '[]', /RangeRequest: not an object/],
@@ -139,9 +139,9 @@ describe('refuses', () => {
     ['words for numbers', '{"limit":"many"}', /not a whole number/],
     ['too many digits', `{"limit":"${'9'.repeat(50)}"}`, /not a whole number/],
     ['more than 64 bits', '{"limit":"9223372036854775808"}', /does not fit into int64/],
-  ])('%s', (_name, text, message) => expect(() => fromJsonText(RangeRequestType, text)).toThrow(malformed(message)))
+  ])('refuses %s', (_name, text, message) => expect(() => fromJsonText(RangeRequestType, text)).toThrow(malformed(message)))
 
-  it('two members of a oneof, lists that are none, numbers beyond 53 bits where they mean something', () => {
+  it('refuses two cases of a oneof, wrong types, unsafe integers and lone surrogates', () => {
     expect(() => fromJson(etcdserverpb.CompareType, { version: 1, mod_revision: 2 })).toThrow(malformed(/targetUnion is given twice/))
     expect(() => fromJson(TxnRequestType, { compare: {} })).toThrow(malformed(/TxnRequest\.compare: not an array/))
     expect(() => fromJson(TxnRequestType, { compare: [1] })).toThrow(malformed(/TxnRequest\.compare\[0\]: not an object/))
@@ -150,7 +150,7 @@ describe('refuses', () => {
     expect(() => fromJsonText(etcdserverpb.AuthenticateRequestType, '{"name":"\\ud800"}')).toThrow(malformed(/name: not a text/))
   })
 
-  it('nesting without end', () => {
+  it('refuses excessive nesting', () => {
     const nested = (levels: number): string => `${'{"success":[{"requestTxn":'.repeat(levels)}{}${'}]}'.repeat(levels)}`
     expect(() => fromJsonText(TxnRequestType, nested(49))).not.toThrow()
     expect(() => fromJsonText(TxnRequestType, nested(50))).toThrow(malformed(/100 deep/))
@@ -163,7 +163,7 @@ const root = foreignRoot()
 describe.each(allTypes.map((type) => ({ name: type.name, type })))('$name', ({ name, type }) => {
   const foreign = root.lookupType(name)
 
-  it('is the same JSON in another implementation, and comes back', () => {
+  it('has the same JSON as in protobufjs, and round-trips', () => {
     fc.assert(
       fc.property(anyMessage(type), (message) => {
         const json = toJson(type, message)

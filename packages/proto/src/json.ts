@@ -1,8 +1,9 @@
 /**
- * Messages as JSON, the way etcd's gateway writes them (protobuf's JSON mapping with the names of the .proto files): fields with their
- * default left out, 64-bit numbers as decimal strings, bytes as base64, enums by name. Reading takes more: names in lowerCamelCase, 64-bit
- * numbers as numbers (exactly, whatever their size), enums by number, base64 without padding, with the URL alphabet or in lines, null for
- * absent; it ignores what it does not know.
+ * Converts messages to and from JSON as etcd's gateway does: protobuf's JSON mapping, with the field names of the .proto files. The output
+ * omits default values, and has 64-bit integers as decimal strings, bytes as base64 and enums by name.
+ *
+ * The input may also have lowerCamelCase names, 64-bit integers as numbers (read exactly), enums by number, null for an absent field, and
+ * base64 that is unpadded, URL-safe or broken into lines. Unknown fields are ignored.
  */
 import { BalsaError, messageOf } from '@balsa/raft'
 import { fromBase64, toBase64 } from './base64.js'
@@ -18,7 +19,7 @@ type OneofValue = { readonly case: string; readonly value: unknown } | null
 export const toJsonText = <Message extends object>(type: MessageType<Message>, message: Message): string =>
   JSON.stringify(toJson(type, message))
 
-/** Fields that are not there have their defaults. */
+/** Missing fields are treated as defaults. */
 export function toJson<Message extends object>(type: MessageType<Message>, message: Message): { readonly [name: string]: JsonValue } {
   const json: Record<string, JsonValue> = {}
   for (const field of type.fields) {
@@ -29,10 +30,10 @@ export function toJson<Message extends object>(type: MessageType<Message>, messa
   return json
 }
 
-/** Characters after which a piece is full. */
+/** A chunk is emitted once it has this many characters. */
 const PIECE_CHARACTERS = 32 * 1024
 
-/** Stands for a message inside another one, and is given as {@link toJsonPieces} takes the outermost. */
+/** A nested message that is given in parts, like the top-level message of {@link toJsonPieces}. */
 export class MessageParts {
   readonly parts: Iterable<object>
 
@@ -42,8 +43,8 @@ export class MessageParts {
 }
 
 /**
- * The text of a message in pieces, for one that would take long in one go. It may be given in parts, as on the wire: each has some of the
- * fields, in their order, and a list may go on in the next part.
+ * Yields a large message's JSON in chunks. The message may be given in parts, as on the wire: each part has some of the fields, in field
+ * order, and a list may continue in the next part.
  */
 export function* toJsonPieces<Message extends object>(type: MessageType<Message>, parts: Iterable<Message>): Generator<string, void, void> {
   let piece = ''
@@ -79,7 +80,7 @@ function* textsOf(type: MessageType, parts: Iterable<object>): Generator<string,
   yield `${open === null ? '' : ']'}${before === '{' ? '{' : ''}}`
 }
 
-/** What is written of a field: nothing, its value, or the values of the list. */
+/** Returns the values to write for a field: none, one, or the items of its list. */
 function itemsOf(field: FieldType, values: Values): readonly unknown[] {
   if (field.oneof !== undefined) {
     const oneof = values[field.oneof] as OneofValue | undefined
@@ -91,7 +92,7 @@ function itemsOf(field: FieldType, values: Values): readonly unknown[] {
   return isDefault(field, value) ? [] : [value]
 }
 
-/** Only what holds messages or lists can be long. */
+/** Recurses only into messages that contain messages or lists, because no others can be large. */
 function* textsOfValue(field: FieldType, value: unknown): Generator<string, void, void> {
   const inner = field.kind === 'message' ? messageType(field) : null
   if (inner !== null && value instanceof MessageParts) yield* textsOf(inner, value.parts)
@@ -132,16 +133,16 @@ function messageType(field: FieldType): MessageType {
   return type
 }
 
-/** MALFORMED (refused) when the text is no JSON, or no such message; the message names the field. An empty text is an empty message. */
+/** Throws MALFORMED, naming the field, if the text is not JSON or not a message of this type. An empty text is an empty message. */
 export function fromJsonText<Message extends object>(type: MessageType<Message>, text: string, maxValues?: number): Message {
   return fromJson(type, text.trim() === '' ? {} : parseJson(text, maxValues))
 }
 
 const MANY_DIGITS = /\d{16}/
-/** Strings as they are; numbers that may have more digits than a double holds. Only for valid JSON, where it takes linear time. */
+/** Matches a string, or an integer that may be too long for a double. It takes linear time only on valid JSON. */
 const STRING_OR_LONG_NUMBER = /"(?:[^"\\]+|\\.)*"|(?<![\d.eE+-])-?\d{16,40}(?![\d.eE])/g
 
-/** Like JSON.parse, but numbers with so many digits that they would be rounded come as strings. */
+/** Like JSON.parse, but returns integers that could be rounded as strings. */
 function parseJson(text: string, maxValues?: number): unknown {
   checkJsonBounds(text, maxValues)
   try {
@@ -153,7 +154,7 @@ function parseJson(text: string, maxValues?: number): unknown {
   }
 }
 
-/** From a parsed value; see {@link fromJsonText}. */
+/** Like {@link fromJsonText}, for a value that is already parsed. */
 export function fromJson<Message extends object>(type: MessageType<Message>, json: unknown): Message {
   return readMessage(type, json, type.name, 1)
 }
@@ -199,7 +200,7 @@ function readValue(field: FieldType, json: unknown, path: string, depth: number)
     case 'bool':
       return typeof json === 'boolean' ? json : malformed(path, 'not true or false')
     case 'string':
-      // Lone surrogates have no UTF-8.
+      // A lone surrogate cannot be encoded as UTF-8.
       return typeof json === 'string' && !/\p{Surrogate}/u.test(json) ? json : malformed(path, 'not a text')
     case 'bytes':
       return readBase64(json, path)
@@ -227,7 +228,7 @@ const LIMITS = {
   int64: [-(2n ** 63n), 2n ** 63n - 1n],
   uint64: [0n, 2n ** 64n - 1n],
 } as const
-/** The longest number of 64 bits has 19 digits and a sign; zeros in front are harmless, but not without end. */
+/** A 64-bit integer has at most 20 digits. The rest allows for leading zeros. */
 const INTEGER = /^-?\d{1,40}$/
 
 function readInteger(field: FieldType, json: unknown, path: string): number | bigint {
@@ -246,12 +247,12 @@ function readInteger(field: FieldType, json: unknown, path: string): number | bi
 
 function readBase64(json: unknown, path: string): Uint8Array {
   if (typeof json !== 'string') malformed(path, 'not base64')
-  // Many encoders break lines, or end with one, as in mail.
+  // Many encoders insert line breaks, as in MIME.
   const text = json.replace(/[\r\n]+/g, '')
   if (!/^[A-Za-z0-9+/_-]*={0,2}$/.test(text)) malformed(path, 'not base64')
   const digits = text.replace(/=+$/, '').length
   const padded = text.length > digits
-  // A single digit of a group holds no byte; padding, where there is some, completes the group.
+  // A final group of one digit is invalid, and padding must complete its group.
   if (digits % 4 === 1 || (padded && text.length % 4 !== 0)) malformed(path, 'not base64')
   return fromBase64(text)
 }

@@ -1,8 +1,8 @@
-/** What generated files say of messages, for code that handles any of them: the JSON mapping, the dispatch of calls, reflection. */
+/** Runtime descriptions of the generated messages, for generic code: the JSON mapping, call dispatch and reflection. */
 import type { Reader } from './reader.js'
 import type { Writer } from './writer.js'
 
-/** A generated interface while it is being read. */
+/** A writable version of a generated interface, used while decoding. */
 export type Mutable<M> = { -readonly [K in keyof M]: M[K] extends readonly (infer E)[] ? E[] : M[K] }
 
 /** The values of an enum that this version knows, and any other number that another version may send. */
@@ -12,38 +12,38 @@ export type FieldKind = 'int32' | 'int64' | 'uint32' | 'uint64' | 'bool' | 'stri
 
 export interface FieldType {
   readonly number: number
-  /** As in the .proto file. */
+  /** The name in the .proto file. */
   readonly name: string
   /** Its name in lowerCamelCase: the property of the message, or the `case` of the oneof. */
   readonly property: string
   readonly kind: FieldKind
   readonly repeated?: true
-  /** Absent and zero are different things; absent is null. */
+  /** The field distinguishes absent (null) from zero. */
   readonly optional?: true
-  /** Property of the oneof that it belongs to. */
+  /** The property name of the oneof that contains this field. */
   readonly oneof?: string
-  /** Of 64 bits: see the README beside the .proto files. Default `number`. */
+  /** How a 64-bit integer is represented: see the README beside the .proto files. Default: a `number`. */
   readonly range?: 'clamp' | 'bigint'
-  /** Of kind message. */
+  /** The type of a message field. */
   readonly message?: () => MessageType
-  /** Of kind enum: the names. */
+  /** The values of an enum field, by name. */
   readonly values?: Readonly<Record<string, number>>
 }
 
-/** `Message` is what decoding gives, `Init` what encoding takes. */
+/** `Message` is the result of decoding, and `Init` the input for encoding. */
 export interface MessageType<Message extends object = object, Init extends object = object> {
   /** Full name, such as `etcdserverpb.PutRequest`. */
   readonly name: string
   readonly fields: readonly FieldType[]
-  /** With every field at its default. */
+  /** Returns a message with every field at its default. */
   create(): Message
-  /** INVALID (refused) when a number does not fit its type. */
+  /** Throws INVALID if a number does not fit its type. */
   encode(message: Init): Uint8Array
-  /** MALFORMED (refused) when the bytes are no such message. `bytes` fields of the result are views of the input. */
+  /** Throws MALFORMED if the bytes are not a message of this type. The result's `bytes` fields are views of the input. */
   decode(bytes: Uint8Array): Message
-  /** Fields of a message in `reader`, up to its end. */
+  /** Reads the remaining fields of `reader` into `message`. */
   read(reader: Reader, message: Message): Message
-  /** In front of what `writer` holds. */
+  /** Prepends the message to the writer's content. */
   write(writer: Writer, message: Init): void
 }
 
@@ -55,7 +55,7 @@ export interface MethodType<Request extends MessageType = MessageType, Response 
   readonly serverStreaming: boolean
   readonly request: Request
   readonly response: Response
-  /** Paths on the JSON gateway; none when it has no such call. */
+  /** The method's paths on the JSON gateway, if any. */
   readonly http: readonly string[]
 }
 
@@ -67,10 +67,10 @@ export interface ServiceType {
 
 /** A .proto file as reflection shows it. */
 export interface FileDescriptor {
-  /** Path as imports name it. */
+  /** The path by which other files import it. */
   readonly name: string
   readonly imports: readonly string[]
-  /** Full names of messages, enums, services and methods in it. */
+  /** The full names of its messages, enums, services and methods. */
   readonly symbols: readonly string[]
   /** An encoded google.protobuf.FileDescriptorProto. */
   readonly base64: string

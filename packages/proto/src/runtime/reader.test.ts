@@ -15,10 +15,10 @@ describe('numbers', () => {
     [[0xff, 0xff, 0xff, 0xff, 0x0f], 2 ** 32 - 1],
     [[0x80, 0x80, 0x80, 0x80, 0x10], 2 ** 32],
     [[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f], Number.MAX_SAFE_INTEGER],
-    // Longer than necessary: allowed by the format.
+    // The format allows non-minimal encodings.
     [[0x81, 0x80, 0x00], 1],
     [[0x81, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x00], 1],
-  ])('%j is %d', (bytes, value) => {
+  ])('decode %j as %d', (bytes, value) => {
     expect(read(bytes, (reader) => reader.int64())).toBe(value)
     expect(read(bytes, (reader) => reader.uint64())).toBe(value)
     expect(read(bytes, (reader) => reader.int64Clamped())).toBe(value)
@@ -29,7 +29,7 @@ describe('numbers', () => {
     expect(read(bytes, (reader) => reader.int32())).toBe(value | 0)
   })
 
-  it('below zero take ten bytes', () => {
+  it('decode from ten bytes if they are negative', () => {
     const minusOne = [255, 255, 255, 255, 255, 255, 255, 255, 255, 1]
     expect(read(minusOne, (reader) => reader.int64())).toBe(-1)
     expect(read(minusOne, (reader) => reader.int64Big())).toBe(-1n)
@@ -38,7 +38,7 @@ describe('numbers', () => {
     expect(read([254, 255, 255, 255, 239, 255, 255, 255, 255, 1], (reader) => reader.int64())).toBe(-(2 ** 32) - 2)
   })
 
-  it('of more than 53 bits are refused, clamped or bigints', () => {
+  it('above 53 bits are refused, clamped or read as bigints', () => {
     const tooLarge = [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10]
     const tooSmall = [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0xf0, 0xff, 0x01]
     for (const bytes of [tooLarge, tooSmall]) expect(() => read(bytes, (reader) => reader.int64())).toThrow(malformed(/53 bits/))
@@ -50,7 +50,7 @@ describe('numbers', () => {
     expect(read(tooSmall, (reader) => reader.int64Big())).toBe(-(2n ** 53n))
   })
 
-  it('of more than 64 bits or without an end are refused', () => {
+  it('are refused if they exceed 64 bits or are truncated', () => {
     expect(() => read(Array(10).fill(0xff), (reader) => reader.int64Big())).toThrow(malformed(/64 bits/))
     expect(() => read([...Array(9).fill(0x80), 0x02], (reader) => reader.int64Big())).toThrow(malformed(/64 bits/))
     expect(() => read(Array(11).fill(0x80), (reader) => reader.bool())).toThrow(malformed(/64 bits/))
@@ -59,7 +59,7 @@ describe('numbers', () => {
     }
   })
 
-  it('are true when anything is set', () => {
+  it('are true as booleans if any bit is set', () => {
     expect(read([0], (reader) => reader.bool())).toBe(false)
     expect(read([0x80, 0x80, 0x80, 0x80, 0x80, 0x01], (reader) => reader.bool())).toBe(true)
   })
@@ -74,11 +74,14 @@ describe('text and bytes', () => {
     expect(bytes[0]).toBe(70)
   })
 
-  it.each(['', 'a', 'abcdefghijklmnopqrstuvwx', 'abcdefghijklmnopqrstuvwxy', 'grün', '\u{feff}€😀', 'ä'.repeat(100)])('%j', (text) => {
-    const bytes = new TextEncoder().encode(text)
-    const length = bytes.length < 128 ? [bytes.length] : [(bytes.length & 127) | 128, bytes.length >> 7]
-    expect(read([...length, ...bytes], (reader) => reader.string())).toBe(text)
-  })
+  it.each(['', 'a', 'abcdefghijklmnopqrstuvwx', 'abcdefghijklmnopqrstuvwxy', 'grün', '\u{feff}€😀', 'ä'.repeat(100)])(
+    'decode the string %j',
+    (text) => {
+      const bytes = new TextEncoder().encode(text)
+      const length = bytes.length < 128 ? [bytes.length] : [(bytes.length & 127) | 128, bytes.length >> 7]
+      expect(read([...length, ...bytes], (reader) => reader.string())).toBe(text)
+    },
+  )
 
   it.each([
     ['a byte alone', [1, 0x80]],
@@ -91,20 +94,20 @@ describe('text and bytes', () => {
     expect(() => read(bytes, (reader) => reader.string())).toThrow(malformed(/UTF-8/))
   })
 
-  it('longer than the input are refused, whatever the length says', () => {
+  it('are refused if their length exceeds the input', () => {
     for (const bytes of [[], [1], [5, 1, 2, 3, 4], [0xff, 0xff, 0xff, 0xff, 0x0f, 1], [0x80, 0x80, 0x80, 0x80, 0x80, 0x01, 1]]) {
       expect(() => read(bytes, (reader) => reader.bytes())).toThrow(malformed(/cut off/))
       expect(() => read(bytes, (reader) => reader.string())).toThrow(malformed(/cut off/))
     }
   })
 
-  it('end where the message around them ends', () => {
+  it('cannot extend beyond the enclosing message', () => {
     expect(() => read([2, 5, 1, 2, 3, 4, 5], (reader) => [reader.open(), reader.bytes()])).toThrow(malformed(/cut off/))
     expect(() => read([1, 0x80, 1], (reader) => [reader.openPacked(), reader.uint32()])).toThrow(malformed(/cut off/))
   })
 })
 
-describe('fields that are not known', () => {
+describe('unknown fields', () => {
   const skip = (bytes: readonly number[], known: readonly number[] = []): boolean =>
     read(bytes, (reader) => {
       reader.skip(reader.tag(), new Set(known))
@@ -117,7 +120,7 @@ describe('fields that are not known', () => {
     ['a length', [0x7a, 2, 1, 2]],
     ['four bytes', [0x7d, 1, 2, 3, 4]],
     ['with the largest number', [0xf8, 0xff, 0xff, 0xff, 0x0f, 1]],
-  ])('are passed over: %s', (_name, bytes) => expect(skip(bytes)).toBe(false))
+  ])('are skipped: %s', (_name, bytes) => expect(skip(bytes)).toBe(false))
 
   it.each([
     ['a group', [0x7b, 0x7c], /a group/],
@@ -131,12 +134,12 @@ describe('fields that are not known', () => {
     ['a field number of 30 bits', [0x80, 0x80, 0x80, 0x80, 0x10], /29 bits/],
   ])('are refused: %s', (_name, bytes, what) => expect(() => skip(bytes)).toThrow(malformed(what)))
 
-  it('are none when the number is known and only the wire type is not', () => {
+  it('do not include a known field with the wrong wire type, which is refused', () => {
     expect(() => skip([0x78, 1], [15])).toThrow(malformed(/test\.Message: field 15 at byte 1: wire type 0/))
   })
 })
 
-it(`messages go ${MAX_DEPTH - 1} levels deep below the outermost`, () => {
+it(`allows ${MAX_DEPTH - 1} levels of nested messages, and no more`, () => {
   const levels = (count: number): void => {
     const bytes: number[] = []
     for (let level = 0; level < count; level++)
@@ -149,7 +152,7 @@ it(`messages go ${MAX_DEPTH - 1} levels deep below the outermost`, () => {
   expect(() => levels(MAX_DEPTH)).toThrow(malformed(/100 deep/))
 })
 
-it('refuses more fields than allowed, in all messages together', () => {
+it('limits the total number of fields across nested messages', () => {
   const bytes = Uint8Array.from([0x0a, 0x02, 0x08, 0x01, 0x10, 0x01])
   const tags = (maxFields?: number): number[] => {
     const reader = new Reader(bytes, 'test.Message', maxFields)

@@ -1,35 +1,35 @@
 /**
- * Reads the wire format of protobuf. What it returns for `bytes` are views of the input: whoever keeps one for longer keeps the whole
- * input, and should copy it. Trusts nothing: whatever does not fit is MALFORMED (refused), with message, field and offset. No work and no
- * memory beyond a small multiple of the input.
+ * Reads the protobuf wire format. `bytes` values are views of the input, so copy one before retaining it. The input is untrusted: any error
+ * throws MALFORMED with the message name, field and offset. Time and memory are linear in the input.
  *
- * One reader walks through a message and those inside it: `open` narrows it to the next length-delimited piece, `close` widens it again.
+ * One reader covers a message and all messages nested in it. `open` narrows it to the next length-delimited field, and `close` widens it
+ * again.
  */
 import { BalsaError } from '@balsa/raft'
 
 /** Deepest nesting of messages, as in the reference implementations. */
 export const MAX_DEPTH = 100
 
-/** What an absent field of type bytes holds. */
+/** The value of an absent `bytes` field. */
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
 /**
- * Fields of a request, all messages in it together: an empty one takes two bytes, and a hundred times as much in memory. The longest
- * transactions have a third.
+ * The limit on a request's fields, including those of nested messages. An empty message takes two bytes on the wire and a hundred times as
+ * much in memory. The largest transaction needs a third of this limit.
  */
 export const MAX_REQUEST_FIELDS = 50_000
-/** More than fit into any message. */
+/** Effectively no limit. */
 const ALL_FIELDS = 2 ** 30
 
 const TWO_32 = 0x1_0000_0000
 const MAX_VARINT_BYTES = 10
-/** Below this, characters one by one are faster than a call of the decoder. */
+/** Up to this size, a loop is faster than TextDecoder. */
 const SHORT_TEXT_BYTES = 24
 
 /** Fatal and without removal of a byte order mark: two different byte strings must never decode to one text. */
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** For putting the two halves of a 64-bit number together without arithmetic on bigints. */
+/** Joins the two halves of a 64-bit integer without bigint arithmetic. */
 const whole = new BigInt64Array(1)
 const wholeUnsigned = new BigUint64Array(whole.buffer)
 const halves = new Uint32Array(whole.buffer)
@@ -38,7 +38,7 @@ const HIGH = 1 - LOW
 
 export class Reader {
   readonly #bytes: Uint8Array
-  /** Views are made from these two: much faster than `subarray`. */
+  /** Creating a view from the buffer and offset is much faster than `subarray`. */
   readonly #memory: ArrayBufferLike
   readonly #offset: number
   readonly #message: string
@@ -47,10 +47,10 @@ export class Reader {
   #depth = 0
   #tag = 0
   #fieldsLeft: number
-  /** Upper half of the last {@link Reader.#varint}. */
+  /** The upper 32 bits of the last {@link Reader.#varint}. */
   #high = 0
 
-  /** `message` only names what is read in errors. More than `maxFields` are TOO_LARGE (refused). */
+  /** `message` is the name used in errors. Reading more than `maxFields` fields throws TOO_LARGE. */
   constructor(bytes: Uint8Array, message: string, maxFields = ALL_FIELDS) {
     this.#bytes = bytes
     this.#memory = bytes.buffer
@@ -60,12 +60,12 @@ export class Reader {
     this.#fieldsLeft = maxFields
   }
 
-  /** Is there another field in this message? */
+  /** Whether the current message has another field. */
   more(): boolean {
     return this.#at < this.#end
   }
 
-  /** Field number * 8 + wire type. */
+  /** Reads a tag: the field number * 8 + the wire type. */
   tag(): number {
     if (--this.#fieldsLeft < 0) throw new BalsaError('TOO_LARGE', `${this.#message}: too many fields`)
     const first = this.#bytes[this.#at] as number
@@ -80,7 +80,7 @@ export class Reader {
     return low
   }
 
-  /** Narrows the reader to the message that begins here. Give what it returns to {@link Reader.close}. */
+  /** Narrows the reader to the nested message that starts here. Pass the result to {@link Reader.close}. */
   open(): number {
     const length = this.#length()
     if (++this.#depth >= MAX_DEPTH) this.fail(`messages more than ${MAX_DEPTH} deep`)
@@ -92,7 +92,7 @@ export class Reader {
     this.#end = end
   }
 
-  /** Like {@link Reader.open} for numbers in a row, which are no level of their own. */
+  /** Like {@link Reader.open}, for a packed repeated field, which does not count as a nesting level. */
   openPacked(): number {
     return this.#narrow(this.#length())
   }
@@ -112,7 +112,7 @@ export class Reader {
     return low !== 0 || this.#high !== 0
   }
 
-  /** Also enums: a value that the sender's version knows and this one does not stays what it is. */
+  /** Also reads enums, whose unknown values are preserved. */
   int32(): number {
     return this.#varint() | 0
   }
@@ -121,7 +121,7 @@ export class Reader {
     return this.#varint()
   }
 
-  /** MALFORMED when it is no safe integer. */
+  /** Throws MALFORMED unless the value is a safe integer. */
   int64(): number {
     const low = this.#varint()
     const high = this.#high | 0
@@ -130,7 +130,7 @@ export class Reader {
     return value
   }
 
-  /** The nearest safe integer. */
+  /** Clamps the value to the safe integer range. */
   int64Clamped(): number {
     const low = this.#varint()
     const value = (this.#high | 0) * TWO_32 + low
@@ -145,14 +145,14 @@ export class Reader {
     return whole[0] as bigint
   }
 
-  /** MALFORMED when it is no safe integer. */
+  /** Throws MALFORMED unless the value is a safe integer. */
   uint64(): number {
     const low = this.#varint()
     if (this.#high >= 0x20_0000) this.fail('a number of more than 53 bits')
     return this.#high * TWO_32 + low
   }
 
-  /** The nearest safe integer. */
+  /** Clamps the value to the safe integer range. */
   uint64Clamped(): number {
     const low = this.#varint()
     return Math.min(Number.MAX_SAFE_INTEGER, this.#high * TWO_32 + low)
@@ -166,7 +166,7 @@ export class Reader {
     return wholeUnsigned[0] as bigint
   }
 
-  /** A view. */
+  /** Returns a view of the input. */
   bytes(): Uint8Array {
     const length = this.#length()
     if (length === 0) return EMPTY
@@ -200,7 +200,8 @@ export class Reader {
   }
 
   /**
-   * Passes over a field that this version does not know. `known` are the fields of the message: one of them got here by its wire type only.
+   * Skips an unknown field. `known` holds the message's field numbers: a known field gets here only with the wrong wire type, and is
+   * refused.
    */
   skip(tag: number, known: ReadonlySet<number>): void {
     const field = tag >>> 3
@@ -214,7 +215,7 @@ export class Reader {
     else this.fail(wireType === 3 || wireType === 4 ? 'a group' : `wire type ${wireType}`)
   }
 
-  /** Throws MALFORMED (refused). */
+  /** Throws MALFORMED. */
   fail(what: string): never {
     throw new BalsaError('MALFORMED', `${this.#message}: field ${this.#tag >>> 3} at byte ${this.#at}: ${what}`)
   }
@@ -224,7 +225,7 @@ export class Reader {
     this.#at += count
   }
 
-  /** A length that fits into what is left. */
+  /** Reads a length, and checks it against the remaining input. */
   #length(): number {
     const at = this.#at
     const first = this.#bytes[at] as number
@@ -238,7 +239,7 @@ export class Reader {
     return length
   }
 
-  /** Lower 32 bits; the upper ones are left in #high. Up to ten bytes, of which the last may hold one bit. */
+  /** Reads a varint of up to ten bytes. Returns its lower 32 bits, and leaves the upper ones in #high. */
   #varint(): number {
     const bytes = this.#bytes
     const end = this.#end
@@ -262,7 +263,7 @@ export class Reader {
     return this.#longVarint(low, at)
   }
 
-  /** From the fifth byte on: it belongs to both halves. */
+  /** Continues a varint at its fifth byte, which spans both halves. */
   #longVarint(lowest: number, start: number): number {
     const bytes = this.#bytes
     let at = start

@@ -10,7 +10,7 @@ const written = (call: (writer: Writer) => void): number[] => {
   return [...writer.finish()]
 }
 
-describe('known answers', () => {
+describe('test vectors', () => {
   it.each([
     ['bool', (writer: Writer) => writer.bool(8, true), [8, 1]],
     ['a tag of two bytes', (writer: Writer) => writer.bytes(514, Uint8Array.of(7)), [0x82, 0x04, 1, 7]],
@@ -24,9 +24,9 @@ describe('known answers', () => {
     ['a text', (writer: Writer) => writer.string(10, 'aä'), [10, 3, 97, 0xc3, 0xa4]],
     ['a lone surrogate', (writer: Writer) => writer.string(10, '\ud800'), [10, 3, 0xef, 0xbf, 0xbd]],
     ['nothing', (_writer: Writer) => {}, []],
-  ])('%s', (_name, call, bytes) => expect(written(call)).toEqual(bytes))
+  ])('encode %s', (_name, call, bytes) => expect(written(call)).toEqual(bytes))
 
-  it('of a message in a message, written from the back to the front', () => {
+  it('encode a nested message, written back to front', () => {
     const call = (writer: Writer): void => {
       const open = writer.open()
       writer.bool(16, true)
@@ -38,7 +38,7 @@ describe('known answers', () => {
   })
 })
 
-it('numbers come back as they were', () => {
+it('round-trips numbers of every integer type', () => {
   const numbers = fc.oneof(fc.maxSafeInteger(), fc.integer(), fc.constantFrom(...Array.from({ length: 53 }, (_, bit) => 2 ** bit)))
   fc.assert(
     fc.property(numbers, (value) => {
@@ -64,12 +64,12 @@ it.each([
   ['uint64', (writer: Writer) => writer.uint64Value(-1)],
   ['int64', (writer: Writer) => writer.int64BigValue(2n ** 63n)],
   ['uint64', (writer: Writer) => writer.uint64BigValue(-1n)],
-])('refuses what is no %s', (_type, call) => {
+])('refuses a value that does not fit %s', (_type, call) => {
   expect(() => written(call)).toThrow(expect.objectContaining({ code: 'INVALID' }))
 })
 
-describe('memory', () => {
-  it('of a finished message never changes, whatever is written later', () => {
+describe('the shared buffer', () => {
+  it('never changes a finished message', () => {
     const writer = new Writer()
     const sizes = [1, 5000, 0, 40_000, 3, 32_000, 100_000, 20, ...Array.from({ length: 50 }, (_, at) => at * 37)]
     const messages = sizes.map((size, at) => {
@@ -84,7 +84,7 @@ describe('memory', () => {
     }
   })
 
-  it('is never short where one piece of it ends and the next one begins, whatever is written there', () => {
+  it('keeps values intact when it runs out in the middle of a message', () => {
     const calls: readonly ((writer: Writer) => void)[] = [
       (writer) => writer.bool(8, true),
       (writer) => writer.int32(8, 1),
@@ -106,7 +106,7 @@ describe('memory', () => {
     }
   })
 
-  it('gives the same messages whatever length was expected', () => {
+  it('gives the same messages for any size hint', () => {
     const lengths = fc.integer({ min: 0, max: 100_000 })
     fc.assert(
       fc.property(fc.array(fc.tuple(lengths, lengths), { maxLength: 6 }), (cases) => {
@@ -122,7 +122,7 @@ describe('memory', () => {
     )
   })
 
-  it('holds no trace of a message that was given up', () => {
+  it('discards an unfinished message', () => {
     const writer = new Writer()
     writer.begin()
     writer.string(10, 'given up')

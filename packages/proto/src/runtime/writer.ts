@@ -1,16 +1,16 @@
 /**
- * Writes the wire format of protobuf from the back to the front: a length stands before what it counts, so that way it is known when it is
- * needed, and no message is measured first. Callers therefore write the last field first, and within a field the content first.
+ * Writes the protobuf wire format back to front. A length precedes its content, so this way it is known when needed, without a sizing pass.
+ * Callers therefore write the last field first, and a field's content before its tag.
  *
- * Finished messages share larger pieces of memory, one after the other (towards the front), like Buffer.allocUnsafe: a message that is kept
- * keeps up to 32 KiB. Numbers that do not fit throw INVALID (refused): they are mistakes of this side.
+ * Finished messages share 32 KiB buffers, as with Buffer.allocUnsafe, so retaining a message retains its whole buffer. A number that does
+ * not fit its type is the caller's bug, and throws INVALID.
  */
 import { BalsaError } from '@balsa/raft'
 
 const PIECE_BYTES = 32 * 1024
 const TWO_32 = 0x1_0000_0000
 const SHORT_TEXT = 32
-/** Below this, byte by byte is faster than a call of the engine. */
+/** Up to this size, a loop is faster than a call to `set`. */
 const SHORT_BYTES = 24
 
 const utf8 = new TextEncoder()
@@ -23,14 +23,11 @@ const HIGH = 1 - LOW
 export class Writer {
   #buffer: Uint8Array = new Uint8Array(PIECE_BYTES)
   #memory: ArrayBufferLike = this.#buffer.buffer
-  /** First byte of what is written of the present message. */
+  /** The offset of the current message's first written byte. */
   #at: number = PIECE_BYTES
   #end: number = PIECE_BYTES
 
-  /**
-   * Begins a message. What an earlier one left unfinished is forgotten. With `expectedBytes`, a long message gets one buffer instead of
-   * several of growing size; it may still turn out longer.
-   */
+  /** Starts a message, discarding any unfinished one. `expectedBytes` is a size hint, which saves a large message from repeated growth. */
   begin(expectedBytes = 0): void {
     if (expectedBytes > this.#at) {
       this.#use(new Uint8Array(Math.max(expectedBytes, PIECE_BYTES)))
@@ -39,12 +36,12 @@ export class Writer {
     this.#end = this.#at
   }
 
-  /** Bytes of the present message so far. */
+  /** The size of the current message so far. */
   get length(): number {
     return this.#end - this.#at
   }
 
-  /** The message. Nothing writes into its bytes any more. */
+  /** Returns the message. Its bytes are never overwritten. */
   finish(): Uint8Array {
     const message = new Uint8Array(this.#memory, this.#at, this.#end - this.#at)
     if (this.#buffer.length > PIECE_BYTES) {
@@ -55,12 +52,12 @@ export class Writer {
     return message
   }
 
-  /** What follows belongs into the message that ends here; give what it returns to {@link Writer.close}. */
+  /** Starts a nested message. Pass the result to {@link Writer.close}. */
   open(): number {
     return this.#end - this.#at
   }
 
-  /** Length and tag of the message that was written since `open`. */
+  /** Writes the length and tag of the message that was written since `open`. */
   close(tag: number, open: number): void {
     this.#varint(this.#end - this.#at - open)
     this.#varint(tag)
@@ -71,7 +68,7 @@ export class Writer {
     this.#varint(tag)
   }
 
-  /** Also enums. */
+  /** Also writes enums. */
   int32(tag: number, value: number): void {
     this.int32Value(value)
     this.#varint(tag)
@@ -112,7 +109,7 @@ export class Writer {
     this.#varint(tag)
   }
 
-  /** Lone surrogates, which have no UTF-8, become U+FFFD. */
+  /** Lone surrogates, which UTF-8 cannot encode, become U+FFFD. */
   string(tag: number, value: string): void {
     const length = value.length
     if (length <= SHORT_TEXT && this.#ascii(value)) {
@@ -121,7 +118,7 @@ export class Writer {
     } else this.bytes(tag, utf8.encode(value))
   }
 
-  /** False, and nothing written, when there is more than ASCII in it. */
+  /** Writes an ASCII string. Returns false and writes nothing for any other. */
   #ascii(value: string): boolean {
     const length = value.length
     const at = this.#room(length)
@@ -184,12 +181,12 @@ export class Writer {
   }
 
   #byte(value: number): void {
-    // First the room: it may bring another buffer.
+    // Reserve the space first, because that may replace the buffer.
     const at = this.#room(1)
     this.#buffer[at] = value
   }
 
-  /** A safe integer >= 0. */
+  /** Writes a non-negative safe integer. */
   #varint(value: number): void {
     if (value < 0x80) {
       const at = this.#room(1)
@@ -202,7 +199,7 @@ export class Writer {
     else this.#long(value % TWO_32, Math.floor(value / TWO_32))
   }
 
-  /** 15 to 32 bits. */
+  /** Writes a varint of 15 to 32 bits. */
   #middle(value: number): void {
     let at = this.#room(value < 0x20_0000 ? 3 : value < 0x1000_0000 ? 4 : 5)
     const buffer = this.#buffer
@@ -211,7 +208,7 @@ export class Writer {
     buffer[at] = rest
   }
 
-  /** More than 32 bits. */
+  /** Writes a varint of more than 32 bits. */
   #long(low: number, high: number): void {
     let size = 5
     // The fifth byte holds three bits of the upper half.
@@ -226,7 +223,7 @@ export class Writer {
     for (let left = upper; left > 0; left >>>= 7) buffer[at++] = left > 0x7f ? (left & 0x7f) | 0x80 : left
   }
 
-  /** Makes room in front of what is written; where it begins. */
+  /** Reserves `count` bytes before the written content, and returns their offset. */
   #room(count: number): number {
     if (count > this.#at) this.#grow(count)
     this.#at -= count
@@ -254,5 +251,5 @@ function refuse(value: number | bigint, type: string): never {
   throw new BalsaError('INVALID', `${value} is no ${type}`)
 }
 
-/** The one that every `encode` uses: they are synchronous, so one is enough. */
+/** The writer that every `encode` uses. One is enough, because encoding is synchronous. */
 export const sharedWriter: Writer = new Writer()
