@@ -26,7 +26,7 @@ function pretendPlatform(value: string): void {
 
 const noPause = { pause: async () => undefined }
 
-/** Another process that takes the lock, says so, and keeps it until it is killed. */
+/** Starts a process that tries the lock, prints the result, and holds the lock until it is killed. */
 async function startHolder(path: string): Promise<{ readonly child: ChildProcess; readonly answer: string }> {
   const module = new URL('../../dist/fs/data-directory.js', import.meta.url)
   if (!fs.existsSync(fileURLToPath(module))) throw new Error('build first: npm run build')
@@ -73,7 +73,7 @@ describe('openDataDirectory', () => {
     expect(pausedMs).toBeGreaterThanOrEqual(500)
   })
 
-  it('says that the disk is full when there is no room for the lock', async ({ skip }) => {
+  it('reports DISK_FULL if there is no space for the lock', async ({ skip }) => {
     skip(process.platform === 'darwin', 'on macOS the lock needs no socket')
     const listen = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server) {
       this.emit('error', Object.assign(new Error('listen ENOSPC'), { code: 'ENOSPC' }))
@@ -83,7 +83,7 @@ describe('openDataDirectory', () => {
     await expect(opened.finally(() => listen.mockRestore())).rejects.toMatchObject({ code: 'DISK_FULL' })
   })
 
-  it('creates the directory for the owner only, and frees it again', async () => {
+  it('creates a directory that only its owner can access, and unlocks it on close', async () => {
     const path = join(root, 'new/data')
     const directory = await openDataDirectory(path)
     expect(directory.path).toBe(path)
@@ -132,7 +132,7 @@ describe('openDataDirectory', () => {
     await directory.close()
   })
 
-  it('refuses a second process, naming the first, also while that one is stopped; a killed one frees it', async ({ skip }) => {
+  it('refuses a second process and names the holder, even a stopped one, until the holder is killed', async ({ skip }) => {
     skip(process.platform === 'win32', 'Windows has no SIGSTOP, and its lock names no process')
     const path = join(root, 'data')
     const { child, answer } = await startHolder(path)
@@ -150,7 +150,7 @@ describe('openDataDirectory', () => {
     await directory.close()
   })
 
-  it('stays locked by a worker of node:cluster that was told to disconnect, and still runs', async () => {
+  it('stays locked by a node:cluster worker that has been disconnected but still runs', async () => {
     const [path, program] = [join(root, 'data'), join(root, 'program.mjs')]
     const text = `
       import cluster from 'node:cluster'
@@ -172,7 +172,7 @@ describe('openDataDirectory', () => {
     expect(second).toMatchObject({ code: 'LOCKED' })
   })
 
-  it('of many that start at the same moment, at most one wins, and one that comes alone does', async () => {
+  it('grants the lock to at most one of several concurrent callers, and always to a single one', async () => {
     const path = join(root, 'data')
     await (await openDataDirectory(path)).close()
     for (let round = 0; round < 20; round++) {
@@ -184,7 +184,7 @@ describe('openDataDirectory', () => {
     }
   })
 
-  it('sees the claim of a process with a longer id, where the own one just fits into a socket', async () => {
+  it('sees a claim with a longer process ID when its own path barely fits a socket address', async () => {
     const own = process.pid
     const become = (value: number) => Object.defineProperty(process, 'pid', { value, configurable: true })
     try {

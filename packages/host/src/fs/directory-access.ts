@@ -30,7 +30,7 @@ const ownership = ({ uid, gid, mode }: Stats): string => `owner ${uid}, group ${
 const unusable = (directory: string, reason: string, hint: string): BalsaError =>
   new BalsaError('DATA_DIRECTORY', `cannot use data directory ${directory}: ${reason}`, { hint })
 
-/** Finds what Node's permission model would deny later, before anything is created. @throws CONFIG */
+/** Checks in advance for anything that Node's permission model would deny later. @throws CONFIG */
 async function requirePermissions(path: string): Promise<void> {
   const missing = ['read', 'write'].filter(
     (access) => ![path, join(path, 'tables')].every((each) => process.permission.has(`fs.${access}`, each)),

@@ -7,7 +7,7 @@ export interface DirectoryWait {
 }
 
 const RETRY_MS = 50
-/** An ordinary restart is over by then. */
+/** A normal restart finishes sooner. */
 const WARN_AFTER_MS = 5000
 
 /**

@@ -31,7 +31,7 @@ export interface FileCalls {
 export const isFile = ({ mode }: FileStatus): boolean => (mode & fs.constants.S_IFMT) === fs.constants.S_IFREG
 export const isDirectory = ({ mode }: FileStatus): boolean => (mode & fs.constants.S_IFMT) === fs.constants.S_IFDIR
 
-/** In Node's thread pool. The callback functions are about 1.5 times as fast as those of fs.promises, measured on fdatasync. */
+/** Runs the calls in Node's thread pool. The callback API is about 1.5 times as fast as fs.promises, measured on fdatasync. */
 export const POOL_CALLS: FileCalls = {
   allowsBlockingSync: true,
   open: promisify(fs.open),

@@ -60,7 +60,7 @@ it('leaves open files alone when its threads end', async () => {
   await handle.close()
 })
 
-it('closes a file only after the calls that wait for it, which could otherwise reach the next file with its number', async () => {
+it('closes a file only after its queued calls, so that they cannot hit a reused descriptor', async () => {
   const [threads, directory] = [new FileThreads(), await newDirectory()]
   onTestFinished(threads.hold())
   const handle = await fileSystemOn({ calls: threads.calls }).open(join(directory, 'file'), 'create')

@@ -104,7 +104,7 @@ export class FileThreads {
       // thread has closed it and the number is in use again. `trackUnmanagedFds` cannot turn that off in a worker's worker.
       open: async (path, flags, mode) => (this.#threads.size > 0 ? openSync(path, flags, mode) : POOL_CALLS.open(path, flags, mode)),
       close: async (descriptor) => {
-        // A call that still waits would otherwise reach the next file that gets this number.
+        // A queued call could otherwise hit the next file that reuses this descriptor.
         await Promise.allSettled(this.#callsOn(descriptor))
         return this.#threads.size > 0 ? closeSync(descriptor) : POOL_CALLS.close(descriptor)
       },

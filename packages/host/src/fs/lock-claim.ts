@@ -1,13 +1,13 @@
 /**
- * A claim is an entry `lock-<pid>-<random>.sock` in the data directory, by which other processes can tell whether its owner lives. It is
- * the only lock that releases up to 0.3 know: they connect to every claim, and delete those that give ECONNREFUSED. It also excludes
+ * A claim is an entry `lock-<pid>-<random>.sock` in the data directory, which lets other processes test whether its owner is alive. It is
+ * the only lock that releases up to 0.3 use: they connect to every claim, and delete those that give ECONNREFUSED. It also excludes
  * processes that cannot take the system's lock.
  *
- * A claim is a Unix socket on which its owner listens. That works across containers, and while the owner is paused. Two cases use a
- * regular file instead:
+ * A claim is normally a Unix socket on which its owner listens. That works across containers, and while the owner is paused. Two cases use
+ * a regular file instead:
  *
- * - macOS refuses connections once the queue of a paused listener is full, so an earlier release would delete its socket. Connecting
- *   to a regular file gives ENOTSOCK there, which those releases take for a living owner.
+ * - macOS refuses connections once a paused listener's queue is full, so an earlier release would delete its socket. Connecting to a
+ *   regular file gives ENOTSOCK there, which those releases treat as a live owner.
  * - The file system has no sockets, so no earlier release can run on it. On Linux the owner then listens on an abstract socket, and the
  *   file holds a `ClaimRecord` in JSON.
  */
@@ -22,7 +22,7 @@ import { codeOf } from '../runtime/code-of.js'
 import type { Release, SystemLock } from './system-lock.js'
 
 const CLAIM_NAME = /^lock-(\d+)-[0-9a-f]{16}\.sock$/
-/** What fits into sockaddr_un on every system that Node runs on (macOS 104, Linux 108, with the final zero). */
+/** The longest path that fits sockaddr_un on every system that Node supports (macOS has 104 bytes and Linux 108, including the NUL). */
 const MAX_SOCKET_PATH_BYTES = 103
 const MAX_PID_DIGITS = 10
 const NO_SOCKETS = new Set(['ENOTSUP', 'EOPNOTSUPP', 'EAFNOSUPPORT', 'ENOSYS', 'EPERM', 'EACCES', 'EINVAL', 'EIO'])
@@ -47,7 +47,7 @@ export function listen(path: string, writableAll = false): Promise<Release> {
   const server = createServer((socket) => socket.destroy()).unref()
   return new Promise((listening, failed) => {
     server.on('error', failed)
-    // In a worker of `node:cluster` the socket would be the primary's otherwise, and closed when the worker is told to disconnect.
+    // Without `exclusive`, a `node:cluster` worker's socket would belong to the primary, and close when the worker disconnects.
     server.listen({ path, exclusive: true, writableAll }, () => listening(() => new Promise((closed) => server.close(() => closed()))))
   })
 }
@@ -67,7 +67,7 @@ export class Claims {
   }
 
   static async in(directory: string): Promise<Claims> {
-    // The claims of others must be reached too, and their process ids may be longer: a truncated path looks like a dead owner.
+    // Leave room for other claims with longer process IDs, because a truncated path would look like a dead owner.
     if (Buffer.byteLength(join(directory, newClaimName())) + MAX_PID_DIGITS <= MAX_SOCKET_PATH_BYTES)
       return new Claims(directory, directory, async () => undefined)
     if (process.platform === 'linux') {
@@ -103,7 +103,7 @@ export class Claims {
     }
   }
 
-  /** A sticky directory protects another user's dead claim, which does no harm. */
+  /** Ignores failures: a sticky directory may protect another user's dead claim, which is harmless. */
   remove(name: string): Promise<void> {
     return fs.unlink(this.pathOf(name)).catch(() => undefined)
   }
@@ -211,7 +211,7 @@ function tryConnect(path: string): Promise<string> {
 const isBound = async (claim: string): Promise<boolean> =>
   (await fs.readFile('/proc/net/unix', 'latin1').catch(() => '')).includes(`/${claim}\n`)
 
-/** Whether the process that had this id at `timeMs` still runs. When in doubt, it does. */
+/** Whether the process that had this ID at `timeMs` is still running. Returns true if in doubt. */
 async function hasRunSince(pid: number, timeMs: number): Promise<boolean> {
   try {
     process.kill(pid, 0)

@@ -38,7 +38,7 @@ describe('NodeFileSystem conforms to FileSystem', () => {
 const modeOf = (path: string): string => (fs.statSync(path).mode & 0o777).toString(8)
 
 describe('NodeFileSystem', () => {
-  it('makes files and directories for the owner only', async ({ skip }) => {
+  it('creates files and directories that only their owner can access', async ({ skip }) => {
     skip(process.platform === 'win32', 'Windows has no file modes')
     const fileSystem = new NodeFileSystem()
     await fileSystem.makeDirectory(join(directory, 'a/b'))
@@ -50,7 +50,7 @@ describe('NodeFileSystem', () => {
     ])
   })
 
-  it('gives up where no directory can be made', async ({ skip }) => {
+  it('fails instead of looping if a directory cannot be created', async ({ skip }) => {
     if (process.platform !== 'linux') skip('needs Linux')
     await expect(new NodeFileSystem().makeDirectory('/proc/none/of/these')).rejects.toMatchObject({
       code: 'IO_ERROR',
@@ -58,7 +58,7 @@ describe('NodeFileSystem', () => {
     })
   })
 
-  it('finds nothing below a file', async () => {
+  it('reports that a path below a file does not exist', async () => {
     fs.writeFileSync(join(directory, 'file'), 'x')
     expect(await new NodeFileSystem().exists(join(directory, 'file', 'identity'))).toBe(false)
   })
@@ -85,7 +85,7 @@ describe('NodeFileSystem', () => {
     await handle.close()
   })
 
-  it('syncs small writes wherever it waits for them', async () => {
+  it('syncs small writes when blocking fsyncs are allowed', async () => {
     const fileSystem = new NodeFileSystem({ mayWait: () => true })
     const handle = await fileSystem.open(join(directory, 'synced'), 'create')
     for (let round = 0; round < 40; round++) {
@@ -153,7 +153,7 @@ async function writeEntries(
 }
 
 describe('DurableStorage on a real disk', () => {
-  it('finds everything again, in files for the owner only', async ({ skip }) => {
+  it('recovers every entry, from files that only their owner can access', async ({ skip }) => {
     skip(process.platform === 'win32', 'Windows has no file modes')
     const path = join(directory, 'data')
     const storage = await DurableStorage.open(optionsIn(path))
@@ -166,7 +166,7 @@ describe('DurableStorage on a real disk', () => {
     await again.close()
   })
 
-  it('says which segment is missing, and which byte is damaged', async () => {
+  it('names the missing segment and the corrupt byte', async () => {
     const path = join(directory, 'data')
     const storage = await DurableStorage.open(optionsIn(path))
     await writeEntries(storage, 1, 500)
@@ -212,7 +212,7 @@ describe('DurableStorage on a real disk', () => {
     await again.close()
   })
 
-  it('says that a file system is read-only', async ({ skip }) => {
+  it('reports a read-only file system', async ({ skip }) => {
     if (!mountTiny()) skip('mounting a tmpfs needs root')
     const path = join(directory, 'tiny/data')
     await (await DurableStorage.open({ ...optionsIn(path), segmentBytes: 4096 })).close()

@@ -29,7 +29,7 @@ function systemCode(error: unknown): string {
   return typeof code === 'string' ? code : 'unknown'
 }
 
-/** The port's error for one of Node's: DISK_FULL, CONFIG or IO_ERROR (all fatal) with operation, path and system code in the text. */
+/** Converts a Node.js error to DISK_FULL, CONFIG or IO_ERROR (all fatal), with the operation, path and system code in the message. */
 export function fileError(operation: string, path: string, cause: unknown): BalsaError {
   if (isDenial(cause)) return denialError(`${operation} ${path}`, cause)
   const code = systemCode(cause)
@@ -84,7 +84,7 @@ class NodeFileHandle implements FileHandle {
     this.#syncPlace = syncPlace
   }
 
-  /** A closed descriptor's number may already be another file: never touch it again. */
+  /** Returns the descriptor, or throws if it is closed, because its number may have been reused. */
   #open(): number {
     if (this.#closed) throw new BalsaError('IO_ERROR', `${this.path} is closed`)
     return this.#descriptor
@@ -174,8 +174,8 @@ function readFully(descriptor: number, position: number, into: Uint8Array): numb
 }
 
 /**
- * Makes a directory and those above it that are missing; answers the uppermost that was made. Node's own `recursive` tries for ever where
- * there is a parent in which nothing can be made, as in /proc.
+ * Creates a directory and its missing parents, and returns the topmost one created. Node's `recursive` option loops forever under a parent
+ * in which nothing can be created, such as /proc.
  */
 async function makeMissing(calls: FileCalls, directory: string, hasParent = false): Promise<string | undefined> {
   try {
@@ -197,7 +197,7 @@ interface System {
   readonly clock?: RetryClock
 }
 
-/** By the options of the constructor, whose signature is public. */
+/** Keyed by the constructor's options object, which keeps these parameters out of its public signature. */
 const systems = new WeakMap<object, System>()
 
 /** A NodeFileSystem with other system calls, or another clock for its retries. */
@@ -213,8 +213,8 @@ export class NodeFileSystem implements FileSystem {
   readonly #calls: FileCalls
 
   /**
-   * `mayWait`: whether the event loop has nothing better to do at present than to wait for a small sync of a quick disk; asked before each.
-   * Default: it never may.
+   * `mayWait` is called before each small fsync on a fast disk. If it returns true, the fsync blocks the event loop instead of using a
+   * thread. Default: never block.
    */
   constructor(options: { readonly mayWait?: () => boolean } = {}) {
     const { calls = isRestricted() ? handleCalls() : POOL_CALLS, clock = SYSTEM_CLOCK } = systems.get(options) ?? {}
@@ -247,7 +247,7 @@ export class NodeFileSystem implements FileSystem {
       await this.#calls.lstat(path)
       return true
     } catch (cause) {
-      // Below a file there is nothing either.
+      // ENOTDIR means that a parent is a file, so the path does not exist either.
       if (['ENOENT', 'ENOTDIR'].includes(systemCode(cause))) return false
       throw fileError('stat', path, cause)
     }
@@ -272,7 +272,7 @@ export class NodeFileSystem implements FileSystem {
     await attempt('remove', path, () => this.#change(path, () => this.#calls.unlink(path)))
   }
 
-  /** Repeats a refused change of the name `path`, unless the refusal has a cause that will not pass. */
+  /** Renames or removes `path`, retrying if the failure may be temporary. */
   async #change(path: string, once: () => Promise<void>): Promise<void> {
     try {
       await once()
@@ -280,7 +280,7 @@ export class NodeFileSystem implements FileSystem {
       const { calls, retries } = this.#shared
       const mayPass = (): Promise<boolean> => calls.access(dirname(path), W_OK).then(async () => isFile(await calls.lstat(path)))
       if (!REFUSED_CHANGE.codes.includes(systemCode(error))) throw error
-      // Windows may refuse to describe a file that is in use.
+      // On Windows, lstat can fail for a file that is in use.
       if (!(await mayPass().catch(() => process.platform === 'win32'))) throw error
       await retries.repeat(REFUSED_CHANGE, error, once)
     }

@@ -68,7 +68,7 @@ it('never repeats a failed fsync', async () => {
   await handle.close()
 })
 
-it('blocks for a failing read, but only once for a run of bad sectors', () => {
+it('blocks to retry a failing read, but only once for a run of bad sectors', () => {
   const clock = virtualClock()
   const retries = new Retries(clock)
   const readUntil = (endMs: number) =>

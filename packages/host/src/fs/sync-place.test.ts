@@ -3,7 +3,7 @@ import { SyncPlace } from './sync-place.js'
 
 const SMALL = 64 * 1024
 const LARGE = SMALL + 1
-/** Quick ones in a row. */
+/** The number of consecutive fast fsyncs that SyncPlace requires. */
 const PROOF = 4
 
 function quickDisk(mayWait: () => boolean = () => true): SyncPlace {
@@ -15,18 +15,18 @@ function quickDisk(mayWait: () => boolean = () => true): SyncPlace {
   return place
 }
 
-it('waits in the event loop only when the disk has shown that it is quick', () => {
+it('blocks the event loop only after several fast fsyncs', () => {
   expect(quickDisk().isHere(SMALL)).toBe(true)
 })
 
-it('waits in the pool for a large sync, which proves nothing either', () => {
+it('uses a thread for a large fsync, and does not count it as evidence of a fast disk', () => {
   expect(quickDisk().isHere(LARGE)).toBe(false)
   const place = new SyncPlace(() => true)
   for (let round = 0; round < 100; round++) place.took(LARGE, 0.2)
   expect(place.isHere(SMALL)).toBe(false)
 })
 
-it('goes back to the pool after one slow sync, and needs the whole proof again', () => {
+it('returns to a thread after one slow fsync, until several fast ones follow', () => {
   for (const bytes of [SMALL, LARGE]) {
     const place = quickDisk()
     place.took(bytes, 30)
@@ -37,7 +37,7 @@ it('goes back to the pool after one slow sync, and needs the whole proof again',
   }
 })
 
-it('asks each time whether the event loop may wait', () => {
+it('calls mayWait before every fsync', () => {
   let mayWait = false
   const place = quickDisk(() => mayWait)
   expect(place.isHere(SMALL)).toBe(false)

@@ -1,18 +1,17 @@
-/** A sync that takes no longer is quick, in ms. */
+/** An fsync up to this duration counts as fast. */
 const QUICK_MS = 1
-/** After so many quick ones in a row the disk counts as quick. */
+/** The disk counts as fast after this many consecutive fast fsyncs. */
 const PROOF = 4
 /**
- * What comes together of some hundred callers, whose next commands come only when these are answered. With many more of them the next ones
- * arrive meanwhile, and the event loop has something to do.
+ * The largest blocking fsync: about one batch from a few hundred callers, who all wait for it. With many more callers, new commands arrive
+ * during the fsync and the event loop has work to do.
  */
 const SMALL_BYTES = 64 * 1024
 
 /**
- * Where the process waits for a sync. In a thread of the pool the event loop stays free, but to wake that thread and to be woken by it
- * costs half as much as a quick sync itself, in time and in CPU. Whoever has nothing better to do meanwhile waits in the event loop: a
- * follower, which can answer its leader only then. A small sync only, and only while the disk is quick: one that hesitates stops the event
- * loop once, and not again before it has shown in the pool that it is quick.
+ * Decides whether an fsync runs in a thread or blocks the event loop. A thread keeps the loop free, but the two wake-ups cost half as much
+ * as a fast fsync, in latency and in CPU. So a caller with nothing else to do, such as a follower, may block. Only small fsyncs on a fast
+ * disk do: after one slow fsync, threads are used until the disk has proved fast again.
  */
 export class SyncPlace {
   readonly #mayWait: () => boolean

@@ -1,6 +1,6 @@
 /**
- * The operating system's locks, which it releases however a process ends and never before. Node.js has no `flock`, so each system
- * needs its own way:
+ * The operating system's locks, which it releases when a process ends for any reason, and never before. Node.js has no `flock`, so each
+ * system needs its own method:
  *
  * - Linux: flock(1) locks a descriptor that it inherits. The lock belongs to the open file description, so it stays with this process.
  * - macOS and the BSDs: `open` takes the same lock when it is given O_EXLOCK.

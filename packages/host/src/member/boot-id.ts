@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { hostname, uptime } from 'node:os'
 
-/** A machine takes longer than this from one boot to the next. */
+/** The boot time is rounded to this step. Two boots are always further apart. */
 const BOOT_TIME_STEP_S = 10
 
 /** A string that changes when the operating system restarts. Outside Linux it may also change without a restart. */

@@ -28,11 +28,11 @@ function fileAt(path: string, lstat: Lstat): BigIntStats | null {
   }
 }
 
-/** Null if the file cannot be opened. */
+/** Keeps a file open so that the member can check it later. Returns null if it cannot be opened. */
 export function holdFile(path: string, lstat: Lstat = (at) => lstatSync(at, { bigint: true })): HeldFile | null {
   const descriptor = orNull(() => openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK))
   if (descriptor === null) return null
-  // Where the numbers differ from the start, they prove nothing: every file would count as replaced, and the member would stop.
+  // If the inode numbers differ from the start, ignore them. Otherwise every file would look replaced, and the member would stop.
   const hasUnstableNumbers = orNull(() => !isSameFile(lstat(path), fstatSync(descriptor, { bigint: true }))) === true
   return {
     status: (at) =>

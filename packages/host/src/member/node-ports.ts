@@ -6,7 +6,7 @@ import { NodeClock } from '../runtime/node-clock.js'
 import { NodeRandom } from '../runtime/node-random.js'
 import { bootId } from './boot-id.js'
 
-/** The files, time and randomness of a member on Node.js. */
+/** The file system, clock and randomness ports of a member on Node.js. */
 export const nodePorts = (
   directory: string,
 ): Pick<MemberPorts, 'directory' | 'fileSystem' | 'crc32' | 'clock' | 'random'> & { readonly bootId: string } => ({

@@ -28,7 +28,7 @@ export const viewJson = (view: ClusterView | null): object =>
     ? OPENING_JSON
     : { ...view, clusterId: formatId(view.clusterId), members: view.members.map((member) => ({ ...member, id: formatId(member.id) })) }
 
-/** Never rejects. */
+/** Converts a probe's HTTP response to the peer's state. Never rejects. */
 export async function probePeer(response: Promise<{ readonly code: number; readonly body: string }>): Promise<PeerState> {
   try {
     const { code, body } = await response
@@ -83,7 +83,7 @@ function readId(value: unknown): number {
   return id
 }
 
-/** As `answerProbes`, on each listener that is free. The transport reports an unusable one. Never rejects. */
+/** Like `answerProbes`, on every listener that is free. Never rejects: the transport reports an unusable listener later. */
 export async function tryAnsweringProbes(port: PeerPort, listeners: readonly Listener[]): Promise<() => Promise<void>> {
   const stops = await Promise.all(listeners.map((listen) => answerProbes(port, listen).catch(() => null)))
   return async () => {

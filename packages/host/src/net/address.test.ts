@@ -51,12 +51,12 @@ describe('parseAddress', () => {
     expect(() => parseAddress(text)).toThrowError(expect.objectContaining({ code: 'INVALID' }))
   })
 
-  it('names what is wrong', () => {
+  it('explains why an address is invalid', () => {
     expect(() => parseAddress('ftp://host:80')).toThrow('the scheme must be http://')
     expect(() => parseAddress('::1:80')).toThrow('needs brackets')
   })
 
-  it('keeps control characters and length out of its text', () => {
+  it('keeps control characters and long input out of its error message', () => {
     expect(() => parseAddress(`\u001b[31m${'x'.repeat(10_000)}`)).toThrowError(/^[\x20-\x7e«»]{0,200}$/)
   })
 
@@ -75,11 +75,11 @@ describe('isLoopback', () => {
     ['::', false],
     ['0.0.0.0', false],
     ['localhost', false],
-  ])('%s: %s', (host, expected) => {
+  ])('for %s is %s', (host, expected) => {
     expect(isLoopback(host)).toBe(expected)
   })
 })
 
-it('the name localhost is as local as loopback, other names are not', () => {
+it('isLocalHost accepts localhost and loopback addresses, but no other names', () => {
   expect(['localhost', '127.0.0.1', '::1', 'localhost.example', '10.0.0.1'].map(isLocalHost)).toEqual([true, true, true, false, false])
 })

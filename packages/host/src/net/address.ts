@@ -23,8 +23,8 @@ export interface Listener extends ListenAddress {
 const MAX_HOST_LENGTH = 253
 
 /**
- * Reads `host:port`, `[ipv6]:port`, and the same behind `http://`, `https://` or `tcp://` with at most a `/` behind it.
- * Throws INVALID (refused) for everything else: user names, paths, queries, bare IPv6, ports outside 1 to 65535.
+ * Parses `host:port` or `[ipv6]:port`, with an optional `http://`, `https://` or `tcp://` prefix and an optional trailing `/`. Throws
+ * INVALID for anything else, such as user names, paths, queries, IPv6 without brackets, or a port outside 1 to 65535.
  */
 export function parseAddress(text: string): HostPort {
   const bare = text.replace(/^(?:https?|tcp):\/\//i, '').replace(/\/$/, '')
@@ -43,13 +43,13 @@ export function formatAddress({ host, port }: HostPort): string {
   return isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** True for 127.0.0.0/8, ::1 and their spellings as IPv4 in IPv6; false for names. */
+/** True for 127.0.0.0/8, ::1 and IPv4-mapped loopback addresses. False for host names. */
 export function isLoopback(host: string): boolean {
   const plain = canonicalHost(host)
   return isIP(plain) === 4 ? plain.startsWith('127.') : plain === '::1'
 }
 
-/** Nobody but this machine reaches a listener there: what is loopback, and the name that means it. */
+/** Whether only this machine can reach a listener on this host: a loopback address or `localhost`. */
 export const isLocalHost = (host: string): boolean => host.toLowerCase() === 'localhost' || isLoopback(host)
 
 export const isLocalListener = ({ host, path }: ListenAddress): boolean => path !== undefined || isLocalHost(host)
@@ -69,7 +69,7 @@ function parseHost(text: string, host: string): string {
   if (host.includes(':')) refuse(text, 'an IPv6 address needs brackets, as in [::1]:2380')
   if (host.length === 0) refuse(text, 'it has no host')
   if (host.length > MAX_HOST_LENGTH || !/^[\w.-]+$/.test(host)) refuse(text, 'the host name has invalid characters or is too long')
-  // Four numbers that are no IPv4 address would go to the resolver as a name, and old resolvers read 010 as octal.
+  // An invalid dotted number would go to the resolver as a name, and old resolvers read 010 as octal.
   if (/^[\d.]+$/.test(host) && isIP(host) !== 4) refuse(text, 'the host is neither an IPv4 address nor a name')
   return host
 }
@@ -80,7 +80,7 @@ function refuse(text: string, reason: string): never {
   })
 }
 
-/** Addresses come from outside, and end up in log lines. */
+/** Sanitizes an untrusted address for log lines. */
 function printable(text: string): string {
   return text.slice(0, 100).replace(/[^\x20-\x7e]/g, '?')
 }

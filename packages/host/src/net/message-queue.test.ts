@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { FRAME_OVERHEAD_BYTES, MessageQueue } from './message-queue.js'
 
 describe('MessageQueue', () => {
-  it('behaves as an array does, and counts bytes', () => {
+  it('behaves like an array, and counts bytes', () => {
     fc.assert(
       fc.property(
         fc.array(fc.oneof({ weight: 3, arbitrary: fc.nat({ max: 50 }) }, { weight: 2, arbitrary: fc.constant('shift' as const) }), {
@@ -33,14 +33,14 @@ describe('MessageQueue', () => {
     )
   })
 
-  it('keeps its order beyond the size at which it tidies up', () => {
+  it('keeps its order across internal compaction', () => {
     const queue = new MessageQueue()
     for (let length = 0; length < 5000; length++) queue.push(new Uint8Array(length % 251))
     for (let length = 0; length < 5000; length++) expect(queue.shift()?.length).toBe(length % 251)
     expect(queue.bytes).toBe(0)
   })
 
-  it('lets go of a message that has left, also while others wait', async () => {
+  it('releases a dequeued message while others are still queued', async () => {
     const queue = new MessageQueue()
     const left = [1, 2, 3].map((length) => {
       const message = new Uint8Array(length)
@@ -49,7 +49,7 @@ describe('MessageQueue', () => {
     })
     queue.push(new Uint8Array(4))
     for (let length = 1; length <= 3; length++) expect(queue.shift()?.length).toBe(length)
-    // What a WeakRef was made for lives until the end of the turn.
+    // A WeakRef's target stays alive until the current job ends.
     await new Promise((resolve) => setImmediate(resolve))
     setFlagsFromString('--expose-gc')
     runInNewContext('gc')()

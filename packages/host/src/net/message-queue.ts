@@ -3,7 +3,7 @@ import { Fifo, FRAME_HEADER_BYTES } from '@balsa/raft'
 /** Header and type byte. */
 export const FRAME_OVERHEAD_BYTES = FRAME_HEADER_BYTES + 1
 
-/** First in, first out, and counts the bytes that its messages will need as frames. */
+/** A FIFO queue that tracks the total framed size of its messages. */
 export class MessageQueue {
   readonly #messages = new Fifo<Uint8Array>()
   #bytes = 0

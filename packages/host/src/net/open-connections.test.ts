@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { expect, it } from 'vitest'
 import { OpenConnections } from './open-connections.js'
 
-/** Closes when it is told to, as sockets do: later. */
+/** Like a real socket, it emits `close` only some time after `destroy`. */
 class FakeSocket extends EventEmitter {
   readonly remotePort: number
   readonly remoteAddress: string
@@ -20,7 +20,7 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-it('strangers make room for others, members stay', () => {
+it('evicts unauthenticated connections at the limit, but never members', () => {
   const open = new OpenConnections({ maxConnections: 3, maxConnectionsPerAddress: 2 })
   const dismissed: string[] = []
   const knock = (address: string, port: number) => {
@@ -30,7 +30,7 @@ it('strangers make room for others, members stay', () => {
   const [member, stranger] = [knock('a', 1), knock('a', 2)]
   open.isMember('a:1')
   expect([knock('a', 3).isIn, dismissed]).toEqual([true, ['a:2']])
-  // It is counted once, whenever it closes.
+  // An evicted connection is not subtracted again when it closes.
   stranger.socket.emit('close')
   expect([knock('b', 1).isIn, knock('c', 1).isIn, dismissed]).toEqual([true, true, ['a:2', 'a:3']])
   for (const remote of ['b:1', 'c:1']) open.isMember(remote)

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 interface Open {
   readonly socket: Socket
   readonly address: string
-  /** Not once it was dismissed, though it may not be closed yet. */
+  /** False once the connection has been evicted, even if it has not closed yet. */
   isCounted: boolean
 }
 
@@ -13,13 +13,13 @@ export interface ConnectionLimits {
 }
 
 /**
- * Counts incoming connections. Whoever has not shown yet that he is a member makes room for the next one when there are too many: otherwise
- * a stranger who opens some and says nothing could keep the members from each other.
+ * Limits incoming connections. At the limit, a connection that has not completed its handshake is evicted for the new one. Otherwise an
+ * attacker could partition the members by opening idle connections.
  */
 export class OpenConnections {
   readonly #limits: ConnectionLimits
   readonly #byAddress = new Map<string, number>()
-  /** In the order of their arrival, by address and port. */
+  /** The connections without a completed handshake, oldest first, keyed by address and port. */
   readonly #strangers = new Map<string, Open>()
   #count = 0
 
@@ -27,7 +27,9 @@ export class OpenConnections {
     this.#limits = limits
   }
 
-  /** False = there are too many, all of members, and the socket is to be closed. `onDismissed`: of another one, which was closed for it. */
+  /**
+   * Returns false if members hold all the slots, and the caller must then close the socket. `onDismissed` reports an evicted connection.
+   */
   admit(socket: Socket, onDismissed: (remote: string) => void): boolean {
     const address = socket.remoteAddress ?? 'unknown'
     const { maxConnections, maxConnectionsPerAddress } = this.#limits
@@ -45,12 +47,12 @@ export class OpenConnections {
     return true
   }
 
-  /** The one from `remote`, address and port, is of a member. */
+  /** Marks the connection from `remote` (address and port) as a member's, which protects it from eviction. */
   isMember(remote: string): void {
     this.#strangers.delete(remote)
   }
 
-  /** The stranger who has been there longest: of this address, or of any. */
+  /** Evicts the oldest unauthenticated connection from this address, or from any address if it is null. */
   #dismiss(address: string | null, onDismissed: (remote: string) => void): boolean {
     for (const [remote, stranger] of this.#strangers) {
       if (address !== null && stranger.address !== address) continue

@@ -1,4 +1,4 @@
-/** What strangers and broken peers may send to the peer port: SECURITY of the handshake and of frames, over real sockets. */
+/** Tests the peer port's handshake and framing against hostile and broken peers, over real sockets. */
 import { crc32 } from 'node:zlib'
 import { asMemberId, decodePeerHandshake, encodeFrame, encodeHello, encodeRefusal, encodeWelcome, PEER_MAGIC, PeerFrame } from '@balsa/raft'
 import fc from 'fast-check'
@@ -14,7 +14,7 @@ afterEach(async () => {
   await Promise.all(nodes.splice(0).map(({ transport }) => transport.close()))
 })
 
-/** Member 1, who knows members 2 and 3 at addresses where nobody listens. */
+/** Starts member 1, with members 2 and 3 configured at addresses that refuse connections. */
 async function victim(limits: Partial<TcpTransportLimits> = {}): Promise<Node> {
   const node = await startNode(one, limits)
   nodes.push(node)
@@ -39,7 +39,7 @@ async function demandService(node: Node): Promise<void> {
   expect(Buffer.from(node.received.at(-1)?.message ?? []).toString()).toBe('still there')
 }
 
-it('says unasked that it lives while a message is long in coming: the ping stands behind that', async () => {
+it('sends unsolicited pongs while a large message is arriving, because the ping is queued behind it', async () => {
   const client = knock(await victim())
   client.write(helloBytes(goodHello))
   await until(() => client.frames.length === 1, 'the welcome')
@@ -55,7 +55,7 @@ const header = (length: number, checksum = 0) => {
   return bytes
 }
 
-describe('a stranger on the peer port', () => {
+describe('an unauthenticated peer', () => {
   it.each<[string, Uint8Array]>([
     ['garbage', Buffer.from('\x99garbage that means nothing')],
     ['zeros', Buffer.alloc(100)],
@@ -82,7 +82,7 @@ describe('a stranger on the peer port', () => {
       'a hello with trailing bytes',
       Buffer.concat([PEER_MAGIC, encodeFrame(Buffer.concat([encodeHello(goodHello), Uint8Array.of(0)]), crc32)]),
     ],
-  ])('is cut off without an answer for %s', async (_name, bytes) => {
+  ])('is disconnected without a response for %s', async (_name, bytes) => {
     const node = await victim()
     const client = knock(node).write(bytes)
     await until(() => client.closed, 'the end of the connection')
@@ -91,7 +91,7 @@ describe('a stranger on the peer port', () => {
     await demandService(node)
   })
 
-  it('is cut off when it says nothing, or not enough', async () => {
+  it('is disconnected if it does not complete the handshake in time', async () => {
     const node = await victim({ handshakeTimeoutMs: 20 })
     const silent = knock(node)
     const slow = knock(node).write(PEER_MAGIC.subarray(0, 5))
@@ -101,7 +101,7 @@ describe('a stranger on the peer port', () => {
     await demandService(node)
   })
 
-  it('may leave in the middle of a frame', async () => {
+  it('may disconnect in the middle of a frame', async () => {
     const node = await victim()
     const client = knock(node).write(helloBytes(goodHello), message('x'.repeat(1000)).subarray(0, 500))
     await until(() => client.bytes.length > 0, 'the welcome')
@@ -111,7 +111,7 @@ describe('a stranger on the peer port', () => {
     await demandService(node)
   })
 
-  it('never brings the node down, whatever it sends', async () => {
+  it('cannot crash the node with random input', async () => {
     const node = await victim()
     const piece = fc.oneof(
       fc.uint8Array({ maxLength: 300 }),
@@ -131,7 +131,7 @@ describe('a stranger on the peer port', () => {
   })
 })
 
-describe('a handshake that does not fit', () => {
+describe('a mismatched handshake', () => {
   it.each<[string, Partial<typeof goodHello>, string, RegExp, RegExp]>([
     ['another cluster', { clusterId: 78 }, 'CLUSTER_MISMATCH', /cluster 0{10}4d/, /cluster 0{10}4e/],
     ['another member expected', { expectedPeer: asMemberId(5) }, 'IDENTITY_MISMATCH', /1/, /5/],
@@ -152,7 +152,7 @@ describe('a handshake that does not fit', () => {
     await demandService(node)
   })
 
-  it('another framing version is told ours', async () => {
+  it('with another framing version gets VERSION_MISMATCH', async () => {
     const node = await victim()
     const client = knock(node).write('BALSAP\0\x02')
     await until(() => client.closed, 'the end of the connection')
@@ -162,7 +162,7 @@ describe('a handshake that does not fit', () => {
     })
   })
 
-  it('is cut even when the refused side does not leave', async () => {
+  it('does not keep the transport from closing if the refused peer stays connected', async () => {
     const node = await victim()
     const client = knock(node)
     client.socket.pause()
@@ -173,7 +173,7 @@ describe('a handshake that does not fit', () => {
   })
 })
 
-describe('a peer that was welcomed', () => {
+describe('an accepted peer', () => {
   async function welcomed(node: Node, lane: 'append' | 'control' = 'append'): Promise<RawClient> {
     const client = knock(node).write(helloBytes({ ...goodHello, lane }))
     await until(() => client.bytes.length > 0, 'the welcome')
@@ -191,7 +191,7 @@ describe('a peer that was welcomed', () => {
     ['a second hello', encodeFrame(encodeHello(goodHello), crc32)],
     ['an unknown type', encodeFrame(Uint8Array.of(99, 1), crc32)],
     ['a ping with a body', encodeFrame(Uint8Array.of(PeerFrame.ping, 1), crc32)],
-  ])('is cut off for %s', async (_name, bytes) => {
+  ])('is disconnected for %s', async (_name, bytes) => {
     const node = await victim({ maxFrameBytes: 1000 })
     const client = await welcomed(node)
     client.write(message('before'), bytes, Uint8Array.of(4))
@@ -220,7 +220,7 @@ describe('a peer that was welcomed', () => {
     expect(node.states).toEqual(['2 up'])
   })
 
-  it('is disconnected when it is no member any more', async () => {
+  it('is disconnected when it is no longer a member', async () => {
     const node = await victim()
     const client = await welcomed(node)
     node.transport.setPeers([member(one, node.address)])
@@ -237,8 +237,8 @@ describe('a peer that was welcomed', () => {
   })
 })
 
-describe('too many connections', () => {
-  it('end those that have said nothing for longest: no stranger keeps the members from each other', async () => {
+describe('connections at the limit', () => {
+  it('are evicted oldest first if they have no handshake, so that members can still connect', async () => {
     const node = await victim({ maxConnections: 3 })
     const existing = knock(node).write(helloBytes(goodHello))
     await until(() => existing.bytes.length > 0, 'the welcome')

@@ -21,31 +21,31 @@ import {
 } from '@balsa/raft'
 import type { PeerContext } from './peer-context.js'
 
-/** A stranger may make us keep this much. */
+/** The most that an unauthenticated peer can make this member buffer. */
 const MAX_HELLO_BYTES = 1024
-/** A refusal is sent and then this long waited for the other side to read it. */
+/** How long a refused peer has to read the refusal. */
 const LINGER_MS = 1000
 const TELL_EVERY_MS = 1000
 const NOTHING = new Uint8Array(0)
-/** Pongs are a few bytes each: whoever leaves this many unread does not want them. */
+/** A pong is a few bytes, so a peer that leaves this much unread is not reading them at all. */
 const MAX_UNREAD_BYTES = 64 * 1024
 
 export interface AcceptorHandlers {
-  /** Why this member may not talk to us, or null. `isFor`: whether it has proved to be at a host. */
+  /** Returns why this peer is refused, or null. `isFor` tells whether the peer has authenticated as a given host. */
   refusalOf(hello: PeerHello, isFor: (host: string) => boolean): PeerRefusal | null
-  /** The hello was good. Called before any of its messages. */
+  /** Called when the hello is accepted, before any of the peer's messages. */
   onAccepted(connection: PeerAcceptor, hello: PeerHello): void
   onMessage(from: MemberId, message: Uint8Array): void
   /** Called once, however it ended. */
   onClosed(connection: PeerAcceptor): void
 }
 
-/** One connection that somebody else dialled: a handshake, then messages from there to here. */
+/** One incoming peer connection: a handshake, then messages from the peer. */
 export class PeerAcceptor {
   readonly #context: PeerContext
   readonly #socket: Socket
   readonly #handlers: AcceptorHandlers
-  /** Address and port. */
+  /** The peer's address and port. */
   readonly remote: string
   readonly #decoder: FrameDecoder
   #timer: Timer | null
@@ -53,9 +53,9 @@ export class PeerAcceptor {
   #lane: Lane | null = null
   #version = 0
   #ended = false
-  /** The hello was read, and it is not known yet whether it is good. */
+  /** The hello has been read, and is waiting for the peer's incarnation to be recorded. */
   #judging = false
-  /** When it was last said unasked that bytes arrive. */
+  /** When the last unsolicited pong was sent. */
   #toldMs = -Infinity
 
   constructor(context: PeerContext, socket: Socket, handlers: AcceptorHandlers) {
@@ -67,7 +67,7 @@ export class PeerAcceptor {
     const { handshakeTimeoutMs } = context.limits
     this.#timer = context.clock.setTimer(handshakeTimeoutMs, () => this.#onSilence(handshakeTimeoutMs))
     socket.on('data', (data: Uint8Array) => this.#receive(data))
-    // The reason matters only to the side that dials again; 'close' follows.
+    // Only the dialing side needs the reason. The 'close' event follows.
     socket.on('error', () => undefined)
     socket.on('close', () => this.#onClose())
   }
@@ -128,7 +128,10 @@ export class PeerAcceptor {
     if (!this.#ended && (pings > 0 || this.#isLongInComing())) this.#sendPong()
   }
 
-  /** The ping stands behind the message: over a slow link the other side would give up, and send the same one again, for ever. */
+  /**
+   * Whether to send an unsolicited pong while a message is arriving. The peer's ping is queued behind that message, so on a slow link the
+   * peer would time out and resend it forever.
+   */
   #isLongInComing(): boolean {
     if (this.#peer === null || this.#decoder.bufferedBytes === 0) return false
     const nowMs = this.#context.clock.now()
@@ -142,7 +145,7 @@ export class PeerAcceptor {
       this.#refuse({ code: 'VERSION_MISMATCH', ours: `framing version ${PEER_MAGIC[6]}.${PEER_MAGIC[7]}`, theirs: 'another one' }, null)
       return
     }
-    // Who does not speak the protocol gets no answer: it may be a scanner, and would not understand.
+    // Do not respond to a client that does not speak the protocol. It may be a port scanner.
     this.#context.report({ type: 'malformed', direction: 'incoming', peer: this.#peer, remote: this.remote, error })
     this.destroy()
   }
@@ -163,7 +166,7 @@ export class PeerAcceptor {
     if (refusal !== null) return this.#refuse(refusal, hello.memberId)
     const known = this.#context.memory.meet(hello.memberId, hello.incarnation)
     if (typeof known === 'number') return this.#judge(hello, known)
-    // The first meeting must be durable before anything relies on it; until then the other side has nothing to say.
+    // A new peer's incarnation must be durable before anything relies on it, so stop reading until then.
     this.#judging = true
     this.#socket.pause()
     const resume = (next: () => void): void => {

@@ -1,4 +1,4 @@
-/** Who may connect, and where members that moved are found: over real sockets. */
+/** Tests which peers are admitted, and how moved members are found, over real sockets. */
 import type { Socket } from 'node:net'
 import { crc32 } from 'node:zlib'
 import {
@@ -36,7 +36,7 @@ const answered = async (client: RawClient) => {
 
 const message = (text: string) => encodeFrame(Buffer.concat([Uint8Array.of(PeerFrame.message), Buffer.from(text)]), crc32)
 
-/** A node that says where it is. */
+/** Starts a node that advertises its address. */
 async function start(id: Member['id'], options: Parameters<TestBench['start']>[2] = {}): Promise<Node> {
   let address = ''
   const node = await bench.start(id, {}, { peerAddress: () => address, ...options })
@@ -45,7 +45,7 @@ async function start(id: Member['id'], options: Parameters<TestBench['start']>[2
 }
 
 describe('a member with another data directory', () => {
-  it('is refused, with both, and the first one is still welcome', async () => {
+  it('is refused with both incarnations named, while the original is still accepted', async () => {
     const node = await bench.start(one)
     node.transport.setPeers([member(two, '127.0.0.1:1')])
     expect(await answered(knock(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
@@ -60,7 +60,7 @@ describe('a member with another data directory', () => {
     expect(await answered(knock(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
   })
 
-  it('is told apart also by the one who dials', async () => {
+  it('is also detected by the dialing side', async () => {
     const a = await bench.start(one)
     const peer = await bench.handmadePeer()
     a.transport.setPeers([member(two, peer.address)])
@@ -72,7 +72,7 @@ describe('a member with another data directory', () => {
     )
   })
 
-  it('is told so, as by the peer', async () => {
+  it('learns from its peer that it was refused', async () => {
     const a = await start(one)
     const b = await start(two, { incarnation: 1 })
     a.transport.setPeers([member(two, b.address)])
@@ -89,7 +89,7 @@ describe('a member with another data directory', () => {
 })
 
 describe('a member with another data directory, whose log is empty', () => {
-  it('hears why it is refused also when the others, who called first, have hung up', async () => {
+  it('receives the refusal even if the peer that dialed it first has disconnected', async () => {
     const asked: Socket[] = []
     const address = await bench.listen((socket) => socket.once('data', () => asked.push(socket)))
     const wiped = await bench.start(one)
@@ -105,8 +105,8 @@ describe('a member with another data directory, whose log is empty', () => {
   })
 })
 
-describe('a member that is removed before its log tells of anybody', () => {
-  it('hears so from those who have hung up', async () => {
+describe('a member that is removed before its log has a configuration', () => {
+  it('learns of its removal from a peer that has disconnected it', async () => {
     const a = await start(one)
     const b = await start(two)
     a.transport.setPeers([member(two, b.address)])
@@ -118,8 +118,8 @@ describe('a member that is removed before its log tells of anybody', () => {
   })
 })
 
-describe('a first meeting', () => {
-  it('counts only when it is durable', async () => {
+describe("a peer's first connection", () => {
+  it('is accepted only after its incarnation is durable', async () => {
     const writes: (() => void)[] = []
     const memory: PeerMemory = {
       meet: (_id, incarnation) => new Promise((resolve) => void writes.push(() => resolve(incarnation))),
@@ -136,7 +136,7 @@ describe('a first meeting', () => {
     await until(() => node.received.length === 1, 'the message that waited')
   })
 
-  it('that cannot be remembered is refused', async () => {
+  it('is refused if its incarnation cannot be recorded', async () => {
     const memory: PeerMemory = { meet: () => Promise.reject(new Error('disk full')), setMembers: () => Promise.resolve() }
     const node = await bench.start(one, {}, { memory })
     node.transport.setPeers([member(two, '127.0.0.1:1')])
@@ -145,7 +145,7 @@ describe('a first meeting', () => {
 })
 
 describe('a removed member', () => {
-  it('is told so, and loses the connection that it has', async () => {
+  it('is disconnected, and then refused with MEMBER_REMOVED', async () => {
     const node = await bench.start(one)
     node.transport.setPeers([member(two, '127.0.0.1:1')])
     const client = knock(node)
@@ -157,8 +157,8 @@ describe('a removed member', () => {
   })
 })
 
-describe('a member that the log does not know', () => {
-  it('is answered where it says that it is, until it leaves', async () => {
+describe('a peer that is not in the configuration', () => {
+  it('is dialed at its advertised address until it disconnects', async () => {
     const joiner = await start(one)
     const leader = await start(two)
     joiner.transport.setPeers([])
@@ -168,7 +168,7 @@ describe('a member that the log does not know', () => {
     await until(() => joiner.received.length === 1, 'a message of the stranger')
     joiner.transport.send(two, 'append', Uint8Array.of(2))
     await until(() => leader.received.length === 1, 'the answer')
-    // Its log has told of others only: the leader stays reachable.
+    // A configuration without the leader must not drop the connection to it.
     joiner.transport.setPeers([member(three, '127.0.0.1:1')])
     joiner.transport.send(two, 'append', Uint8Array.of(3))
     await until(() => leader.received.length === 2, 'another answer')
@@ -179,7 +179,7 @@ describe('a member that the log does not know', () => {
     await until(() => joiner.transport.statistics.dropped === dropped + 1, 'the end of the last attempt to reach it')
   })
 
-  it('becomes a peer like all others when the log tells of it', async () => {
+  it('keeps its connection when it is added to the configuration', async () => {
     const joiner = await start(one)
     const leader = await start(two)
     leader.transport.setPeers([member(one, joiner.address)])
@@ -190,7 +190,7 @@ describe('a member that the log does not know', () => {
     expect(joiner.states).toEqual(['2 up'])
   })
 
-  it('there are not many of', async () => {
+  it('is refused if 16 such peers are already connected', async () => {
     const node = await bench.start(one)
     node.transport.setPeers([])
     for (let id = 10; id < 26; id++) {
@@ -202,8 +202,8 @@ describe('a member that the log does not know', () => {
   })
 })
 
-describe('a member under another address', () => {
-  it('is dialled where it says that it is, before the log knows, and where the log says once that changes', async () => {
+describe('a member whose address has changed', () => {
+  it('is dialed at its advertised address until the configuration changes', async () => {
     const a = await start(one)
     const b = await start(two)
     a.transport.setPeers([member(two, '127.0.0.1:1')])
@@ -213,7 +213,7 @@ describe('a member under another address', () => {
       a.transport.send(two, 'control', Uint8Array.of(1))
       return b.received.length > 0
     }, 'a message at the new place')
-    // The same place by the log: nothing is torn down.
+    // The configuration now has the same address, so the connection stays.
     const states = [...a.states]
     a.transport.setPeers([member(two, b.address)])
     a.transport.send(two, 'control', Uint8Array.of(2))
@@ -224,7 +224,7 @@ describe('a member under another address', () => {
     await until(() => moved.accepted.size === 2 || a.events.some(({ type }) => type === 'refused'), 'the newer place')
   })
 
-  it('is found by the hints of the flags when the whole cluster has moved', async () => {
+  it('is found through address hints when the whole cluster has moved', async () => {
     const b = await bench.start(two)
     const a = await bench.start(one, {}, { addressHints: new Map([[two, b.address]]) })
     b.transport.setPeers([member(one, '127.0.0.1:1')])
@@ -237,8 +237,8 @@ describe('a member under another address', () => {
   })
 })
 
-describe('a member in whose place another one answered', () => {
-  it('is dialled again as soon as it calls itself', async () => {
+describe('a member whose address was taken by another', () => {
+  it('is redialed as soon as it connects itself', async () => {
     const a = await bench.start(one, {}, { clock: new ManualClock() })
     const welcome = encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 1, incarnation: 33 })
     const other = await bench.handmadePeer(Buffer.concat([PEER_MAGIC, encodeFrame(welcome, crc32)]))
@@ -249,8 +249,8 @@ describe('a member in whose place another one answered', () => {
   })
 })
 
-describe('answers that are no answers', () => {
-  it('are asked for less often after a few', async () => {
+describe('malformed handshake responses', () => {
+  it('lead to a long backoff after a few attempts', async () => {
     const a = await bench.start(one, { minBackoffMs: 1, maxBackoffMs: 1 })
     const peer = await bench.handmadePeer(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))
     a.transport.setPeers([member(two, peer.address)])

@@ -3,22 +3,22 @@ import type { BalsaError, Clock, Crc32, Identity, IncarnationTable, Lane, Member
 import type { PeerSockets } from './peer-sockets.js'
 import type { Resolver } from './resolver.js'
 
-/** All bytes are counted with their frame headers. */
+/** The limits of a TcpTransport. Sizes include frame headers. */
 export interface TcpTransportLimits {
   /** Largest frame to accept or to send; larger messages are dropped by the sender. */
   readonly maxFrameBytes: number
-  /** Per peer and lane. One frame may always wait, even if it alone is larger. */
+  /** The send queue's limit per peer and lane. One frame can always be queued, even a larger one. */
   readonly maxQueuedBytes: number
   /** Incoming connections, in total and from one IP address. Two or three per peer are normal. */
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
-  /** From the beginning of a connection until both sides know each other, name look-up included. */
+  /** The time limit from the start of a connection, including name resolution, to the end of its handshake. */
   readonly handshakeTimeoutMs: number
-  /** A connection with messages under way and no sign of life for this long is replaced. */
+  /** A connection with messages in flight is replaced after this long without a response. */
   readonly livenessTimeoutMs: number
   readonly minBackoffMs: number
   readonly maxBackoffMs: number
-  /** After a refusal that only a person can mend: another cluster, member or version. */
+  /** The backoff after a refusal that needs an operator, such as a wrong cluster, member or version. */
   readonly refusedBackoffMs: number
 }
 
@@ -34,7 +34,7 @@ export const DEFAULT_LIMITS: TcpTransportLimits = {
   refusedBackoffMs: 10_000,
 }
 
-/** For people and metrics. `remote` is an address as text. */
+/** Events for logs and metrics. `remote` is a printable address. */
 export type TransportEvent =
   /** A handshake ended in a refusal, by this node (`us`) or by the other side (`peer`). */
   | {
@@ -53,7 +53,7 @@ export type TransportEvent =
       readonly remote: string
       readonly error: BalsaError
     }
-  /** An incoming connection was closed without an answer: too many of them, or silent for too long. */
+  /** An incoming connection was closed without a response, because of the connection limit or the handshake timeout. */
   | { readonly type: 'rejected'; readonly remote: string; readonly reason: string }
   /** An outgoing connection ended or could not be made; another attempt follows. */
   | {
@@ -72,26 +72,26 @@ export interface TransportStatistics {
   sentBytes: number
   received: number
   receivedBytes: number
-  /** Not sent: unknown peer, full queue, larger than a frame, or the connection broke. */
+  /** Messages not sent because the peer is unknown, the queue is full, they exceed a frame or the connection broke. */
   dropped: number
-  /** Writes handed to the operating system; `sent / writes` is how well turns coalesce. */
+  /** Socket writes. `sent / writes` is the average number of messages coalesced into one. */
   writes: number
 }
 
-/** Remembers with which data directory each peer was first met; durable in an `IncarnationTable`. */
+/** Records the incarnation (data directory ID) with which each peer first connected. `IncarnationTable` makes it durable. */
 export type PeerMemory = Pick<IncarnationTable, 'meet' | 'setMembers'>
 
 /** What the parts of one TcpTransport share. */
 export interface PeerContext {
   readonly identity: Identity
-  /** Of this member's data directory. */
+  /** The ID of this member's data directory. */
   readonly incarnation: number
   readonly memory: PeerMemory
   /** The cluster versions that this member accepts now. */
   versions: VersionRange
-  /** Where this member wants to be reached by its peers; empty when it does not say. */
+  /** This member's advertised peer address, or empty if it has none. */
   readonly peerAddress: () => string
-  /** Told to peers, who send clients there. */
+  /** This member's advertised client address, to which peers redirect clients. */
   readonly clientAddress: () => string
   readonly clock: Clock
   readonly random: Random
@@ -103,6 +103,6 @@ export interface PeerContext {
   readonly onRoundTrip: ((peer: MemberId, ms: number) => void) | undefined
   readonly onForeignHello?: ((caller: Identity) => void) | undefined
   report(event: TransportEvent): void
-  /** Sockets that close() must wait for. */
+  /** Registers a socket that close() must wait for. */
   track(socket: Socket): void
 }

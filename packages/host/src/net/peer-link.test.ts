@@ -15,7 +15,7 @@ const refusals = ({ events }: Node) => events.filter((event) => event.type === '
 const retries = ({ events }: Node) => events.flatMap((event) => (event.type === 'disconnected' ? [event.retryInMs] : []))
 
 describe('a slow or dead peer', () => {
-  it('costs no more memory than its queue', async () => {
+  it('uses no more memory than the queue limit', async () => {
     const maxQueuedBytes = 1 << 20
     const a = await bench.start(one, { maxQueuedBytes, livenessTimeoutMs: 3_600_000 })
     const peer = await bench.handmadePeer()
@@ -30,11 +30,11 @@ describe('a slow or dead peer', () => {
       return a.transport.statistics.dropped - before > 1000
     }, 'the queue to be full')
     const { dropped, sent: written } = a.transport.statistics
-    // Neither dropped nor handed to the socket: that is what this process holds.
+    // The process holds the messages that were neither dropped nor written.
     expect((sent - (dropped - before) - written) * message.length).toBeLessThanOrEqual(maxQueuedBytes)
   })
 
-  it('does not keep heart-beats behind its appends', async () => {
+  it('still gets heartbeats while its append lane is full', async () => {
     const a = await bench.start(one, { livenessTimeoutMs: 3_600_000 })
     const peer = await bench.handmadePeer()
     a.transport.setPeers([member(two, peer.address)])
@@ -55,7 +55,7 @@ describe('a slow or dead peer', () => {
     await until(() => heard.some((body) => body[0] === PeerFrame.message && body[1] === 42), 'the heart-beat')
   })
 
-  it('is noticed by its silence, and dialled again', async () => {
+  it('is detected by the liveness timeout and redialed', async () => {
     const a = await bench.start(one, { livenessTimeoutMs: 30 })
     const peer = await bench.handmadePeer()
     a.transport.setPeers([member(two, peer.address)])
@@ -70,7 +70,7 @@ describe('a slow or dead peer', () => {
     expect(a.events.some((event) => event.type === 'disconnected' && event.lane === 'control')).toBe(false)
   })
 
-  it('is left alone while it answers', async () => {
+  it('is not redialed while it responds to pings', async () => {
     const clock = new ManualClock()
     const a = await bench.start(one, {}, { clock })
     const b = await bench.start(two)
@@ -85,7 +85,7 @@ describe('a slow or dead peer', () => {
     expect(a.events).toEqual([])
   })
 
-  it('that accepts and says nothing is given up at the time-out', async () => {
+  it('is dropped after the handshake timeout if it accepts but stays silent', async () => {
     const address = await bench.listen()
     const a = await bench.start(one, { handshakeTimeoutMs: 20 })
     a.transport.setPeers([member(two, address)])
@@ -96,7 +96,7 @@ describe('a slow or dead peer', () => {
   })
 })
 
-describe('an answer that does not fit', () => {
+describe('a bad handshake response', () => {
   const answer = (body: Uint8Array) => Buffer.concat([PEER_MAGIC, encodeFrame(body, crc32)])
 
   it.each<[string, Uint8Array, string]>([
@@ -108,7 +108,7 @@ describe('an answer that does not fit', () => {
       answer(encodeWelcome({ clusterId: CLUSTER, memberId: two, protocol: 99, incarnation: 22 })),
       'VERSION_MISMATCH',
     ],
-  ])('%s: the reason is told, and the next attempt comes late', async (_name, bytes, code) => {
+  ])('is reported as a refusal, with a long backoff: %s', async (_name, bytes, code) => {
     const a = await bench.start(one)
     const peer = await bench.handmadePeer(bytes)
     a.transport.setPeers([member(two, peer.address)])
@@ -124,7 +124,7 @@ describe('an answer that does not fit', () => {
     ['a hello', answer(Uint8Array.of(1))],
     ['a frame that is too large', Buffer.concat([PEER_MAGIC, Buffer.from('ffffffff00000000', 'hex')])],
     ['messages on a connection that only receives', Buffer.concat([goodWelcome, encodeFrame(Uint8Array.of(PeerFrame.message, 1), crc32)])],
-  ])('%s: reported, and tried again', async (_name, bytes) => {
+  ])('is reported as malformed, and retried: %s', async (_name, bytes) => {
     const a = await bench.start(one)
     const peer = await bench.handmadePeer(bytes)
     a.transport.setPeers([member(two, peer.address)])
@@ -133,7 +133,7 @@ describe('an answer that does not fit', () => {
     expect(a.received).toEqual([])
   })
 
-  it('its own address under the name of another member: both sides say so', async () => {
+  it("is an IDENTITY_MISMATCH if a member dials itself under another member's ID", async () => {
     const a = await bench.start(one)
     a.transport.setPeers([member(two, a.address)])
     await until(() => refusals(a).length === 2, 'the refusals')
@@ -142,7 +142,7 @@ describe('an answer that does not fit', () => {
   })
 })
 
-describe('back-off', () => {
+describe('backoff', () => {
   /** A transport in virtual time whose connections all fail at once. */
   function unreachable() {
     const clock = new ManualClock()
@@ -177,7 +177,7 @@ describe('back-off', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('keeps no message of a failed attempt', async () => {
+  it('drops the queued messages when an attempt fails', async () => {
     const { clock, transport, attempts } = unreachable()
     transport.setPeers([member(two, '127.0.0.1:1')])
     for (let count = 0; count < 5; count++) transport.send(two, 'control', new Uint8Array(10))

@@ -25,24 +25,26 @@ import { FRAME_OVERHEAD_BYTES, MessageQueue } from './message-queue.js'
 import type { PeerContext } from './peer-context.js'
 import { socketFailure } from './socket-failure.js'
 
-/** The acceptor says hardly anything: a welcome, a refusal with two short texts, pongs. */
+/** The accepting side sends only small frames: a welcome, a refusal with two short texts, and pongs. */
 const MAX_ANSWER_BYTES = 2048
-/** Messages up to this size are copied into one buffer, because several cost more to send; larger ones leave as they are. */
+/** Messages up to this size are copied into one buffer, which is cheaper to send than several. Larger ones are sent without a copy. */
 const COPY_LIMIT_BYTES = 32 * 1024
 const MAX_BATCH_BYTES = 256 * 1024
 const PING_INTERVAL_MS = 1000
-/** A connection that lived this long was a success: the next attempt after it comes soon. */
+/** A connection that lasts this long resets the backoff. */
 const STABLE_MS = 1000
 
 /**
- * - `idle`: no connection wanted. `waiting`: for the end of the back-off.
- * - `connecting`: look-up, TCP, handshake. `open`: the peer has welcomed us.
+ * - `idle`: no connection is needed.
+ * - `connecting`: resolving the name, connecting or in the handshake.
+ * - `open`: the peer has accepted the connection.
+ * - `waiting`: in the backoff before the next attempt.
  */
 type LinkState = 'idle' | 'connecting' | 'open' | 'waiting' | 'closed'
 
 type Retry = 'soon' | 'late'
 
-/** So many answers in a row that are no answers: whoever listens there is no member, and asking on does not make it one. */
+/** After this many consecutive malformed responses, the listener is probably not a member, so the long backoff applies. */
 const MALFORMED_BEFORE_LATE = 3
 
 /** Shared by all links, because a batch is encoded synchronously. */
@@ -56,11 +58,11 @@ function takeFrames(): Buffer {
   return frames
 }
 
-/** The way to one peer in one lane: a queue, and at most one connection that this side dialled. */
+/** The outgoing link to one peer on one lane: a send queue, and at most one connection. */
 export class PeerLink {
   readonly #context: PeerContext
   readonly #peer: MemberId
-  /** Where the peer may be, the most likely place first; one after the other is tried. */
+  /** The peer's possible addresses, most likely first. They are tried in rotation. */
   #addresses: readonly string[]
   #address: string
   readonly #lane: Lane
@@ -69,7 +71,7 @@ export class PeerLink {
   #state: LinkState = 'idle'
   #socket: Socket | null = null
   #decoder: FrameDecoder | null = null
-  /** Ends the attempt while connecting, begins the next one while waiting. */
+  /** The handshake timeout while connecting, or the backoff timer while waiting. */
   #timer: Timer | null = null
   #watch: Timer | null = null
   /** The version agreed in the last handshake. */
@@ -91,11 +93,11 @@ export class PeerLink {
     this.#address = addresses[0] ?? ''
     this.#lane = lane
     this.#onUp = onUp
-    // Snapshots are rare: their connection is made when the first chunk waits.
+    // Snapshots are rare, so their lane connects only when the first chunk is queued.
     if (this.#eager) this.#dial()
   }
 
-  /** Goes on with the connection that it has if that leads to one of these places, and dials again if not. */
+  /** Keeps the open connection if it leads to one of these addresses, and otherwise dials again. */
   setAddresses(addresses: readonly string[]): void {
     this.#addresses = addresses
     if (this.#state === 'closed' || (addresses.includes(this.#address) && this.#state === 'open')) return
@@ -110,7 +112,7 @@ export class PeerLink {
     if (!wasIdle || this.#queue.length > 0) this.#dial()
   }
 
-  /** The peer has been asked to let this member in, and has not answered yet. */
+  /** Whether a connection attempt is in progress. */
   get connecting(): boolean {
     return this.#state === 'connecting'
   }
@@ -141,9 +143,7 @@ export class PeerLink {
     else if (this.#state === 'open') this.#scheduleFlush()
   }
 
-  /**
-   * The peer has just shown that it lives, and that it is the right one, whoever has answered in its place: no reason to wait any longer.
-   */
+  /** Ends the backoff early, because the peer has just connected to this member and so is alive. */
   wake(): void {
     if (this.#state === 'waiting') this.#endWaiting()
   }
@@ -155,7 +155,10 @@ export class PeerLink {
     if (wasOpen) this.#onUp(false)
   }
 
-  /** Votes and heart-beats age quickly, so the newest are kept; appends behind a lost one would be refused, so the oldest are. */
+  /**
+   * Returns whether the message fits the queue. The control lane drops its oldest messages, because votes and heartbeats go stale. The
+   * other lanes drop the new one, because appends after a gap would be rejected.
+   */
   #makeRoom(message: Uint8Array): boolean {
     const { maxFrameBytes, maxQueuedBytes } = this.#context.limits
     const size = message.length + FRAME_OVERHEAD_BYTES
@@ -181,7 +184,7 @@ export class PeerLink {
     try {
       target = parseAddress(this.#address)
     } catch (error) {
-      // Addresses come from the replicated log: a bad one must hurt its own member only. Never from inside send or setPeers.
+      // Addresses come from the replicated log, so a bad one must affect only its own link. Deferred, to keep out of send and setPeers.
       clock.defer(() => attempt === this.#attempt && this.#fail(messageOf(error), 'late'))
       return
     }
@@ -297,8 +300,8 @@ export class PeerLink {
 
   #refused(by: 'us' | 'peer', error: BalsaError): void {
     this.#context.report({ type: 'refused', by, direction: 'outgoing', peer: this.#peer, remote: this.#address, error })
-    // Unknown there, or no room: that may pass by itself. A member on another disk ends when it hears of it, perhaps only to be started
-    // again. The rest needs a person.
+    // UNAVAILABLE and OVERLOADED may be temporary. A member with a replaced disk stops when it is refused, but may be restarted. Any other
+    // refusal needs an operator.
     const passing = error.code === 'UNAVAILABLE' || error.code === 'OVERLOADED' || error.code === 'DISK_REPLACED'
     this.#fail(error.message, passing ? 'soon' : 'late')
   }
@@ -317,7 +320,7 @@ export class PeerLink {
     this.flush()
   }
 
-  /** Ends this attempt or connection and plans the next one. What was queued is lost: it would be stale by then. */
+  /** Ends this attempt or connection and schedules the next. Queued messages are dropped, because they would be stale by then. */
   #fail(reason: string, retry: Retry): void {
     if (this.#state === 'closed') return
     const { clock, limits, random, statistics } = this.#context
@@ -326,7 +329,7 @@ export class PeerLink {
     this.#release()
     const backoffMs =
       retry === 'late' ? limits.refusedBackoffMs : Math.min(limits.maxBackoffMs, limits.minBackoffMs * 2 ** Math.min(this.#failures, 30))
-    // Jitter, so that members that lost the same peer do not come back in the same moment.
+    // Jitter keeps members that lost the same peer from reconnecting at the same moment.
     const retryInMs = backoffMs * (0.5 + random.next() / 2)
     this.#failures += 1
     this.#state = 'waiting'
@@ -357,7 +360,7 @@ export class PeerLink {
     socket?.destroy()
   }
 
-  /** All messages of one turn leave in one write: the flush runs when the code that sends has come to its end. */
+  /** Flushes in a microtask, so that all messages sent synchronously go out in one write. */
   #scheduleFlush(): void {
     if (this.#flushScheduled) return
     this.#flushScheduled = true
@@ -367,11 +370,11 @@ export class PeerLink {
     })
   }
 
-  /** Whatever waits leaves now. */
+  /** Writes the queued messages now. */
   flush(): void {
     const socket = this.#socket
     if (this.#queue.length === 0 || socket === null || this.#state !== 'open') return
-    // While the network is slower than we are, messages wait in the queue, where its limit holds.
+    // Under backpressure, messages stay in the queue, where its limit applies.
     while (this.#queue.length > 0 && !socket.writableNeedDrain && !socket.destroyed) this.#writeBatch(socket)
     if (socket.writableNeedDrain && this.#watch === null) this.#watchForLife()
   }
@@ -429,14 +432,14 @@ export class PeerLink {
     this.flush()
   }
 
-  /** Anything that moved proves life; from now on the peer has the whole time again, if there is something to wait for. */
+  /** Restarts the liveness timeout after any progress. It runs only while a pong or a drain is awaited. */
   #watchForLife(): void {
     const { clock, limits } = this.#context
     this.#watch?.cancel()
     this.#watch = null
     if (!this.#pingUnderWay && this.#socket?.writableNeedDrain !== true) return
     const watch = clock.setTimer(limits.livenessTimeoutMs, () => {
-      // When it was this process that stood still, the answer has arrived long ago and only waits to be read.
+      // Poll the socket first: if this process was the one that stalled, the response is already waiting to be read.
       clock.defer(() => this.#watch === watch && this.#fail(`no response for ${limits.livenessTimeoutMs} ms`, 'soon'))
     })
     this.#watch = watch

@@ -13,8 +13,8 @@ class Listener {
   readonly sockets = { createServer: (accept: (socket: Socket) => void) => (this.server = PLAIN_SOCKETS.createServer(accept)) }
 }
 
-describe('further peer listeners', () => {
-  it('take messages and answer pings, whose round trip is reported', async () => {
+describe('additional peer listeners', () => {
+  it('receive messages and respond to pings, whose round-trip time is reported', async () => {
     const second = new Listener()
     const trips: [number, boolean][] = []
     const a = await bench.start(one, {}, { onRoundTrip: (peer, ms) => trips.push([peer, Number.isFinite(ms)]) })

@@ -19,7 +19,7 @@ import type { Connect } from './sockets.js'
 
 export interface PeerPortOptions {
   readonly listeners: readonly Listener[]
-  /** TLS with certificates or a shared secret. Null: none. */
+  /** TLS with certificates or a shared secret, or null for none. */
   readonly secure: PeerSockets | null
   /** Allows the fallback to plain TCP beyond loopback. */
   readonly insecure: boolean
@@ -58,7 +58,7 @@ export class PeerPort {
     }
   }
 
-  /** Asks the peer port at `address` for the member list. Rejects with the reason. */
+  /** Requests the member list from the peer port at `address`. Rejects with the reason for a failure. */
   async getMembers(address: string, timeoutMs: number): Promise<{ readonly code: number; readonly body: string }> {
     const { host, port } = parseAddress(address)
     const signal = AbortSignal.timeout(timeoutMs)
@@ -104,7 +104,7 @@ export class PeerPort {
     return server
   }
 
-  /** Passes a connection on, chosen by its first byte. */
+  /** Routes a connection to TLS, HTTP or the peer protocol by its first byte. */
   #route(socket: Socket, onPeer: (socket: Socket) => void, tls?: Server): void {
     if (socket.destroyed) return
     const timer = this.#options.clock.setTimer(DEFAULT_LIMITS.handshakeTimeoutMs, () => socket.destroy())

@@ -65,7 +65,7 @@ describe('peer connections with a shared secret', () => {
   })
 })
 
-it('connects members at neighbouring steps of a change of the secret, and no others', async () => {
+it('connects members at adjacent steps of a secret rotation, and no others', async () => {
   const steps = [() => pskPeerSockets(SECRET), () => pskPeerSockets(`${SECRET}!`, SECRET), () => pskPeerSockets(`${SECRET}!`)]
   const attempts = []
   for (const listener of steps) {

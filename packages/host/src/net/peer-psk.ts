@@ -16,7 +16,7 @@ import { DEFAULT_LIMITS } from './peer-context.js'
 import type { PeerSockets } from './peer-sockets.js'
 import { SOCKET_OPTIONS } from './sockets.js'
 
-/** One recorded handshake is enough to test guesses offline, so a password will not do. */
+/** A recorded handshake allows offline guessing, so a password is too weak. */
 const MIN_SECRET_BYTES = 32
 /** Sent in plain text, and also the label of the key derivation. Part of the protocol. */
 const IDENTITY = 'balsa-peer-1'

@@ -1,15 +1,12 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { type Connect, connectPlain, SOCKET_OPTIONS } from './sockets.js'
 
-/** Where sockets between members come from: plain TCP here, TLS elsewhere. */
+/** Creates the sockets between members: plain TCP here, or TLS in other implementations. */
 export interface PeerSockets {
   readonly connect: Connect
-  /** A server that is not listening yet. `onConnection` for each connection on which bytes may be sent. */
+  /** Creates a server that is not listening yet. `onConnection` is called when a connection is ready for data. */
   createServer(onConnection: (socket: Socket) => void): Server
-  /**
-   * Whether the other side of an accepted connection has proved to be at `host`, a name or an IP address. Without TLS nobody proves
-   * anything.
-   */
+  /** Whether the peer of an accepted connection has authenticated as `host`, a name or an IP address. Always true without certificates. */
   isFor(socket: Socket, host: string): boolean
 }
 

@@ -14,7 +14,7 @@ function setup() {
 }
 
 describe('Resolver', () => {
-  it('asks nothing for IP literals', () => {
+  it('does no lookup for IP literals', () => {
     const { asked, results, resolve } = setup()
     resolve('127.0.0.1')
     resolve('::1')
@@ -34,7 +34,7 @@ describe('Resolver', () => {
     expect(asked[2]?.host).toBe('dead2')
   })
 
-  it('runs two lookups at a time, and equal ones once', () => {
+  it('runs two lookups at a time, and shares those for the same name', () => {
     const { asked, results, resolve } = setup()
     for (const host of ['a', 'b', 'a', 'c']) resolve(host)
     expect(asked.map(({ host }) => host)).toEqual(['a', 'b'])
@@ -45,7 +45,7 @@ describe('Resolver', () => {
     expect(results.at(-1)).toBe('no b')
   })
 
-  it('gives what a name meant last while the name servers refuse, or say nothing', () => {
+  it("falls back to a name's last addresses while DNS fails or hangs", () => {
     const { clock, asked, results, resolve } = setup()
     resolve('a')
     asked[0]?.answer({ addresses: ['1.1.1.1'] })
@@ -65,7 +65,7 @@ describe('Resolver', () => {
     expect([results.length, asked.length]).toEqual([4, 3])
   })
 
-  it('remembers answers for a short time, failures never', () => {
+  it('caches results briefly, and never caches failures', () => {
     const { clock, asked, results, resolve } = setup()
     resolve('a')
     asked[0]?.answer({ addresses: ['1.1.1.1'] })
@@ -80,7 +80,7 @@ describe('Resolver', () => {
     expect(asked.length).toBe(3)
   })
 
-  it('answers nobody after close', () => {
+  it('calls no callback after close', () => {
     const { asked, results, resolver, resolve } = setup()
     resolve('a')
     resolver.close()

@@ -3,7 +3,7 @@ import { isIP } from 'node:net'
 import type { Clock, Timer } from '@balsa/raft'
 
 export type LookupResult = { readonly addresses: readonly string[] } | { readonly failure: string }
-/** One question to the system's resolver. */
+/** One lookup with the system's resolver. */
 export type Lookup = (host: string, answer: (result: LookupResult) => void) => void
 
 const systemLookup: Lookup = (host, answer) => {
@@ -15,28 +15,28 @@ const systemLookup: Lookup = (host, answer) => {
 
 interface Waiting {
   readonly callers: ((result: LookupResult) => void)[]
-  /** Until what the name meant last has to do; null when nobody knows. */
+  /** The timer for falling back to the last known addresses, or null if there are none. */
   readonly timer: Timer | null
 }
 
-/** Long enough that a reconnect storm asks once, short enough that a moved member is found. */
+/** Long enough that a burst of reconnects needs one lookup, and short enough to find a member that has moved. */
 const CACHE_MS = 5000
 const MAX_CACHED_NAMES = 256
-/** Whoever waits for so long is given what the name meant last: the system gives up a server that is silent after many seconds only. */
+/** After this long, callers get the last known addresses. The system takes many seconds to give up on a silent DNS server. */
 const LAST_KNOWN_AFTER_MS = 1000
 
 /** libuv gives lookups at most half of its four threads, so more would only wait in its queue, where no name can overtake another. */
 const MAX_LOOKUPS = 2
 
 /**
- * Resolves host names. A system lookup can block a thread for many seconds, so callers share a lookup, and names that failed last time get
- * one slot between them: dead names never keep a healthy peer from being resolved. While DNS is down, a name keeps its last addresses.
+ * Resolves host names. A system lookup can block a thread for many seconds, so callers share lookups, and all names that failed last time
+ * share one slot. Dead names therefore never delay a healthy peer. While DNS is down, a name keeps its last addresses.
  */
 export class Resolver {
   readonly #clock: Clock
   readonly #lookup: Lookup
   readonly #cache = new Map<string, { readonly addresses: readonly string[]; readonly untilMs: number }>()
-  /** By name, in order of their first question. */
+  /** The pending lookups by name, oldest first. */
   readonly #waiting = new Map<string, Waiting>()
   readonly #running = new Set<string>()
   readonly #failed = new Set<string>()
@@ -46,7 +46,7 @@ export class Resolver {
     this.#lookup = lookupName
   }
 
-  /** Answers at once for literals and cached names, else later; always exactly once, unless the resolver is closed before. */
+  /** Calls back exactly once, unless the resolver is closed first. The call is synchronous for IP literals and cached names. */
   resolve(host: string, answer: (result: LookupResult) => void): void {
     if (isIP(host) !== 0) return answer({ addresses: [host] })
     const cached = this.#cache.get(host)
@@ -68,7 +68,7 @@ export class Resolver {
     for (const answer of waiting?.callers ?? []) answer(result)
   }
 
-  /** Forgets everybody who waits. */
+  /** Drops the pending lookups without calling their callbacks. */
   close(): void {
     for (const { timer } of this.#waiting.values()) timer?.cancel()
     this.#waiting.clear()

@@ -11,5 +11,5 @@ export function canonicalHost(host: string): string {
 const canonical = (address: string): string =>
   address.replace(/^\[?(.*?)\]?:0*(\d+)$/, (_all, host: string, port: string) => `${canonicalHost(host)} ${port}`)
 
-/** For two `host:port` texts. Names are not resolved. */
+/** Compares two `host:port` addresses without resolving names. */
 export const sameAddress = (a: string, b: string): boolean => a === b || canonical(a) === canonical(b)

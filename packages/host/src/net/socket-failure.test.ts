@@ -23,5 +23,5 @@ describe('socketFailure', () => {
       'the other side does not use TLS (wrong version number)',
     ],
     [Object.assign(new Error('Host: a is not for b'), { code: 'ERR_TLS_CERT_ALTNAME_INVALID', reason: 'b' }), 'Host: a is not for b'],
-  ])('says of %s: %s', (error, text) => expect(socketFailure(error)).toBe(text))
+  ])('describes %s as %s', (error, text) => expect(socketFailure(error)).toBe(text))
 })

@@ -1,10 +1,10 @@
-/** What OpenSSL says when the first bytes of the other side are none of TLS. */
+/** OpenSSL's errors for input that is not TLS. */
 const NOT_TLS = new Set(['wrong version number', 'packet length too long', 'http request'])
 
-/** Why a socket failed, for people: OpenSSL's messages name places in its source, and some of Node.js are empty. */
+/** Describes a socket error readably. OpenSSL's messages include its source locations, and some of Node's are empty. */
 export function socketFailure(error: NodeJS.ErrnoException & { readonly reason?: string }): string {
   const { code = error.name, message } = error
-  // Not every error that passes on what OpenSSL said has it in a field of its own.
+  // Some errors have OpenSSL's reason only in their message.
   const reason = code.startsWith('ERR_SSL_') ? error.reason : /:SSL routines:[^:]*:([^:]+):/.exec(message)?.[1]
   if (reason === undefined) return message === '' ? code : message
   return NOT_TLS.has(reason) ? `the other side does not use TLS (${reason})` : reason

@@ -15,7 +15,7 @@ const SPAWNER = `(function next() {
 describe('listenAt', () => {
   afterEach(() => servers.forEach((server) => server.close()))
 
-  it('tells why a port cannot be taken, and what to do', async () => {
+  it('reports why it cannot listen, with a hint', async () => {
     const [first, second] = servers
     await listenAt(first, { host: '127.0.0.1', port: 0 }, 'peers')
     const { port } = first.address() as { port: number }
@@ -31,7 +31,7 @@ describe('listenAt', () => {
     await listenAt(second, { host: '127.0.0.1', port: 0 }, 'clients')
   })
 
-  it('gets a port that it has just closed while another thread starts processes', async () => {
+  it('reopens a port that it has just closed while another thread spawns processes', async () => {
     const spawner = new Worker(SPAWNER, { eval: true })
     onTestFinished(async () => void (await spawner.terminate()))
     const at = { host: '127.0.0.1', port: await pickPort() }
@@ -58,7 +58,7 @@ describe('listenAt', () => {
     expect(second.listening).toBe(false)
   })
 
-  it('lets thousands of connections wait to be accepted', async () => {
+  it('listens with a backlog of 4096', async () => {
     const [server] = servers
     const listen = vi.spyOn(server, 'listen')
     await listenAt(server, { host: '127.0.0.1', port: 0 }, 'clients')

@@ -9,7 +9,7 @@ import type { DataDirectory } from '../fs/data-directory.js'
 import { codeOf } from '../runtime/code-of.js'
 import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
 
-/** Of every connection. Keep-alive finds an other side that is gone when there is no traffic at all; with traffic, pings are sooner. */
+/** The options of every connection. TCP keep-alive detects a dead peer on an idle connection. With traffic, pings detect it sooner. */
 export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }
 
 /** `host` is the IP address to connect to. */
@@ -20,15 +20,15 @@ export interface ConnectTarget extends HostPort {
   readonly path?: string
 }
 
-/** Begins to connect. `onReady` once bytes may be sent (TLS: after the other side has proved who it is). Failures are socket errors. */
+/** Starts a connection. Calls `onReady` when data may be sent, which with TLS is after authentication. Failures are socket errors. */
 export type Connect = (target: ConnectTarget, onReady: () => void) => Socket
 
 export const connectPlain: Connect = ({ host, port, path }, onReady) =>
   connect({ ...(path === undefined ? { host, port } : { path }), ...SOCKET_OPTIONS }, onReady)
 
 /**
- * Connections that may wait to be accepted, unless the system allows fewer. When thousands of clients come back at once, those beyond it
- * try again after seconds; Node's default is 511.
+ * The accept backlog, which the system may cap. With Node's default of 511, most of several thousand reconnecting clients would wait
+ * seconds for a retry.
  */
 const BACKLOG = 4096
 
@@ -93,8 +93,8 @@ const isAbandoned = (path: string): Promise<boolean> =>
   })
 
 /**
- * Makes sure that a member can listen there before its directory is founded: the id of a new cluster is made of its addresses, so whoever
- * then chooses a free port would find the directory to be of another cluster. Throws CONFIG (fatal), and closes the directory.
+ * Checks that a member can listen on its ports before it bootstraps. The cluster ID is derived from the addresses, so choosing another port
+ * afterwards would make the directory belong to a different cluster. On failure, closes the directory and throws CONFIG.
  */
 export async function withFreePorts(
   directory: DataDirectory,

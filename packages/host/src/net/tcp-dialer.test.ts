@@ -27,7 +27,7 @@ function dial(endpoint: string, options: Partial<TcpDialerOptions> = {}) {
 }
 
 describe('TcpDialer', () => {
-  it('carries bytes both ways, early ones too', async () => {
+  it('carries data both ways, including writes made before it connects', async () => {
     const address = await bench.listen((socket) => socket.pipe(socket))
     for (const endpoint of [address, `http://${address}`, address.replace('127.0.0.1', 'localhost')]) {
       const { connection, log } = dial(endpoint)
@@ -40,7 +40,7 @@ describe('TcpDialer', () => {
     }
   })
 
-  it('sends all writes of one turn in one piece', async () => {
+  it('coalesces synchronous writes', async () => {
     const pieces: number[] = []
     const address = await bench.listen((socket) => socket.on('data', (data) => pieces.push(data.length)))
     const { connection, log } = dial(address)
@@ -66,14 +66,14 @@ describe('TcpDialer', () => {
     expect(log).toEqual(['open', 'close closed by this side'])
   })
 
-  it('tells when the other side closes', async () => {
+  it('reports when the other side closes', async () => {
     const address = await bench.listen((socket) => socket.end('bye'))
     const { log } = dial(address)
     await until(() => log.length === 3, 'the close')
     expect(log).toEqual(['open', 'data bye', 'close closed by the other side'])
   })
 
-  it('never throws for what cannot be reached: that arrives as onClose, once and later', async () => {
+  it('reports an unreachable endpoint through one deferred onClose, and never throws', async () => {
     const address = await bench.listen()
     const port = address.split(':')[1]
     await bench.dispose()
@@ -94,7 +94,7 @@ describe('TcpDialer', () => {
     }
   })
 
-  it('goes on to the next address of a name, and begins with the one that has answered', async () => {
+  it("tries a name's next address, and later starts with the one that worked", async () => {
     const [, port] = (await bench.listen((socket) => socket.pipe(socket))).split(':')
     const clock = new CountingClock()
     const resolver = new Resolver(clock, (_, answer) => answer({ addresses: ['silent', 'refusing', '127.0.0.1'] }))
@@ -118,7 +118,7 @@ describe('TcpDialer', () => {
     expect(tried).toEqual(['silent', 'refusing', '127.0.0.1', '127.0.0.1'])
   })
 
-  it('leaves an address that accepts connections when the client asks for it', async () => {
+  it("moves to a name's next address after skipAddress", async () => {
     const [, port] = (await bench.listen()).split(':')
     const clock = new CountingClock()
     const resolver = new Resolver(clock, (_, answer) => answer({ addresses: ['first', 'second'] }))
@@ -144,7 +144,7 @@ describe('TcpDialer', () => {
     expect(log).toEqual(['open'])
   })
 
-  it('gives up at its time-out, and when it is closed while connecting', async () => {
+  it('gives up at its timeout, and when it is closed while connecting', async () => {
     const silent = new Resolver(new CountingClock(), () => undefined)
     const first = dial('somewhere:1', { resolver: silent, connectTimeoutMs: 10 })
     await until(() => first.log.length > 0, 'the time-out')

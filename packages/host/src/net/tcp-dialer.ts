@@ -7,25 +7,25 @@ import { type Connect, connectPlain } from './sockets.js'
 
 export interface TcpDialerOptions {
   readonly clock: Clock
-  /** Name look-up and connection together. 5000 unless told otherwise. */
+  /** The time limit for name resolution and connecting together. Default 5000. */
   readonly connectTimeoutMs?: number
   readonly resolver?: Resolver
-  /** Where sockets come from: TLS goes here. */
+  /** Creates the sockets, for example with TLS. Default: plain TCP. */
   readonly connect?: Connect
 }
 
-/** How long `close` waits for the other side to take what was written. */
+/** How long `close` waits for the other side to read what was written. */
 const LINGER_MS = 1000
 /** How long one of a name's addresses may stay silent before the next one is tried. */
 const ADDRESS_TIMEOUT_MS = 750
 
-/** Connections to `host:port` (or `http://host:port`) for the client. */
+/** Dials `host:port` or `http://host:port` for the client. */
 export class TcpDialer implements Dialer {
   readonly #clock: Clock
   readonly #connectTimeoutMs: number
   readonly #resolver: Resolver
   readonly #connect: Connect
-  /** Of names with several addresses: which to try first. One that swallows packets must not be tried first for ever. */
+  /** For each name with several addresses, the one to try first. This keeps an address that drops packets from always going first. */
   readonly #first = new Map<string, number>()
 
   constructor(options: TcpDialerOptions) {
@@ -79,7 +79,7 @@ class TcpConnection implements Connection {
   readonly #handlers: ConnectionHandlers
   #socket: Socket | null = null
   #timer: Timer | null = null
-  /** Written in this turn, or before the connection is open. */
+  /** Data waiting for the next flush, or for the connection to open. */
   #pending: Uint8Array[] = []
   #pendingBytes = 0
   #open = false
@@ -121,7 +121,10 @@ class TcpConnection implements Connection {
     this.#timer = this.#clock.setTimer(timeoutMs, () => this.fail(`no connection within ${timeoutMs} ms`))
   }
 
-  /** `otherwise`: when nobody is at that address. Whoever is there and refuses, as in a handshake, has more to say than the next one. */
+  /**
+   * Calls `otherwise` if the TCP connection fails. A later failure, such as a refused handshake, is reported instead, as the more useful
+   * error.
+   */
   attach(socket: Socket, otherwise: (() => void) | null): void {
     this.#socket = socket
     let isReached = false
@@ -162,7 +165,7 @@ class TcpConnection implements Connection {
     this.#report(reason)
   }
 
-  /** Never from inside a call of the user of this connection. */
+  /** Deferred, so that `onClose` never runs inside a call on this connection. */
   #report(reason: string): void {
     if (this.#reported) return
     this.#reported = true

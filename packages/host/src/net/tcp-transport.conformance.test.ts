@@ -9,7 +9,7 @@ const fixtureWith = (sockets: PeerSockets) => async (): Promise<TransportFixture
   const maxQueuedBytes = 256 * 1024
   const before = openSockets()
   const nodes: Node[] = []
-  // A port that was free a moment ago: nobody listens there.
+  // A port that was just closed, so that connections to it are refused.
   const closed = await startNode(asMemberId(9))
   await closed.transport.close()
   return {

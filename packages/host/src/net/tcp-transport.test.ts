@@ -10,7 +10,7 @@ afterEach(() => bench.dispose())
 const retries = ({ events }: Node) => events.flatMap((event) => (event.type === 'disconnected' ? [event.retryInMs] : []))
 
 describe('TcpTransport', () => {
-  it('sends all messages of one turn in one write', async () => {
+  it('coalesces synchronous sends into one write', async () => {
     const a = await bench.start(one)
     const b = await bench.start(two)
     b.transport.setPeers([member(one, a.address)])
@@ -26,7 +26,7 @@ describe('TcpTransport', () => {
     expect(b.transport.statistics).toMatchObject({ received: 101, receivedBytes: after.sentBytes })
   })
 
-  it('sends pieces of a snapshot whole, though it uses their memory again', async () => {
+  it('delivers snapshot chunks intact although it reuses their buffers', async () => {
     const [a, b] = [await bench.start(one), await bench.start(two)]
     b.transport.setPeers([member(one, a.address)])
     a.transport.setPeers([member(two, b.address)])
@@ -39,7 +39,7 @@ describe('TcpTransport', () => {
       const piece = encodeMessage({ type: 'installSnapshot', from: one, to: two, term, snapshot, offset: 200_000 * at, data, done: false })
       memory.add(piece.buffer)
       a.transport.send(two, 'snapshot', piece)
-      // Several are under way at a time.
+      // Keep several chunks in flight.
       if (at % 4 === 3) await until(() => b.received.length === at + 1, 'the pieces so far')
     }
     expect(memory.size).toBeLessThan(30)
@@ -50,7 +50,7 @@ describe('TcpTransport', () => {
     expect(whole).toHaveLength(60)
   })
 
-  it('learns from a peer that connects where clients reach it', async () => {
+  it("learns a peer's client address when the peer connects", async () => {
     const a = await bench.start(one)
     const b = await bench.start(two, {}, { clientAddress: () => '127.0.0.1:2379' })
     expect(a.transport.clientAddressOf(two)).toBe('')
@@ -62,7 +62,7 @@ describe('TcpTransport', () => {
     expect(b.transport.clientAddressOf(one)).toBe('')
   })
 
-  it('learns from a peer that connects that it has moved, until the log says so, too', async () => {
+  it('reports a peer as moved until the configuration has its advertised address', async () => {
     const a = await bench.start(one)
     const b = await bench.start(two, {}, { peerAddress: () => '127.0.0.1:2' })
     a.transport.setPeers([member(two, '127.0.0.1:1')])
@@ -73,7 +73,7 @@ describe('TcpTransport', () => {
     expect(a.transport.hasMoved(two)).toBe(false)
   })
 
-  it('knows that a peer has moved also when it finds itself in its place, as after an exchange', async () => {
+  it('reports a peer as moved if this member answers at its address, as after a swap', async () => {
     const a = await bench.start(one)
     a.transport.setPeers([member(two, a.address)])
     await until(() => a.transport.hasMoved(two), 'the meeting with itself')
@@ -81,7 +81,7 @@ describe('TcpTransport', () => {
     expect(a.transport.hasMoved(two)).toBe(false)
   })
 
-  it('finds a peer again after that restarted on its port', async () => {
+  it('reconnects to a peer that restarts on the same port', async () => {
     const a = await bench.start(one)
     const b = await bench.start(two)
     const port = Number(b.address.split(':')[1])
@@ -99,7 +99,7 @@ describe('TcpTransport', () => {
     expect(a.states.at(-1)).toBe('2 up')
   })
 
-  it('stops waiting as soon as the peer itself calls', async () => {
+  it('ends its backoff as soon as the peer connects', async () => {
     const limits = { minBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 }
     const a = await bench.start(one, limits)
     const b = await bench.start(two, limits)
@@ -113,7 +113,7 @@ describe('TcpTransport', () => {
     await until(() => again.received.length === 1, 'a message long before the back-off ends')
   })
 
-  it('dials the snapshot lane only when a snapshot waits', async () => {
+  it('dials the snapshot lane only when a snapshot is queued', async () => {
     const a = await bench.start(one)
     const peer = await bench.handmadePeer()
     a.transport.setPeers([member(two, peer.address)])
@@ -143,7 +143,7 @@ describe('TcpTransport', () => {
     expect(peer.dials()).toBe(2)
   })
 
-  it('says which port it cannot have', async () => {
+  it('names the port that it cannot listen on', async () => {
     const a = await bench.start(one)
     const port = Number(a.address.split(':')[1])
     await expect(startNode(two, {}, { listen: { port } })).rejects.toMatchObject({
@@ -180,7 +180,7 @@ describe('close', () => {
 })
 
 describe('expelledBy', () => {
-  it('ends a member only by what another one refuses for good', () => {
+  it('stops a member only for a permanent refusal by a peer', () => {
     const code = (refusal: 'MEMBER_REMOVED' | 'DISK_REPLACED' | 'UNAVAILABLE', by: 'us' | 'peer') =>
       expelledBy({ type: 'refused', by, direction: 'outgoing', peer: two, remote: 'h:1', error: new BalsaError(refusal, 'refused') })?.code
     expect([code('MEMBER_REMOVED', 'peer'), code('DISK_REPLACED', 'peer')]).toEqual(['REMOVED', 'DISK_REPLACED'])

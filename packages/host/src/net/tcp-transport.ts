@@ -41,19 +41,19 @@ interface Listener {
 
 export interface TcpTransportOptions {
   readonly identity: Identity
-  /** Where to listen; 127.0.0.1 and any free port unless told otherwise. */
+  /** Where to listen. Default: any free port on 127.0.0.1. */
   readonly listen?: Partial<HostPort>
   /** Further listeners, treated like the first. */
   readonly alsoListen?: readonly Listener[]
-  /** Where clients reach this member, once that is known; peers learn it with every connection. Nowhere unless told. */
+  /** Returns this member's client address, which is sent to peers in every handshake. Default: none. */
   readonly clientAddress?: () => string
-  /** Where peers reach this member; they learn it with every connection, and dial it when their log still says otherwise. */
+  /** Returns this member's peer address, which is sent in every handshake. Peers dial it even if their configuration has another. */
   readonly peerAddress?: () => string
-  /** Of the data directory; drawn anew when there is none. */
+  /** The ID of the data directory. Default: a random one. */
   readonly incarnation?: number
-  /** Default: a memory that ends with this transport. */
+  /** Records the peers' incarnations. Default: in memory only. */
   readonly memory?: PeerMemory
-  /** Further places where members may be found when they are not where the log says. */
+  /** Additional addresses to try if a member is not at its configured one. */
   readonly addressHints?: ReadonlyMap<MemberId, string | readonly string[]>
   readonly clock: Clock
   readonly random: Random
@@ -63,7 +63,7 @@ export interface TcpTransportOptions {
   readonly resolver?: Resolver
   /** The time from a ping to its pong on the control lane, at most once a second for each peer. Must not throw. */
   readonly onRoundTrip?: (peer: MemberId, ms: number) => void
-  /** Awaited by `start`, so that whatever has the port until then can release it. */
+  /** Awaited by `start`, so that the port's current user can release it. */
   readonly beforeListen?: () => Promise<void>
   /** Called when a member of another cluster is refused. Must not throw. */
   readonly onForeignHello?: (caller: Identity) => void
@@ -73,26 +73,28 @@ export interface TcpTransportOptions {
 
 interface Peer {
   readonly id: MemberId
-  /** Where the log says that it is; null for a guest, of whom the log of this member says nothing. */
+  /** The address in the configuration. Null for a guest: a peer that is not in this member's configuration. */
   address: string | null
-  /** Where it said itself that it is, if that is another place. */
+  /** The address that the peer advertised, if it differs from the configured one. */
   claimed: string | null
-  /** Where another member answered in its place, perhaps this one. */
+  /** An address of this peer at which a different member responded, possibly this one. */
   replacedAt: string | null
-  /** A guest that has hung up is called once more: it may have removed this member, and this one knows nobody else who would say so. */
+  /** Whether a disconnected guest has been dialed once more. It may have removed this member, which has no other way to find out. */
   asked: boolean
   /** The peer's newest incoming connection, while it is open. */
   lastAccepted: PeerAcceptor | null
   readonly links: ReadonlyMap<Lane, PeerLink>
 }
 
-/** Members that only they themselves tell of. More than a cluster changes while a member is away is a mistake or an attack. */
+/**
+ * The limit on peers outside the configuration. More than a cluster could add while this member was down indicates an error or an attack.
+ */
 const MAX_GUESTS = 16
 const LARGEST_INCARNATION = 2 ** 48
 
 /**
- * Messages between members over TCP. A member dials one connection per peer and lane for what it sends, and only receives on those
- * that others dialled: so each lane has its own flow control, and heart-beats wait behind nothing.
+ * Carries messages between members over TCP. A member dials one connection per peer and lane for sending, and receives only on incoming
+ * connections. Each lane therefore has its own flow control, and heartbeats never queue behind bulk data.
  */
 export class TcpTransport implements Transport {
   readonly #context: PeerContext
@@ -154,12 +156,12 @@ export class TcpTransport implements Transport {
       : formatAddress({ host: bound.address, port: bound.port })
   }
 
-  /** Where clients reach a peer, as it said itself when it last connected; empty when it did not say. */
+  /** Returns the client address that a peer advertised when it last connected, or ''. */
   clientAddressOf(peer: MemberId): string {
     return this.#clientAddresses.get(peer) ?? ''
   }
 
-  /** Whether a peer is known to be elsewhere than the log says: it has said so, or somebody else answers there. */
+  /** Whether a peer has left its configured address: it advertises another, or a different member responds there. */
   hasMoved(id: MemberId): boolean {
     const peer = this.#peers.get(id)
     return peer !== undefined && (peer.claimed !== null || peer.replacedAt === peer.address)
@@ -169,7 +171,7 @@ export class TcpTransport implements Transport {
     return { ...this.#statistics }
   }
 
-  /** Throws CONFIG (fatal) when it cannot listen, STOPPED (refused) after `close`. */
+  /** Throws CONFIG if it cannot listen, or STOPPED after `close`. */
   async start(handlers: TransportHandlers): Promise<void> {
     if (this.#closing !== null) throw new BalsaError('STOPPED', 'this transport was closed')
     if (this.#servers.length > 0) throw new BalsaError('INVALID', 'this transport was started already')
@@ -186,7 +188,7 @@ export class TcpTransport implements Transport {
   async #listen({ at, sockets }: Listener): Promise<void> {
     const server = sockets.createServer((socket) => this.#accept(socket))
     this.#servers.push(server)
-    // Before any listener of the factory: what is one too many must not get as far as a handshake.
+    // Runs before the server's own listeners, so that a connection above the limit costs no TLS handshake.
     server.prependListener('connection', (socket: Socket) => this.#admit(socket))
     onHandshakeFailure(server, (reason, _socket, { remoteAddress, remotePort }) =>
       this.#context.report({ type: 'rejected', remote: `${remoteAddress}:${remotePort}`, reason: `TLS: ${reason}` }),
@@ -204,7 +206,7 @@ export class TcpTransport implements Transport {
     if (this.#closing !== null) return
     this.#removed = new Set(removed)
     const wanted = new Map(members.filter(({ id }) => id !== this.#context.identity.memberId).map((member) => [member.id, member]))
-    // A failure to forget costs nothing but a line in a file.
+    // A failure only leaves a stale entry in the file.
     this.#context.memory.setMembers([...wanted.keys()], removed).catch(() => undefined)
     for (const peer of [...this.#peers.values()]) {
       const gone = peer.address === null ? this.#removed.has(peer.id) : !wanted.has(peer.id)
@@ -214,13 +216,13 @@ export class TcpTransport implements Transport {
     for (const connection of this.#accepted) if (connection.peer !== null && !this.#peers.has(connection.peer)) connection.destroy()
   }
 
-  /** The log says that this member is at `address`. */
+  /** Sets a member's address from the configuration. */
   #place(id: MemberId, address: string): void {
     const peer = this.#peers.get(id)
     if (peer === undefined) {
       this.#peers.set(id, this.#createPeer(id, address, null))
     } else if (peer.address !== address) {
-      // News from the log replaces what the member said of itself before; when it moves again it will say so again.
+      // Keep an advertised address only while it differs from the configured one.
       peer.address = address
       if (peer.claimed === address) peer.claimed = null
       for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
@@ -280,7 +282,7 @@ export class TcpTransport implements Transport {
       socket.destroy()
       return new Promise<void>((resolve) => socket.once('close', () => resolve()))
     })
-    // Before it listens, or when it could not, the server has nothing to close and says so.
+    // Ignore the error that `close` reports for a server that is not listening.
     const listeners = this.#servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve())))
     await Promise.all([...sockets, ...listeners])
     this.#servers = []
@@ -333,7 +335,7 @@ export class TcpTransport implements Transport {
     const known = this.#peers.get(memberId)
     if (known === undefined && peerAddress === '')
       return { code: 'UNAVAILABLE', ours: 'no such member, and no address to answer to', theirs }
-    // One certificate of the cluster's authority must not speak for all members: it has to be for the place where this one is known to be.
+    // The certificate must match this member's known address. Otherwise any certificate from the cluster's CA could impersonate any member.
     const places = [known?.address ?? peerAddress, this.#hints.get(memberId)].flat().filter((address) => address !== undefined)
     if (!places.some((address) => isFor(hostOf(address))))
       return {
@@ -353,7 +355,7 @@ export class TcpTransport implements Transport {
     this.#dropGuest(id)
   }
 
-  /** A guest is one as long as it calls, or is being called: it may have hung up because of what its answer will say. */
+  /** Drops a guest that has neither an incoming connection nor a dial in progress. It is dialed one last time to learn why it left. */
   #dropGuest(id: MemberId): void {
     const peer = this.#peers.get(id)
     if (peer === undefined || peer.address !== null) return
@@ -369,7 +371,7 @@ export class TcpTransport implements Transport {
     if (peer !== undefined) peer.replacedAt = event.remote
   }
 
-  /** A member that says that it is elsewhere is dialled there: it cannot lead or follow before its peers reach it. */
+  /** Dials a peer at its advertised address, because a member that has moved can neither lead nor follow until its peers reach it. */
   #welcome(id: MemberId, said: string): void {
     const peer = this.#peers.get(id)
     const claimed = said === '' ? null : said
@@ -391,7 +393,7 @@ export class TcpTransport implements Transport {
     this.#welcome(peer, peerAddress)
     const known = this.#peers.get(peer)
     if (known !== undefined) known.lastAccepted = connection
-    // The peer dials again only when it has given up the earlier connection, whether we have noticed or not.
+    // A peer redials only after abandoning its previous connection, which this side may not have noticed yet.
     for (const other of this.#accepted) if (other !== connection && other.peer === peer && other.lane === lane) other.destroy()
     this.#count(peer, true)
     for (const link of this.#peers.get(peer)?.links.values() ?? []) link.wake()
@@ -406,7 +408,7 @@ export class TcpTransport implements Transport {
   }
 }
 
-/** Why a refusal by another member is for good: REMOVED, DISK_REPLACED (fatal); null when it is not. */
+/** Returns the fatal error (REMOVED or DISK_REPLACED) if a peer has refused this member permanently, and otherwise null. */
 export function expelledBy(event: TransportEvent): BalsaError | null {
   if (event.type !== 'refused' || event.by !== 'peer') return null
   const { error } = event
@@ -416,7 +418,7 @@ export function expelledBy(event: TransportEvent): BalsaError | null {
   return new BalsaError('REMOVED', 'this member was removed from the cluster', { cause: error, hint })
 }
 
-/** Empty for what is no address: no certificate is for that. */
+/** Returns '' for an invalid address, which no certificate matches. */
 function hostOf(address: string): string {
   try {
     return parseAddress(address).host
@@ -425,7 +427,7 @@ function hostOf(address: string): string {
   }
 }
 
-/** For a member without a data directory. */
+/** An in-memory PeerMemory, for a member without a data directory. */
 class ShortMemory implements PeerMemory {
   readonly #known = new Map<MemberId, number>()
 

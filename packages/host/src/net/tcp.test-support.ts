@@ -23,7 +23,7 @@ import { parseAddress } from './address.js'
 import type { TcpTransportLimits, TransportEvent } from './peer-context.js'
 import { TcpTransport, type TcpTransportOptions } from './tcp-transport.js'
 
-/** Real time, and a count of what it still has to do. */
+/** A real clock that counts its pending timers and deferred callbacks. */
 export class CountingClock implements Clock {
   readonly #pending = new Set<object>()
 
@@ -126,7 +126,7 @@ export const goodHello: PeerHello = {
 
 export const helloBytes = (hello: PeerHello): Uint8Array => Buffer.concat([PEER_MAGIC, encodeFrame(encodeHello(hello), crc32)])
 
-/** A connection whose every byte the test decides. */
+/** A test connection that sends arbitrary bytes. */
 export class RawClient {
   readonly socket: Socket
   readonly chunks: Uint8Array[] = []
@@ -148,7 +148,7 @@ export class RawClient {
     return Buffer.concat(this.chunks)
   }
 
-  /** Bodies of the frames that came back behind the magic. */
+  /** The bodies of the frames received after the magic bytes. */
   get frames(): Uint8Array[] {
     const decoder = new FrameDecoder({ crc32, maxBodyBytes: 1 << 20, magic: PEER_MAGIC })
     const bodies: Uint8Array[] = []
@@ -174,7 +174,7 @@ export const goodWelcome: Uint8Array = Buffer.concat([
   encodeFrame(encodeWelcome({ clusterId: CLUSTER, memberId: two, protocol: 1, incarnation: 22 }), crc32),
 ])
 
-/** Everything that one test opens, to be closed behind it. */
+/** Tracks everything that a test opens, and closes it afterwards. */
 export class TestBench {
   readonly sockets: Socket[] = []
   readonly #nodes: Node[] = []
@@ -186,7 +186,7 @@ export class TestBench {
     return node
   }
 
-  /** A server whose sockets the test holds in its hands. */
+  /** Starts a server that gives the test its raw sockets. */
   listen(onSocket: (socket: Socket) => void = () => undefined): Promise<string> {
     const server = createServer((socket) => {
       this.sockets.push(socket)
@@ -197,7 +197,9 @@ export class TestBench {
     return listenAnywhere(server)
   }
 
-  /** A peer that answers every hello with these bytes and then does nothing: its sockets by lane, and how often it was dialled. */
+  /**
+   * Starts a fake peer that responds to every hello with these bytes, and then stays silent. Exposes its sockets by lane and a dial count.
+   */
   async handmadePeer(answer: Uint8Array = goodWelcome) {
     const accepted = new Map<Lane, Socket>()
     let dials = 0

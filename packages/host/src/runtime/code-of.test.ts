@@ -7,7 +7,7 @@ const foreign = (code: string | number): unknown => runInNewContext('Object.assi
 
 it.each([null, undefined, 'ENOENT', new Error('plain')])('%o has no code', (thrown) => expect(codeOf(thrown)).toBeUndefined())
 
-it('errors of another context are known by their codes', () => {
+it('reads the code of an error from another VM context', () => {
   expect(fileError('write', 'file', foreign('ENOSPC')).code).toBe('DISK_FULL')
   expect(codeOf(foreign(28))).toBe(28)
 })

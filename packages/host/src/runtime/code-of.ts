@@ -1,5 +1,5 @@
 /**
- * The `code` of what Node or an addon has thrown; undefined when it has none. Not by `instanceof Error`: code that runs in a context of its
- * own, as all tests under Jest do, has another `Error` than they have.
+ * Returns the `code` of a thrown value, or undefined. It avoids `instanceof Error`, because code in a separate VM context, such as a Jest
+ * test, has a different `Error` from Node's.
  */
 export const codeOf = (thrown: unknown): unknown => (thrown as { readonly code?: unknown } | null | undefined)?.code

@@ -7,7 +7,7 @@ import { crc32, quickestCrc32 } from './crc32.js'
 describe('crc32', () => {
   const bytes = Uint8Array.from({ length: 20_000 }, (_, at) => Math.imul(at, at + 77) >> 5)
 
-  it('is the plain one, of small and large parts of a buffer, wherever they begin and whatever came before', () => {
+  it('matches the reference implementation for any offset, length and previous value', () => {
     const upTo = (most: number): fc.Arbitrary<number> => fc.noBias(fc.nat(most))
     fc.assert(
       fc.property(upTo(10_000), upTo(10_000), fc.noBias(fc.integer({ min: 0, max: 0xffff_ffff })), (from, length, previous) => {
@@ -17,11 +17,11 @@ describe('crc32', () => {
     )
   })
 
-  it('has a quicker one than zlib where that is installed', () => {
+  it('uses the native library if it is installed', () => {
     expect(quickestCrc32()).not.toBe(zlibCrc32)
   })
 
-  it('does without it where it cannot be loaded', () => {
+  it('falls back to zlib if the native library cannot be loaded', () => {
     const without = quickestCrc32(() => {
       throw new Error('no binary for this machine')
     })

@@ -3,12 +3,12 @@ import { requireHere } from './require-here.js'
 
 type Checksum = (data: Uint8Array | string, previous?: number) => number
 
-/** Below this the call costs most, and either is as quick. */
+/** Below this size the call overhead dominates, and both implementations are equally fast. */
 const LARGE_BYTES = 768
 
 /**
- * The same sum by the processor's instructions for it, which Node's zlib does not use: three times as quick. Zlib's where there is no
- * binary for this machine, or a bundle has left it behind.
+ * Returns a hardware-accelerated CRC-32, which is three times as fast as Node's zlib. Falls back to zlib if there is no binary for this
+ * machine, or a bundle omits it.
  */
 export function quickestCrc32(load: (name: string) => unknown = (name) => requireHere()(name)): Checksum {
   try {

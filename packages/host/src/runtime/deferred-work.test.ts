@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { DeferredWork, defer } from './deferred-work.js'
 
-/** An event loop whose time moves only while a piece of work runs. */
+/** A fake event loop whose time advances only while a task runs. */
 class Loop {
   nowMs = 0
   turns = 0
@@ -10,7 +10,7 @@ class Loop {
     () => this.nowMs,
     (callback) => this.#immediates.push(callback),
   )
-  /** What ran, in which turn. */
+  /** Each task that ran, with its iteration number. */
   readonly ran: [string, number][] = []
   #immediates: (() => void)[] = []
 
@@ -33,7 +33,7 @@ class Loop {
     try {
       for (let callback = now.shift(); callback !== undefined; callback = now.shift()) callback()
     } finally {
-      // As in Node.js: what an error has left of a turn comes first in the next one.
+      // As in Node.js, the callbacks left after an error run first in the next iteration.
       this.#immediates.unshift(...now)
     }
   }
@@ -44,7 +44,7 @@ class Loop {
 }
 
 describe('deferred work', () => {
-  it('runs in the next turn, in order', () => {
+  it('runs in the next iteration, in order', () => {
     const loop = new Loop()
     loop.push('a', 1)
     loop.push('b', 1, () => loop.push('c', 1))
@@ -57,7 +57,7 @@ describe('deferred work', () => {
     ])
   })
 
-  it('leaves to the next turn what is too much for this one, before what came later', () => {
+  it('carries work over the budget to the next iteration, ahead of newer work', () => {
     const loop = new Loop()
     loop.push('a', 1.5, () => loop.push('d', 1))
     loop.push('b', 1.5)
@@ -71,14 +71,14 @@ describe('deferred work', () => {
     ])
   })
 
-  it('runs something in each turn, also when every piece is longer than a turn should be', () => {
+  it('runs one task per iteration even if each exceeds the budget', () => {
     const loop = new Loop()
     for (const name of ['a', 'b', 'c']) loop.push(name, 100)
     loop.run()
     expect(loop.ran.map(([, turn]) => turn)).toEqual([1, 2, 3])
   })
 
-  it('is not stopped by a piece that throws', () => {
+  it('continues after a task throws', () => {
     const loop = new Loop()
     loop.work.push(() => {
       throw new Error('broken')
@@ -90,7 +90,7 @@ describe('deferred work', () => {
     expect(loop.ran.map(([name]) => name)).toEqual(['b', 'c'])
   })
 
-  it('loses nothing, keeps the order, and no turn goes on behind its time', () => {
+  it('runs every task in order, and starts none after the budget is used up', () => {
     const piece = fc.record({ ms: fc.integer({ min: 0, max: 9 }), children: fc.array(fc.integer({ min: 0, max: 9 }), { maxLength: 3 }) })
     fc.assert(
       fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
@@ -115,7 +115,7 @@ describe('deferred work', () => {
   })
 })
 
-it('loses nothing to the fake timers of somebody’s test', async () => {
+it("is not affected by fake timers in a user's tests", async () => {
   const ran: string[] = []
   vi.useFakeTimers()
   defer(() => ran.push('under them'))

@@ -1,25 +1,21 @@
 import { setImmediate } from 'node:timers'
 
 /**
- * So much deferred work in one turn, in ms; what is left has the next one. A single piece may take longer. No more than one batch of
- * commands takes: a collection of young objects may come on top, which is another 3 to 6 ms under load.
+ * The budget for deferred work per event-loop iteration. A single task may exceed it. It is about the time of one batch of commands, and a
+ * minor garbage collection can add 3 to 6 ms under load.
  */
 const TURN_MS = 2
 
 /**
- * Work that is put off to a later turn of the event loop, in order, and never more than a few milliseconds of it in one turn: however many
- * parts of a member have something to do, whoever waits at a socket, a file or a timer is heard soon. What was not done in its turn comes
- * before what was deferred later. As between immediates, microtasks run between any two pieces.
+ * Runs deferred tasks in order, for at most a few milliseconds per event-loop iteration, so that sockets, files and timers are served
+ * promptly however much work is queued. Leftover tasks run before newer ones. As with immediates, microtasks run between any two tasks.
  */
 export class DeferredWork {
   readonly #now: () => number
-  /** Runs the callback in the next turn. */
+  /** Runs the callback in the next iteration. */
   readonly #schedule: (callback: () => void) => void
   readonly #waiting: (() => void)[] = []
-  /**
-   * Calls of `#run` that are still to come in this turn. All others that were scheduled come in the next one: together they are as many as
-   * wait.
-   */
+  /** The calls of `#run` that remain in this iteration. There is always exactly one scheduled call per waiting task. */
   #left = 0
   #startMs = 0
 
@@ -46,13 +42,13 @@ export class DeferredWork {
 }
 
 /**
- * One for all: there is one event loop. Not the global `setImmediate`, which the fake timers of a user's tests replace: one call that they
- * swallow would leave the last piece waiting for as long as the process lives.
+ * One queue for the whole event loop. It avoids the global `setImmediate`, which fake timers in a user's tests replace: one swallowed call
+ * would leave the last task waiting forever.
  */
 const work = new DeferredWork(
   () => performance.now(),
   (callback) => setImmediate(callback),
 )
 
-/** Runs the callback in a later turn of the event loop. */
+/** Runs the callback in a later event-loop iteration. */
 export const defer = (callback: () => void): void => work.push(callback)

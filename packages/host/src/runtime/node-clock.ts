@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers'
 import type { Clock, Timer } from '@balsa/raft'
 import { defer } from './deferred-work.js'
 
-/** The longest delay that setTimeout keeps; a longer one would fire at once. */
+/** The longest delay that setTimeout supports. A longer one would fire at once. */
 const MAX_DELAY_MS = 0x7fff_ffff
 
 /** Node.js counts whole milliseconds, so a timer can fire up to 2 ms early, and its owner must then sleep and wake once more. */

@@ -3,7 +3,7 @@ import { NodeClock } from './node-clock.js'
 import { NodeRandom } from './node-random.js'
 
 describe('NodeClock', () => {
-  it('never goes back, and calls timers and deferred work once', async () => {
+  it('is monotonic, and runs timers and deferred work after promises', async () => {
     const clock = new NodeClock()
     const before = clock.now()
     const order: string[] = []
@@ -20,7 +20,7 @@ describe('NodeClock', () => {
     expect(clock.now()).toBeGreaterThanOrEqual(before)
   })
 
-  it('does not call a cancelled timer, and takes delays that setTimeout would not', async () => {
+  it("does not call a cancelled timer, and accepts delays beyond setTimeout's limit", async () => {
     const clock = new NodeClock()
     const called: string[] = []
     clock.setTimer(0, () => called.push('cancelled')).cancel()
@@ -30,7 +30,7 @@ describe('NodeClock', () => {
     expect(called).toEqual([])
   })
 
-  it('does not let the process sleep while it is to stay awake', async () => {
+  it('keeps the event loop from sleeping during stayAwake', async () => {
     const clock = new NodeClock()
     const sleptDuring = async (pause: () => Promise<void>): Promise<number> => {
       const before = performance.eventLoopUtilization()
@@ -49,7 +49,7 @@ describe('NodeClock', () => {
 })
 
 describe('NodeRandom', () => {
-  it('gives numbers in [0, 1) that differ', () => {
+  it('returns distinct numbers in [0, 1)', () => {
     const random = new NodeRandom()
     const numbers = Array.from({ length: 5000 }, () => random.next())
     expect(numbers.every((number) => number >= 0 && number < 1)).toBe(true)

@@ -1,4 +1,6 @@
 import { createRequire } from 'node:module'
 
-/** Finds what is installed beside this package, or beside a bundle that has it. `import.meta` is empty in a bundle that is CommonJS. */
+/**
+ * Returns a `require` that resolves from this package, or from the bundle that contains it. `import.meta` is empty in a CommonJS bundle.
+ */
 export const requireHere = (): NodeJS.Require => createRequire(typeof __filename === 'string' ? __filename : import.meta.url)

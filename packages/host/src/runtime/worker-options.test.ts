@@ -8,7 +8,7 @@ it.each([
     '--require "/my app/.pnp.cjs" -r agent --experimental-loader file:///app/.pnp.loader.mjs',
     '--require "/my app/.pnp.cjs" --experimental-loader file:///app/.pnp.loader.mjs',
   ],
-])('keeps of NODE_OPTIONS=%s only what module resolution needs', (given, kept) => {
+])('reduces NODE_OPTIONS=%s to what module resolution needs', (given, kept) => {
   expect(withoutPreloads({ NODE_OPTIONS: given, TZ: 'UTC' })).toEqual({ execArgv: [], env: { NODE_OPTIONS: kept, TZ: 'UTC' } })
 })
 

@@ -17,9 +17,9 @@ const permissionFlagsIn = (words: readonly string[]): string[] =>
   words.filter((word, at) => PERMISSION_FLAG.test(unquoted(word)) || TAKES_PATH.test(unquoted(words[at - 1])))
 
 /**
- * Options for a worker that runs only Balsa's code. Workers otherwise inherit the application's flags and NODE_OPTIONS, and would run
- * its preloads again, such as a monitoring agent that opens a port. Process-wide settings, such as the heap limit, still apply.
- * A worker with flags of its own is free of `--permission`, so those flags are passed on.
+ * Options for a worker that runs only Balsa's code. Workers otherwise inherit the application's flags and NODE_OPTIONS, and would run its
+ * preloads again, such as a monitoring agent that opens a port. Process-wide settings, such as the heap limit, still apply. A worker with
+ * its own flags would escape `--permission`, so the permission flags are passed on.
  */
 export function withoutPreloads(
   env: NodeJS.ProcessEnv = process.env,

@@ -7,7 +7,7 @@ import { LmdbReader } from './lmdb/lmdb-reader.js'
 import { quarantineTables } from './tables-directory.js'
 
 const directory = '/data/tables'
-/** At applied indexes 1, 2 and 3. */
+/** LMDB files at applied indexes 1, 2 and 3. */
 const [first, second, third] = [fixture('staged-uncommitted'), fixture('staged-committed'), fixture('buffered')]
 const start = (fileSystem: MemoryFileSystem) => open(directory, { fileSystem })
 const oldFiles = async (disk: MemoryFileSystem) => (await disk.list(directory)).filter((name) => name.endsWith('.mdb'))
@@ -31,7 +31,7 @@ async function seenByOlderRelease(disk: MemoryFileSystem): Promise<number | stri
   )
 }
 
-/** The disk after a crash before each change that `work` makes, and after the last. */
+/** Returns the disk as it would be after a crash before each change that `work` makes, and after the last one. */
 async function crashesDuring(disk: MemoryFileSystem, work: () => Promise<unknown>): Promise<MemoryFileSystem[]> {
   const moments: MemoryFileSystem[] = []
   disk.beforeOperation = ({ operation }) => void (/read|exists|list|size|open/.test(operation) || moments.push(disk.fork()))
@@ -65,7 +65,7 @@ describe.each([
     expect(bytes.equals(fileSystem.contents(`${directory}/${OLD_FILE}`))).toBe(true)
   })
 
-  it('survives a crash at every file call, also over the files of an earlier upgrade', async () => {
+  it('survives a crash at every file call, even with files left by an earlier upgrade', async () => {
     const [fresh, rolledBack] = [await oldDisk(bytes), await oldDisk(first.bytes)]
     await digestAfterStart(rolledBack)
     await plant(rolledBack, directory, bytes)
@@ -94,14 +94,14 @@ describe.each([
   })
 })
 
-it('a damaged file is refused before anything is written', async () => {
+it('refuses a corrupt file before it writes anything', async () => {
   const disk = await oldDisk(third.bytes)
   disk.flipBit(`${directory}/${OLD_FILE}`, third.bytes.indexOf('large 1;'), 0)
   await expect(start(disk)).rejects.toMatchObject({ code: 'CORRUPT' })
   expect(await disk.list(directory)).toEqual(['CURRENT', OLD_FILE])
 })
 
-it('an older or damaged LMDB file never replaces the state of the engine', async () => {
+it("never replaces the engine's state with an older or corrupt LMDB file", async () => {
   const disk = await oldDisk(third.bytes)
   await digestAfterStart(disk)
   for (const bytes of [first.bytes, new Uint8Array(9000)]) {
@@ -110,7 +110,7 @@ it('an older or damaged LMDB file never replaces the state of the engine', async
   }
 })
 
-it('damage to obsolete engine files does not stop a second upgrade, after a crash at every file call', async () => {
+it('upgrades a second time despite corrupt obsolete engine files and a crash at any file call', async () => {
   const disk = await oldDisk(first.bytes)
   await digestAfterStart(disk)
   for (const name of await disk.list(directory)) if (name.endsWith('.seg')) disk.cut(`${directory}/${name}`, 1)
@@ -118,7 +118,7 @@ it('damage to obsolete engine files does not stop a second upgrade, after a cras
   for (const crashed of await crashesDuring(disk, () => digestAfterStart(disk))) expect(await digestAfterStart(crashed)).toBe(third.digest)
 })
 
-it('a repair sets the files of both formats aside', async () => {
+it('quarantines the files of both formats in a repair', async () => {
   const disk = await oldDisk(third.bytes)
   await digestAfterStart(disk)
   for (let repeats = 0; repeats < 2; repeats++) await quarantineTables('/data', disk)
@@ -137,7 +137,7 @@ it.each<[string, (disk: MemoryFileSystem) => Promise<unknown>]>([
       await disk.syncDirectory(directory)
     },
   ],
-])('a second repair keeps a whole copy of %s, after a crash at every file call', async (_, prepare) => {
+])('keeps a complete copy of %s in a second repair, despite a crash at any file call', async (_, prepare) => {
   const disk = await oldDisk(first.bytes)
   await digestAfterStart(disk)
   await quarantineTables('/data', disk)
@@ -153,7 +153,7 @@ it.each<[string, (disk: MemoryFileSystem) => Promise<unknown>]>([
 })
 
 describe('a file from an older leader', () => {
-  it('can be adopted by this release and by the older one, after a crash at every file call', async () => {
+  it('can be adopted by this release and the older one, despite a crash at any file call', async () => {
     const disk = await oldDisk(first.bytes)
     const backend = await start(disk)
     for (const crashed of await crashesDuring(disk, () => receive(backend, 3, third.bytes)))
@@ -168,7 +168,7 @@ describe('a file from an older leader', () => {
     expect([digestOf(backend), await oldFiles(disk)]).toEqual([third.digest, ['state-00000002.mdb']])
   })
 
-  it('is refused and removed if it is damaged or of another index', async () => {
+  it('is refused and removed if it is corrupt or has the wrong index', async () => {
     const disk = await oldDisk(first.bytes)
     const backend = await start(disk)
     const at = third.bytes.indexOf('large 1;')
@@ -179,7 +179,7 @@ describe('a file from an older leader', () => {
 })
 
 describe('older releases are locked out', () => {
-  it('before a flush at cluster version 3 resolves, and never see half of that', async () => {
+  it('atomically, before a flush at cluster version 3 resolves', async () => {
     const disk = await oldDisk(third.bytes)
     const backend = await start(disk)
     const crashes = await crashesDuring(disk, () => (raiseVersion(backend), backend.flush()))

@@ -13,7 +13,10 @@ import { LmdbReader } from './lmdb/lmdb-reader.js'
 /** Verification's share of the reported progress. */
 const VERIFY_SHARE = 0.25
 
-/** The LMDB file, if it is ahead of the engine. Changes nothing. @throws CORRUPT, NEWER_VERSION or IO_ERROR. */
+/**
+ * Opens the LMDB file if it is ahead of the engine, and otherwise returns null. Changes nothing. @throws CORRUPT, NEWER_VERSION or
+ * IO_ERROR.
+ */
 export async function openUnconverted(files: EngineFiles): Promise<LmdbReader | null> {
   let reader: LmdbReader
   try {
@@ -35,7 +38,7 @@ export async function openUnconverted(files: EngineFiles): Promise<LmdbReader | 
   }
 }
 
-/** -1 if the engine has stored nothing. */
+/** The engine's applied index, or -1 if it has stored nothing. */
 async function engineIndex(files: EngineFiles): Promise<number> {
   const stored = await StoredState.open(files)
   await stored?.close()
@@ -66,7 +69,7 @@ export async function openConverted(
   }
 }
 
-/** Files from before a rollback are obsolete. They must neither take the space that the conversion needs nor fail it. */
+/** Opens the engine with empty tables. Its files from before a rollback are obsolete, and must not use up space or fail the conversion. */
 async function openEmptied(options: EngineOptions): Promise<Engine> {
   const engine = await Engine.open(options).catch(async (error: unknown) => {
     if (!isDamage(error)) throw error

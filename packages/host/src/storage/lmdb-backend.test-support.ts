@@ -11,14 +11,14 @@ import { NodeFileSystem } from '../fs/node-file-system.js'
 import { LmdbBackend } from './lmdb-backend.js'
 import type { LmdbBackendOptions } from './lmdb-options.js'
 
-/** Gone after the test. */
+/** Creates a directory that is removed after the test. */
 export async function newDirectory(): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-lmdb-'))
   onTestFinished(() => rm(directory, { recursive: true }))
   return directory
 }
 
-/** Closed after the test, as the end of the process would do it. */
+/** Opens a backend that is closed without a flush after the test. */
 export async function open(directory: string, options: Partial<LmdbBackendOptions> = {}): Promise<LmdbBackend> {
   const backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory, ...options })
   onTestFinished(() => backend.close({ flush: false }))
@@ -38,7 +38,9 @@ export async function damage(directory: string, text: string): Promise<void> {
   expect(files).toBeGreaterThan(0)
 }
 
-/** An LMDB file that release 0.2.0 wrote (tests/release/record-fixtures.mjs), and the `digestOf` what it read from it. */
+/**
+ * An LMDB file that release 0.2.0 wrote (tests/release/record-fixtures.mjs), with the `digestOf` its contents as that release read them.
+ */
 export function fixture(name: string): { readonly bytes: Buffer; readonly digest: string } {
   const read = (ending: string): Buffer => readFileSync(new URL(`testdata/${name}.${ending}`, import.meta.url))
   return { bytes: brotliDecompressSync(read('mdb.br')), digest: read('txt').toString().trim() }
@@ -67,7 +69,7 @@ export async function plant(fileSystem: FileSystem, directory: string, bytes: Ui
   await fileSystem.syncDirectory(directory)
 }
 
-/** A disk with that file in `/data/tables`. */
+/** Returns an in-memory disk with that data file in `/data/tables`. */
 export async function oldDisk(bytes: Uint8Array): Promise<MemoryFileSystem> {
   const disk = new MemoryFileSystem()
   await plant(disk, '/data/tables', bytes)

@@ -51,7 +51,7 @@ describe.each([
   { what: 'key', key: 'balance: 100', value: 'v' },
   { what: 'small value', key: 'k', value: 'balance: 100' },
   { what: 'large value', key: 'k', value: `${'x'.repeat(100_000)}balance: 100` },
-])('a $what that is damaged under an open backend', ({ key, value }) => {
+])('a $what that is corrupted under an open backend', ({ key, value }) => {
   const CORRUPT = expect.objectContaining({ code: 'CORRUPT' })
   const reads: Record<string, (backend: LmdbBackend) => unknown> = {
     get: (backend) => backend.get('current', key),
@@ -74,7 +74,7 @@ describe.each([
 })
 
 describe('LmdbBackend', () => {
-  it('makes nothing durable of a batch that has thrown, also when the time comes for those before it', async () => {
+  it('persists nothing of a batch that threw, even when the checkpoint timer fires', async () => {
     const { backend, reopen, dispose } = await fixture()
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
     backend.write(1, (batch) => batch.put('current', 'whole', Uint8Array.of(1)))
@@ -91,7 +91,7 @@ describe('LmdbBackend', () => {
     await dispose()
   })
 
-  it('gives back the space of a large value that a small one replaces, also when both go to the disk together', async () => {
+  it('frees the space of a large value that a small one replaces in the same checkpoint', async () => {
     const { backend, dispose } = await fixture()
     for (const table of ['current', 'history'] as const) {
       backend.write(2, (batch) => batch.put(table, 'k', new Uint8Array(500_000)))
@@ -104,7 +104,7 @@ describe('LmdbBackend', () => {
     await dispose()
   })
 
-  it('makes no memory of its own for each small value of a page from the file', async () => {
+  it('shares buffers among the small values of a page read from disk', async () => {
     const { backend, dispose } = await fixture()
     backend.write(1, (batch) => {
       for (let at = 100; at < 200; at++) batch.put('current', `k${at}`, new Uint8Array(50).fill(at))
@@ -116,7 +116,7 @@ describe('LmdbBackend', () => {
     await dispose()
   })
 
-  it('keeps values of all sizes whole, read one by one and in pages, from memory and from the file', async () => {
+  it('returns values of all sizes intact, singly and in pages, from memory and from disk', async () => {
     const { backend, reopen, dispose } = await fixture()
     const sizes = [0, 1, 63, 64, 100, 2000, 4096, 5000, 65_536, 70_000, 1_000_000]
     const bytes = (size: number): Uint8Array => new Uint8Array(size).map((_, at) => (at * 31 + size) & 0xff)
@@ -137,7 +137,7 @@ describe('LmdbBackend', () => {
     await dispose()
   })
 
-  it('what was read stays as it was, whatever is written later', async () => {
+  it('never changes a value that it has returned', async () => {
     const { backend, dispose } = await fixture()
     const held: { readonly value: Uint8Array | undefined; readonly byte: number }[] = []
     for (let index = 1; index <= 40; index++) {
@@ -153,7 +153,7 @@ describe('LmdbBackend', () => {
     await dispose()
   })
 
-  it('holds many moments at once', async () => {
+  it('keeps many snapshots open at once', async () => {
     const { backend, dispose } = await fixture({ maxDelayMs: 0 })
     const moments = []
     for (let index = 1; index <= 100; index++) {
@@ -166,7 +166,7 @@ describe('LmdbBackend', () => {
     await dispose()
   })
 
-  it('carries a large replacement, with long keys in it', async () => {
+  it('commits a large replacement that includes long keys', async () => {
     const { backend, reopen, dispose } = await fixture()
     const replacement = backend.replace()
     const long = 'l'.repeat(6000)

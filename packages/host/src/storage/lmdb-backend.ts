@@ -26,7 +26,7 @@ import { thenClose } from './then-close.js'
 /** The store's tables on disk: the storage engine with a background scrub. The name is from releases 0.1.0 and 0.2.0, which used LMDB. */
 export class LmdbBackend extends ReadThrough implements Backend {
   readonly persistent = true
-  /** Resolves when a read or write has failed, also in the background: DISK_FULL, IO_ERROR or CORRUPT (fatal). */
+  /** Resolves with the error once a read or write has failed, including a background one: DISK_FULL, IO_ERROR or CORRUPT (all fatal). */
   readonly failed: Promise<BalsaError>
   readonly transfer: BackendTransfer
   /** Always 0: the engine has no change buffer. */
@@ -114,7 +114,9 @@ export class LmdbBackend extends ReadThrough implements Backend {
     return this.#engine.replace()
   }
 
-  /** Returns all free space to the disk while reads and writes continue. @throws UNAVAILABLE (refused) if there is no room to work in. */
+  /**
+   * Returns all free space to the disk while reads and writes continue. @throws UNAVAILABLE if there is too little free space to work in.
+   */
   defragment(): Promise<void> {
     return this.#engine.defragment()
   }

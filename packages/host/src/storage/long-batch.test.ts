@@ -11,9 +11,7 @@ const ROUNDS = 12
 const text = new TextEncoder()
 const keyOf = (at: number): Uint8Array => text.encode(`k${String(at).padStart(6, '0')}`)
 
-/**
- * The log: in each round some keys are put, then most of all keys are deleted by one command, with a session's number, and one more is put.
- */
+/** Builds a log in rounds. Each round puts many keys, deletes most of them with one stamped command, and puts one more. */
 function logOf(): readonly AppliedCommand[] {
   const commands: Command[] = [{ type: 'openSession', ttlMs: 1_000_000, clientNonce: new Uint8Array(16) }]
   for (let round = 1; round <= ROUNDS; round++) {
@@ -32,7 +30,7 @@ function logOf(): readonly AppliedCommand[] {
   return commands.map((command, at) => ({ index: asIndex(at + 1), term: asTerm(1), timeMs: at, command: encodeCommand(command) }))
 }
 
-/** How one life ends: in the middle of a command or between two, and whether what was written is on the disk. */
+/** When a run is interrupted, and whether it flushes before or as it closes. */
 interface End {
   readonly atTurn: number
   readonly flush: boolean
@@ -42,7 +40,7 @@ interface End {
 class Member {
   readonly backend: LmdbBackend
   readonly machine: KvStateMachine
-  /** Turns in the middle of commands in this life. */
+  /** The number of times that a command has yielded in this run. */
   turns = 0
   #onTurn: () => void = () => undefined
 
@@ -57,11 +55,11 @@ class Member {
   }
 
   static async open(directory: string): Promise<Member> {
-    // Every batch goes to the disk as soon as it may.
+    // Write every batch to disk as soon as possible.
     return new Member(await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory, maxDelayMs: 0 }))
   }
 
-  /** Resolves when all is applied, or when that turn has come. */
+  /** Resolves when the whole log is applied, or at the yield that `end` specifies. */
   async replay(log: readonly AppliedCommand[], end: End | null, seen: (member: Member) => void): Promise<void> {
     const ended = new Promise<void>((resolve) => {
       this.#onTurn = () => {
@@ -83,8 +81,8 @@ class Member {
   }
 }
 
-describe('commands that take many turns, on LMDB', () => {
-  it('are durable as a whole or not at all, wherever a life ends, and a replay of the rest gives the same state', async () => {
+describe('commands that span several time slices, on disk', () => {
+  it('are durable entirely or not at all at any interruption, and a replay reaches the same state', async () => {
     const log = logOf()
     const hashes = new Map<number, string>([[0, new KvStateMachine().stateHash]])
     const reference = new KvStateMachine()
@@ -116,7 +114,7 @@ describe('commands that take many turns, on LMDB', () => {
     expect(inTheMiddle).toBeGreaterThan(5)
     const last = await Member.open(directory)
     expect(stateOf(last)).toBe(hashes.get(log.length))
-    // The answer of the last one was kept.
+    // The session still has the last delete's result.
     const [again] = last.machine.applyAtOnce([{ ...(log.at(-2) as AppliedCommand), index: asIndex(log.length + 1) }])
     expect(again).toMatchObject({ type: 'txn', responses: [{ deleted: KEYS - 2 * ROUNDS }] })
     await last.backend.close()

@@ -75,7 +75,7 @@ export class OlderReleases {
   }
 }
 
-/** Passes a transfer to the receiver that `choose` selects. */
+/** Passes a transfer to the receiver that `choose` selects from its first bytes. */
 function byFirstBytes(choose: (start: Uint8Array) => Promise<IncomingState>): IncomingState {
   let start: Uint8Array = new Uint8Array(0)
   let chosen: Promise<IncomingState> | null = null

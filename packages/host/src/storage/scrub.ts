@@ -4,10 +4,10 @@ import { BalsaError } from '@balsa/raft'
 const FIRST_PAUSE_MS = 1000
 const MIN_INTERVAL_MS = 60_000
 const MAX_INTERVAL_MS: number = 24 * 3_600_000
-/** The pause between two passes, in lengths of a pass. It keeps scrubbing at 0.2 % of the time for any store size. */
+/** The pause between passes, as a multiple of a pass's duration. It limits scrubbing to 0.2% of the time at any store size. */
 const PAUSE_FACTOR = 500
 
-/** Verifies the data files periodically, so corruption that no read meets is found while the other members still have good copies. */
+/** Verifies the data files periodically, so that corruption in unread data is found while other members still have good copies. */
 export class Scrub {
   readonly #verify: () => Promise<unknown>
   #timer: NodeJS.Timeout | undefined

@@ -1,17 +1,17 @@
 import { defer } from '../runtime/deferred-work.js'
 
 /**
- * Work before others get their turn: a share of the time that they took since the last time, so that it comes to an end also when they
- * never rest; within these bounds, in ms.
+ * A time slice lasts this share of the time that other work took since the previous slice, within the bounds below. Long work thus finishes
+ * even on a busy event loop.
  */
 const SHARE = 0.3
 const SHORTEST_MS = 2
 const LONGEST_MS = 4
 
-/** Resolves in a later turn of the event loop. */
+/** Resolves in a later event-loop iteration. */
 const breathe = (): Promise<void> => new Promise((resolve) => defer(resolve))
 
-/** Keeps long work from holding up the event loop. */
+/** Divides long work into time slices, so that it does not block the event loop. */
 export class Slice {
   #startMs = performance.now()
   #lengthMs = SHORTEST_MS

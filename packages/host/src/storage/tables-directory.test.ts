@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { openDataDirectory } from '../fs/data-directory.js'
 import { openTables } from './tables-directory.js'
 
-it('the tables of a data directory live and end with its lock', async () => {
+it("opens and closes the tables together with the directory's lock", async () => {
   const path = await mkdtemp(join(tmpdir(), 'balsa-tables-'))
   const first = await openTables(await openDataDirectory(path))
   first.backend.write(3, (batch) => batch.put('current', 'k', Uint8Array.of(1)))

@@ -1,8 +1,9 @@
 /**
- * The StatePatcher of a data directory, converted or not. Its messages are those of release 0.2.0, so members of both help each other.
+ * The StatePatcher of a data directory, converted or not. It uses the messages of release 0.2.0, so members of either release can repair
+ * each other.
  *
  *     request   per value: u8 table | string key
- *     answer    per value that the peer has: bytes value with its checksum (lmdb/checksum.ts), which also identifies the key
+ *     response  per value that the peer has: bytes value with its checksum (lmdb/checksum.ts), which also identifies the key
  */
 import { type EngineFiles, EnginePatcher, writeName } from '@balsa/engine/internal'
 import { type ByteString, type Table, TABLES } from '@balsa/kv'
@@ -95,7 +96,7 @@ function copiesIn(answers: readonly Uint8Array[]): Uint8Array[] {
   return copies
 }
 
-/** The engine's answers have a name before each value. */
+/** Converts the engine's response, which has a table and key before each value, to the wire format. */
 function fromEngineAnswer(named: Uint8Array): Uint8Array {
   const answer = new ByteWriter()
   for (const reader = new ByteReader(named, 'value answer'); reader.remaining > 0; )

@@ -21,7 +21,7 @@ const TRUSTED_FOR_CLIENTS = Buffer.from('300c300a06082b06010505070302', 'hex')
 /** Object identifiers of extensions, as hexadecimal DER. */
 const BASIC_CONSTRAINTS = '551d13'
 const NAME_CONSTRAINTS = '551d1e'
-/** Also key usage, subject alternative name and extended key usage. */
+/** The extensions that may be critical: basic constraints, key usage, subject alternative name and extended key usage. */
 const MAY_BE_CRITICAL = new Set([BASIC_CONSTRAINTS, '551d0f', '551d11', '551d25'])
 const EXTENSIONS_TAG = 0xa3
 
@@ -32,11 +32,11 @@ const MIN_RSA_BITS = 2048
 /** What OpenSSL reports when it has picked the wrong one of two CAs with the same subject. */
 const WRONG_ISSUER = 'CERT_SIGNATURE_FAILURE'
 
-/** Blocks with OpenSSL's own trust settings are left to OpenSSL. */
+/** Parses the plain certificate blocks. Blocks with OpenSSL's own trust settings are left to OpenSSL. */
 export const certificatesIn = (pem: string | Uint8Array): readonly X509Certificate[] =>
   (normalizePem(pem).match(/^-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/gm) ?? []).map((block) => new X509Certificate(block))
 
-/** Also the blocks with trust settings. */
+/** Like `certificatesIn`, but includes the blocks with trust settings. */
 export const allCertificatesIn = (pem: string | Uint8Array): readonly X509Certificate[] =>
   (normalizePem(pem).match(/^-----BEGIN ([A-Z0-9 ]*CERTIFICATE)-----[^-]+-----END \1-----/gm) ?? []).map(
     (block) => new X509Certificate(block),
@@ -47,7 +47,7 @@ export function allowsPurpose(certificate: X509Certificate, purpose: keyof typeo
   return allowed === undefined || allowed.includes(PURPOSES[purpose]) || allowed.includes(ANY_PURPOSE)
 }
 
-/** By the subject alternative names alone. */
+/** Matches a host against the subject alternative names only. */
 export function coversHost(certificate: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return certificate.checkIP(host.replace(/%.*/, '')) !== undefined
   const name = host.toLowerCase().replace(/\.$/, '')
@@ -104,8 +104,8 @@ interface Verification {
 }
 
 /**
- * Node.js reports only OpenSSL's last error, which may hide others, so the whole path is verified again. Anything that this code does not
- * evaluate, such as name constraints, means no.
+ * Verifies the whole path again, because Node.js reports only OpenSSL's last error, which may hide others. Rejects anything that this code
+ * does not evaluate, such as name constraints.
  */
 function verifies(chain: readonly X509Certificate[], trusted: readonly X509Certificate[], how: Verification): boolean {
   const [leaf, ...sent] = chain

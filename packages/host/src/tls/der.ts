@@ -15,7 +15,7 @@ export interface DerElement {
   readonly content: Buffer
 }
 
-/** The elements that follow each other in `bytes`. Throws if one is truncated. */
+/** Yields the consecutive elements in `bytes`. Throws if one is truncated. */
 export function* derElements(bytes: Buffer): Generator<DerElement> {
   for (let at = 0; at < bytes.length; ) {
     const first = bytes[at + 1] ?? 0

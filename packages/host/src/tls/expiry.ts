@@ -8,7 +8,7 @@ import type { TlsOptions } from './tls-options.js'
 type Certificates = TlsOptions & Pick<TlsSource['current'], 'outgoing'>
 
 interface Expiry {
-  /** `it` for this side's own certificate. */
+  /** How a notice names the certificate: `it` for this side's own. */
   readonly subject: string
   readonly date: string
   readonly endMs: number
@@ -23,7 +23,10 @@ function expiryOf({ validFrom, validTo: date }: X509Certificate, subject: string
   return { subject, date, endMs, warnMs: endMs - (endMs - Date.parse(validFrom)) / 10 }
 }
 
-/** A CA file may keep old certificates, so only the longest-lived one counts: among this side's issuers, if it has any of them. */
+/**
+ * Returns the expiries of this side's certificates and of one CA. A CA file may keep old certificates, so only the longest-lived counts,
+ * chosen among this side's issuers if the file has any.
+ */
 function expiriesOf({ cert = '', ca = '', outgoing }: Certificates): readonly Expiry[] {
   const [own, trusted] = [[...certificatesIn(cert), ...certificatesIn(outgoing?.cert ?? '')], certificatesIn(ca)]
   const named = (each: X509Certificate): Expiry =>

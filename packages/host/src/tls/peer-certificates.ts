@@ -5,7 +5,9 @@ import { findPath, isSignedBy } from './certificate-path.js'
 import { allowsPurpose } from './certificate-rules.js'
 import { canonicalSerial } from './revocation-list.js'
 
-/** The other side's certificate, followed by one issuer of each certificate's name, sent or trusted. Not a verified path. */
+/**
+ * Returns the other side's certificate, followed by the issuers that Node.js picks by name, sent or trusted. This is not a verified path.
+ */
 export function reportedChain(socket: TLSSocket): readonly X509Certificate[] {
   const leaf = socket.getPeerCertificate(true) as DetailedPeerCertificate | null
   const chain = new Set(leaf?.raw === undefined ? [] : [leaf])
@@ -13,7 +15,7 @@ export function reportedChain(socket: TLSSocket): readonly X509Certificate[] {
   return [...chain].map(({ raw }) => new X509Certificate(raw))
 }
 
-/** Bytes of DER. Parsed, they take about ten times as much. */
+/** The limit on DER bytes that `#sentIssuers` may leak. Parsed, they take about ten times as much. */
 const LEAK_LIMIT_BYTES = 2 * 1024 * 1024
 
 /** Checks the connections of one listener or dialer. */
@@ -27,9 +29,9 @@ export class RevocationCheck {
   }
 
   /**
-   * Rejects the connection if it has shown a revoked certificate, or if no path without one leads to `trusted`. Otherwise returns the
-   * certificates to check against later lists. `chain` is the socket's `reportedChain`, which cannot be read afterwards.
-   * `trusted` is null if the CAs are not Balsa's to know.
+   * Returns the reason to reject the connection if it has shown a revoked certificate, or if every path to `trusted` contains one.
+   * Otherwise returns the certificates to check against later lists. `chain` is the socket's `reportedChain`, which cannot be read
+   * afterwards. `trusted` is null if Balsa does not know the CAs.
    */
   check(
     socket: TLSSocket,
@@ -60,9 +62,9 @@ export class RevocationCheck {
   }
 
   /**
-   * Everything that was sent after the leaf. Up to Node.js 24 this call takes the certificates from the socket and never frees them, so it
-   * is given up at a limit. The path that `check` requires is safe without it; only a client that has a valid path and also sends a revoked
-   * certificate is then admitted, and one that sends an expired issuer before the valid one is refused.
+   * Returns every certificate sent after the leaf. Up to Node.js 24 this call leaks them, so it is skipped once the leak limit is reached.
+   * The path that `check` requires stays safe without it. The only differences are that a client with a valid path is admitted even if it
+   * also sends a revoked certificate, and one that sends an expired issuer before the valid one is refused.
    */
   #sentIssuers(socket: TLSSocket): readonly X509Certificate[] {
     if (this.#leakBytesLeft <= 0) return []
@@ -75,7 +77,9 @@ export class RevocationCheck {
   }
 }
 
-/** Names a revoked one among the certificates, leaf first, or returns null. A root's serial number is not from the list's CA. */
+/**
+ * Names the first revoked certificate, or returns null. The leaf comes first. Roots are skipped, because the list's CA did not issue them.
+ */
 export function revocationAmong(certificates: readonly X509Certificate[], serials: ReadonlySet<string>): string | null {
   const revoked = certificates.find((each, at) => serials.has(canonicalSerial(each.serialNumber)) && (at === 0 || !isRoot(each)))
   return revoked === undefined ? null : `certificate ${revoked.serialNumber} is revoked`

@@ -5,13 +5,13 @@ import { pem } from './tls.test-support.js'
 
 const ca = pem('ca.pem')
 
-it('gives the clean text however the file was saved', () => {
+it('normalizes indentation, BOMs, CRLF, UTF-16 and concatenated blocks', () => {
   const saved = [ca.replace(/^/gm, '  '), `\ufeff${ca.replaceAll('\n', '\r\n')}`, Buffer.from(`\ufeff${ca}`, 'utf16le')]
   expect(saved.map(normalizePem)).toEqual([ca, ca, ca])
   expect(normalizePem(ca.trim() + ca)).toBe(ca + ca)
 })
 
-it('names what OpenSSL would skip or prompt for', () => {
+it('reports PEM that OpenSSL would skip, and keys that need a passphrase', () => {
   expect(pemFault(`ca: ${ca}`, 'CERTIFICATE')).toMatch('text in front')
   expect(pemFault(ca + ca.slice(0, 200), 'CERTIFICATE')).toMatch('cut short')
   for (const type of ['pkcs8', 'sec1'] as const) {

@@ -1,4 +1,4 @@
-/** PEM text as people save it. OpenSSL skips a block that it cannot parse without a word, so it only gets checked, normalized text. */
+/** Reads PEM as users save it. OpenSSL silently skips blocks that it cannot parse, so it is given only checked, normalized text. */
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { BalsaError, messageOf } from '@balsa/raft'

@@ -33,7 +33,7 @@ it('reads long, empty and concatenated lists', async () => {
   }
 })
 
-it('never takes a partly written file or a certificate for a shorter list', async () => {
+it('refuses a partly written file or a certificate instead of reading a shorter list', async () => {
   const certificate = new X509Certificate(pem('ca.pem')).raw
   for (const content of ['', listOf(9).subarray(0, 99), asPem(listOf(9)).slice(0, 200), asPem(Buffer.of()), certificate])
     await expect(readRevokedSerials(write('crl', content))).rejects.toThrow('is not a certificate revocation list')

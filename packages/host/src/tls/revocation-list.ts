@@ -4,7 +4,7 @@ import { BalsaError, messageOf } from '@balsa/raft'
 import { DER, derContent, type DerElement, derElements, derSequence } from './der.js'
 import { decodePem, readTlsFile } from './pem.js'
 
-/** Entries between two yields to the event loop, which also sends the heartbeats. */
+/** Yield to the event loop after this many entries, so that heartbeats still go out. */
 const SLICE_ENTRIES = 1000
 
 /** Node.js shows a negative serial number with a sign; a list holds its two's complement. */

@@ -24,7 +24,7 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true }))
 
 describe('TlsFiles', () => {
-  it('reads what it is given', async () => {
+  it('reads the certificate, key and CA', async () => {
     const { current } = await TlsFiles.read(names())
     expect(current).toEqual({ cert: pem('server.pem'), key: pem('server.key'), ca: pem('ca.pem') })
     expect((await TlsFiles.read({ ...names(), ca: null })).current.ca).toBeUndefined()
@@ -35,7 +35,7 @@ describe('TlsFiles', () => {
     [{ cert: pemFile('server.key') }, /server\.key holds no certificate in PEM/],
     [{ key: pemFile('server.pem') }, /server\.pem holds no private key in PEM/],
     [{ key: pemFile('client.key') }, /cert\.pem and .*client\.key cannot be used: .*key values mismatch/],
-  ])('refuses %j, and says which file', async (change, message) => {
+  ])('refuses %j, and names the file', async (change, message) => {
     await expect(TlsFiles.read({ ...names(), ...change })).rejects.toMatchObject({
       code: 'CONFIG',
       message: expect.stringMatching(message),
@@ -55,7 +55,7 @@ describe('TlsFiles', () => {
     expect([await files.refresh(), files.current.ca]).toEqual([true, expect.stringContaining('# new')])
   })
 
-  it('keeps its authorities while their file is half written', async () => {
+  it('keeps its CAs while their file is partly written', async () => {
     const files = await TlsFiles.read(names())
     for (const whole of ['', pem('ca.pem')]) {
       await writeFile(at('ca.pem'), whole + pem('ca.pem').slice(0, 200))
@@ -64,7 +64,7 @@ describe('TlsFiles', () => {
     expect(files.current.ca).toBe(pem('ca.pem'))
   })
 
-  it('takes what it had to refuse as soon as it can, although the files look the same', async () => {
+  it('retries refused files even if they have not changed', async () => {
     let isTime = true
     const files = await TlsFiles.read(names(), () => {
       if (!isTime) throw new Error('not yet')
@@ -77,7 +77,7 @@ describe('TlsFiles', () => {
     expect([await files.refresh(), files.current.cert]).toEqual([true, pem('client.pem')])
   })
 
-  it('takes over files that have changed, and tells; what cannot be used changes nothing and is told once', async () => {
+  it('reloads changed files, and reports unusable ones once while it keeps the old ones', async () => {
     const clock = new ManualClock()
     const files = await TlsFiles.read(names())
     const changed = vi.fn()
@@ -86,7 +86,7 @@ describe('TlsFiles', () => {
     files.watch(clock, (failure: BalsaError | null) => told.push(failure?.message ?? null))
     const look = async (): Promise<void> => {
       clock.advance(10_000)
-      // The one that the clock has begun.
+      // Joins the refresh that the timer has started.
       await files.refresh().catch(() => undefined)
     }
     await look()

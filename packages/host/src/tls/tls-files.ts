@@ -5,7 +5,7 @@ import { readPemFile } from './pem.js'
 import { readRevokedSerials } from './revocation-list.js'
 import { secureContextOptions, type TlsOptions } from './tls-options.js'
 
-/** Names of files in PEM. */
+/** The paths of PEM files. */
 export interface TlsFileNames {
   readonly cert: string
   readonly key: string
@@ -50,7 +50,7 @@ export interface TlsSource {
   onChange(listener: () => void): void
 }
 
-/** Throws CONFIG for a certificate, in PEM, that is not to be used. */
+/** Throws CONFIG if this PEM certificate must not be used. */
 type Check = (cert: string) => void
 
 /** Files that are reloaded together. An unusable part must not hold back the others, least of all a revocation. */
@@ -63,13 +63,10 @@ interface Part {
   refusedStamp?: string | undefined
 }
 
-/** Certificates are renewed days before they end. */
+/** How often the files are polled. Certificates are renewed days before they expire. */
 const LOOK_EVERY_MS = 10_000
 
-/**
- * Certificate, key and authorities of a listener, read again when the files change: certificates that live for weeks are renewed without a
- * restart.
- */
+/** A listener's certificate, key and CAs. They are reloaded when their files change, so that a renewal needs no restart. */
 export class TlsFiles implements TlsSource {
   current: TlsSource['current']
   policy: TlsPolicy = {}
@@ -84,7 +81,7 @@ export class TlsFiles implements TlsSource {
     this.current = current
   }
 
-  /** Throws CONFIG (fatal): a file cannot be read, is not PEM, certificate and key do not belong together, or `check` does. */
+  /** Throws CONFIG if a file is unreadable or not PEM, if the key does not match the certificate, or if `check` throws it. */
   static async read(names: TlsFileNames, check: Check = () => undefined): Promise<TlsFiles> {
     const parts = partsOf(names, check)
     const current = { cert: '', key: '' }
@@ -100,8 +97,8 @@ export class TlsFiles implements TlsSource {
   }
 
   /**
-   * Looks at the files from now on. `tell`: of what was replaced (null), and of what cannot be used: then the old certificates stay.
-   * `same`: there was nothing new.
+   * Starts polling the files. Calls `tell` with null after a reload, or with the error for an unusable file, whose previous contents stay
+   * in use. Calls `same` if nothing has changed.
    */
   watch(clock: Clock, tell: (failure: BalsaError | null) => void, same: () => void = () => undefined): void {
     this.#timer = clock.setTimer(LOOK_EVERY_MS, () => {
@@ -118,7 +115,10 @@ export class TlsFiles implements TlsSource {
     this.#timer?.cancel()
   }
 
-  /** Whether there was something new. Throws CONFIG as `read` does, once for each change. Callers during one look share its answer. */
+  /**
+   * Reloads changed files, and returns whether there were any. Throws CONFIG like `read`, once per change. Concurrent calls share one
+   * check.
+   */
   refresh(): Promise<boolean> {
     this.#looking ??= this.#look().finally(() => (this.#looking = null))
     return this.#looking
@@ -150,7 +150,7 @@ export class TlsFiles implements TlsSource {
   }
 }
 
-/** What changes when a file is written or replaced. A copy may keep the size and the modification time, as on Windows. */
+/** Returns a value that changes when a file is written or replaced. It includes the ctime, because a copy may keep the size and mtime. */
 async function stampOf({ files }: Part): Promise<string> {
   const stats = await Promise.all(files.map((file) => stat(file).catch(() => null)))
   return stats.map((each) => (each === null ? '' : `${each.ino} ${each.size} ${each.mtimeMs} ${each.ctimeMs}`)).join()

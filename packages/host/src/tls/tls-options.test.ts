@@ -4,17 +4,17 @@ import { pem } from './tls.test-support.js'
 
 const usual = { host: 'localhost', purposes: ['server', 'client'], nowMs: Date.parse('2026-12-19') } as const
 
-it('certificateEndsSoon tells of the last tenth', () => {
+it("certificateEndsSoon warns in the last tenth of a certificate's lifetime", () => {
   const at = (day: string) => certificateEndsSoon(pem('server.pem'), Date.parse(day))
   expect([at('2109-12-01'), at('2110-02-01')]).toEqual([null, 'it expires on Jan  1 00:00:00 2120 GMT'])
 })
 
 describe('certificateFault', () => {
-  it('finds nothing wrong with a certificate for this host, now, and what it is used for', () => {
+  it('accepts a certificate that is valid for the host, the time and the purposes', () => {
     expect(certificateFault(pem('server.pem'), usual)).toBeNull()
     expect(certificateFault(pem('server.pem'), { ...usual, host: '127.0.0.1' })).toBeNull()
     expect(certificateFault(pem('server-only.pem'), { ...usual, purposes: ['server'] })).toBeNull()
-    // Without a list of purposes it is for all.
+    // A certificate without an extended key usage allows every purpose.
     expect(certificateFault(pem('stranger.pem'), usual)).toBeNull()
   })
 
@@ -24,7 +24,7 @@ describe('certificateFault', () => {
     ['server', { nowMs: Date.parse('2019-12-31') }, 'it is not valid before Jan  1 00:00:00 2020 GMT'],
     ['server', { nowMs: Date.parse('2120-01-02') }, 'it has expired on Jan  1 00:00:00 2120 GMT'],
     ['server-only', {}, 'it is not for TLS clients (extended key usage)'],
-  ])('says what others would have against %s with %o', (name, change, fault) => {
+  ])('explains why %s is unusable with %o', (name, change, fault) => {
     expect(certificateFault(pem(`${name}.pem`), { ...usual, ...change })).toBe(fault)
   })
 })
@@ -32,7 +32,7 @@ describe('certificateFault', () => {
 describe('requireTls', () => {
   const [ca, cert, key] = [pem('ca.pem'), pem('client.pem'), pem('client.key')]
 
-  it('takes what can be used, as text or bytes', () => {
+  it('accepts valid PEM as text or bytes', () => {
     for (const tls of [{}, { ca }, { cert, key }, { ca: Buffer.from(ca), cert, key: new TextEncoder().encode(key) }])
       expect(() => requireTls(tls, 'INVALID')).not.toThrow()
   })

@@ -14,7 +14,10 @@ export interface TlsOptions {
   readonly key?: string | Uint8Array
 }
 
-/** etcd's rule, or else that of Node.js, which earlier releases used: it also takes a common name or a partial wildcard. */
+/**
+ * Matches a host by etcd's rule, or else by that of Node.js, which earlier releases used and which also accepts a common name or a partial
+ * wildcard.
+ */
 export const checkHost = (host: string, certificate: PeerCertificate): Error | undefined =>
   certificate.raw !== undefined && coversHost(new X509Certificate(certificate.raw), host)
     ? undefined
@@ -38,8 +41,8 @@ export const secureContextOptions = ({
 })
 
 /**
- * Looks at what a program was given before anybody is asked with it: later it would throw for each connection. Throws `code`. The usual
- * mistake is the name of a file.
+ * Validates TLS options before they are used, because every connection would otherwise fail. Throws `code`. The usual mistake is to pass a
+ * file name instead of its contents.
  */
 export function requireTls(tls: TlsOptions, code: ErrorCode): void {
   const { ca, cert, key } = tls
@@ -63,8 +66,8 @@ export function requireTls(tls: TlsOptions, code: ErrorCode): void {
 }
 
 /**
- * Why others would not take a certificate, in words; null when nothing speaks against it. `host`: the name or IP address under which they
- * reach its owner; null for any. Whether they trust who signed it is theirs to say.
+ * Returns why other hosts would reject this certificate, or null. `host` is the name or IP address at which they reach its owner, or null
+ * to skip that check. Whether they trust its issuer is not checked.
  */
 export function certificateFault(
   cert: string | Uint8Array,
@@ -79,7 +82,7 @@ export function certificateFault(
   return missing === undefined ? null : `it is not for TLS ${missing}s (extended key usage)`
 }
 
-/** When a certificate ends of whose time less than a tenth is left: whoever renews them in time has done so before. Null: not soon. */
+/** Returns a warning if less than 10% of the certificate's lifetime remains, and otherwise null. */
 export function certificateEndsSoon(cert: string | Uint8Array, nowMs: number): string | null {
   const { validFrom, validTo } = new X509Certificate(cert)
   const endMs = Date.parse(validTo)

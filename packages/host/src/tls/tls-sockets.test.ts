@@ -1,4 +1,4 @@
-/** Members that prove who they are: over real sockets. */
+/** Tests mutual TLS between members, over real sockets. */
 import { once } from 'node:events'
 import { connect } from 'node:tls'
 import { afterEach, describe, expect, it } from 'vitest'
@@ -14,7 +14,7 @@ const refusals = ({ events }: Node) => events.flatMap((event) => (event.type ===
 const reasons = ({ events }: Node) =>
   events.flatMap((event) => (event.type === 'rejected' || event.type === 'disconnected' ? [event.reason] : []))
 
-/** `host`: where the log of the other one says that this one is. */
+/** Starts two members. The first one's configuration has `host` as the second one's address. */
 async function pair(a: Parameters<TestBench['start']>[2], b: Parameters<TestBench['start']>[2], host = '127.0.0.1') {
   const limits = { minBackoffMs: 1, maxBackoffMs: 10, refusedBackoffMs: 10 }
   const [first, second] = [await bench.start(one, limits, a), await bench.start(two, limits, b)]
@@ -29,7 +29,7 @@ async function pair(a: Parameters<TestBench['start']>[2], b: Parameters<TestBenc
   return [first, second] as const
 }
 
-describe('members with certificates of one authority', () => {
+describe('members with certificates from one CA', () => {
   it('reach each other', async () => {
     const [a, b] = await pair({ sockets: socketsAs('server') }, { sockets: socketsAs('client') })
     await until(() => a.states.includes('2 up') && b.states.includes('1 up'), 'connections')
@@ -38,19 +38,19 @@ describe('members with certificates of one authority', () => {
     expect(a.received[0]?.from).toBe(two)
   })
 
-  it('speak for their own host alone: a good certificate does not make a member of whoever has it', async () => {
+  it('are refused if their certificate is for another host', async () => {
     const [a, b] = await pair({ sockets: socketsAs('server') }, { sockets: socketsAs('elsewhere') })
     await until(() => refusals(a).length > 0 && refusals(b).length > 0, 'a refusal on both sides')
     expect(refusals(a)[0]).toMatch(
       /this node has member 0+2 at 127\.0\.0\.1:\d+, the other side said member 0+2, with a certificate for another host/,
     )
     expect(a.received).toEqual([])
-    // Nor is it believed when it is dialled.
+    // The certificate is refused on outgoing connections too.
     await until(() => reasons(a).some((reason) => /altnames/.test(reason)), 'the dialler to find out')
     expect(a.states).toEqual([])
   })
 
-  it('follow a change of the certificates without a restart', async () => {
+  it('pick up new certificates without a restart', async () => {
     const listeners: (() => void)[] = []
     const as = (name: string) => ({ ca: pem('ca.pem'), cert: pem(`${name}.pem`), key: pem(`${name}.key`) })
     const source = { current: as('elsewhere'), onChange: (listener: () => void) => listeners.push(listener) }
@@ -65,22 +65,22 @@ describe('members with certificates of one authority', () => {
   })
 })
 
-describe('a member with TLS lets nobody in', () => {
+describe('a member with TLS', () => {
   it.each([
     ['with a certificate that nobody has signed', { sockets: socketsAs('stranger', 'ca') }, /^TLS: .*SELF_SIGNED/],
     ['whose certificate is for servers only', { sockets: socketsAs('server-only') }, /^TLS: .*INVALID_PURPOSE/],
     ['in the clear', {}, /^TLS: /],
-  ])('%s', async (_what, other, reason) => {
+  ])('refuses a peer %s', async (_what, other, reason) => {
     const [a] = await pair({ sockets: socketsAs('server') }, other)
     await until(() => reasons(a).some((text) => reason.test(text)), `the reason ${reason}, not ${reasons(a).join('; ')}`)
     expect(a.states).toEqual([])
     expect(a.received).toEqual([])
-    // Who it was has to be found, among members that all look alike.
+    // The event must have the remote address, so that the operator can find the peer.
     const remotes = a.events.flatMap((event) => (event.type === 'rejected' ? [event.remote] : []))
     expect(remotes[0]).toMatch(/^127\.0\.0\.1:\d+$/)
   })
 
-  it('by a session of before: a certificate may have ended since', async () => {
+  it('does not resume sessions, because the certificate may have expired since', async () => {
     const before = openSockets()
     const a = await bench.start(one, {}, { sockets: socketsAs('server') })
     const port = Number(a.address.split(':')[1])
@@ -95,7 +95,7 @@ describe('a member with TLS lets nobody in', () => {
     await until(() => openSockets() <= before, 'all sockets to be gone')
   })
 
-  it('beyond its number of connections, and costs those no handshake; when it closes nothing is left', async () => {
+  it('refuses connections above its limit before their handshake, and leaves no socket behind', async () => {
     const before = openSockets()
     const a = await bench.start(one, { maxConnections: 1 }, { sockets: socketsAs('server') })
     const [first, second] = [new RawClient(a.address), new RawClient(a.address)]

@@ -19,7 +19,7 @@ import { allCertificatesIn, ClientAnchors, coversHost, overrulesForServer } from
 import { checkHost, secureContextOptions, type TlsOptions } from './tls-options.js'
 import { reportedChain, revocationAmong, RevocationCheck } from './peer-certificates.js'
 
-/** Node.js itself waits for two minutes. */
+/** Node's default is two minutes. */
 const HANDSHAKE_TIMEOUT_MS = 5000
 
 interface Dialing {
@@ -75,7 +75,7 @@ function distrustOf(socket: TLSSocket, anchors: ClientAnchors): string | null {
     : `${error}: the certificate ${JSON.stringify(commonNameOf(expired) ?? '')} expired on ${expired.validTo}`
 }
 
-/** A list if there are several. */
+/** Returns an array if the certificate has several common names. */
 const commonNameOf = (certificate: X509Certificate): unknown => certificate.toLegacyObject().subject?.CN
 
 /** Why the allow lists reject a certificate, or null. */
@@ -129,7 +129,7 @@ function certificateGate(
   }
 }
 
-/** As `Connect` says; the certificate of the other side has to be for `name`. */
+/** Implements `Connect` with TLS. The server's certificate must be valid for `name`. */
 function connectTls({ host, port, name, path }: ConnectTarget, tls: Dialing, gate: Gate, onReady: () => void): TLSSocket {
   // RFC 6066, section 3: a server name is not an IP address and has no trailing dot.
   const serverName = isIP(name) === 0 ? { servername: name.replace(/\.$/, '') } : {}
@@ -145,20 +145,20 @@ function connectTls({ host, port, name, path }: ConnectTarget, tls: Dialing, gat
 }
 
 export interface TlsServerOptions {
-  /** Only those whose certificate comes from an authority of `source` get in. */
+  /** Whether clients must present a certificate from one of the CAs of `source`. */
   readonly demandCertificate: boolean
   /** The socket stays open for writing when the other side has ended. Default false. */
   readonly allowHalfOpen?: boolean
   readonly handshakeTimeoutMs?: number
-  /** For clients that choose by ALPN (RFC 7301). */
+  /** The ALPN protocols to offer (RFC 7301). */
   readonly protocols?: readonly string[]
 }
 
 /** A server that is not listening yet. Follows changes of `source`. */
 export function createTlsServer(source: TlsSource, options: TlsServerOptions, onConnection: (socket: TLSSocket) => void): Server {
   const { demandCertificate, protocols } = options
-  // A session that is resumed shows no certificate: one that has ended would get in for hours more.
-  // A renegotiation (TLS 1.2) could replace the certificate after it was checked.
+  // A resumed session shows no certificate, so an expired one would be admitted for hours more. A renegotiation (TLS 1.2) could replace the
+  // certificate after it was checked.
   const secureOptions = constants.SSL_OP_NO_RENEGOTIATION | (demandCertificate ? constants.SSL_OP_NO_TICKET : 0)
   let anchors: ClientAnchors
   const context = () => {
@@ -198,25 +198,25 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
 }
 
 /**
- * Tells why connections did not become secure, and of whom: `connection` is what was beneath. Nothing is said of those that the other side
- * just closed, as probes of ports do; nor by servers without TLS.
+ * Reports failed TLS handshakes. `connection` is the underlying TCP socket. Connections that the client just closes, as port probes do, are
+ * not reported. Does nothing on a server without TLS.
  */
 export function onHandshakeFailure(server: Server, tell: (reason: string, socket: Socket, connection: Socket) => void): void {
-  // A socket that was asked once knows its address also when it is closed, as those are whose certificate was refused.
+  // Read the address now: Node.js caches it, so it is still available after a refused socket has closed.
   server.prependListener('connection', (socket: Socket) => void socket.remoteAddress)
   server.on('tlsClientError', (error: NodeJS.ErrnoException, socket: TLSSocket & { readonly _parent?: Socket }) => {
     const connection = socket._parent ?? socket
-    // Node.js has a string here, whatever its types say; and no other error for a certificate that it does not take.
+    // Despite its type, this is a string. Node.js reports a rejected certificate in no other way.
     const refused = socket.authorizationError as unknown as string | null | undefined
     if (refused) tell(refused, socket, connection)
     else if (error.code !== 'ECONNRESET') tell(socketFailure(error), socket, connection)
   })
 }
 
-/** Common name of the certificate with which the other side has proved who it is; empty: there is none, or not one name. */
+/** Returns the common name of the client's verified certificate, or '' if it has none, has several, or may not log in with it. */
 export function certificateNameOf(socket: Socket): string {
   if (!(socket instanceof TLSSocket) || !socket.authorized || withoutLogin.has(socket)) return ''
-  // Whatever its types say: a list where there are several, nothing where no certificate was asked for.
+  // Despite its type, this is an array for several names, and undefined if no certificate was requested.
   const name: unknown = socket.getPeerCertificate().subject?.CN
   return typeof name === 'string' ? name : ''
 }
@@ -238,7 +238,7 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
   }
 }
 
-/** To members, for their clients. `tls` null: in the clear. */
+/** Creates a dialer for members' client ports. A null `tls` means plain TCP. */
 export function dialerFor(clock: Clock, tls: Dialing | null): TcpDialer {
   if (tls === null) return new TcpDialer({ clock })
   // The allow lists of a client listener are about its clients, not about other servers.

@@ -6,6 +6,6 @@ import { tlsPeerSockets } from './tls-sockets.js'
 export const pemFile = (name: string): string => fileURLToPath(new URL(`../testdata/tls/${name}`, import.meta.url))
 export const pem = (name: string): string => readFileSync(pemFile(name), 'utf8')
 
-/** Of a member that shows the certificate of this name. */
+/** Returns peer sockets that present the named test certificate. */
 export const socketsAs = (name: string, ca = 'ca'): PeerSockets =>
   tlsPeerSockets({ current: { ca: pem(`${ca}.pem`), cert: pem(`${name}.pem`), key: pem(`${name}.key`) }, onChange: () => undefined })

@@ -1,4 +1,4 @@
-/** What node:crypto cannot do with X.509: issue certificates. */
+/** Issues X.509 certificates, which node:crypto cannot do. */
 import { KeyObject, webcrypto, X509Certificate } from 'node:crypto'
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises'
 import { isIP } from 'node:net'

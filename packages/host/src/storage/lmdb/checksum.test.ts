@@ -7,11 +7,11 @@ it.each([
   ['test', 0xba6b_d213],
   ['Hello, world!', 0xc036_3e43],
   ['The quick brown fox jumps over the lazy dog', 0x2e4f_f723],
-])('is made of the published check values of MurmurHash3 and FNV-1a: %s', (text, murmur) => {
+])('matches the published test vectors of MurmurHash3 and FNV-1a: %s', (text, murmur) => {
   expect(Buffer.from(withChecksum('foobar', bytes(text))).readInt32LE(text.length)).toBe(murmur ^ 0xbf9c_f968)
 })
 
-it.each(['', 'some value'])('notices every flipped bit of key, value and checksum, and every cut: "%s"', (text) => {
+it.each(['', 'some value'])('detects every flipped bit in the key, value or checksum, and every truncation: "%s"', (text) => {
   const stored = withChecksum('key', bytes(text))
   expect(checkedValue('key', stored)).toEqual(bytes(text))
   for (let bit = 0; bit < 8 * (3 + stored.length); bit++) {

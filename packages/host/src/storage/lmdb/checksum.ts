@@ -1,10 +1,10 @@
 /**
- * LMDB has no checksums: a bit that has flipped on the disk would be served, backed up, and compared by transactions. So every value in a
- * data file has one of ours behind it, which covers its key, too:
+ * LMDB has no checksums, so it would serve a corrupt value. Every value in a data file is therefore followed by a checksum that also covers
+ * its key:
  *
  *     value | u32le MurmurHash3 (x86, 32 bits, seed 0) of the value, xor FNV-1a of the key
  *
- * Both change with any single byte. zlib's CRC-32 takes three times as long for a value of usual size, and keys are texts here.
+ * Both hashes change with any single byte. zlib's CRC-32 takes three times as long for a typical value, and keys are strings here.
  */
 import type { ByteString } from '@balsa/kv'
 
@@ -17,7 +17,7 @@ export function fnv1a(key: ByteString): number {
   return hash
 }
 
-/** The same for a key that lies in a page. */
+/** Like `fnv1a`, for a key inside a page buffer. */
 export function fnv1aOfBytes(bytes: Uint8Array, from: number, to: number): number {
   let hash = 0x811c_9dc5 | 0
   for (let at = from; at < to; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x0100_0193)
@@ -28,11 +28,11 @@ function mixWord(hash: number, word: number): number {
   const scaled = Math.imul(word, 0xcc9e_2d51 | 0)
   const mixed = hash ^ Math.imul((scaled << 15) | (scaled >>> 17), 0x1b87_3593)
   const rotated = (mixed << 13) | (mixed >>> 19)
-  // Times five. The next word waits for this, and would wait longer for a multiplication.
+  // Multiplies by five with a shift and an add, which has lower latency than a multiplication.
   return ((rotated << 2) + rotated + (0xe654_6b64 | 0)) | 0
 }
 
-/** The value's part. */
+/** The value's part of a checksum. */
 export function murmur3(bytes: DataView, from: number, to: number): number {
   let hash = 0
   let at = from
@@ -51,12 +51,12 @@ export function murmur3(bytes: DataView, from: number, to: number): number {
   return hash ^ (hash >>> 16)
 }
 
-/** The bytes that were seen last: LMDB reads into the same ones again and again, and to make a view costs as much as a checksum. */
+/** The most recent input. Callers reuse their buffers, and creating a DataView costs as much as a checksum. */
 let seen: Uint8Array = new Uint8Array(0)
 let memory: ArrayBufferLike = seen.buffer
 let words = new DataView(memory)
 
-/** Answers where they begin in `memory` and `words`. */
+/** Points `memory` and `words` at the bytes' buffer, and returns their offset in it. */
 function see(bytes: Uint8Array): number {
   if (bytes !== seen && bytes.buffer !== memory) {
     memory = bytes.buffer
@@ -66,7 +66,7 @@ function see(bytes: Uint8Array): number {
   return bytes.byteOffset
 }
 
-/** A value as it is stored. */
+/** Returns the stored form of a value: the value followed by its checksum. */
 export function withChecksum(key: ByteString, value: Uint8Array): Uint8Array {
   const stored = new Uint8Array(value.length + CHECKSUM_BYTES)
   stored.set(value)
@@ -76,7 +76,7 @@ export function withChecksum(key: ByteString, value: Uint8Array): Uint8Array {
   return stored
 }
 
-/** A view of the value in what was stored; null = key or value are not what was written. */
+/** Returns a view of the value in its stored form, or null if the checksum does not match. */
 export function checkedValue(key: ByteString, stored: Uint8Array): Uint8Array | null {
   const from = see(stored)
   const to = from + stored.length - CHECKSUM_BYTES

@@ -15,9 +15,9 @@ const HAS_VERSIONS = 0x100
 
 export interface FileContents {
   readonly appliedIndex: number
-  /** In all databases, including history and sessions. */
+  /** The entries of all databases, including history and sessions. */
   readonly entries: number
-  /** Without free space. */
+  /** The size without free space. */
   readonly bytes: number
   /** Freshly computed digests of an unconverted file that Balsa 0.1.0 wrote last; otherwise null. */
   readonly rebuiltDigests: Digests | null
@@ -33,7 +33,7 @@ export class FileCheck {
   readonly #file: RawFile
   readonly #trees = new Map<string, Tree>()
   readonly #sums = new Int32Array(DATABASES.length)
-  /** Values of long keys that no marker has led to yet. */
+  /** The number of long-key values that no marker has led to yet. */
   #unreached = 0
   #toleratesBadValues = false
 
@@ -68,7 +68,7 @@ export class FileCheck {
     return this.#trees.get(`${name}\0`) ?? this.#file.fail(`table "${name}" is missing`)
   }
 
-  /** For a short key of a checked table that has no change buffer. */
+  /** Looks up a short key in a table that has been checked and has no change buffer. */
   #get(table: Table, key: string): Uint8Array | undefined {
     const { root, depth } = this.tree(table)
     const [leaf] = entriesWithPrefix(this.#file, root, depth, key)
@@ -126,7 +126,7 @@ export class FileCheck {
   #checkEntry(name: string, leaf: RawPage): number {
     if (leaf.valueBytes < CHECKSUM_BYTES) this.#failChecksum(name, leaf)
     if (name === LONG_KEYS) {
-      // The checksum covers the whole key, which is known only on the way from its marker.
+      // The checksum covers the whole key, which is known only when the entry is reached from its marker.
       this.#unreached += 1
       return checksumOf(this.#file.value(leaf))
     }

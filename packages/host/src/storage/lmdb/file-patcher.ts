@@ -8,14 +8,14 @@ import { NodeKind, PAGE_HEAD, type RawPage, u64 } from './page-format.js'
 import type { RawFile } from './raw-file.js'
 import { entriesWithPrefix, TreeWalk } from './tree-walk.js'
 
-/** For one round; further damage is found after the next verification. */
+/** The limit for one repair round. Further corruption is found by the next verification. */
 const MAX_VALUES = 256
 
 interface StoredValue {
   readonly table: Table
   readonly key: ByteString
   readonly position: number
-  /** With its checksum. */
+  /** The value with its checksum. */
   readonly stored: Uint8Array
 }
 
@@ -23,7 +23,7 @@ function rethrowUnlessDamage(error: unknown): undefined {
   if (!isDamage(error) && !(error instanceof RangeError)) throw error
 }
 
-/** Stops at structural damage. */
+/** Finds values with a bad checksum. Stops at structural corruption. */
 export async function findDamagedValues({ file, check }: LmdbReader): Promise<StoredValue[]> {
   const damaged: StoredValue[] = []
   const slice = new Slice()
@@ -76,7 +76,7 @@ function isOriginal({ key, stored }: StoredValue, copy: Uint8Array): boolean {
   return copy.length === stored.length && (agree(-CHECKSUM_BYTES) || agree(0, -CHECKSUM_BYTES)) && checkedValue(key, copy) !== null
 }
 
-/** Returns whether there were any. */
+/** Writes the values in place and syncs them. Returns false if there are none. */
 export async function writeValues(fileSystem: FileSystem, path: string, values: readonly StoredValue[]): Promise<boolean> {
   if (values.length === 0) return false
   const handle = await fileSystem.open(path, 'readwrite')

@@ -6,7 +6,9 @@ import { thenClose } from '../then-close.js'
 /** A larger sync would delay those of the log. */
 const SYNC_EVERY_BYTES = 8 * 1024 * 1024
 
-/** The data file that a leader of release 0.1.0 or 0.2.0 sends. It is staged as those releases do it, so that a rollback finds it. */
+/**
+ * Receives the data file that a leader of release 0.1.0 or 0.2.0 sends. It is staged as those releases do it, so that a rollback finds it.
+ */
 export class IncomingFile implements IncomingState {
   readonly #directory: LmdbDirectory
   readonly #name: string

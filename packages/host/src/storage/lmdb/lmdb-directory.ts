@@ -55,13 +55,13 @@ export class LmdbDirectory {
     return `state-${String(Math.max(0, ...numbers) + 1).padStart(8, '0')}.mdb`
   }
 
-  /** The file must be durable. */
+  /** Records a received file in STAGED. The file must be durable. */
   async stage(name: string, index: number): Promise<void> {
     await this.#replace(STAGED, Buffer.from(`${name} ${index}\n`))
     await this.#removeUnnamed()
   }
 
-  /** Removes all other data files. The file must be durable. */
+  /** Names the file in CURRENT, and removes all other data files. The file must be durable. */
   async makeCurrent(name: string): Promise<void> {
     if ((await this.#nameIn(CURRENT)) !== name) await this.#replace(CURRENT, Buffer.from(`${name}\n`))
     else await this.fileSystem.syncDirectory(this.#directory)
@@ -108,7 +108,7 @@ export class LmdbDirectory {
     await this.fileSystem.syncDirectory(this.#directory)
   }
 
-  /** Undefined also if the line is damaged. */
+  /** Returns undefined if the file is missing or its line is corrupt. */
   async #nameIn(file: string): Promise<string | undefined> {
     return LINE.exec((await this.#line(file)) ?? '')?.[1]
   }

@@ -24,7 +24,7 @@ it.each([
   ['buffered', 'changeBuffer'],
   ['staged-uncommitted', 'staged'],
   ['staged-committed', 'staged'],
-])('reads from the file "%s" what release 0.2.0 does', async (name, pending) => {
+])('reads the same contents as release 0.2.0 from the file "%s"', async (name, pending) => {
   const expected = fixture(name)
   expect((await readerOf(expected.bytes)).check.tree(pending).entries).toBeGreaterThan(0)
   expect(await imported(expected.bytes)).toBe(expected.digest)
@@ -76,7 +76,7 @@ const FAULTS: Record<string, (page: Buffer, draw: Draw, file: Buffer) => unknown
   'misdirected write': (page, draw, file) => file.copy(page, 0, page.length * draw(file.length / page.length)),
 }
 
-it('damage to any kind of page is either harmless or refused as CORRUPT', { timeout: 600_000 }, async () => {
+it('either reads the right contents or throws CORRUPT when any kind of page is corrupted', { timeout: 600_000 }, async () => {
   const { pageBytes, kinds } = pagesOf(await readerOf(pristine))
   const needed = ['catalog leaf', 'state leaf', 'current branch', 'longKeys leaf', 'changeBuffer leaf', 'overflow tail']
   expect([...kinds.keys()]).toEqual(expect.arrayContaining(needed))
@@ -106,7 +106,7 @@ it('a wrong transaction number in a meta page never selects the previous state',
   }
 })
 
-it('the digest reveals a lost write, which leaves another value with a valid checksum', async () => {
+it('detects a lost write by the digest, although the old value has a valid checksum', async () => {
   const bytes = Buffer.from(pristine)
   const older = withChecksum('key0302', Buffer.from('older'.padEnd(60)))
   while (bytes.includes('value 151;')) bytes.set(older, bytes.indexOf('value 151;'))
@@ -117,7 +117,7 @@ it.each([0, 100, 8192, 100_000])('a file that is truncated to %d bytes is refuse
   await expect(imported(pristine.subarray(0, length))).rejects.toMatchObject(CORRUPT)
 })
 
-it('for a salvage, it names a damaged value and reads the others', async () => {
+it('reports a corrupt value and reads the others during a salvage', async () => {
   const reader = await readerOf(Buffer.from(pristine.toString('latin1').replaceAll('large 1;', 'large 9;'), 'latin1'))
   await reader.verify(undefined, { toleratesBadValues: true })
   expect([...reader.scan('history')].slice(1)).toMatchObject([

@@ -75,7 +75,7 @@ export class LmdbReader {
     for (let offset = 0; offset < size; offset += memory.length) await this.#handle.read(offset, memory.length, memory)
   }
 
-  /** A table in key order, with the change buffer but without staged changes. */
+  /** Yields a table's entries in key order, including the change buffer but not the staged changes. */
   *scan(table: Table): Generator<ScannedEntry, void> {
     const entries = this.#scanSpace({ table, tag: '', room: WHOLE_KEY_BYTES }, '')
     if (table !== BUFFERED_TABLE) return yield* entries
@@ -101,7 +101,7 @@ export class LmdbReader {
     }
   }
 
-  /** Replaces the contents of `backend`. It reaches this file's applied index only when it has everything. */
+  /** Replaces the contents of `backend`, which reaches this file's applied index only once the copy is complete. */
   async copyTo(backend: Backend, onProgress?: Progress): Promise<void> {
     const { totalBytes, state } = this.check
     const [replacement, slice, bytesBefore] = [backend.replace(), new Slice(), this.file.bytesRead]

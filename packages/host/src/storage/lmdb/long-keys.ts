@@ -1,34 +1,33 @@
 /**
- * Keys that are longer than LMDB takes, in their place of the order.
+ * Stores keys that exceed LMDB's limit, while preserving key order.
  *
- * A key that fits stands for itself. One that does not is cut into pieces: where its first piece P would stand, the table has a marker, P
- * and a zero byte, which sorts behind P and before everything else that does not begin with P. All longer keys that begin with P are behind
- * that marker: in the table of long keys, under a tag that is drawn from P, with what follows P as their key there; and if that does not
- * fit either, once more in the same way. Whoever walks over the table walks through a marker when coming to it.
+ * A short key is stored as it is. A long key is split after a prefix P, and the table gets a marker: P plus a zero byte, which sorts after
+ * P and before any later key that does not start with P. The rest of each key with that prefix goes into the long-keys table, under a tag
+ * derived from P. A rest that is still too long is split again in the same way. A scan descends into each marker that it meets.
  *
- * Tags are hashes (128 bits of SHA-256), so nothing has to be read before something is written.
+ * Tags are hashes (128 bits of SHA-256), so a write needs no read first.
  */
 import { createHash } from 'node:crypto'
 import type { ByteString, Table } from '@balsa/kv'
 
 /** LMDB's limit with pages of 4 KiB. */
 const ENGINE_KEY_BYTES = 1978
-/** A tag stands before every key of the table of long keys. */
+/** Every key in the long-keys table starts with a tag of this size. */
 export const TAG_BYTES = 16
-/** A marker is longer by one byte, and must fit too. */
+/** The longest key that is stored as it is. A marker is one byte longer, and must fit too. */
 export const WHOLE_KEY_BYTES: number = ENGINE_KEY_BYTES - 1
 export const MARKER_END = '\0'
 
-/** Where the pieces of one depth are. */
+/** Where the key parts of one nesting level are stored. */
 export interface KeySpace {
   readonly table: Table
-  /** '' = the table itself; else all of it is in the table of long keys, under this. */
+  /** '' for the table itself. Otherwise the parts are in the long-keys table, under this tag. */
   readonly tag: ByteString
-  /** The longest piece that stands here for itself. */
+  /** The longest part that fits at this level without another split. */
   readonly room: number
 }
 
-/** Behind the marker of `prefix`, which is the whole key up to there. */
+/** Returns the key space behind the marker for `prefix`, which is the whole key up to that marker. */
 export function spaceBehind(table: Table, prefix: ByteString): KeySpace {
   const hash = createHash('sha256').update(table).update('\0').update(prefix, 'latin1').digest()
   return { table, tag: hash.toString('latin1', 0, TAG_BYTES), room: WHOLE_KEY_BYTES - TAG_BYTES }

@@ -61,7 +61,7 @@ export interface Meta {
   readonly transaction: number
 }
 
-/** A meta page with no more than what a reader checks before the data version. */
+/** Builds a meta page with only the fields that a reader checks up to the data version. */
 export function bareMetaPage(pageBytes: number, version: number): Uint8Array {
   const page = Buffer.alloc(pageBytes)
   page.writeUInt16LE(PageKind.meta, 18)

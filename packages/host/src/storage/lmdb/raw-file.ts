@@ -59,7 +59,7 @@ export class RawFile {
     const [first, pages, length] = [u64(leaf.view, leaf.keyEnd), u64(leaf.view, leaf.keyEnd + 16), PAGE_HEAD + leaf.valueBytes]
     if (length > pages * this.meta.pageBytes) this.fail(`a value in page ${leaf.number} is longer than its overflow pages`)
     if (this.#overflow.bytes.length < length) this.#overflow = new RawPage(2 * length)
-    // Not the leaf's transaction: defragmentation resets that, but not those of overflow pages.
+    // Do not compare with the leaf's transaction: defragmentation resets that of leaves, but not of overflow pages.
     const page = this.readPage(first, PageKind.overflow, this.meta.transaction, this.#overflow, length)
     if (page.overflowPages !== pages) this.fail(`overflow page ${first} has the wrong length`)
     return page.bytes.subarray(PAGE_HEAD, length)

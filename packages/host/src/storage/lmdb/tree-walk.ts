@@ -1,7 +1,7 @@
 import { NodeKind, PAGE_HEAD, PageKind, RawPage, type Tree, type TreeCounts, u64 } from './page-format.js'
 import type { RawFile } from './raw-file.js'
 
-/** LMDB's cursor stack. */
+/** The depth of LMDB's cursor stack. */
 const MAX_DEPTH = 32
 const COUNTS = ['entries', 'leafPages', 'branchPages', 'overflowPages'] as const
 
