@@ -77,8 +77,9 @@ export class DirectChannel implements LocalChannel {
     return this.#fatal === null
   }
 
-  get cluster(): { readonly version: number } {
-    return { version: this.#replica.clusterVersion?.() ?? 1 }
+  get cluster(): { readonly version: number } | null {
+    const version = this.#replica.clusterVersion?.()
+    return version === undefined ? null : { version }
   }
 
   request(request: StoreRequest, handlers: Parameters<LocalChannel['request']>[1]): Pick<Attempt, 'cancel'> {

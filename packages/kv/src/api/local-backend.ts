@@ -57,6 +57,7 @@ export class LocalBackend implements StoreBackend {
   #mayReopen: boolean
   #fatal: BalsaError | null = null
   #failures = 0
+  #hasWritten = false
   #notBeforeMs = 0
 
   constructor(member: LocalMember, { clock, random }: { readonly clock: Clock; readonly random: Random }) {
@@ -70,6 +71,11 @@ export class LocalBackend implements StoreBackend {
     })
   }
 
+  /** Known only after a write, because a member that still replays its log shows an older version. */
+  get clusterVersion(): number | undefined {
+    return this.#hasWritten ? this.#channel?.cluster?.version : undefined
+  }
+
   get checksOrder(): boolean {
     return hasRule(this.#channel?.cluster?.version ?? 1, 'orderedWrites')
   }
@@ -78,6 +84,7 @@ export class LocalBackend implements StoreBackend {
     const sent = this.#connected().request(request, {
       onAnswer: (answer) => {
         this.#failures = 0
+        this.#hasWritten ||= answer.type === 'result'
         handlers.onAnswer(answer)
       },
       onError: (error) => {
@@ -105,7 +112,9 @@ export class LocalBackend implements StoreBackend {
   }
 
   #connected(): LocalChannel {
-    if (this.#channel?.usable !== true) this.#channel = this.#member.connect()
+    if (this.#channel?.usable === true) return this.#channel
+    this.#hasWritten = false
+    this.#channel = this.#member.connect()
     return this.#channel
   }
 

@@ -158,6 +158,7 @@ export class SessionStore implements Store {
     }
     const commands: Commands = {
       mayHave: (rule) => hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, rule),
+      reserve: () => this.#writes.reserve(),
       write: (call, callOptions, map, draft) => this.#write(call, callOptions, map, draft),
     }
     this.#daily = { ...this.#environment, store: this, commands, random: options.random }

@@ -149,6 +149,17 @@ describe('below cluster version 4', () => {
     expect(value()).toBe('abc')
   })
 
+  it('keeps the place of a put with a TTL while it grants its lease, or until that fails', async () => {
+    const { clock, store, script, value } = await setup(2)
+    await clock.settled(store.put('other', '', { ttlMs: 1000 }))
+    const calls = [store.put('k', 'a', { ttlMs: 9000 }), store.append('k', 'b'), store.touch('k', 9000), store.append('k', 'c')]
+    const [put, , , last] = await clock.settled(Promise.all(calls))
+    expect([value(), put, last]).toMatchObject(['abc', { version: 2 }, { version: 5 }])
+    script.route = (sent) => (sent === '' ? 'refused' : 1)
+    const failing = codesOf([store.put('k', 'x', { ttlMs: 9000, deadlineMs: 100 }), store.append('k', 'd')])
+    expect([await clock.settled(failing), value()]).toEqual([['DEADLINE', 'ok'], 'abcd'])
+  })
+
   it('retries a failed batch in order', async () => {
     const { clock, store, script, value } = await setup(3)
     script.route = routes({ a: ['refused', 'refused'], b: ['refused'], c: ['refused'] })

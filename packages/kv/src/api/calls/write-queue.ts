@@ -13,11 +13,12 @@
  */
 import type { BalsaError } from '@balsa/raft'
 import { encodeCommand, type WriteStamp } from '../../model/command.js'
+import { isKeyLease } from '../../model/lease-ids.js'
 import { MAX_SESSION_RESULTS } from '../../model/limits.js'
 import type { StoreRequest } from './backend.js'
 import type { Call, CallEnvironment } from './call.js'
 import type { ClientSession } from './client-session.js'
-import type { Draft } from './commands.js'
+import type { Draft, Reservation } from './commands.js'
 import type { SessionKeeper } from './session-keeper.js'
 
 const RETRIES_PER_RESULT = 2
@@ -36,7 +37,7 @@ export class WriteQueue {
   readonly #keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>
   readonly #maxInFlight: number
   #waiting = new Map<Call, Write>()
-  /** Writes of an expired session have returned to the end of `#waiting`. */
+  /** A write has joined the end of `#waiting` that belongs further ahead. */
   #needsSorting = false
   /** In the order of their sequence numbers. All belong to `#session`. */
   readonly #inFlight = new Map<Call, Write>()
@@ -47,6 +48,10 @@ export class WriteQueue {
   #isOrdered = false
   #isBatchClosed = false
   #nextNumber = 1
+  /** The numbers of the open reservations, lowest first. */
+  readonly #reserved = new Set<number>()
+  /** The number for the next write, while a reservation is being filled. */
+  #filling: number | null = null
 
   constructor(environment: CallEnvironment, keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>, maxInFlight: number) {
     this.#environment = environment
@@ -67,7 +72,31 @@ export class WriteQueue {
   }
 
   add(call: Call, draft: Draft, bytes: number): void {
-    this.#waiting.set(call, { draft, bytes, number: this.#nextNumber++, stage: 'waiting' })
+    // A reservation waits for such grants, so they cannot wait for it.
+    const isPreparation = this.#reserved.size > 0 && draft.type === 'leaseGrant' && isKeyLease(draft.lease)
+    const number = isPreparation ? 0 : (this.#filling ?? this.#nextNumber++)
+    this.#needsSorting ||= isPreparation || this.#filling !== null
+    if (this.#filling !== null) this.#reserved.delete(this.#filling)
+    this.#filling = null
+    this.#waiting.set(call, { draft, bytes, number, stage: 'waiting' })
+  }
+
+  reserve(): Reservation {
+    const number = this.#nextNumber++
+    this.#reserved.add(number)
+    return {
+      fill: (write) => {
+        this.#filling = this.#reserved.has(number) ? number : null
+        try {
+          return write()
+        } finally {
+          this.#filling = null
+        }
+      },
+      release: () => {
+        if (this.#reserved.delete(number)) this.pump()
+      },
+    }
   }
 
   /** Returns the bytes that the call held, or null if it is not in this queue. */
@@ -115,8 +144,11 @@ export class WriteQueue {
     if (session === null) return
     if (this.#inFlight.size === 0) this.#beginBatch(session)
     if (session !== this.#session || this.#isBatchClosed) return
+    if (this.#needsSorting) this.#waiting = new Map([...this.#waiting].sort(([, a], [, b]) => a.number - b.number))
+    this.#needsSorting = false
+    const [firstReserved = Number.POSITIVE_INFINITY] = this.#reserved
     for (const [call, write] of this.#waiting) {
-      if (this.#inFlight.size >= this.#maxInFlight || session.span >= MAX_SESSION_RESULTS) break
+      if (write.number > firstReserved || this.#inFlight.size >= this.#maxInFlight || session.span >= MAX_SESSION_RESULTS) break
       this.#waiting.delete(call)
       this.#inFlight.set(call, write)
       write.stage = 'sent'
@@ -132,8 +164,6 @@ export class WriteQueue {
 
   #beginBatch(session: ClientSession): void {
     const { backend, clock } = this.#environment
-    if (this.#needsSorting) this.#waiting = new Map([...this.#waiting].sort(([, a], [, b]) => a.number - b.number))
-    this.#needsSorting = false
     this.#session = session
     this.#isOrdered = backend.checksOrder === true
     this.#isBatchClosed = false

@@ -3,6 +3,7 @@ import { BalsaError } from '@balsa/raft'
 import { isKeyLease, keyLeaseId } from '../../model/lease-ids.js'
 import type { CommandResult } from '../../model/result.js'
 import type { PutOperation, Txn, TxnOperation } from '../../mvcc/txn.js'
+import type { Reservation } from '../calls/commands.js'
 import { type Budget, type DailyEnvironment, hasCode } from './budget.js'
 
 /** With a longer TTL, the replaced lease is revoked. Otherwise a key that is rewritten often would pile up empty leases. */
@@ -10,6 +11,15 @@ const MAX_ORPHAN_TTL_MS = 60_000
 
 /** Grants a lease for each put that has a TTL, and runs the transaction with those leases. */
 export async function writeWithGrantedLeases(environment: DailyEnvironment, txn: Txn, budget: Budget): Promise<CommandResult> {
+  const place = environment.commands.reserve()
+  try {
+    return await grantAndWrite(environment, txn, budget, place)
+  } finally {
+    place.release()
+  }
+}
+
+async function grantAndWrite(environment: DailyEnvironment, txn: Txn, budget: Budget, place: Reservation): Promise<CommandResult> {
   for (;;) {
     const granted: bigint[] = []
     const unused: bigint[] = []
@@ -25,11 +35,13 @@ export async function writeWithGrantedLeases(environment: DailyEnvironment, txn:
     })
     try {
       const draft = { type: 'txn', stamp: null, txn: leased } as const
-      const result = await environment.commands.write(
-        'transaction',
-        budget.remaining(),
-        (answer) => answer,
-        () => draft,
+      const result = await place.fill(() =>
+        environment.commands.write(
+          'transaction',
+          budget.remaining(),
+          (answer) => answer,
+          () => draft,
+        ),
       )
       const responses = result.type === 'txn' ? (result.responses ?? []) : []
       const used = new Set(responses.map((response) => (response.type === 'put' ? response.record.lease : 0n)))
