@@ -65,7 +65,7 @@ export class Replacement implements BackendReplacement {
     this.#status = 'installing'
     await this.#hooks.install(async () => {
       await writeManifest(state.context, MANIFEST, manifest)
-      state.checkpointed(manifest, cut)
+      await state.checkpointed(manifest, cut)
     })
   }
 

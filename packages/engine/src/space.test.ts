@@ -82,7 +82,7 @@ test('many restarts do not leave many files', async () => {
     await engine.close()
   }
   await idle()
-  expect((await pathsOf(fileSystem)).length).toBe(3)
+  expect((await pathsOf(fileSystem)).length).toBe(4)
 })
 
 test('the number of files is bounded while the store grows', async () => {

@@ -63,11 +63,12 @@ export class State {
   }
 
   /** Appends the nodes of a cut. Cuts are written one at a time, in order. `check` cancels by throwing. */
-  writeNodes(cut: Cut, check: () => void): Promise<void> {
-    return this.context.inSlices(this.#nodeSteps(cut), () => {
+  async writeNodes(cut: Cut, check: () => void): Promise<void> {
+    await this.context.inSlices(this.#nodeSteps(cut), () => {
       check()
       return this.segments.hasRoom
     })
+    await this.segments.writeSpares(null)
   }
 
   *#nodeSteps({ changes, roots }: Cut): Steps<void> {
@@ -83,9 +84,10 @@ export class State {
   }
 
   /** Called once that manifest is durable. */
-  checkpointed(manifest: Manifest, { time }: Cut): void {
+  checkpointed(manifest: Manifest, { time }: Cut): Promise<void> {
     this.manifest = manifest
     this.manifestTime = time
     this.segments.checkpointed(time)
+    return this.segments.writeSpares(manifest)
   }
 }

@@ -26,7 +26,7 @@ export const host = [
   {
     key: 'Z4',
     title: 'the older of two valid manifests is used',
-    patches: [['engine/files/manifest', 'b.appliedIndex - a.appliedIndex', 'a.appliedIndex - b.appliedIndex']],
+    patches: [['engine/files/manifest', 'byAge(b.manifest, a.manifest)', 'byAge(a.manifest, b.manifest)']],
     tests: ['packages/engine/src/damage.test.ts'],
   },
 ]

@@ -3,30 +3,47 @@
  *
  *     MANIFEST     the current state
  *     G-N.seg      segment N of generation G
+ *     G-N.spare    copies of its branches, and of manifests
  *     G.staged     the manifest of a received state that is not in use yet
  *     G.tmp        a manifest that is being written
  */
 import { quarantine } from '@balsa/raft'
 import { type Context, corrupt, type EngineFiles, hasCode } from '../context.js'
-import { emptyManifest, MANIFEST, type Manifest, readManifest, writeManifest } from './manifest.js'
+import { byAge, emptyManifest, hasIntactRoot, MANIFEST, type Manifest, readManifest, writeManifest } from './manifest.js'
 import { segmentName } from './segment.js'
+import { isSpareName, lastManifestIn, spareName } from './spare-file.js'
 
-const GENERATION_FILE = /^\d+(-\d+\.seg|\.staged|\.tmp)$/
+const GENERATION_FILE = /^\d+(-\d+\.seg|-\d+\.spare|\.staged|\.tmp)$/
 
 export const stagedName = (generation: number): string => `${generation}.staged`
 
 export const segmentNames = ({ generation, segments }: Manifest): string[] => segments.map(({ id }) => segmentName(generation, id))
 
-const namesIn = async ({ fileSystem, directory }: Context): Promise<readonly string[]> =>
+const spareNames = ({ generation, segments }: Manifest): string[] => segments.map(({ id }) => spareName(generation, id))
+
+export const namesIn = async ({ fileSystem, directory }: Context): Promise<readonly string[]> =>
   (await fileSystem.exists(directory)) ? fileSystem.list(directory) : []
 
 /** Returns null if the directory has never held a state. Changes nothing. */
 export async function findManifest(context: Context): Promise<Manifest | null> {
   const names = await namesIn(context)
-  if (names.includes(MANIFEST)) return readManifest(context, MANIFEST)
+  if (names.includes(MANIFEST)) return readUnlessStale(context, names)
   // The first manifest is durable before any segment is created.
   if (names.some((name) => name.endsWith('.seg'))) throw corrupt(context.path(MANIFEST), 'it is missing')
   return null
+}
+
+/** Opening a stale manifest would delete the segments of the newer state, which the log may no longer replace. */
+async function readUnlessStale(context: Context, names: readonly string[]): Promise<Manifest> {
+  const copies: (Manifest | null)[] = []
+  // Before the manifest, which a running engine may replace meanwhile.
+  for (const name of names.filter(isSpareName)) copies.push(await lastManifestIn(context, name))
+  const manifest = await readManifest(context, MANIFEST)
+  for (const copy of copies) {
+    if (copy === null || byAge(copy, manifest) <= 0 || !(await hasIntactRoot(context, copy))) continue
+    throw corrupt(context.path(MANIFEST), `it is an older copy, at index ${manifest.appliedIndex} instead of ${copy.appliedIndex}`)
+  }
+  return manifest
 }
 
 export async function createDirectory(context: Context): Promise<Manifest> {
@@ -53,7 +70,8 @@ export async function removeLeftovers(context: Context, current: Manifest): Prom
       if (!hasCode(error, 'CORRUPT')) throw error
     }
   }
-  const kept = new Set([...[current, ...staged].flatMap(segmentNames), ...staged.map(({ generation }) => stagedName(generation))])
+  const stagedNames = staged.map(({ generation }) => stagedName(generation))
+  const kept = new Set([...[current, ...staged].flatMap(segmentNames), ...spareNames(current), ...stagedNames])
   const leftovers = names.filter((name) => !kept.has(name))
   for (const name of leftovers) await fileSystem.remove(context.path(name))
   // Their names will be used again.

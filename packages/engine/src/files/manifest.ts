@@ -37,7 +37,10 @@ export const emptyManifest = (generation: number): Manifest => ({
   segments: [],
 })
 
-export function encodeManifest({ crc32, limits }: Context, manifest: Manifest): Uint8Array {
+/** Orders manifests from the oldest to the newest. */
+export const byAge = (a: Manifest, b: Manifest): number => a.generation - b.generation || a.appliedIndex - b.appliedIndex
+
+export function encodeManifest({ crc32, limits }: Context, manifest: Manifest, unitBytes: number = limits.sectorBytes): Uint8Array {
   const writer = new ByteWriter()
   writer.raw(MAGIC)
   writer.u8(VERSION)
@@ -55,7 +58,7 @@ export function encodeManifest({ crc32, limits }: Context, manifest: Manifest): 
     writer.varint(liveBytes)
   }
   writer.u32(0)
-  writer.raw(new Uint8Array(Math.ceil(writer.length / limits.sectorBytes) * limits.sectorBytes - writer.length))
+  writer.raw(new Uint8Array(Math.ceil(writer.length / unitBytes) * unitBytes - writer.length))
   const bytes = writer.take()
   setU32(bytes, bytes.length - 4, crc32(bytes.subarray(0, -4)))
   return bytes
@@ -135,13 +138,10 @@ async function chooseCopy(context: Context, copies: readonly Manifest[]): Promis
     candidates.push({ manifest, missingFiles: found.filter((exists) => !exists).length })
   }
   // Reclamation writes the same state again, and then deletes files of the earlier copy.
-  return candidates.sort(
-    ({ manifest: a, missingFiles }, { manifest: b, missingFiles: others }) =>
-      b.generation - a.generation || b.appliedIndex - a.appliedIndex || missingFiles - others,
-  )[0]?.manifest
+  return candidates.sort((a, b) => byAge(b.manifest, a.manifest) || a.missingFiles - b.missingFiles)[0]?.manifest
 }
 
-async function hasIntactRoot(context: Context, { generation, roots }: Manifest): Promise<boolean> {
+export async function hasIntactRoot(context: Context, { generation, roots }: Manifest): Promise<boolean> {
   for (const root of roots.filter((link) => link !== null)) {
     const path = context.path(segmentName(generation, root.segment))
     if (!(await context.fileSystem.exists(path))) continue

@@ -6,8 +6,10 @@
  */
 import { invariant } from '@balsa/raft'
 import { asDamage, type Context, corrupt, hasCode, stopped } from '../context.js'
+import { encodeManifest, type Manifest } from './manifest.js'
 import type { Pointer } from './pointer.js'
 import { Segment, type SegmentInfo, segmentName, type WriteBuffers } from './segment.js'
+import { SpareWriter } from './spare-file.js'
 
 /** Bytes with different lifetimes go to different files, so that whole files tend to die together. */
 export type Stream = 'nodes' | 'values' | 'moved'
@@ -26,6 +28,7 @@ const MAX_SEGMENT_BYTES = 2 ** 30
 export class SegmentSet {
   readonly context: Context
   readonly generation: number
+  readonly #spares: SpareWriter
   readonly #all = new Map<number, Segment>()
   /** With the time at which each died. */
   readonly #dead = new Map<Segment, number>()
@@ -43,6 +46,7 @@ export class SegmentSet {
   constructor(context: Context, generation: number, stored: readonly SegmentInfo[]) {
     this.context = context
     this.generation = generation
+    this.#spares = new SpareWriter(context, generation)
     for (const info of stored) this.#add(info)
   }
 
@@ -92,7 +96,7 @@ export class SegmentSet {
     return pointer
   }
 
-  /** Appends two copies that share no sector. The second starts `spacing` bytes after the first. */
+  /** Appends two copies that share no sector, and a third to the spare file. The second starts `spacing` bytes after the first. */
   appendTwice(stream: Stream, bytes: Uint8Array): Pointer & { readonly spacing: number } {
     if (this.#isClosed) throw stopped()
     const segment = this.#active[stream] ?? this.#begin(stream)
@@ -100,6 +104,7 @@ export class SegmentSet {
     segment.append(bytes)
     segment.padToSector()
     const second = this.append(stream, bytes)
+    this.#spares.add(segment.id, bytes, second.crc)
     return { ...second, offset, spacing: second.offset - offset }
   }
 
@@ -185,6 +190,14 @@ export class SegmentSet {
     return infos
   }
 
+  /** Writes the spare copies of a manifest that is durable, and of its branches. Without one, it only bounds their memory. */
+  async writeSpares(manifest: Manifest | null): Promise<void> {
+    if (manifest === null && this.#spares.pendingBytes < this.context.limits.segmentBytes / 4) return
+    const newest = manifest?.segments.findLast(({ holdsNodes }) => holdsNodes)
+    if (manifest !== null && newest !== undefined) this.#spares.add(newest.id, encodeManifest(this.context, manifest, 1))
+    await this.#spares.flush((id) => this.#all.has(id))
+  }
+
   /** Keeps every version that exists now readable, until the returned function is called. */
   pin(): () => void {
     const pin = { time: this.tick(), lastSegment: Number.POSITIVE_INFINITY }
@@ -221,7 +234,11 @@ export class SegmentSet {
     this.#resize()
     this.#closesInFlight += 1
     // One at a time: removing a large file occupies a thread that the log's fsync may need.
-    this.#closing = this.#closing.then(() => segment.close({ remove })).then(() => this.#closesInFlight--)
+    this.#closing = this.#closing.then(async () => {
+      await segment.close({ remove })
+      if (remove && segment.holdsNodes) await this.#spares.remove(segment.id)
+      this.#closesInFlight--
+    })
   }
 
   /** Resolves when the deletions in flight have ended. */

@@ -2,6 +2,8 @@
 export type { EngineFiles, EngineLimits } from '../context.js'
 export { Engine, type EngineOptions } from '../engine.js'
 export { quarantineFiles } from '../files/directory.js'
+export type { Manifest } from '../files/manifest.js'
+export { firstIntact, listCheckpoints, rewindTo } from '../maintenance/checkpoints.js'
 export { EnginePatcher, writeName } from '../maintenance/patcher.js'
 export type { Loss, Scanned } from '../maintenance/scan.js'
 export { StoredState } from '../maintenance/stored-state.js'

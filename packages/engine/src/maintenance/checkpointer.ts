@@ -106,7 +106,7 @@ export class Checkpointer {
     const manifest = await this.#state.prepare(cut, () => this.#hooks.check())
     this.#hooks.check()
     await writeManifest(context, MANIFEST, manifest)
-    this.#state.checkpointed(manifest, cut)
+    await this.#state.checkpointed(manifest, cut)
     this.#durableChange = cut.change
     this.#hooks.onCheckpoint(context.clock.now() - startMs)
   }

@@ -59,6 +59,21 @@ function scanEntry({ segments }: NodeStore, leaf: Leaf, key: ByteString, at: num
   }
 }
 
+/** Reads every branch that can be reached from `links`. */
+export function* readBranches(nodes: NodeStore, links: Roots): Steps<void> {
+  for (const link of links) {
+    if (link === null || link.height === 0) continue
+    let children: Roots = []
+    try {
+      children = (nodes.read(link) as Branch).children
+    } catch (error) {
+      unreadable(error)
+    }
+    yield
+    yield* readBranches(nodes, children)
+  }
+}
+
 const PROGRESS_ENTRIES = 4096
 
 /** Reads every entry, and returns their number. Throws at the first one that cannot be read. */

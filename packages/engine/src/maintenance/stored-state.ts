@@ -1,8 +1,10 @@
 import type { Table, TableReader } from '@balsa/kv'
 import { Context, type EngineFiles, type Progress } from '../context.js'
 import { findManifest } from '../files/directory.js'
+import type { Manifest } from '../files/manifest.js'
+import { readSpare, recordsIn, spareName } from '../files/spare-file.js'
 import { State } from '../state.js'
-import { readEverything, type Scanned, scanTable } from './scan.js'
+import { readBranches, readEverything, type Scanned, scanTable } from './scan.js'
 
 /** Opens the newest checkpoint for reading, even if segments are damaged or missing. Returns null if there is none. */
 export async function openStored(files: EngineFiles): Promise<State | null> {
@@ -23,6 +25,31 @@ export class StoredState {
   static async open(files: EngineFiles): Promise<StoredState | null> {
     const state = await openStored(files)
     return state === null ? null : new StoredState(state)
+  }
+
+  /** Opens another checkpoint than the current one. */
+  static async openAt(files: EngineFiles, manifest: Manifest): Promise<StoredState> {
+    return new StoredState(await State.open(new Context(files), manifest, 'salvage'))
+  }
+
+  /** From now on, reads also use the spare files, as a running engine does not. Keeps the copies that they need in memory. */
+  async useSpares(): Promise<void> {
+    const { context, nodes, manifest } = this.#state
+    const found = new Map<number, Map<number, Uint8Array>>()
+    const missing = new Set<number>()
+    nodes.findSpare = ({ segment, crc, length }) => {
+      if (!found.has(segment)) missing.add(segment)
+      const bytes = found.get(segment)?.get(crc)
+      return bytes?.length === length ? bytes : undefined
+    }
+    do {
+      for (const segment of missing) {
+        const records = recordsIn(context, await readSpare(context, spareName(manifest.generation, segment)))
+        found.set(segment, new Map(Array.from(records, ({ crc, bytes }) => [crc, bytes])))
+      }
+      missing.clear()
+      await context.inSlices(readBranches(nodes, manifest.roots))
+    } while (missing.size > 0)
   }
 
   get appliedIndex(): number {

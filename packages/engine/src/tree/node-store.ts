@@ -20,6 +20,8 @@ export const memoryOf = ({ node, length }: Link): number =>
 export class NodeStore {
   readonly segments: SegmentSet
   readonly limits: EngineLimits
+  /** For a salvage: finds a branch whose two copies in the segment are lost. */
+  findSpare: ((link: Link) => Uint8Array | undefined) | null = null
   readonly #cached: Link[] = []
   readonly #freeLeaves: Leaf[] = []
   readonly #leafCapacity: number
@@ -66,7 +68,13 @@ export class NodeStore {
 
   #readBranch(link: Link): Branch {
     const bytes = new Uint8Array(link.length)
-    this.segments.read(link, bytes, link.spacing)
+    try {
+      this.segments.read(link, bytes, link.spacing)
+    } catch (error) {
+      const spare = this.findSpare?.(link)
+      if (spare === undefined) throw error
+      bytes.set(spare)
+    }
     try {
       return readBranch(bytes, link)
     } catch (error) {

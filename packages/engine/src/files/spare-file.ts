@@ -1,0 +1,117 @@
+/**
+ * `G-N.spare` lies beside each segment of nodes, and is deleted with it. It holds a further copy of that segment's branches, and the
+ * manifests that were written while the segment was the newest. Only repair and salvage depend on it, so it may be missing or
+ * incomplete: a received state and releases up to 0.3.0 have none.
+ *
+ *     record   u32 length | u32 CRC-32 | a branch, or a manifest without padding | u32 length
+ *
+ * A manifest is appended only once it is durable as `MANIFEST`. A newer one here therefore proves that `MANIFEST` is stale.
+ */
+import { type FileHandle, ByteWriter } from '@balsa/raft'
+import { type Context, hasCode } from '../context.js'
+import { decodeManifest, type Manifest } from './manifest.js'
+import { u32At } from './pointer.js'
+
+const HEADER_BYTES = 8
+const TRAILER_BYTES = 4
+
+export const spareName = (generation: number, id: number): string => `${generation}-${id}.spare`
+export const isSpareName = (name: string): boolean => /^\d+-\d+\.spare$/.test(name)
+
+export interface SpareRecord {
+  readonly bytes: Uint8Array
+  readonly crc: number
+  /** The offset after the record. */
+  readonly end: number
+}
+
+/** Skips damaged bytes. */
+export function* recordsIn({ crc32 }: Context, file: Uint8Array): Generator<SpareRecord, void> {
+  for (let at = 0; at + HEADER_BYTES + TRAILER_BYTES < file.length; ) {
+    const [length, crc] = [u32At(file, at), u32At(file, at + 4)]
+    const end = at + HEADER_BYTES + length + TRAILER_BYTES
+    const isFramed = length > 0 && end <= file.length && u32At(file, end - TRAILER_BYTES) === length
+    const bytes = isFramed ? file.subarray(at + HEADER_BYTES, end - TRAILER_BYTES) : null
+    const isIntact = bytes !== null && crc32(bytes) === crc
+    if (isIntact) yield { bytes, crc, end }
+    at = isIntact ? end : at + 1
+  }
+}
+
+/** A file that cannot be read counts as missing. */
+async function reading<Result>(context: Context, name: string, use: (handle: FileHandle) => Promise<Result>): Promise<Result | null> {
+  try {
+    const handle = await context.fileSystem.open(context.path(name), 'read')
+    try {
+      return await use(handle)
+    } finally {
+      await handle.close()
+    }
+  } catch (error) {
+    if (hasCode(error, 'IO_ERROR')) return null
+    throw error
+  }
+}
+
+async function append(context: Context, name: string, bytes: Uint8Array): Promise<void> {
+  const { fileSystem, retry, directory } = context
+  const path = context.path(name)
+  const isNew = !(await fileSystem.exists(path))
+  const handle = await retry(() => fileSystem.open(path, isNew ? 'create' : 'readwrite'))
+  try {
+    const size = await handle.size()
+    await retry(() => handle.write(size, bytes))
+    await handle.datasync()
+  } finally {
+    await handle.close()
+  }
+  if (isNew) await fileSystem.syncDirectory(directory)
+}
+
+export const readSpare = async (context: Context, name: string): Promise<Uint8Array> =>
+  (await reading(context, name, async (handle) => handle.read(0, await handle.size()))) ?? new Uint8Array(0)
+
+/** Reads only the last record. */
+export const lastManifestIn = (context: Context, name: string): Promise<Manifest | null> =>
+  reading(context, name, async (handle) => {
+    const end = (await handle.size()) - TRAILER_BYTES
+    const length = end < HEADER_BYTES ? Number.POSITIVE_INFINITY : u32At(await handle.read(end, TRAILER_BYTES), 0)
+    return length > end ? null : decodeManifest(context, await handle.read(end - length, length))
+  })
+
+/** The records of one generation that are not in their files yet. */
+export class SpareWriter {
+  pendingBytes = 0
+  readonly #context: Context
+  readonly #generation: number
+  #pending = new Map<number, ByteWriter>()
+
+  constructor(context: Context, generation: number) {
+    this.#context = context
+    this.#generation = generation
+  }
+
+  add(segment: number, bytes: Uint8Array, crc: number = this.#context.crc32(bytes)): void {
+    const writer = this.#pending.get(segment) ?? new ByteWriter()
+    this.#pending.set(segment, writer)
+    writer.u32(bytes.length)
+    writer.u32(crc)
+    writer.raw(bytes)
+    writer.u32(bytes.length)
+    this.pendingBytes += bytes.length
+  }
+
+  /** One call at a time. */
+  async flush(isLive: (segment: number) => boolean): Promise<void> {
+    const pending = this.#pending
+    this.#pending = new Map()
+    this.pendingBytes = 0
+    for (const [segment, writer] of pending)
+      if (isLive(segment)) await append(this.#context, spareName(this.#generation, segment), writer.view())
+  }
+
+  /** Never rejects: the next start removes a leftover file. */
+  async remove(segment: number): Promise<void> {
+    await this.#context.fileSystem.remove(this.#context.path(spareName(this.#generation, segment))).catch(() => undefined)
+  }
+}

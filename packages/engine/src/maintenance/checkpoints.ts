@@ -1,0 +1,85 @@
+/**
+ * The checkpoints that a stopped member's spare files still describe. Segments are append-only, so an earlier checkpoint stays readable
+ * until one of its segments is deleted.
+ *
+ * Safety: every manifest here was once durable, so it names a prefix of the committed log. One is used only after all its entries have
+ * passed their checksums. The caller must know that the log continues it.
+ */
+import { Context, type EngineFiles, hasCode } from '../context.js'
+import { namesIn } from '../files/directory.js'
+import { byAge, decodeManifest, MANIFEST, type Manifest, readManifest, writeManifest } from '../files/manifest.js'
+import { segmentName } from '../files/segment.js'
+import { isSpareName, readSpare, recordsIn } from '../files/spare-file.js'
+import { StoredState } from './stored-state.js'
+
+function nullIfUnreadable(error: unknown): null {
+  if (hasCode(error, 'CORRUPT', 'IO_ERROR')) return null
+  throw error
+}
+
+/** Newest first. */
+export async function listCheckpoints(files: EngineFiles): Promise<Manifest[]> {
+  const context = new Context(files)
+  const names = await namesIn(context)
+  const found: Manifest[] = []
+  for (const name of names.filter(isSpareName).sort((a, b) => a.length - b.length || (a < b ? -1 : 1)))
+    for (const { bytes } of recordsIn(context, await readSpare(context, name))) found.push(...[decodeManifest(context, bytes) ?? []].flat())
+  const current = names.includes(MANIFEST) ? await readManifest(context, MANIFEST).catch(nullIfUnreadable) : null
+  // Reclamation writes one state several times, and the sort is stable.
+  return [...(current === null ? [] : [current]), ...found].sort(byAge).reverse()
+}
+
+/** The first of `checkpoints` that is wholly intact, or at least one near it: each attempt may read the whole state. */
+export async function firstIntact(files: EngineFiles, checkpoints: readonly Manifest[]): Promise<Manifest | null> {
+  const sizes = await segmentSizes(new Context(files))
+  const complete = checkpoints.filter(({ generation, segments }) =>
+    segments.every(({ id, length }) => (sizes.get(segmentName(generation, id)) ?? 0) >= length),
+  )
+  const isPowerOfTwo = (number: number): boolean => (number & (number - 1)) === 0
+  for (const manifest of complete.filter((_, at) => isPowerOfTwo(at) || at === complete.length - 1)) {
+    const stored = await StoredState.openAt(files, manifest)
+    try {
+      if ((await stored.verify().catch(nullIfUnreadable)) !== null) return manifest
+    } finally {
+      await stored.close()
+    }
+  }
+  return null
+}
+
+async function segmentSizes(context: Context): Promise<Map<string, number>> {
+  const sizes = new Map<string, number>()
+  for (const name of (await namesIn(context)).filter((each) => each.endsWith('.seg'))) {
+    const handle = await context.fileSystem.open(context.path(name), 'read')
+    try {
+      sizes.set(name, await handle.size())
+    } finally {
+      await handle.close()
+    }
+  }
+  return sizes
+}
+
+/** Makes the checkpoint current. The next opening deletes what was written after it. Can be repeated after a crash. */
+export async function rewindTo(files: EngineFiles, manifest: Manifest): Promise<void> {
+  const context = new Context(files)
+  const temporary = context.path(`${manifest.generation}.tmp`)
+  if (await context.fileSystem.exists(temporary)) await context.fileSystem.remove(temporary)
+  await writeManifest(context, MANIFEST, manifest)
+  // A later manifest would make this one look stale.
+  for (const name of (await namesIn(context)).filter(isSpareName)) {
+    let keptBytes = 0
+    for (const { bytes, end } of recordsIn(context, await readSpare(context, name))) {
+      const found = decodeManifest(context, bytes)
+      if (found !== null && byAge(found, manifest) > 0) break
+      keptBytes = end
+    }
+    const handle = await context.fileSystem.open(context.path(name), 'readwrite')
+    try {
+      await handle.truncate(keptBytes)
+      await handle.datasync()
+    } finally {
+      await handle.close()
+    }
+  }
+}
