@@ -161,7 +161,7 @@ export type ErrorCode = keyof typeof ERROR_FAMILIES
 
 /** What helps a member whose data are damaged. An older copy of them would have forgotten votes and acknowledged writes. */
 const DAMAGE_HINT =
-  'Keep a copy of the whole data directory. Do not restore an older copy: it lacks votes and acknowledged writes. Replace the member: balsactl member replace. If there is no other member, restore a backup: balsactl snapshot restore.'
+  'Keep a copy of the whole data directory. Do not restore an older copy: it lacks votes and acknowledged writes. Replace the member: balsactl member replace. If there is no other member, run balsactl doctor --data-dir, and save what is intact with balsactl salvage.'
 
 /** What to do next where nobody knows better. */
 const USUAL_HINTS: Readonly<Partial<Record<ErrorCode, string>>> = {

@@ -43,7 +43,7 @@ export async function findSurvivors(directories: readonly string[], force: boole
   const [first] = broken
   if (first !== undefined && survivors.length === 0) {
     throw new BalsaError(first.damage.code, `no intact directory: ${describe(broken)}`, {
-      hint: 'Add the directories of the other members with --data-dir. If there are none, restore a backup with balsactl snapshot restore.',
+      hint: 'Add the directories of the other members with --data-dir. If there are none, save what is intact with balsactl salvage.',
     })
   }
   return { survivors, damaged: broken.map(({ directory, damage }) => ({ directory, reason: damage.message })) }

@@ -1,29 +1,62 @@
 /** Salvage on the files of a stopped member. The rules are in kv/salvage. */
-import { Engine, type EngineFiles, StoredState } from '@balsa/engine/internal'
+import { Engine, type EngineFiles, listCheckpoints, StoredState } from '@balsa/engine/internal'
 import { Salvage } from '@balsa/kv/internal'
-import type { FileSystem } from '@balsa/raft'
+import { type FileSystem, isDamage } from '@balsa/raft'
 import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
 import { openUnconverted } from './conversion.js'
 import { tablesIn } from './engine-files.js'
+import { planRewind } from './rewind.js'
 import { Slice } from './slice.js'
 import { thenClose } from './then-close.js'
 
-/** Surveys the tables and keeps them open for `use`. Null if there are none. @throws CORRUPT if even their entries cannot be found. */
-export async function withSalvage<Result>(files: EngineFiles, use: (salvage: Salvage) => Promise<Result>): Promise<Result | null> {
+type Use<Result> = (salvage: Salvage) => Promise<Result>
+
+async function survey<Result>(tables: Parameters<typeof Salvage.survey>[0], use: Use<Result>): Promise<Result> {
+  const slice = new Slice()
+  if (tables instanceof StoredState) await tables.useSpares()
+  return use(await Salvage.survey(tables, () => (slice.isOver ? slice.next() : null)))
+}
+
+/** Surveys the current tables and keeps them open for `use`. Null if there are none. @throws CORRUPT if the manifest is lost. */
+async function withCurrent<Result>(files: EngineFiles, use: Use<Result>): Promise<Result | null> {
   const old = await openUnconverted(files)
   const tables = old ?? (await StoredState.open(files))
   if (tables === null) return null
   try {
     if (old?.check.state.isStaged === true) old.file.fail('it holds an interrupted batch, which only an intact file can complete')
     await old?.verify(undefined, { toleratesBadValues: true })
-    const slice = new Slice()
-    return await use(await Salvage.survey(tables, () => (slice.isOver ? slice.next() : null)))
+    return await survey(tables, use)
   } finally {
     await tables.close()
   }
 }
 
-/** For a state whose entries are all readable: whether a start refuses it all the same, because a file is short. */
+/**
+ * Calls `use` once, with the checkpoint that saves the most: the current one if it is whole, else an intact one that the log continues,
+ * else the newest. Null if there are no tables. @throws CORRUPT if no manifest is left.
+ */
+export async function withSalvage<Result>(dataDir: string, use: Use<Result>, fileSystem?: FileSystem): Promise<Result | null> {
+  const files = tablesIn(dataDir, fileSystem)
+  const findIntact = async () => (await planRewind(files, { ...files, directory: dataDir }))?.checkpoint
+  const withCheckpoint = async (checkpoint: Parameters<typeof StoredState.openAt>[1]): Promise<Result> => {
+    const tables = await StoredState.openAt(files, checkpoint)
+    return thenClose(survey(tables, use), tables)
+  }
+  let isSurveyed = false
+  try {
+    return await withCurrent(files, async (salvage) => {
+      isSurveyed = true
+      const intact = salvage.losses.length === 0 ? undefined : await findIntact()
+      return intact === undefined ? use(salvage) : withCheckpoint(intact)
+    })
+  } catch (error) {
+    const checkpoint = isSurveyed || !isDamage(error) ? undefined : ((await findIntact()) ?? (await listCheckpoints(files))[0])
+    if (checkpoint === undefined) throw error
+    return withCheckpoint(checkpoint)
+  }
+}
+
+/** For a state whose entries are all readable: whether it fails all the same, because a file is short or a branch survives only as a spare. */
 async function hasLostGarbage(files: EngineFiles): Promise<boolean> {
   const stored = await StoredState.open(files)
   return stored !== null && (await thenClose(stored.verify(), stored).catch(nullIfDamaged)) === null
@@ -39,7 +72,7 @@ export async function dropDamagedHistory(
 ): Promise<number | null> {
   const files = tablesIn(dataDir, fileSystem)
   try {
-    return await withSalvage(files, async (salvage) => {
+    return await withCurrent(files, async (salvage) => {
       const tail = commandsAfter({ ...files, directory: dataDir }, salvage.appliedIndex)
       if (!(await (salvage.losses.length === 0 ? hasLostGarbage(files) : salvage.losesOnlyHistory(tail)))) return null
       if (!dryRun) {

@@ -13,6 +13,8 @@ import { thenClose } from './then-close.js'
 export interface VerifyOptions {
   /** Called every few milliseconds. Throwing from it cancels the verification. */
   readonly onProgress?: ((bytes: number, totalBytes: number) => void) | undefined
+  /** Default: that of the operating system. */
+  readonly fileSystem?: FileSystem | undefined
 }
 
 export interface TablesOptions
@@ -55,8 +57,8 @@ export async function openTables(
  * Verifies the data files of a stopped member without changing anything. Returns null if the directory has none.
  * @throws CORRUPT, NEWER_VERSION or IO_ERROR.
  */
-export async function verifyTables(dataDir: string, { onProgress }: VerifyOptions = {}): Promise<Verification | null> {
-  const [files, startMs] = [tablesIn(dataDir), performance.now()]
+export async function verifyTables(dataDir: string, { onProgress, fileSystem }: VerifyOptions = {}): Promise<Verification | null> {
+  const [files, startMs] = [tablesIn(dataDir, fileSystem), performance.now()]
   const old = await openUnconverted(files)
   if (old !== null) return { ...(await thenClose(old.verify(onProgress), old)), ms: performance.now() - startMs }
   const stored = await StoredState.open(files)

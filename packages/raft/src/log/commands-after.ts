@@ -1,8 +1,11 @@
 import { BalsaError } from '../errors.js'
 import type { AppliedCommand } from '../ports/state-machine.js'
-import { asIndex, EntryType, plainBytes } from '../types.js'
+import { isDamage } from '../repair/files.js'
+import { readableTail } from '../repair/readable-tail.js'
+import { asIndex, type Entry, EntryType, plainBytes } from '../types.js'
+import { IDENTITY_NAME } from './identity-file.js'
 import { readEntriesFromDisk } from './log-reader.js'
-import { readStore, type StoreOptions } from './survey.js'
+import { type ReadStore, readStore, type StoreOptions } from './survey.js'
 
 const BATCH_BYTES = 1024 * 1024
 
@@ -11,13 +14,26 @@ const BATCH_BYTES = 1024 * 1024
  * @throws CORRUPT or MISSING_SEGMENT if the log is damaged or does not continue from `index`.
  */
 export async function* commandsAfter(store: StoreOptions, index: number): AsyncGenerator<AppliedCommand, void> {
-  const { log, logDirectory, snapshot } = await readStore(store)
+  let read: ReadStore
+  try {
+    if (!(await store.fileSystem.exists(`${store.directory}/${IDENTITY_NAME}`)))
+      throw new BalsaError('CORRUPT', `${store.directory} has no identity file`)
+    read = await readStore(store)
+  } catch (error) {
+    if (isDamage(error)) yield* commandsIn(await readableTail(store, index))
+    throw error
+  }
+  const { log, logDirectory, snapshot } = read
   const lastIndex = asIndex(log.discard ? (snapshot?.meta.index ?? 0) : log.state.lastIndex)
   const files = { ...store, ...log.place, directory: logDirectory }
   for (let next = index + 1; next <= lastIndex; ) {
     const entries = log.discard ? [] : await readEntriesFromDisk(files, asIndex(next), lastIndex, BATCH_BYTES)
     if (entries.length === 0) throw new BalsaError('CORRUPT', `the log in ${logDirectory} lacks entry ${next}`)
-    for (const { type, payload, ...place } of entries) if (type === EntryType.command) yield { ...place, command: plainBytes(payload) }
+    yield* commandsIn(entries)
     next += entries.length
   }
+}
+
+function* commandsIn(entries: readonly Entry[]): Generator<AppliedCommand, void> {
+  for (const { type, payload, ...place } of entries) if (type === EntryType.command) yield { ...place, command: plainBytes(payload) }
 }

@@ -29,6 +29,10 @@ const SAFE_NAMES_VERSION = 3
 const FILE_BYTES = 40
 const MAX_FILE_BYTES = 1024 * 1024
 
+const DAMAGED_HINT =
+  'Keep the directory: it may hold writes that no backup has. In a cluster, run balsactl member replace. ' +
+  'A single node writes the file again if you move it away; if it still does not start, run balsactl salvage.'
+
 const STAGES = ['lost', 'reset', 'catchUp', 'restored'] as const
 const TRAILER_FIXED_BYTES = 17
 
@@ -100,7 +104,7 @@ export async function readIdentity(fileSystem: FileSystem, directory: string, cr
     const bytes = await handle.read(0, MAX_FILE_BYTES)
     const view = viewOf(bytes)
     if (bytes.length < FILE_BYTES || view.getUint32(4, true) !== MAGIC || view.getUint32(0, true) !== crc32(bytes.subarray(4))) {
-      throw new BalsaError('CORRUPT', `${path}: the identity file is damaged (byte 0)`)
+      throw new BalsaError('CORRUPT', `${path}: the identity file is damaged (byte 0)`, { hint: DAMAGED_HINT })
     }
     const hasSafeNames = view.getUint32(8, true) >= SAFE_NAMES_VERSION
     requireFormat(view, hasSafeNames ? SAFE_NAMES_VERSION : FORMAT_VERSION, path, 'file')

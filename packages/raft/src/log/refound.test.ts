@@ -152,6 +152,7 @@ describe('a store as the beginning of a new cluster', () => {
     disk.beforeOperation = ({ operation }) => void operations.push(operation)
     expect(await survey(disk)).toEqual({
       identity: { ...IDENTITY, incarnation: 4, home: 0 },
+      baseIndex: 4,
       hardState: hardStateOf(4, 3),
       lastIndex: LAST,
       lastTerm: 3,

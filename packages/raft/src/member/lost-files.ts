@@ -23,8 +23,8 @@ export class LogReplacedError extends BalsaError {
 export const lostFile = (path: string, cause?: unknown): BalsaError =>
   new BalsaError('CORRUPT', `${path} was cut or overwritten by another program`, { cause })
 
-/** Temporary files are dealt with under their final name, if they get one. */
-export const isTemporary = (path: string): boolean => path.endsWith('.tmp') || path.endsWith('.part')
+/** Temporary files are dealt with under their final name, if they get one. A spare file holds only copies. */
+export const isDispensable = (path: string): boolean => /\.(?:tmp|part|spare)$/.test(path)
 
 /**
  * Writes the state that is in memory in place of a lost snapshot or log. Returns the error that must end the run, or null if it can go on.

@@ -8,7 +8,7 @@ import { isDamage } from '../repair/files.js'
 import type { Configuration } from '../types.js'
 import { withAnnouncedAddress } from './announced-address.js'
 import { describePeer } from './cluster-view.js'
-import { requireKind, writeLabel } from './directory-kind.js'
+import { LABEL_NAME, requireKind, writeLabel } from './directory-kind.js'
 import type { MemberPorts } from './options.js'
 import { refuseRivals } from './rival-watch.js'
 
@@ -18,10 +18,15 @@ export async function refuseForeignData({ fileSystem, directory }: StoreOptions)
     throw new BalsaError('DATA_DIRECTORY', `${directory} holds the data of a member of etcd, which Balsa does not read`, {
       hint: 'Give another directory, and copy the keys while etcd runs: balsactl migrate --from ETCD --to BALSA.',
     })
-  if (await fileSystem.exists(`${directory}/store-1`))
-    throw new BalsaError('DATA_DIRECTORY', `${directory} holds an incomplete restore`, {
-      hint: 'Run balsactl snapshot restore again, or use another directory.',
+  if (!(await fileSystem.exists(`${directory}/store-1`))) return
+  // A member writes the label at its first start.
+  if (await fileSystem.exists(`${directory}/${LABEL_NAME}`))
+    throw new BalsaError('DATA_DIRECTORY', `${directory} was in use, but its identity file is missing`, {
+      hint: 'Keep the directory: it may hold writes that no backup has. In a cluster, run balsactl member replace. Otherwise run balsactl salvage.',
     })
+  throw new BalsaError('DATA_DIRECTORY', `${directory} holds an incomplete restore`, {
+    hint: 'Run balsactl snapshot restore again, or use another directory.',
+  })
 }
 
 /** Ids follow from names only at the bootstrap. Later only the log knows whose directory it is. */

@@ -19,7 +19,7 @@ import { withAnnouncedAddress } from './announced-address.js'
 import { type ClusterView, describePeer, viewOf } from './cluster-view.js'
 import { LABEL_NAME } from './directory-kind.js'
 import type { FileWatch } from './file-watch.js'
-import { isTemporary, LogReplacedError, lostFile, replaceLostFile } from './lost-files.js'
+import { isDispensable, LogReplacedError, lostFile, replaceLostFile } from './lost-files.js'
 import type { MemberPorts, Meters, PeerTransport, RunContext } from './options.js'
 import { checkOwner, type LabelStep } from './ownership.js'
 import { recordRivals, rivalError } from './rival-record.js'
@@ -106,7 +106,7 @@ export class Run implements RunContext {
   }
 
   async #onLost(path: string): Promise<void> {
-    if (isTemporary(path)) return
+    if (isDispensable(path)) return
     if (this.#consensus === null) return this.fail(lostFile(path))
     const { clock, logger } = this.#ports
     const error = await replaceLostFile(path, this.#consensus.replica, this.#consensus.storage, clock)

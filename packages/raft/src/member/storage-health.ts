@@ -8,7 +8,8 @@ const REPAIRED: Readonly<Record<RepairMethod, string>> = {
   patch: 'repair: restored the damaged log records or values in place',
   rebuild: 'repair: rebuilding the data file from the local log; the old files are kept as *.damaged',
   trim: 'repair: dropped damaged log entries that were already applied; no data is lost, and the old log is kept as *.damaged',
-  compact: 'repair: compacted the history past damaged old revisions; every current key is intact',
+  rewind: 'repair: returned to an intact checkpoint; replaying the log, and no data is lost',
+  compact: 'repair: rewrote the data files, and compacted the history past any damaged old revisions; every current key is intact',
   reopen: 'repair: the last checkpoint and the log are intact; replaying the log, and no data is lost',
   fetch: 'repair: kept the log and fetched the state from a peer; the old files are kept as *.damaged',
   reset: 'repair: fetching the state from the leader; the old files are kept as *.damaged',
@@ -39,7 +40,7 @@ export class StorageHealth {
   /** A repair has discarded the state, and the member has not caught up since. */
   isStatePartial = false
   readonly #logger: MemberLogger
-  readonly #repairs = { patch: 0, rebuild: 0, trim: 0, compact: 0, reopen: 0, fetch: 0, reset: 0 }
+  readonly #repairs = { patch: 0, rebuild: 0, trim: 0, rewind: 0, compact: 0, reopen: 0, fetch: 0, reset: 0 }
   #corruptions = 0
   #lastCorruption: string | null = null
   #activity: keyof typeof ACTIVITY = 'open'

@@ -1,6 +1,7 @@
 /** What self-repair could do for stopped members. Changes nothing. */
 import type { BalsaError } from '../errors.js'
 import { LostLogError } from '../core/lost-log.js'
+import { IncarnationTable } from '../log/incarnation-table.js'
 import { type StoreOptions, type StoreSurvey, surveyStore } from '../log/survey.js'
 import { findIntactLog } from './fetch.js'
 import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
@@ -15,7 +16,7 @@ export type Diagnosis =
   | {
       readonly damage: BalsaError
       readonly isRepairable: boolean
-      /** Its readable log names no other member. */
+      /** It knows of no other member. Not set if its identity file is damaged. */
       readonly isAlone?: boolean
       /** Set if its log is intact: it can fetch the state from a healthy member whose log reaches this index. */
       readonly fetchesFrom?: number
@@ -42,13 +43,20 @@ export async function diagnoseStore(
   } catch (damage) {
     if (!isDamage(damage)) throw damage
     if (files === null) return { damage, isRepairable: false }
-    const isAlone = (await salvageMembership(files)).newest?.members.length === 1
+    const isAlone = await hasNoPeers(files)
     if (damage instanceof LostLogError || files.identity.repair?.stage === 'lost') return { damage, isRepairable: false, isAlone }
     const log = await findIntactLog(files)
     const canTrim = isAlone && (await planTrim(files, (await verifyState(0).catch(nullIfDamaged)) ?? 0)) !== null
     const fetches = log === null ? {} : { fetchesFrom: log.need.minIndex }
     return { damage, isRepairable: canTrim || (await isRepairable(files, others)), isAlone, ...fetches }
   }
+}
+
+async function hasNoPeers(files: MemberFiles): Promise<boolean> {
+  const { newest } = await salvageMembership(files)
+  if (newest !== null) return newest.members.length === 1
+  const peers = await IncarnationTable.open({ ...files, clusterId: files.identity.clusterId }).catch(nullIfDamaged)
+  return peers?.hasOthersThan([]) === false
 }
 
 async function isRepairable(files: MemberFiles, others: readonly StoreOptions[]): Promise<boolean> {

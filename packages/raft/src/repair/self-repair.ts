@@ -5,8 +5,9 @@
  *  - `patch` (patch.ts, state-patcher.ts) restores damaged log entries or values from any peer.
  *  - `rebuild` (rebuild.ts) computes the state again from the local log or snapshot.
  *  - `trim` (trim.ts) drops damaged entries that a single node has already applied.
- *  - `compact` lets the state machine of a single node drop damaged data that its current state does not need.
  *  - `reopen` changes no file. The damage hit only what a single node wrote after its last checkpoint, which a start replays from the log.
+ *  - `rewind` lets the state machine of a single node return to an intact checkpoint that the log continues.
+ *  - `compact` lets it drop damaged data that its current state does not need.
  *  - `fetch` (fetch.ts) keeps the log and copies the state of any healthy peer.
  *  - `reset` (fence.ts) starts over with an empty log. Files are set aside only after a majority has proved that it works without them.
  */
@@ -34,7 +35,7 @@ import { NO_ENTRIES, RepairSession } from './session.js'
 import type { StateDamage, StatePatcher } from './state-patcher.js'
 import { trimLog } from './trim.js'
 
-export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'compact' | 'reopen' | 'fetch' | 'reset'
+export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'rewind' | 'compact' | 'reopen' | 'fetch' | 'reset'
 
 export type RepairEvent =
   | { readonly type: 'damaged'; readonly error: BalsaError }
@@ -48,6 +49,8 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly statePatcher?: StatePatcher
   /** Opens the state machine's own files for the duration of `use`. Without it, a trim relies on the snapshot alone. */
   readonly withState?: <Result>(use: (state: DurableState | null) => Promise<Result>) => Promise<Result>
+  /** Returns the closed state of a single node to an intact checkpoint that the log continues, if there is one. */
+  readonly rewindState?: () => Promise<boolean>
   /** Drops damaged history from the closed state of a single node, and returns whether the rest is intact. */
   readonly dropDamagedHistory?: () => Promise<boolean>
   /** Reads the whole closed state, and returns its applied index or null if there is none. Throws CORRUPT. */
@@ -66,8 +69,9 @@ const REMINDER_ROUNDS = 40
 const MAX_REPAIRS = 5
 const WINDOW_MS = 600_000
 
-const RESTORE_HINT = 'Keep the directory, and restore a backup with balsactl snapshot restore.'
-const SALVAGE_HINT = `${RESTORE_HINT} Or save what is intact with balsactl salvage.`
+const KEEP_HINT = 'Keep the directory: it may hold writes that no backup has.'
+const SALVAGE_HINT = `${KEEP_HINT} Save what is intact with balsactl salvage, which lists what is lost.`
+const DISK_HINT = 'Check the disk and the memory. Copy the directory to a sound disk, and start from the copy.'
 const RECOVER_HINT = 'Keep every directory. Stop all members and run balsactl recover with one --data-dir for each of them.'
 const ROLLBACK_HINT = `${RECOVER_HINT} Add --accept-rollback if all of them were restored from volume snapshots.`
 
@@ -92,8 +96,10 @@ export class SelfRepair {
     open: () => Promise<Opened>,
     { damage, signal }: { readonly damage?: BalsaError | undefined; readonly signal?: AbortSignalLike | undefined } = {},
   ): Promise<Opened> {
+    let mayReopen = true
     for (let found = damage; ; ) {
-      if (found !== undefined) await this.#repair(found, signal)
+      // If the damage outlasts a reopening, it is not in what was written after the checkpoint.
+      if (found !== undefined && (await this.#repair(found, mayReopen, signal)) === 'reopen') mayReopen = false
       try {
         return await open()
       } catch (error) {
@@ -148,48 +154,53 @@ export class SelfRepair {
     await writeIdentity(fileSystem, directory, { ...identity, repair: { stage: 'lost' } }, crc32)
   }
 
-  async #repair(damage: BalsaError, signal?: AbortSignalLike): Promise<void> {
+  async #repair(damage: BalsaError, mayReopen: boolean, signal?: AbortSignalLike): Promise<RepairMethod> {
     const options = this.#options
     const { fileSystem, directory, crc32, clock } = options
     if ((await findIdentity(fileSystem, directory, crc32)) === null) {
       // An interrupted first start looks like the last remains of a store, which must not be replaced by an empty one.
-      const hint =
-        'Keep the directory: it may hold data. If this member has never finished starting, move the directory away and start it again. Otherwise run balsactl member replace, or restore a backup.'
+      const otherwise = options.createTransport === null ? '' : ' A member of a cluster needs balsactl member replace.'
+      const hint = `${this.#lastResort} If this member has never finished starting, move the directory away and start it again.${otherwise}`
       throw unrepairable(damage, 'the identity file is missing', hint)
     }
     await this.remember(damage)
     options.onEvent({ type: 'damaged', error: damage })
     this.#recent = this.#recent.filter(({ atMs }) => clock.now() - atMs < WINDOW_MS)
-    const method = await this.#attempt(await locateFiles(options), damage, signal)
+    const method = await this.#attempt(await locateFiles(options), damage, mayReopen, signal)
     if (method !== 'patch') this.#recent.push({ atMs: clock.now(), method })
     options.onEvent({ type: 'repaired', method })
+    return method
   }
 
-  async #attempt(files: MemberFiles, damage: BalsaError, signal?: AbortSignalLike): Promise<RepairMethod> {
+  /** Only a store can be salvaged. */
+  get #lastResort(): string {
+    return this.#options.dropDamagedHistory === undefined ? KEEP_HINT : SALVAGE_HINT
+  }
+
+  async #attempt(files: MemberFiles, damage: BalsaError, mayReopen: boolean, signal?: AbortSignalLike): Promise<RepairMethod> {
     const options = this.#options
     const { identity } = files
     const { repair } = identity
     if (repair?.stage === 'reset') return this.#withSpace(() => resetLog(files, repair, options), signal).then(() => 'reset')
     await this.#withSpace(() => this.#markLost(damage), signal)
-    if (this.#recent.length >= MAX_REPAIRS) {
-      throw unrepairable(damage, `the damage came back after ${MAX_REPAIRS} repairs`, 'Check the disk, then run balsactl member replace.')
-    }
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
     // This reads every segment header, so a newer format behind the damage ends the repair before it changes anything.
     const membership = await salvageMembership(files)
-    const isLost = damage instanceof LostLogError || repair?.stage === 'lost'
-    const batch = isLost ? null : await nextPatch(files)
-    if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, []), signal))) return 'patch'
     const { createTransport } = options
     const hasPeers = membership.newest === null ? options.expectsPeers === true : membership.newest.members.length !== 1
     const isAlone = createTransport === null || (!hasPeers && !peers.hasOthersThan([]))
+    if (this.#recent.length >= MAX_REPAIRS) {
+      const hint = isAlone ? `${this.#lastResort} ${DISK_HINT}` : 'Check the disk, then run balsactl member replace.'
+      throw unrepairable(damage, `the damage came back after ${MAX_REPAIRS} repairs`, hint)
+    }
+    const isLost = damage instanceof LostLogError || repair?.stage === 'lost'
+    const batch = isLost ? null : await nextPatch(files)
+    if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, []), signal))) return 'patch'
     const rebuilds = this.#recent.filter(({ method }) => method === 'rebuild').length
     if (!isLost && (isAlone || rebuilds < 2) && (await this.#withSpace(() => rebuildState(files, options), signal))) return 'rebuild'
-    if (!isLost && !hasPeers && (await this.#withSpace(() => this.#trim(files), signal))) return 'trim'
-    const { dropDamagedHistory } = options
-    if (!isLost && !hasPeers && dropDamagedHistory && (await this.#withSpace(dropDamagedHistory, signal))) return 'compact'
-    if (!isLost && isAlone && (await this.#isIntactAtRest(files).catch(nullIfDamaged)) === true) return 'reopen'
-    if (isAlone) throw unrepairable(damage, 'there is no other member', dropDamagedHistory ? SALVAGE_HINT : RESTORE_HINT)
+    const own = isLost || hasPeers ? null : await this.#withSpace(() => this.#fromOwnFiles(files, isAlone && mayReopen), signal)
+    if (own !== null) return own
+    if (isAlone) throw unrepairable(damage, 'there is no other member', this.#lastResort)
     const log = isLost ? null : await findIntactLog(files)
     const transport = createTransport(identity, peers)
     const ownVersion = options.maxClusterVersion ?? PEER_PROTOCOL.max
@@ -206,6 +217,15 @@ export class SelfRepair {
       await session.close()
     }
     throw unrepairable(damage, 'the healthy members are not a majority', isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT)
+  }
+
+  /** The methods of a single node. Those that lose nothing come first. */
+  async #fromOwnFiles(files: MemberFiles, mayReopen: boolean): Promise<RepairMethod | null> {
+    const { rewindState, dropDamagedHistory } = this.#options
+    if (await this.#trim(files)) return 'trim'
+    if ((await this.#isIntactAtRest(files).catch(nullIfDamaged)) === true) return mayReopen ? 'reopen' : null
+    if ((await rewindState?.()) === true) return 'rewind'
+    return (await dropDamagedHistory?.()) === true ? 'compact' : null
   }
 
   /** Whether the checkpoint and the log verify, and continue each other. */

@@ -1,6 +1,6 @@
 /** The store's tables in a member: how they are opened, observed and set aside by a repair. */
 import { type DataDirectory, openTables, ValuePatcher, verifyTables } from '@balsa/host'
-import { dropDamagedHistory, quarantineTables } from '@balsa/host/internal'
+import { dropDamagedHistory, quarantineTables, rewindTables } from '@balsa/host/internal'
 import { type Backend, KvStateMachine } from '@balsa/kv'
 import type { Clock, FileSystem } from '@balsa/raft'
 import type { MemberPorts, RunContext } from '@balsa/raft/internal'
@@ -35,8 +35,9 @@ export async function openMemberTables(
 export const tableRepairs = (fileSystem: FileSystem, path: string): MemberPorts['repair'] => ({
   statePatcher: new ValuePatcher(path),
   quarantineState: () => quarantineTables(path, fileSystem),
+  rewindState: () => rewindTables(path, { fileSystem }),
   dropDamagedHistory: async () => (await dropDamagedHistory(path, { fileSystem })) !== null,
-  verifyState: async () => (await verifyTables(path))?.appliedIndex ?? null,
+  verifyState: async () => (await verifyTables(path, { fileSystem }))?.appliedIndex ?? null,
   withState: async (use) => {
     const { directory, backend } = await openTables(borrowed(path), { fileSystem })
     try {

@@ -162,7 +162,7 @@ describe('balsactl recover', () => {
     await file.close()
     expect(await recover(['--data-dir', path])).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/CORRUPT: .*wal-.*\nNext: .*snapshot restore/),
+      err: expect.stringMatching(/CORRUPT: .*wal-.*\nNext: .*balsactl salvage/),
     })
     const running = await startOn(
       await copyOf(1, 'running').then(async (at) => {

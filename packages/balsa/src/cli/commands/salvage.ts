@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { crc32, LmdbBackend, NodeFileSystem, openDataDirectory } from '@balsa/host'
-import { tablesIn, withSalvage } from '@balsa/host/internal'
+import { withSalvage } from '@balsa/host/internal'
 import { type Backend, keyFromString, type KvStateMachine, type Table } from '@balsa/kv'
 import type { Salvage } from '@balsa/kv/internal'
 import { BalsaError, isDamage } from '@balsa/raft'
@@ -46,8 +46,8 @@ export async function salvage(path: string, flags: SalvageFlags, io: Io): Promis
   if (existsSync(path)) throw new UsageError(`${path} exists; choose another path`)
   const lock = await openDataDirectory(dataDir, { inspectOnly: true })
   try {
-    await requireMember(lock.path)
-    const saved = await withSalvage(tablesIn(lock.path), (found) => save(found, lock.path, path))
+    if (!existsSync(join(lock.path, 'tables'))) await requireMember(lock.path)
+    const saved = await withSalvage(lock.path, (found) => save(found, lock.path, path))
     if (saved === null)
       throw new BalsaError('DATA_DIRECTORY', `${dataDir} has no data files`, { hint: 'Run balsactl doctor --data-dir on it.' })
     await io.out(output === 'json' ? json({ file: path, ...saved, lostKeys: saved.lostKeys.map(lossAsJson) }) : asText(path, saved))
@@ -91,7 +91,7 @@ async function replay(found: Salvage, directory: string, machine: KvStateMachine
     }
   } catch (error) {
     if (!isDamage(error)) throw error
-    warnings.push(`Any writes after revision ${machine.revision} are lost: ${error.message}`)
+    warnings.push(`Any writes after revision ${machine.revision} are lost. The log cannot be verified: ${error.message}`)
   }
   if (commands > 0 && found.losses.length > 0)
     warnings.push(`The log after revision ${before} was applied again. A write in it that read lost data may have had another result.`)

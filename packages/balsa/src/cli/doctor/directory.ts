@@ -1,6 +1,6 @@
 import { crc32, freeDiskBytes, NodeFileSystem, openDataDirectory } from '@balsa/host'
-import { BalsaError, type Diagnosis, diagnoseStore, IncarnationTable } from '@balsa/raft'
-import { dropDamagedHistory } from '@balsa/host/internal'
+import { BalsaError, type Diagnosis, diagnoseStore, type FileSystem, IDENTITY_NAME, IncarnationTable } from '@balsa/raft'
+import { dropDamagedHistory, rewindTables } from '@balsa/host/internal'
 import { LITTLE_FREE_BYTES } from '../commands/status.js'
 import { requireMember, verifyState } from './stopped-member.js'
 import { type Finding, percent, type Report } from './finding.js'
@@ -8,13 +8,17 @@ import { type Finding, percent, type Report } from './finding.js'
 const LOCAL_REPAIR = 'Start the member: it repairs this from its own files.'
 const PEER_REPAIR =
   'Start the member while the others are running: it repairs itself from them. If it stops instead, run balsactl member replace. ' +
-  'Without a healthy majority, run balsactl recover on all remaining directories, or balsactl snapshot restore.'
+  'Without a healthy majority, run balsactl recover on all remaining directories.'
 const DROP_HISTORY = 'Start the member: it compacts past the damaged old revisions. Every current key is intact.'
 const FETCH = 'Start the member while a healthy one is running: it keeps its log and fetches the state.'
-const SALVAGE = 'Keep the directory. Save what is intact with balsactl salvage, or restore a backup with balsactl snapshot restore.'
+const KEEP = 'Keep the directory: it may hold writes that no backup has.'
+const SALVAGE = `${KEEP} Save what is intact with balsactl salvage.`
+const REPLACE = `${KEEP} In a cluster, run balsactl member replace. For a single node, save what is intact with balsactl salvage.`
+const NEW_IDENTITY =
+  'Start a single node: it writes the file again. If it stops instead, run balsactl salvage. In a cluster, run balsactl member replace.'
 const NEXT: Partial<Record<BalsaError['code'], string>> = {
   LOCKED: 'Stop the member first, or check it while it runs: balsactl doctor --endpoints HOST:PORT',
-  CORRUPT: PEER_REPAIR,
+  CORRUPT: REPLACE,
 }
 
 /** Checks the files of a stopped member without changing them. */
@@ -22,7 +26,7 @@ export async function checkDirectory(subject: string, report: Report): Promise<F
   try {
     const lock = await openDataDirectory(subject, { inspectOnly: true })
     try {
-      return [await checkFiles(subject, lock.path, report), ...checkSpace(subject)]
+      return [await checkFiles(subject, { fileSystem: new NodeFileSystem(), directory: lock.path }, report), ...checkSpace(subject)]
     } finally {
       await lock.close()
     }
@@ -33,25 +37,38 @@ export async function checkDirectory(subject: string, report: Report): Promise<F
   }
 }
 
-async function checkFiles(subject: string, directory: string, report: Report): Promise<Finding> {
-  await requireMember(directory)
+interface Place {
+  readonly fileSystem: FileSystem
+  readonly directory: string
+}
+
+/** The caller holds the lock. */
+export async function checkFiles(subject: string, place: Place, report: Report): Promise<Finding> {
+  const { fileSystem, directory } = place
+  if (!(await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) && (await fileSystem.exists(`${directory}/tables/MANIFEST`)))
+    return { level: 'problem', subject, text: 'CORRUPT: the identity file is missing', next: NEW_IDENTITY }
+  await requireMember(directory, fileSystem)
   report('log and snapshot')
-  const store = { fileSystem: new NodeFileSystem(), directory, crc32 }
+  const store = { ...place, crc32 }
   const onProgress = (bytes: number, totalBytes: number): void => report(`data file ${percent(bytes, totalBytes)}`)
-  const found = await diagnoseStore(store, [], (index) => verifyState(directory, index, { onProgress }))
+  const found = await diagnoseStore(store, [], (index) => verifyState(directory, index, { onProgress, fileSystem }))
   if (found.damage !== null) {
     const { code, message } = found.damage
-    return { level: 'problem', subject, text: `${code}: ${message}`, next: await adviceFor(directory, found) }
+    return { level: 'problem', subject, text: `${code}: ${message}`, next: await adviceFor(place, found) }
   }
   const { identity, lastIndex, lastTerm } = found.survey
   await IncarnationTable.open({ ...store, clusterId: identity.clusterId })
   return { level: 'ok', subject, text: `all files are intact; the log ends at index ${lastIndex}, term ${lastTerm}` }
 }
 
-async function adviceFor(directory: string, { isRepairable, isAlone, fetchesFrom }: Exclude<Diagnosis, { damage: null }>): Promise<string> {
-  if (isRepairable) return LOCAL_REPAIR
-  if (isAlone !== true) return fetchesFrom === undefined ? PEER_REPAIR : FETCH
-  return (await dropDamagedHistory(directory, { dryRun: true })) === null ? SALVAGE : DROP_HISTORY
+async function adviceFor({ fileSystem, directory }: Place, found: Exclude<Diagnosis, { damage: null }>): Promise<string> {
+  if (found.isRepairable) return LOCAL_REPAIR
+  if (found.isAlone === undefined) return found.damage.hint ?? REPLACE
+  if (!found.isAlone) return found.fetchesFrom === undefined ? PEER_REPAIR : FETCH
+  if (!(await fileSystem.exists(`${directory}/tables`))) return KEEP
+  const options = { fileSystem, dryRun: true }
+  if (await rewindTables(directory, options)) return LOCAL_REPAIR
+  return (await dropDamagedHistory(directory, options)) === null ? SALVAGE : DROP_HISTORY
 }
 
 function checkSpace(subject: string): Finding[] {

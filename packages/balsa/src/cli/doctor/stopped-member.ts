@@ -1,10 +1,8 @@
 /** Read-only checks on the directory of a stopped member. */
 import { NodeFileSystem, type VerifyOptions, verifyTables } from '@balsa/host'
-import { BalsaError, IDENTITY_NAME } from '@balsa/raft'
+import { BalsaError, type FileSystem, IDENTITY_NAME } from '@balsa/raft'
 
-const fileSystem = new NodeFileSystem()
-
-export async function requireMember(directory: string): Promise<void> {
+export async function requireMember(directory: string, fileSystem: FileSystem = new NodeFileSystem()): Promise<void> {
   if (await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) return
   throw new BalsaError('DATA_DIRECTORY', `${directory} is not a data directory: it has no identity file`, {
     hint: 'Give the path that the member had as --data-dir.',
@@ -12,6 +10,7 @@ export async function requireMember(directory: string): Promise<void> {
 }
 
 export async function verifyState(directory: string, referredIndex: number, options?: VerifyOptions): Promise<number | null> {
+  const fileSystem = options?.fileSystem ?? new NodeFileSystem()
   // A replica with its own state machine has no data file.
   if (!(await fileSystem.exists(`${directory}/tables`))) return null
   const applied = (await verifyTables(directory, options))?.appliedIndex ?? 0

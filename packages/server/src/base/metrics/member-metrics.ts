@@ -105,7 +105,7 @@ function storageMetrics(r: Registry) {
     diskFull: r.gauge('balsa_disk_full', '1 while writes wait for free disk space.'),
     corruptions: r.counter('balsa_corruptions_total', 'Times that the member found its storage corrupt.'),
     repairs: r.counter('balsa_repairs_total', 'Automatic repairs, by method.', {
-      method: ['patch', 'rebuild', 'trim', 'compact', 'reopen', 'fetch', 'reset'],
+      method: ['patch', 'rebuild', 'trim', 'rewind', 'compact', 'reopen', 'fetch', 'reset'],
     }),
     diskFree: r.gauge('balsa_disk_free_bytes', 'Free space on the disk of the data directory.'),
     logBytes: r.gauge('balsa_log_bytes', 'Size of the log that a compaction now would free.'),

@@ -1,0 +1,57 @@
+/** Returns a stopped member's tables to an intact checkpoint that its log continues. No write is lost: the start replays the rest. */
+import { Engine, type EngineFiles, firstIntact, listCheckpoints, type Manifest, rewindTo } from '@balsa/engine/internal'
+import { KvStateMachine } from '@balsa/kv'
+import { asIndex, type AppliedCommand, type FileSystem, type StoreOptions, surveyStore } from '@balsa/raft'
+import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
+import { openUnconverted } from './conversion.js'
+import { tablesIn } from './engine-files.js'
+import { thenClose } from './then-close.js'
+
+export interface Rewind {
+  readonly checkpoint: Manifest
+  /** A start needs a state at this index or later. */
+  readonly snapshotIndex: number
+}
+
+/** Null unless the log is intact and reaches back to an intact checkpoint. Changes nothing. */
+export async function planRewind(files: EngineFiles, log: StoreOptions): Promise<Rewind | null> {
+  const unconverted = await openUnconverted(files).catch(nullIfDamaged)
+  // The start would convert that file, whichever checkpoint is current.
+  if (unconverted !== null) return unconverted.close().then(() => null)
+  const survey = await surveyStore(log).catch(nullIfDamaged)
+  const checkpoints = await listCheckpoints(files)
+  // A state that is ahead of the log holds the only copy of its last writes.
+  if (survey === null || !survey.holdsData || checkpoints.some(({ appliedIndex }) => appliedIndex > survey.lastIndex)) return null
+  const continued = checkpoints.filter(({ appliedIndex }) => appliedIndex >= survey.baseIndex)
+  const checkpoint = await firstIntact(files, continued)
+  return checkpoint === null ? null : { checkpoint, snapshotIndex: survey.snapshotIndex }
+}
+
+/** Returns whether it can, or did. */
+export async function rewindTables(
+  dataDir: string,
+  { fileSystem, dryRun = false }: { readonly fileSystem?: FileSystem; readonly dryRun?: boolean } = {},
+): Promise<boolean> {
+  const files = tablesIn(dataDir, fileSystem)
+  const log = { ...files, directory: dataDir }
+  const plan = await planRewind(files, log)
+  if (plan === null || dryRun) return plan !== null
+  const { checkpoint, snapshotIndex } = plan
+  await rewindTo(files, checkpoint)
+  if (checkpoint.appliedIndex < snapshotIndex) {
+    const engine = await Engine.open(files)
+    await thenClose(replay(engine, commandsAfter(log, checkpoint.appliedIndex), snapshotIndex), engine)
+  }
+  return true
+}
+
+/** Entries up to a snapshot are committed. */
+async function replay(engine: Engine, commands: AsyncIterable<AppliedCommand>, snapshotIndex: number): Promise<void> {
+  const machine = new KvStateMachine({ backend: engine })
+  for await (const command of commands) {
+    if (command.index > snapshotIndex) break
+    machine.applyAtOnce([command])
+    await engine.ready()
+  }
+  await machine.durable?.flush(asIndex(snapshotIndex))
+}
