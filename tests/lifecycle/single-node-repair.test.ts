@@ -2,8 +2,12 @@
 import { cp, mkdtemp, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { TABLES } from '@balsa/kv'
 import { openStore } from 'balsa'
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { afterAll, assert, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { listCheckpoints } from '../../packages/engine/src/internal/index.js'
+import { tablesIn } from '../../packages/host/src/storage/engine-files.js'
 
 const PATIENT = { timeout: 60_000 }
 const OLD = 'the first revision'
@@ -77,4 +81,66 @@ it('replays the log after damage to a value that no checkpoint has', async () =>
     expect(warnings.join()).toContain('replaying the log')
   }
   expect((await store.get('other'))?.text()).toBe('kept')
+})
+
+describe('with 3,000 keys', () => {
+  const KEYS = 3000
+  const valueOf = (at: number) => `value ${at};`.padEnd(100)
+
+  async function filled() {
+    const copy = await copyOfSource()
+    const store = await copy.start()
+    await Promise.all(Array.from({ length: KEYS }, (_, at) => store.put(`key/${at}`, valueOf(at))))
+    await store.close()
+    const [manifest] = await listCheckpoints(tablesIn(copy.dataDir))
+    const root = manifest?.roots[TABLES.indexOf('current')]
+    assert(root && root.height > 0)
+    const tables = join(copy.dataDir, 'tables')
+    return { ...copy, root, manifest: join(tables, 'MANIFEST'), index: join(tables, `${manifest.generation}-${root.segment}.seg`) }
+  }
+
+  type Filled = Awaited<ReturnType<typeof filled>>
+
+  async function zeroRoot({ index, root }: Filled) {
+    await using file = await open(index, 'r+')
+    await file.write(Buffer.alloc(root.storedBytes), 0, root.storedBytes, root.offset)
+  }
+
+  const cutLeaves = async ({ index }: Filled) => truncate(index, (await readFile(index)).lastIndexOf('value 2500;'))
+
+  async function salvaged(dataDir: string) {
+    const { code, out } = await balsactl(['salvage', `${dataDir}.snapshot`, '--data-dir', dataDir, '-o', 'json'])
+    expect(code).toBe(0)
+    return JSON.parse(out) as { keys: number; lostKeys: { keys: number }[] }
+  }
+
+  it.each([
+    ['an empty manifest', ({ manifest }: Filled) => truncate(manifest)],
+    ['a zeroed root', zeroRoot],
+    ['an index that is cut within its newest leaves', cutLeaves],
+  ])('salvages and serves every key after %s', async (_, damage) => {
+    const copy = await filled()
+    await damage(copy)
+    expect(await salvaged(copy.dataDir)).toMatchObject({ keys: KEYS + 2, lostKeys: [] })
+    expect((await balsactl(['doctor', '--data-dir', copy.dataDir])).out).toContain('Next: Start the member')
+    const store = await copy.start()
+    const wrongKeys = async () => {
+      const { entries } = await store.range({ prefix: 'key/' }, { limit: KEYS })
+      return KEYS - entries.filter((entry) => entry.text() === valueOf(Number(entry.keyText().slice('key/'.length)))).length
+    }
+    await expect.poll(wrongKeys, PATIENT).toBe(0)
+    expect(copy.warnings.join()).toContain('returned to an intact checkpoint')
+  })
+
+  it('salvages every intact leaf without the root, the manifest and the log', async () => {
+    const copy = await filled()
+    await cutLeaves(copy)
+    await rm(copy.manifest)
+    for (const name of await readdir(copy.dataDir)) if (name.endsWith('.wal')) await rm(join(copy.dataDir, name))
+    const left = (await readFile(copy.index, 'latin1')).match(/value \d+;/g) ?? []
+    const { keys, lostKeys } = await salvaged(copy.dataDir)
+    // All but those in the leaf that was cut.
+    expect(keys).toBeGreaterThan(new Set(left).size - 40)
+    expect(keys + lostKeys.reduce((sum, lost) => sum + lost.keys, 0)).toBe(KEYS + 2)
+  })
 })
