@@ -32,7 +32,7 @@ import { writeBackup } from '../../base/backup-file.js'
 const QUOTA_POLL_MS = 50
 const QUOTA_POLLS = 24
 
-/** etcdserverpb.Maintenance */
+/** Implements etcdserverpb.Maintenance. */
 export class MaintenanceService {
   readonly #member: EtcdMember
 
@@ -54,7 +54,7 @@ export class MaintenanceService {
     ]
   }
 
-  /** Alarms that members raise themselves are not cleared by hand: they last as long as what they tell of. */
+  /** An alarm that a member raised itself cannot be cleared manually. It lasts as long as its cause. */
   async alarm({ action, memberID, alarm }: AlarmRequest): Promise<AlarmResponseInit> {
     if (action < AlarmRequest_AlarmAction.GET || action > AlarmRequest_AlarmAction.DEACTIVATE)
       throw new GrpcError(GrpcCode.INVALID_ARGUMENT, `etcdserver: unknown alarm action ${action}`)
@@ -86,19 +86,19 @@ export class MaintenanceService {
       await new Promise<void>((resolve) => void clock.setTimer(QUOTA_POLL_MS, resolve))
   }
 
-  /** Nothing can be gone back to; in etcd's words, the target is never the right one. */
+  /** Downgrades are not supported, so every well-formed target gets etcd's "invalid downgrade target version". */
   downgrade({ action, version }: DowngradeRequest): never {
     if (action === DowngradeRequest_DowngradeAction.CANCEL) throw etcdError('noDowngrade')
     throw etcdError(/^\d+\.\d+(?:\.\d+(?:-[\w.-]+)?)?$/.test(version) ? 'badDowngradeTarget' : 'wrongDowngradeFormat')
   }
 
-  /** Of this member alone, which goes on serving. */
+  /** Defragments only this member, which keeps serving requests. */
   async defragment(): Promise<DefragmentResponseInit> {
     this.#requireData()
     try {
       await this.#member.disk.defragment?.()
     } catch (error) {
-      // Not that the member is unavailable: nobody should ask again before there is room.
+      // Avoid UNAVAILABLE, because clients should not retry until there is free space.
       if (error instanceof BalsaError && error.code === 'UNAVAILABLE')
         throw new GrpcError(GrpcCode.FAILED_PRECONDITION, `etcdserver: ${error.message}`)
       throw statusOfError(error)
@@ -106,7 +106,7 @@ export class MaintenanceService {
     return {}
   }
 
-  /** As this member knows it, also without a majority. */
+  /** Reports this member's local view, and needs no quorum. */
   async status(): Promise<StatusResponseInit> {
     const revision = this.#member.isWitness ? 0 : (await this.#stats()).revision
     const { usedBytes, totalBytes = usedBytes } = this.#member.disk
@@ -125,18 +125,18 @@ export class MaintenanceService {
       isLearner: members.some(({ id, role }) => id === memberId && role === 'learner'),
       storageVersion: ETCD_API_VERSION,
       dbSizeQuota: Number.isFinite(this.#member.quotaBytes) ? this.#member.quotaBytes : 0,
-      // Said of every member since 3.6: none is under way.
+      // etcd always sets this field since 3.6. Empty means that no downgrade is in progress.
       downgradeInfo: {},
     }
   }
 
-  /** Over all living pairs as they are now. */
+  /** Hashes all current pairs. */
   async hash(): Promise<HashResponseInit> {
     const { revision, hash } = await this.#hashAt(0)
     return { header: this.#member.header(revision), hash }
   }
 
-  /** Over all pairs that lived at the revision, with their revisions and leases: equal on all members. */
+  /** Hashes all pairs that existed at the revision, with their revisions and leases. The hash is equal on all members. */
   async hashKv({ revision }: HashKVRequest): Promise<HashKVResponseInit> {
     const { compactedRevision, revision: now } = await this.#stats()
     const at = revision <= 0 ? now : revision
@@ -151,7 +151,7 @@ export class MaintenanceService {
     const send = (blob: Uint8Array, remainingBytes: number): boolean =>
       sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
     const write = async (chunk: Uint8Array, remainingBytes: number): Promise<void> => {
-      // A cancelled sink accepts everything at once, so the rest would be read and hashed for nobody.
+      // A cancelled sink discards everything at once, so stop instead of reading and hashing the rest.
       if (sink.cancelled !== null) throw sink.cancelled
       refuseBackupIfDiverged(this.#member.divergence)
       if (!send(chunk, remainingBytes)) await sink.writable()
@@ -170,7 +170,7 @@ export class MaintenanceService {
     return {}
   }
 
-  /** Not that the member is unavailable: it would be asked again for ever. */
+  /** Throws on a witness. The status is not UNAVAILABLE, which clients would retry forever. */
   #requireData(): void {
     if (this.#member.isWitness)
       throw new GrpcError(GrpcCode.FAILED_PRECONDITION, 'etcdserver: this member is a witness, which holds no data: ask another one')
@@ -191,7 +191,7 @@ export class MaintenanceService {
   }
 }
 
-/** As etcd writes them. */
+/** The alarm names that etcd prints. */
 const NAMES: Readonly<Record<number, string>> = { [AlarmType.NOSPACE]: 'NOSPACE', [AlarmType.CORRUPT]: 'CORRUPT' }
 const KINDS: Readonly<Record<number, AlarmKind>> = { [AlarmType.NOSPACE]: 'noSpace', [AlarmType.CORRUPT]: 'corrupt' }
 
