@@ -124,19 +124,19 @@ describe('JSON decoding', () => {
 
 describe('JSON decoding', () => {
   it.each([
-    ['no JSON', '{"key":', /^not JSON/],
+    ['invalid JSON', '{"key":', /^not JSON/],
     ['an array', '[]', /RangeRequest: not an object/],
-    ['a text', '"x"', /not an object/],
+    ['a string', '"x"', /not an object/],
     ['null', 'null', /not an object/],
     ['a number as a key', '{"key":5}', /RangeRequest\.key: not base64/],
-    ['a stray letter', '{"key":"a*=="}', /not base64/],
-    ['half a byte', '{"key":"abcde"}', /not base64/],
+    ['an invalid base64 character', '{"key":"a*=="}', /not base64/],
+    ['truncated base64', '{"key":"abcde"}', /not base64/],
     ['wrong padding', '{"key":"YQ="}', /not base64/],
-    ['a text as a flag', '{"keys_only":"true"}', /keys_only: not true or false/],
+    ['a string as a boolean', '{"keys_only":"true"}', /keys_only: not true or false/],
     ['an unknown name', '{"sort_order":"UP"}', /sort_order: "UP" is not one of NONE, ASCEND, DESCEND/],
-    ['a name from elsewhere', '{"sort_order":"constructor"}', /is not one of/],
+    ['an inherited property as an enum name', '{"sort_order":"constructor"}', /is not one of/],
     ['a fraction', '{"limit":1.5}', /limit: not a whole number/],
-    ['words for numbers', '{"limit":"many"}', /not a whole number/],
+    ['a word as a number', '{"limit":"many"}', /not a whole number/],
     ['too many digits', `{"limit":"${'9'.repeat(50)}"}`, /not a whole number/],
     ['more than 64 bits', '{"limit":"9223372036854775808"}', /does not fit into int64/],
   ])('refuses %s', (_name, text, message) => expect(() => fromJsonText(RangeRequestType, text)).toThrow(malformed(message)))

@@ -136,7 +136,7 @@ describe('a mismatched handshake', () => {
     ['another cluster', { clusterId: 78 }, 'CLUSTER_MISMATCH', /cluster 0{10}4d/, /cluster 0{10}4e/],
     ['another member expected', { expectedPeer: asMemberId(5) }, 'IDENTITY_MISMATCH', /1/, /5/],
     ["the node's own id", { memberId: one }, 'IDENTITY_MISMATCH', /1 itself/, /1/],
-    ['an unknown member that says no address', { memberId: asMemberId(9) }, 'UNAVAILABLE', /no such member/, /9/],
+    ['an unknown member without an address', { memberId: asMemberId(9) }, 'UNAVAILABLE', /no such member/, /9/],
     ['newer versions only', { protocol: { min: 98, max: 99 } }, 'VERSION_MISMATCH', /versions 1 to \d+$/, /98 to 99/],
     ['older versions only', { protocol: { min: 0, max: 0 } }, 'VERSION_MISMATCH', /versions 1 to \d+$/, /0 to 0/],
   ])('%s is refused with the reason', async (_name, change, code, ours, theirs) => {

@@ -29,7 +29,7 @@ const fixtureWith = (sockets: PeerSockets) => async (): Promise<TransportFixture
 }
 
 describe.each([
-  ['in the clear', PLAIN_SOCKETS],
+  ['without TLS', PLAIN_SOCKETS],
   ['over TLS', socketsAs('server')],
 ])('TcpTransport conforms to Transport %s', (_how, sockets) => {
   for (const { name, run } of transportConformance(fixtureWith(sockets))) it(name, run)

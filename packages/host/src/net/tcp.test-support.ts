@@ -64,7 +64,7 @@ export class CountingClock implements Clock {
 export async function until(condition: () => boolean, what: string, limitMs = 20_000): Promise<void> {
   const endMs = performance.now() + limitMs
   while (!condition()) {
-    if (performance.now() > endMs) throw new Error(`waited in vain for ${what}`)
+    if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`)
     await new Promise((resolve) => setTimeout(resolve, 1))
   }
 }

@@ -120,10 +120,10 @@ const ROLES: Record<string, (source: TlsSource, sent: readonly Issued[]) => Prom
 describe.each(Object.entries(ROLES))('%s', (_, accepts) => {
   it.each([
     ['alone', [root], [issuing]],
-    ['behind an expired one with its key', [root], [expired, issuing]],
-    ['behind one that is not valid yet', [root], [future, issuing]],
-    ['behind a valid one with its key', [root], [renewed, issuing]],
-    ['behind an unrelated one', [root], [unrelated, issuing]],
+    ['after an expired one with its key', [root], [expired, issuing]],
+    ['after one that is not valid yet', [root], [future, issuing]],
+    ['after a valid one with its key', [root], [renewed, issuing]],
+    ['after an unrelated one', [root], [unrelated, issuing]],
     ['in the CA file, and not sent', [root, issuing], []],
     ['in the CA file, while an expired one is sent', [root, issuing], [expired]],
   ])('refuses a revoked intermediate %s, and accepts that chain without the revocation', async (_case, trusted, sent) => {
@@ -186,7 +186,7 @@ it.each([
 })
 
 it.each([
-  ['is no CA', () => issue('application', root)],
+  ['is not a CA', () => issue('application', root)],
   ['is a CA for servers only', () => issue('server CA', root, { onlyForServers: true })],
 ])('finds no way around a revoked intermediate through a certificate that %s', async (_, issueSigner) => {
   const signer = await issueSigner()

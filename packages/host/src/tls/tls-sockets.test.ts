@@ -67,9 +67,9 @@ describe('members with certificates from one CA', () => {
 
 describe('a member with TLS', () => {
   it.each([
-    ['with a certificate that nobody has signed', { sockets: socketsAs('stranger', 'ca') }, /^TLS: .*SELF_SIGNED/],
+    ['with a self-signed certificate', { sockets: socketsAs('stranger', 'ca') }, /^TLS: .*SELF_SIGNED/],
     ['whose certificate is for servers only', { sockets: socketsAs('server-only') }, /^TLS: .*INVALID_PURPOSE/],
-    ['in the clear', {}, /^TLS: /],
+    ['without TLS', {}, /^TLS: /],
   ])('refuses a peer %s', async (_what, other, reason) => {
     const [a] = await pair({ sockets: socketsAs('server') }, other)
     await until(() => reasons(a).some((text) => reason.test(text)), `the reason ${reason}, not ${reasons(a).join('; ')}`)

@@ -84,10 +84,10 @@ describe('text and bytes', () => {
   )
 
   it.each([
-    ['a byte alone', [1, 0x80]],
+    ['a lone continuation byte', [1, 0x80]],
     ['an overlong slash', [2, 0xc0, 0xaf]],
     ['a surrogate', [3, 0xed, 0xa0, 0x80]],
-    ['a character cut off', [2, 0xe2, 0x82]],
+    ['a truncated character', [2, 0xe2, 0x82]],
     ['beyond Unicode', [4, 0xf4, 0x90, 0x80, 0x80]],
     ['at the end of a long text', [30, ...Array(29).fill(97), 0xff]],
   ])('that are not UTF-8 are refused: %s', (_name, bytes) => {
@@ -128,9 +128,9 @@ describe('unknown fields', () => {
     ['wire type 6', [0x7e], /wire type 6/],
     ['wire type 7', [0x7f], /wire type 7/],
     ['field 0', [0x02, 0], /field number 0/],
-    ['eight bytes cut off', [0x79, 1, 2, 3, 4, 5, 6, 7], /cut off/],
-    ['four bytes cut off', [0x7d, 1, 2, 3], /cut off/],
-    ['a length cut off', [0x7a, 3, 1, 2], /cut off/],
+    ['a truncated fixed64', [0x79, 1, 2, 3, 4, 5, 6, 7], /cut off/],
+    ['a truncated fixed32', [0x7d, 1, 2, 3], /cut off/],
+    ['a truncated length-delimited field', [0x7a, 3, 1, 2], /cut off/],
     ['a field number of 30 bits', [0x80, 0x80, 0x80, 0x80, 0x10], /29 bits/],
   ])('are refused: %s', (_name, bytes, what) => expect(() => skip(bytes)).toThrow(malformed(what)))
 

@@ -29,7 +29,7 @@ const endpointsFor = (principal: Principal): readonly Endpoint[] => {
 }
 let hasLeader = true
 const endpoints = guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader: () => hasLeader })
-const tokens = new Map<string, string>([['nobody', ''], ['a liar', 'bm8=.1.1.x']]) // biome-ignore format: pairs
+const tokens = new Map<string, string>([['anonymous', ''], ['a forger', 'bm8=.1.1.x']]) // biome-ignore format: pairs
 
 beforeAll(async () => {
   const change = (made: AuthChange) => store.execute({ type: 'auth', change: made })
@@ -80,8 +80,8 @@ describe('with authentication enabled', () => {
       const open = callers === 'everybody' || path === WATCH
       // An admitted caller gets the same error, because the request's own user name is empty.
       const inside = NAMES_A_USER.test(path) ? EMPTY : null
-      expect(await refusal(endpoint, 'nobody')).toBe(open ? inside : EMPTY)
-      expect(await refusal(endpoint, 'a liar')).toBe(open ? inside : INVALID)
+      expect(await refusal(endpoint, 'anonymous')).toBe(open ? inside : EMPTY)
+      expect(await refusal(endpoint, 'a forger')).toBe(open ? inside : INVALID)
       const ann = await refusal(endpoint, 'ann')
       if (callers === 'root') expect(ann).toBe(DENIED)
       else if (!ASKS_FOR_KEYS.test(path)) expect([inside, DENIED]).toContain(ann)
@@ -109,8 +109,8 @@ describe('with authentication enabled', () => {
 })
 
 it.each([
-  ['nobody', `InvalidArgument desc = ${EMPTY}`],
-  ['a liar', `Unauthenticated desc = ${INVALID}`],
+  ['anonymous', `InvalidArgument desc = ${EMPTY}`],
+  ['a forger', `Unauthenticated desc = ${INVALID}`],
 ])("refuses each watch of %s but keeps the stream open, because npm's etcd3 would reconnect forever", async (who, reason) => {
   const { handle } = endpoints.find(({ method }) => method.path === WATCH) as BidiEndpoint<WatchRequest, WatchResponseInit>
   const sink = new TestSink<WatchResponseInit>({ token: tokens.get(who) ?? '' })
@@ -148,9 +148,9 @@ it('catches up on users and roles that changed through another member before it 
   expect(await refusal(list, 'bob')).toBe(INVALID)
   late({ type: 'deleteUser', user: 'bob' }, added, promoted)
   expect(await refusal(list, 'bob')).toBeNull()
-  expect(await refusal(list, 'nobody')).toBe(EMPTY)
+  expect(await refusal(list, 'anonymous')).toBe(EMPTY)
   late({ type: 'disable' })
-  expect(await refusal(list, 'nobody')).toBeNull()
+  expect(await refusal(list, 'anonymous')).toBeNull()
 })
 
 it('refuses a call with the hasleader header at once if there is no leader', () => {

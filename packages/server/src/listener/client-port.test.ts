@@ -273,7 +273,7 @@ describe('bad input', () => {
 
   it.each<[string, readonly Uint8Array[], string]>([
     ['a frame of length 0', [CLIENT_MAGIC, header(0)], 'length is 0'],
-    ['a hello longer than any', [CLIENT_MAGIC, header(257)], 'larger than the limit'],
+    ['an oversized hello', [CLIENT_MAGIC, header(257)], 'larger than the limit'],
     ['a length of 2^31 - 1', [CLIENT_MAGIC, header(0x7fff_ffff)], 'larger than the limit'],
     ['a length of 2^32 - 1', [CLIENT_MAGIC, header(0xffff_ffff)], 'larger than the limit'],
     ['a wrong checksum', [CLIENT_MAGIC, broken], 'wrong checksum'],
@@ -281,7 +281,7 @@ describe('bad input', () => {
     ['a second hello', [CLIENT_MAGIC, hello, hello], 'a second hello'],
     ['an impossible version range', [CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 3, max: 2 } })], 'is no range'],
     ['a request with id 0', [CLIENT_MAGIC, hello, frames(get(0))], '0 is not a request'],
-    ['letters of the protocol and then something else', [Buffer.from('BALSACxx')], 'framing version'],
+    ['a magic with a wrong ending', [Buffer.from('BALSACxx')], 'framing version'],
     ['a frame larger than the limit', [CLIENT_MAGIC, hello, header(DEFAULT_CLIENT_LIMITS.maxFrameBytes + 1)], 'larger than the limit'],
   ])('%s gets an error response, and the connection is closed', async (_, pieces, reason) => {
     const made = await client(await open())
@@ -323,7 +323,7 @@ describe('bad input', () => {
     ['garbage', Buffer.from([0, 1, 2, 255, 254, 10, 13, 10, 13, 10])],
     ['zeros', Buffer.alloc(64)],
     ['a TLS hello', Buffer.from('16030100a5010000a10303', 'hex')],
-    ['almost the preface of HTTP/2', Buffer.from('PRI * HTTP/2.1\r\n\r\nSM\r\n\r\n')],
+    ['a corrupt HTTP/2 preface', Buffer.from('PRI * HTTP/2.1\r\n\r\nSM\r\n\r\n')],
     ['the peers’ protocol', Buffer.from('BALSAP\0\u0001')],
   ])('%s gets at most a 400, and the connection is closed', async (_, bytes) => {
     const address = await open()

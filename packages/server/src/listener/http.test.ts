@@ -157,9 +157,9 @@ describe('slow requests', () => {
   beforeEach(() => open(SHORT))
 
   it.each([
-    ['a head that never ends', 'GET /healthz HTTP/1.1\r\nHost: x\r\nA: b'],
+    ['headers that never end', 'GET /healthz HTTP/1.1\r\nHost: x\r\nA: b'],
     ['a body that never comes', 'POST /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nx'],
-    ['an idle connection behind an answer', 'GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n'],
+    ['an idle connection after a response', 'GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n'],
   ])('%s is ended by a timeout', async (_, request) => {
     const client = await RawClient.connect(address)
     client.send(request)
@@ -324,7 +324,7 @@ describe('requests from many connections in one event-loop iteration', () => {
 
   it.each([
     ['without a host', 'GET / HTTP/1.1\r\n\r\n'],
-    ['with one', 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'],
+    ['with a host', 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'],
   ])('are not answered by Node itself when thousands are pipelined: %s', async (_, request) => {
     const answers = vi.spyOn(ServerResponse.prototype, 'writeHead')
     onTestFinished(() => answers.mockRestore())

@@ -88,7 +88,7 @@ describe('with a certificate', () => {
 describe('an unauthenticated client', () => {
   it.each([
     ['without a certificate', { ca: pem('ca.pem') }],
-    ['with one that nobody has signed', { ...credentials('stranger') }],
+    ['with a self-signed certificate', { ...credentials('stranger') }],
   ])('is refused and counted %s', async (_who, tls) => {
     const member = cluster.leader()
     const before = cuts(member)

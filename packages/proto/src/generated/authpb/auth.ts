@@ -11,7 +11,7 @@ export const Permission_Type = {
 export type Permission_Type = OpenEnum<typeof Permission_Type>
 
 export interface UserAddOptions {
-  /** Such a user can only prove itself by a certificate. */
+  /** The user can authenticate only with a certificate. */
   readonly noPassword: boolean
 }
 
@@ -68,7 +68,7 @@ export const UserAddOptionsType: MessageType<UserAddOptions, UserAddOptionsInit>
   write: writeUserAddOptions,
 }
 
-/** A right on the keys from key up to range_end. */
+/** A permission on the keys from key up to range_end. */
 export interface Permission {
   readonly permType: Permission_Type
   readonly key: Uint8Array

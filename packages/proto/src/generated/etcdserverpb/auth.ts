@@ -268,7 +268,7 @@ export const AuthStatusRequestType: MessageType<AuthStatusRequest, AuthStatusReq
 export interface AuthStatusResponse {
   readonly header: etcdserverpbHeader.ResponseHeader | null
   readonly enabled: boolean
-  /** Counts every change of users, roles and rights. */
+  /** The auth revision, which rises when users, roles or permissions change. */
   readonly authRevision: number
 }
 

@@ -3,10 +3,10 @@ import type { MessageType, Mutable } from '../../runtime/message-type.js'
 import { Reader } from '../../runtime/reader.js'
 import { sharedWriter, type Writer } from '../../runtime/writer.js'
 
-/** Begins nearly every answer. */
+/** The first field of nearly every response. */
 export interface ResponseHeader {
   readonly clusterId: bigint
-  /** The member that answers. */
+  /** The responding member. */
   readonly memberId: bigint
   /** Revision of the store when the request took effect. */
   readonly revision: number

@@ -40,15 +40,15 @@ export type Compare_CompareTarget = OpenEnum<typeof Compare_CompareTarget>
 
 export interface RangeRequest {
   readonly key: Uint8Array
-  /** Empty = the one key; a zero byte = everything from key on; else up to here, exclusive. */
+  /** Exclusive end of the range. Empty = only key; a zero byte = all keys from key on. */
   readonly rangeEnd: Uint8Array
-  /** 0 = all. */
+  /** 0 = no limit. */
   readonly limit: number
-  /** 0 or less = now. */
+  /** 0 or less = the current revision. */
   readonly revision: number
   readonly sortOrder: RangeRequest_SortOrder
   readonly sortTarget: RangeRequest_SortTarget
-  /** Answer from this member's own state, which may be old. */
+  /** Read this member's local state, which may be stale. */
   readonly serializable: boolean
   readonly keysOnly: boolean
   readonly countOnly: boolean
@@ -198,7 +198,7 @@ export const RangeRequestType: MessageType<RangeRequest, RangeRequestInit> = {
 export interface RangeResponse {
   readonly header: etcdserverpbHeader.ResponseHeader | null
   readonly kvs: readonly mvccpbKv.KeyValue[]
-  /** The limit cut something off. */
+  /** More keys match than the limit allows. */
   readonly more: boolean
   /** Keys in the range, before limit and revision bounds. */
   readonly count: number
@@ -363,9 +363,9 @@ export interface PutRequest {
   readonly value: Uint8Array
   readonly lease: bigint
   readonly prevKv: boolean
-  /** Keep the present value; the key must exist. */
+  /** Keep the current value; the key must exist. */
   readonly ignoreValue: boolean
-  /** Keep the present lease; the key must exist. */
+  /** Keep the current lease; the key must exist. */
   readonly ignoreLease: boolean
 }
 
@@ -1257,7 +1257,7 @@ export const TxnResponseType: MessageType<TxnResponse, TxnResponseInit> = {
 
 export interface CompactionRequest {
   readonly revision: number
-  /** Answer when the space is free again. */
+  /** Respond only after the space has been reclaimed. */
   readonly physical: boolean
 }
 
@@ -1397,7 +1397,7 @@ export const KVService = {
       response: RangeResponseType,
       http: ['/v3/kv/range'],
     },
-    /** The same answer in parts: merged in order they give the whole. */
+    /** Like Range, but in chunks. Merging them in order gives the full response. */
     RangeStream: {
       name: 'RangeStream',
       path: '/etcdserverpb.KV/RangeStream',

@@ -74,7 +74,7 @@ export const LeaseGrantRequestType: MessageType<LeaseGrantRequest, LeaseGrantReq
 export interface LeaseGrantResponse {
   readonly header: etcdserverpbHeader.ResponseHeader | null
   readonly ID: bigint
-  /** Seconds; may be more than asked for. */
+  /** Seconds; may be longer than requested. */
   readonly TTL: number
   readonly error: string
 }
@@ -341,7 +341,7 @@ export const LeaseKeepAliveRequestType: MessageType<LeaseKeepAliveRequest, Lease
 export interface LeaseKeepAliveResponse {
   readonly header: etcdserverpbHeader.ResponseHeader | null
   readonly ID: bigint
-  /** 0 = there is no such lease (any more). */
+  /** 0 = the lease does not exist. */
   readonly TTL: number
 }
 
@@ -786,7 +786,7 @@ export const LeaseService = {
       response: LeaseRevokeResponseType,
       http: ['/v3/lease/revoke', '/v3/kv/lease/revoke'],
     },
-    /** One answer for each request, in order. */
+    /** One response for each request, in order. */
     LeaseKeepAlive: {
       name: 'LeaseKeepAlive',
       path: '/etcdserverpb.Lease/LeaseKeepAlive',

@@ -6,7 +6,7 @@ import * as etcdserverpbHeader from '../etcdserverpb/header.js'
 
 export const AlarmType = {
   NONE: 0,
-  /** The quota of space is used up. */
+  /** The storage quota is exhausted. */
   NOSPACE: 1,
   /** Members hold different data. */
   CORRUPT: 2,
@@ -301,7 +301,7 @@ export interface StatusResponse {
   readonly raftTerm: number
   readonly raftAppliedIndex: number
   readonly errors: readonly string[]
-  /** Bytes on disk that hold something. */
+  /** Bytes on disk that are in use. */
   readonly dbSizeInUse: number
   readonly isLearner: boolean
   readonly storageVersion: string
@@ -752,7 +752,7 @@ export const HashResponseType: MessageType<HashResponse, HashResponseInit> = {
 }
 
 export interface HashKVRequest {
-  /** 0 = now. */
+  /** 0 = the current revision. */
   readonly revision: number
 }
 

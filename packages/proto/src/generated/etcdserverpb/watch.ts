@@ -5,7 +5,7 @@ import { sharedWriter, type Writer } from '../../runtime/writer.js'
 import * as etcdserverpbHeader from '../etcdserverpb/header.js'
 import * as mvccpbKv from '../mvccpb/kv.js'
 
-/** Kinds of events that are left out. */
+/** Event types to omit. */
 export const WatchCreateRequest_FilterType = {
   NOPUT: 0,
   NODELETE: 1,
@@ -122,7 +122,7 @@ export interface WatchCreateRequest {
   readonly prevKv: boolean
   /** 0 = the server picks one. */
   readonly watchId: bigint
-  /** Large answers may come in parts. */
+  /** Allows the server to split large responses into fragments. */
   readonly fragment: boolean
 }
 
@@ -347,7 +347,7 @@ export interface WatchResponse {
   readonly canceled: boolean
   readonly compactRevision: number
   readonly cancelReason: string
-  /** More of this revision follows. */
+  /** More fragments of this revision follow. */
   readonly fragment: boolean
   readonly events: readonly mvccpbKv.Event[]
 }
@@ -473,7 +473,7 @@ export const WatchResponseType: MessageType<WatchResponse, WatchResponseInit> = 
 export const WatchService = {
   name: 'etcdserverpb.Watch',
   methods: {
-    /** Many watches on one stream. */
+    /** One stream carries any number of watches. */
     Watch: {
       name: 'Watch',
       path: '/etcdserverpb.Watch/Watch',

@@ -12,14 +12,14 @@ export type Event_EventType = OpenEnum<typeof Event_EventType>
 /** One key with its value, as of one revision. */
 export interface KeyValue {
   readonly key: Uint8Array
-  /** Revision of the put that began this life of the key. */
+  /** Revision at which the key was last created. */
   readonly createRevision: number
   /** Revision of the last put. */
   readonly modRevision: number
-  /** Puts in this life of the key, from 1. */
+  /** Number of puts since the key was last created, from 1. */
   readonly version: number
   readonly value: Uint8Array
-  /** The lease that the key ends with; 0 = none. */
+  /** The lease that the key is attached to; 0 = none. */
   readonly lease: bigint
 }
 
@@ -114,9 +114,9 @@ export const KeyValueType: MessageType<KeyValue, KeyValueInit> = {
 /** One change of one key. */
 export interface Event {
   readonly type: Event_EventType
-  /** After the change. Of a deletion only key and mod_revision are set. */
+  /** The pair after the change. A deletion sets only key and mod_revision. */
   readonly kv: KeyValue | null
-  /** Before the change, when the watch asked for it. */
+  /** The pair before the change, if the watch requested it. */
   readonly prevKv: KeyValue | null
 }
 

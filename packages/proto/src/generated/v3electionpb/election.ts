@@ -642,7 +642,7 @@ export const ResignResponseType: MessageType<ResignResponse, ResignResponseInit>
 export const ElectionService = {
   name: 'v3electionpb.Election',
   methods: {
-    /** Answers when the caller leads. */
+    /** Returns once the caller is the leader. */
     Campaign: {
       name: 'Campaign',
       path: '/v3electionpb.Election/Campaign',
@@ -652,7 +652,7 @@ export const ElectionService = {
       response: CampaignResponseType,
       http: ['/v3/election/campaign'],
     },
-    /** A new value without giving up the lead. */
+    /** Updates the leader's value without a new election. */
     Proclaim: {
       name: 'Proclaim',
       path: '/v3electionpb.Election/Proclaim',

@@ -6,7 +6,7 @@ import * as etcdserverpbHeader from '../etcdserverpb/header.js'
 
 export interface LockRequest {
   readonly name: Uint8Array
-  /** The lock ends with it. */
+  /** The lock is released when this lease ends. */
   readonly lease: bigint
 }
 
@@ -267,7 +267,7 @@ export const UnlockResponseType: MessageType<UnlockResponse, UnlockResponseInit>
 export const LockService = {
   name: 'v3lockpb.Lock',
   methods: {
-    /** Answers when the caller holds the lock. */
+    /** Returns once the caller holds the lock. */
     Lock: {
       name: 'Lock',
       path: '/v3lockpb.Lock/Lock',

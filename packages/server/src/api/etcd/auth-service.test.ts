@@ -43,8 +43,8 @@ it('reports a failed login for an empty user name, because "user name is empty" 
 })
 
 it.each([
-  ['changes his own password', 'UserChangePassword', { name: 'root', password: 'new' }],
-  ['ends himself', 'UserDelete', { name: 'ann' }],
+  ['changes its own password', 'UserChangePassword', { name: 'root', password: 'new' }],
+  ['deletes itself', 'UserDelete', { name: 'ann' }],
 ] as const)('responds to a user who %s', async (_what, method, request) => {
   for (const name of ['root', 'ann']) {
     await call(AuthMethods.methods.UserAdd.path, { name, password: 'pass' })
@@ -79,7 +79,7 @@ describe("a role's permission", () => {
   const ranges = async () => ((await service.role('r')).perm ?? []).map(({ key, rangeEnd }) => [key, rangeEnd])
 
   it.each([
-    ['no key at all, which is not every key', '', ''],
+    ['an empty key, which does not mean all keys', '', ''],
     ['everything before a key, without the first one', '', 'b'],
     ['a range that ends before it begins', 'b', 'a'],
     ['a range that ends where it begins', 'a', 'a'],

@@ -172,8 +172,8 @@ it("stops writing and frees the request memory when a stream's handler fails", a
 })
 
 it.each([
-  ['whole', ['"}}']],
-  ['not whole yet', []],
+  ['complete', ['"}}']],
+  ['incomplete', []],
 ])('limits a streamed request to 48 KiB: %s', async (_, end) => {
   const taken: number[] = []
   const watch = bidi(WatchService.methods.Watch, async (requests) => {

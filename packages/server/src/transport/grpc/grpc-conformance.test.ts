@@ -277,22 +277,17 @@ describe.each([
   it.each<[string, Record<string, string>, readonly Buffer[], Record<string, unknown>]>([
     ['a message split over frames', {}, [one.subarray(0, 3), one.subarray(3, 6), one.subarray(6)], { 'grpc-status': '0', body: 8 }],
     ['no message', {}, [], { 'grpc-status': '13' }],
-    ['two messages for one', {}, [one, one], { 'grpc-status': '13' }],
+    ['two messages in a unary call', {}, [one, one], { 'grpc-status': '13' }],
     ['half of a message', {}, [one.subarray(0, 6)], { 'grpc-status': '13' }],
     ['a compressed message', {}, [prefixed(Buffer.from('one'), 1)], { 'grpc-status': '13' }],
-    [
-      'a compression that nobody knows',
-      { 'grpc-encoding': 'snappy' },
-      [one],
-      { 'grpc-status': '12', 'grpc-accept-encoding': 'identity,gzip' },
-    ],
+    ['an unknown compression', { 'grpc-encoding': 'snappy' }, [one], { 'grpc-status': '12', 'grpc-accept-encoding': 'identity,gzip' }],
     ['identity', { 'grpc-encoding': 'identity' }, [one], { 'grpc-status': '0' }],
     ['application/grpc+proto', { 'content-type': 'application/grpc+proto' }, [one], { 'grpc-status': '0' }],
     ['another content type', { 'content-type': 'application/json' }, [one], { ':status': 415 }],
     ['application/grpcx', { 'content-type': 'application/grpcx' }, [one], { ':status': 415 }],
-    ['another method of HTTP', { ':method': 'GET' }, [], { ':status': 405 }],
-    ['a malformed time-out', { 'grpc-timeout': '5' }, [one], { 'grpc-status': '13' }],
-    ['an announced giant', {}, [Buffer.from([0, 255, 255, 255, 255])], { 'grpc-status': '8' }],
+    ['another HTTP method', { ':method': 'GET' }, [], { ':status': 405 }],
+    ['a malformed timeout', { 'grpc-timeout': '5' }, [one], { 'grpc-status': '13' }],
+    ['an oversized length prefix', {}, [Buffer.from([0, 255, 255, 255, 255])], { 'grpc-status': '8' }],
   ])('returns the expected status for %s', async (_name, headers, chunks, expected) => {
     expect(await raw({ ':path': '/t.T/Echo', ...headers }, ...chunks)).toMatchObject(expected)
   })

@@ -50,11 +50,7 @@ const RULES: readonly (readonly [rule: string, frames: (peer: Peer) => readonly 
   ['5.1.1 a stream with an even id', (peer) => [peer.headers(8)], GOAWAY(Code.PROTOCOL_ERROR)],
   ['5.1.1 a stream below one that was opened', (peer) => [peer.headers(11), peer.headers(9)], GOAWAY(Code.PROTOCOL_ERROR)],
   ['5.5 unknown frame types are ignored', () => [frame(0xfa, 0xff, 1, Buffer.from('x')), frame(0xfb, 0, 0)], 'fine'],
-  [
-    '5.5 an unknown frame inside of a header block',
-    (peer) => [peer.headers(7, { flags: 0 }), frame(0xfa, 0, 7)],
-    GOAWAY(Code.PROTOCOL_ERROR),
-  ],
+  ['5.5 an unknown frame inside a header block', (peer) => [peer.headers(7, { flags: 0 }), frame(0xfa, 0, 7)], GOAWAY(Code.PROTOCOL_ERROR)],
   ['6.1 DATA on stream 0', () => [data(0, 'x')], GOAWAY(Code.PROTOCOL_ERROR)],
   ['6.1 DATA with padding as long as the frame', () => [frame(Type.DATA, Flag.PADDED, 1, padded(3, 'xx'))], GOAWAY(Code.PROTOCOL_ERROR)],
   ['6.1 DATA without its pad length', () => [frame(Type.DATA, Flag.PADDED, 1)], GOAWAY(Code.FRAME_SIZE_ERROR)],
@@ -67,8 +63,8 @@ const RULES: readonly (readonly [rule: string, frames: (peer: Peer) => readonly 
   ],
   ['6.2 HEADERS without its pad length', () => [frame(Type.HEADERS, 5 | Flag.PADDED, 7)], GOAWAY(Code.FRAME_SIZE_ERROR)],
   ['6.2 HEADERS too short for its priority', () => [frame(Type.HEADERS, 5 | Flag.PRIORITY, 7, uint32(0))], GOAWAY(Code.FRAME_SIZE_ERROR)],
-  ['6.2 another frame inside of a header block', (peer) => [peer.headers(7, { flags: 0 }), data(1, 'x')], GOAWAY(Code.PROTOCOL_ERROR)],
-  ['6.2 another HEADERS inside of a header block', (peer) => [peer.headers(7, { flags: 0 }), peer.headers(9)], GOAWAY(Code.PROTOCOL_ERROR)],
+  ['6.2 another frame inside a header block', (peer) => [peer.headers(7, { flags: 0 }), data(1, 'x')], GOAWAY(Code.PROTOCOL_ERROR)],
+  ['6.2 another HEADERS inside a header block', (peer) => [peer.headers(7, { flags: 0 }), peer.headers(9)], GOAWAY(Code.PROTOCOL_ERROR)],
   [
     '6.3 PRIORITY on stream 0',
     () => [frame(Type.PRIORITY, 0, 0, Buffer.concat([uint32(3), Buffer.from([1])]))],
@@ -90,7 +86,7 @@ const RULES: readonly (readonly [rule: string, frames: (peer: Peer) => readonly 
   ['6.5 SETTINGS on a stream', () => [frame(Type.SETTINGS, 0, 1)], GOAWAY(Code.PROTOCOL_ERROR)],
   ['6.5 SETTINGS acknowledgement with content', () => [frame(Type.SETTINGS, Flag.ACK, 0, Buffer.alloc(6))], GOAWAY(Code.FRAME_SIZE_ERROR)],
   [
-    '6.5 SETTINGS with a length that is no multiple of 6',
+    '6.5 SETTINGS with a length that is not a multiple of 6',
     () => [frame(Type.SETTINGS, 0, 0, Buffer.alloc(7))],
     GOAWAY(Code.FRAME_SIZE_ERROR),
   ],
@@ -115,8 +111,8 @@ const RULES: readonly (readonly [rule: string, frames: (peer: Peer) => readonly 
     GOAWAY(Code.PROTOCOL_ERROR),
   ],
   ['6.5.2 unknown settings are ignored', () => [frame(Type.SETTINGS, 0, 0, setting(0xfa, 7))], 'fine'],
-  ['6.5.3 an acknowledgement of nothing', () => [frame(Type.SETTINGS, Flag.ACK, 0)], GOAWAY(Code.PROTOCOL_ERROR)],
-  ['6.6 PUSH_PROMISE of a client', () => [frame(Type.PUSH_PROMISE, 4, 1, uint32(2))], GOAWAY(Code.PROTOCOL_ERROR)],
+  ['6.5.3 an unsolicited acknowledgement', () => [frame(Type.SETTINGS, Flag.ACK, 0)], GOAWAY(Code.PROTOCOL_ERROR)],
+  ['6.6 PUSH_PROMISE from a client', () => [frame(Type.PUSH_PROMISE, 4, 1, uint32(2))], GOAWAY(Code.PROTOCOL_ERROR)],
   ['6.7 PING on a stream', () => [frame(Type.PING, 0, 1, Buffer.alloc(8))], GOAWAY(Code.PROTOCOL_ERROR)],
   ['6.7 PING with a length other than 8', () => [frame(Type.PING, 0, 0, Buffer.alloc(6))], GOAWAY(Code.FRAME_SIZE_ERROR)],
   ['6.8 GOAWAY on a stream', () => [frame(Type.GOAWAY, 0, 1, Buffer.alloc(8))], GOAWAY(Code.PROTOCOL_ERROR)],
@@ -124,16 +120,8 @@ const RULES: readonly (readonly [rule: string, frames: (peer: Peer) => readonly 
   ['6.9 WINDOW_UPDATE of 0 on a stream', () => [frame(Type.WINDOW_UPDATE, 0, 1, uint32(0))], RST(1, Code.PROTOCOL_ERROR)],
   ['6.9 WINDOW_UPDATE of 0 on the connection', () => [frame(Type.WINDOW_UPDATE, 0, 0, uint32(0))], GOAWAY(Code.PROTOCOL_ERROR)],
   ['6.9 WINDOW_UPDATE with a length other than 4', () => [frame(Type.WINDOW_UPDATE, 0, 1, Buffer.alloc(3))], GOAWAY(Code.FRAME_SIZE_ERROR)],
-  [
-    '6.9.1 a window of a stream above 2^31-1',
-    () => [frame(Type.WINDOW_UPDATE, 0, 1, uint32(0x7fff_ffff))],
-    RST(1, Code.FLOW_CONTROL_ERROR),
-  ],
-  [
-    '6.9.1 a window of the connection above 2^31-1',
-    () => [frame(Type.WINDOW_UPDATE, 0, 0, uint32(0x7fff_ffff))],
-    GOAWAY(Code.FLOW_CONTROL_ERROR),
-  ],
+  ['6.9.1 a stream window above 2^31-1', () => [frame(Type.WINDOW_UPDATE, 0, 1, uint32(0x7fff_ffff))], RST(1, Code.FLOW_CONTROL_ERROR)],
+  ['6.9.1 a connection window above 2^31-1', () => [frame(Type.WINDOW_UPDATE, 0, 0, uint32(0x7fff_ffff))], GOAWAY(Code.FLOW_CONTROL_ERROR)],
   [
     '6.9.2 SETTINGS that make a window larger than 2^31-1',
     () => [
@@ -149,7 +137,7 @@ const RULES: readonly (readonly [rule: string, frames: (peer: Peer) => readonly 
     (peer) => [peer.headers(7, { flags: 0 }), frame(Type.CONTINUATION, 4, 9)],
     GOAWAY(Code.PROTOCOL_ERROR),
   ],
-  ['6.10 CONTINUATION behind END_HEADERS', (peer) => [peer.headers(7), frame(Type.CONTINUATION, 4, 7)], GOAWAY(Code.PROTOCOL_ERROR)],
+  ['6.10 CONTINUATION after END_HEADERS', (peer) => [peer.headers(7), frame(Type.CONTINUATION, 4, 7)], GOAWAY(Code.PROTOCOL_ERROR)],
   ['8.1 trailers without END_STREAM', (peer) => [peer.headers(1, { end: false, fields: ['a', 'b'] })], RST(1, Code.PROTOCOL_ERROR)],
   ['8.1 trailers with a pseudo field', (peer) => [peer.headers(1, { fields: [':path', '/'] })], RST(1, Code.PROTOCOL_ERROR)],
   [
@@ -195,11 +183,11 @@ describe('RFC 9113', () => {
     ['8.2.2 connection', ['connection', 'close']],
     ['8.2.2 transfer-encoding', ['transfer-encoding', 'chunked']],
     ['8.2.2 te other than trailers', ['te', 'gzip']],
-    ['8.3 a pseudo field behind others', ['a', 'b', ':authority', 'x']],
+    ['8.3 a pseudo field after a regular field', ['a', 'b', ':authority', 'x']],
     ['8.3 an unknown pseudo field', [':foo', 'x']],
     ['8.3 a pseudo field of responses', [':status', '200']],
     ['8.3.1 :path twice', [':path', '/']],
-    ['8.1.1 content-length that is no number', ['content-length', 'x']],
+    ['8.1.1 content-length that is not a number', ['content-length', 'x']],
   ] satisfies [string, FlatFields][])('%s is malformed', (_, more) => {
     const peer = Peer.greeted()
     peer.send(peer.headers(1, { fields: [...REQUEST.slice(0, 6), ...more] }))

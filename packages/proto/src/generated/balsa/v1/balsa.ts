@@ -14,7 +14,7 @@ export const Role = {
 } as const
 export type Role = OpenEnum<typeof Role>
 
-/** What a member counts for. */
+/** A member's role in the configuration. */
 export const Standing = {
   VOTER: 0,
   LEARNER: 1,
@@ -31,9 +31,9 @@ export type TransferEvent_Outcome = OpenEnum<typeof TransferEvent_Outcome>
 
 export interface Stamp {
   readonly session: number
-  /** 1, 2, 3 ... within the session; the same for every attempt of one write. */
+  /** Counts the session's writes from 1. A retry keeps its number. */
   readonly sequence: number
-  /** The client never asks again for anything below it. */
+  /** The client will not retry any sequence number below this one. */
   readonly firstUnanswered: number
 }
 
@@ -229,7 +229,7 @@ export const BumpRevisionResponseType: MessageType<BumpRevisionResponse, BumpRev
 export interface AppendRequest {
   readonly key: Uint8Array
   readonly value: Uint8Array
-  /** Without one, a repeated request is applied again. */
+  /** Without a stamp, a retry is applied again. */
   readonly stamp: Stamp | null
 }
 
@@ -309,7 +309,7 @@ export const AppendRequestType: MessageType<AppendRequest, AppendRequestInit> = 
 
 export interface AppendResponse {
   readonly header: etcdserverpbHeader.ResponseHeader | null
-  /** Bytes of the value afterwards. */
+  /** The value's new length in bytes. */
   readonly length: number
 }
 
@@ -517,7 +517,7 @@ export interface WriteResponse {
     | { readonly case: 'put'; readonly value: etcdserverpbKv.PutResponse }
     | { readonly case: 'deleteRange'; readonly value: etcdserverpbKv.DeleteRangeResponse }
     | { readonly case: 'txn'; readonly value: etcdserverpbKv.TxnResponse } | null
-  /** This answers a repetition, and the first answer was too long to be kept: previous pairs and the parts of a transaction are left out. */
+  /** Set on a retry if the first response was too large to keep. Previous pairs and a transaction's results are omitted. */
   readonly shortened: boolean
 }
 
@@ -650,9 +650,9 @@ export const WriteResponseType: MessageType<WriteResponse, WriteResponseInit> = 
 }
 
 export interface OpenSessionRequest {
-  /** From one second to a day; what is beyond is brought there. */
+  /** Clamped to between one second and one day. */
   readonly ttlMs: number
-  /** 16 random bytes: a repeated request finds the session that the first one opened. Empty: the member draws them, and a repetition opens another. */
+  /** 16 random bytes, so that a retry returns the same session. If empty, every request opens a new session. */
   readonly clientNonce: Uint8Array
 }
 
@@ -1176,7 +1176,7 @@ export interface StatusResponse {
   readonly name: string
   readonly version: string
   readonly role: Role
-  /** Not set when none is known. */
+  /** Unset if no leader is known. */
   readonly leaderId: bigint | null
   readonly leaderAddress: string
   readonly commitIndex: number
@@ -1391,7 +1391,7 @@ export const StatusResponseType: MessageType<StatusResponse, StatusResponseInit>
 }
 
 export interface EventsRequest {
-  /** Also each step of the commit index: as many as there are turns of work. */
+  /** Also send an event whenever the commit index advances. */
   readonly commits: boolean
 }
 
@@ -1980,7 +1980,7 @@ export const PeerEventType: MessageType<PeerEvent, PeerEventInit> = {
   write: writePeerEvent,
 }
 
-/** The reader was too slow: so many events are missing here. */
+/** The client read too slowly, and the member dropped events here. */
 export interface OverflowEvent {
   readonly lost: number
 }
@@ -2040,7 +2040,7 @@ export const OverflowEventType: MessageType<OverflowEvent, OverflowEventInit> = 
 
 export interface AlarmEvent {
   readonly alarm: etcdserverpbMaintenance.AlarmMember | null
-  /** False: it is over. */
+  /** False when the alarm is cleared. */
   readonly raised: boolean
 }
 
@@ -2111,7 +2111,7 @@ export const AlarmEventType: MessageType<AlarmEvent, AlarmEventInit> = {
   write: writeAlarmEvent,
 }
 
-/** This leader is slow for a while already, and another voter is not: it hands its leadership over. */
+/** The leader has been slow for some time and transfers leadership to a voter that is not. */
 export interface TransferEvent {
   readonly target: bigint
   readonly reason: string
@@ -2235,7 +2235,7 @@ export interface VerifyResponse {
   readonly totalBytes: number
   /** Set in the last message. */
   readonly done: boolean
-  /** What is damaged; empty if the file is intact. */
+  /** Describes the corruption; empty if the file is intact. */
   readonly corruption: string
 }
 
@@ -2316,7 +2316,7 @@ export const VerifyResponseType: MessageType<VerifyResponse, VerifyResponseInit>
 export const StoreService = {
   name: 'balsa.v1.Store',
   methods: {
-    /** Adds to the end of a value; a missing key counts as empty. */
+    /** Appends to a value. A missing key counts as empty. */
     Append: {
       name: 'Append',
       path: '/balsa.v1.Store/Append',
@@ -2326,7 +2326,7 @@ export const StoreService = {
       response: AppendResponseType,
       http: ['/balsa/v1/append'],
     },
-    /** Any write at most once: repeated with the same stamp it answers what it answered first. */
+    /** Applies a write at most once. A retry with the same stamp gets the first response. */
     Write: {
       name: 'Write',
       path: '/balsa.v1.Store/Write',
@@ -2349,7 +2349,7 @@ export const StoreService = {
   },
 } as const satisfies ServiceType
 
-/** A session is what makes repeated writes safe, across members and restarts. It ends when it has been idle for its time to live. */
+/** A session deduplicates retried writes, across members and restarts. It expires after being idle for its TTL. */
 export const SessionsService = {
   name: 'balsa.v1.Sessions',
   methods: {
@@ -2383,7 +2383,7 @@ export const SessionsService = {
   },
 } as const satisfies ServiceType
 
-/** One member about itself; answers without a majority. */
+/** The local state of one member. Needs no quorum. */
 export const NodeService = {
   name: 'balsa.v1.Node',
   methods: {
@@ -2396,7 +2396,7 @@ export const NodeService = {
       response: StatusResponseType,
       http: ['/balsa/v1/status'],
     },
-    /** How things are now (a role and a membership event, and one for each alarm), then what happens from now on. */
+    /** Sends the current state (a role event, a membership event and one event per alarm), then every change. */
     Events: {
       name: 'Events',
       path: '/balsa.v1.Node/Events',

@@ -82,8 +82,8 @@ describe('invalid blocks', () => {
   it.each([
     ['5.1 an integer without an end', '1fffffffffffffffffff'],
     ['5.1 an integer that would overflow', 'ffffffffff7f'],
-    ['5.1 a block that ends inside of an integer', 'ff'],
-    ['5.1 a block that ends inside of a long integer', 'ff80'],
+    ['5.1 a block that ends inside an integer', 'ff'],
+    ['5.1 a block that ends inside a long integer', 'ff80'],
     ['5.2 a string longer than the block', '0003616200'],
     ['5.2 a length beyond any limit', '007fffffff0f61'],
     ['5.2 a block that ends before the value', '000161'],
@@ -91,9 +91,9 @@ describe('invalid blocks', () => {
     ['5.2 Huffman padding of a whole byte', '000161821fff'],
     ['5.2 EOS in a Huffman string', '00016184ffffffff'],
     ['6.1 index 0', '80'],
-    ['6.1 an index behind both tables', 'be'],
-    ['6.2 a name behind both tables', '7f0001'],
-    ['4.2 a table size update behind a field', '8220'],
+    ['6.1 an index beyond both tables', 'be'],
+    ['6.2 a name beyond both tables', '7f0001'],
+    ['4.2 a table size update after a field', '8220'],
     ['4.2 a table size above the limit', '3fe23f'],
   ])('are refused: %s', (_, text) => {
     expect(() => decoder().decode(text)).toThrow(HpackError)

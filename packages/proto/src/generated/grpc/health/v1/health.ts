@@ -139,7 +139,7 @@ export const HealthService = {
       response: HealthCheckResponseType,
       http: [],
     },
-    /** The present state at once, then every change. */
+    /** Sends the current status, then every change. */
     Watch: {
       name: 'Watch',
       path: '/grpc.health.v1.Health/Watch',

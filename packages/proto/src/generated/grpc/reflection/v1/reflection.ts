@@ -325,7 +325,7 @@ export const ServerReflectionResponseType: MessageType<ServerReflectionResponse,
 }
 
 export interface FileDescriptorResponse {
-  /** Each an encoded google.protobuf.FileDescriptorProto; a file comes with those that it imports. */
+  /** Encoded google.protobuf.FileDescriptorProto messages: the file and its imports. */
   readonly fileDescriptorProto: readonly Uint8Array[]
 }
 
@@ -583,7 +583,7 @@ export const ServiceResponseType: MessageType<ServiceResponse, ServiceResponseIn
 }
 
 export interface ErrorResponse {
-  /** A status code of gRPC. */
+  /** A gRPC status code. */
   readonly errorCode: number
   readonly errorMessage: string
 }
