@@ -8,6 +8,7 @@ import { CallLoops } from '../clients/call-loops.js'
 import type { ExclusiveWorkload } from '../clients/exclusive-workload.js'
 import { JobWorkload } from '../clients/job-workload.js'
 import { LastingKeys } from '../clients/lasting-keys.js'
+import { MirrorWorkload } from '../clients/mirror-workload.js'
 import { ModelWorkload } from '../clients/model-workload.js'
 import { SessionWorkload } from '../clients/session-workload.js'
 import { EtcdWatcher } from '../clients/etcd-watcher.js'
@@ -244,6 +245,10 @@ class Run {
       const clients = [101, 102, 103].map((number) => workload.openClient(number, Infinity))
       activities.push(new StoreWorkload(world, world.random.fork(), clients, plan.maxDrift, plan.storeThinkMs))
       if (plan.profile === 'store' || plan.seed % 2 === 0) activities.push(new EtcdWatcher(world, members))
+      if (plan.profile === 'store' || plan.seed % 2 === 1) {
+        const mirroring = [171, 172].map((number) => workload.openClient(number, Infinity))
+        activities.push(new MirrorWorkload(world, mirroring, plan.storeThinkMs))
+      }
     }
     if (plan.profile === 'jobs') activities.push(new JobWorkload(world, this.streams, plan.seed))
     if (drawSurroundings(plan).hasWrongClocks) activities.push(new LastingKeys(world, workload.openClient(141, Infinity)))
