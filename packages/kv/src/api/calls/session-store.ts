@@ -51,6 +51,7 @@ import type { CommandResult } from '../../model/result.js'
 import { atCaller } from './at-caller.js'
 import type { StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import { Call, type CallEnvironment, type CallOwner } from './call.js'
+import { CallMap } from './call-map.js'
 import { type CallName, checkCall } from './call-options.js'
 import type { ClientSession } from './client-session.js'
 import type { Commands, Draft } from './commands.js'
@@ -124,8 +125,8 @@ export class SessionStore implements Store {
   readonly #maxCalls: number
   readonly #maxCallBytes: number
   readonly #maxTxnOperations: number
-  readonly #waitingReads = new Map<Call, Read>()
-  readonly #reads = new Map<Call, Read>()
+  readonly #waitingReads = new CallMap<Call, Read>()
+  readonly #reads = new CallMap<Call, Read>()
   readonly #writes: WriteQueue
   readonly #watches = new Set<WatchCall>()
   readonly #coordinator: Coordinator
@@ -522,7 +523,7 @@ export class SessionStore implements Store {
       this.#admit(work)
       const call = new Call(this.#environment, this.#owner, changes, options, answered, reject)
       if ('draft' in work) this.#writes.add(call, work.draft, work.bytes)
-      else this.#waitingReads.set(call, work)
+      else this.#waitingReads.add(call, work)
       this.#pump()
     })
   }
@@ -544,19 +545,17 @@ export class SessionStore implements Store {
 
   /** Begins whatever may begin now. */
   #pump(hasWritten = false): void {
-    for (const [call, read] of this.#waitingReads) {
-      if (this.#reads.size >= this.#maxInFlight) break
-      this.#waitingReads.delete(call)
-      this.#reads.set(call, read)
-      call.begin(read.request)
+    for (let next = this.#waitingReads.first; next !== null && this.#reads.size < this.#maxInFlight; next = this.#waitingReads.first) {
+      this.#waitingReads.remove(next.key)
+      this.#reads.add(next.key, next.value)
+      next.key.begin(next.value.request)
     }
     this.#writes.pump(hasWritten)
   }
 
   #finished(call: Call, inVain: boolean): void {
     const writeBytes = this.#writes.remove(call)
-    this.#bytes -= writeBytes ?? (this.#reads.get(call) ?? this.#waitingReads.get(call))?.bytes ?? 0
-    if (writeBytes === null && !this.#reads.delete(call)) this.#waitingReads.delete(call)
+    this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#waitingReads.remove(call))?.bytes ?? 0
     if (inVain) this.#environment.clock.defer(() => this.#pump())
     else this.#pump(writeBytes !== null)
     this.#onFinished()

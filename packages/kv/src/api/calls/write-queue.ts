@@ -17,6 +17,7 @@ import { isKeyLease } from '../../model/lease-ids.js'
 import { MAX_SESSION_RESULTS } from '../../model/limits.js'
 import type { StoreRequest } from './backend.js'
 import type { Call, CallEnvironment } from './call.js'
+import { CallMap } from './call-map.js'
 import type { ClientSession } from './client-session.js'
 import type { Draft, Reservation } from './commands.js'
 import type { SessionKeeper } from './session-keeper.js'
@@ -36,11 +37,11 @@ export class WriteQueue {
   readonly #environment: CallEnvironment
   readonly #keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>
   readonly #maxInFlight: number
-  #waiting = new Map<Call, Write>()
+  readonly #waiting = new CallMap<Call, Write>()
   /** A write has joined the end of `#waiting` that belongs further ahead. */
   #needsSorting = false
   /** In the order of their sequence numbers. All belong to `#session`. */
-  readonly #inFlight = new Map<Call, Write>()
+  readonly #inFlight = new CallMap<Call, Write>()
   /** How many of them are `failed` or `held`. */
   #retrying = 0
   #session: ClientSession | null = null
@@ -64,7 +65,7 @@ export class WriteQueue {
   }
 
   get waiting(): Call[] {
-    return [...this.#waiting.keys()]
+    return this.#waiting.keys()
   }
 
   get calls(): Call[] {
@@ -78,7 +79,7 @@ export class WriteQueue {
     this.#needsSorting ||= isPreparation || this.#filling !== null
     if (this.#filling !== null) this.#reserved.delete(this.#filling)
     this.#filling = null
-    this.#waiting.set(call, { draft, bytes, number, stage: 'waiting' })
+    this.#waiting.add(call, { draft, bytes, number, stage: 'waiting' })
   }
 
   reserve(): Reservation {
@@ -101,9 +102,8 @@ export class WriteQueue {
 
   /** Returns the bytes that the call held, or null if it is not in this queue. */
   remove(call: Call): number | null {
-    const write = this.#inFlight.get(call) ?? this.#waiting.get(call)
+    const write = this.#inFlight.remove(call) ?? this.#waiting.remove(call)
     if (write === undefined) return null
-    if (!this.#inFlight.delete(call)) this.#waiting.delete(call)
     this.#setStage(write, 'waiting')
     if (this.#waiting.size === 0) this.#keeper.needNone()
     return write.bytes
@@ -111,17 +111,16 @@ export class WriteQueue {
 
   /** Takes back a write that its expired session has certainly not applied. */
   requeue(call: Call): void {
-    const write = this.#inFlight.get(call)
+    const write = this.#inFlight.remove(call)
     if (write === undefined) return
-    this.#inFlight.delete(call)
     this.#setStage(write, 'waiting')
-    this.#waiting.set(call, write)
+    this.#waiting.add(call, write)
     this.#needsSorting = true
   }
 
   /** Why a waiting write has not been sent. */
   blockedBy(call: Call): BalsaError | null {
-    return this.#waiting.has(call) ? (this.#oldest?.lastError ?? this.#keeper.lastError) : null
+    return this.#waiting.get(call) !== undefined ? (this.#oldest?.lastError ?? this.#keeper.lastError) : null
   }
 
   attemptFailed(call: Call): void {
@@ -144,13 +143,14 @@ export class WriteQueue {
     if (session === null) return
     if (this.#inFlight.size === 0) this.#beginBatch(session)
     if (session !== this.#session || this.#isBatchClosed) return
-    if (this.#needsSorting) this.#waiting = new Map([...this.#waiting].sort(([, a], [, b]) => a.number - b.number))
+    if (this.#needsSorting) this.#sortWaiting()
     this.#needsSorting = false
     const [firstReserved = Number.POSITIVE_INFINITY] = this.#reserved
-    for (const [call, write] of this.#waiting) {
+    for (let next = this.#waiting.first; next !== null; next = this.#waiting.first) {
+      const { key: call, value: write } = next
       if (write.number > firstReserved || this.#inFlight.size >= this.#maxInFlight || session.span >= MAX_SESSION_RESULTS) break
-      this.#waiting.delete(call)
-      this.#inFlight.set(call, write)
+      this.#waiting.remove(call)
+      this.#inFlight.add(call, write)
       write.stage = 'sent'
       const sequence = session.nextSequence()
       call.stamp = { session, sequence }
@@ -159,7 +159,7 @@ export class WriteQueue {
   }
 
   get #oldest(): Call | undefined {
-    return this.#inFlight.keys().next().value
+    return this.#inFlight.first?.key
   }
 
   #beginBatch(session: ClientSession): void {
@@ -170,11 +170,21 @@ export class WriteQueue {
     if (backend.checksOrder === false) clock.defer(() => (this.#isBatchClosed = !this.#isOrdered))
   }
 
+  #sortWaiting(): void {
+    const writes = []
+    for (let next = this.#waiting.first; next !== null; next = this.#waiting.first) {
+      writes.push(next)
+      this.#waiting.remove(next.key)
+    }
+    for (const { key, value } of writes.sort((a, b) => a.value.number - b.value.number)) this.#waiting.add(key, value)
+  }
+
   /** Retries the oldest write if it is held, and up to `limit` others, none ahead of one that still waits for its delay. */
   #release(limit: number): void {
     const oldest = this.#oldest
     let left = limit
-    for (const [call, write] of this.#inFlight) {
+    for (let next = this.#inFlight.first; next !== null; next = this.#inFlight.after(next.key)) {
+      const { key: call, value: write } = next
       if (call === oldest) {
         if (write.stage === 'held') this.#retryOldest(call, write)
       } else if (left === 0 || write.stage === 'failed') {
