@@ -121,6 +121,10 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return this.#sessions.isNew(call)
   }
 
+  isNext(call: SessionCommand): boolean {
+    return this.#sessions.isNext(call)
+  }
+
   apply(
     batch: readonly AppliedCommand[],
     isTimeUp: () => boolean = () => false,

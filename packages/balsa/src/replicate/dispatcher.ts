@@ -280,7 +280,7 @@ export class Dispatcher {
       if (call === null) throw new BalsaError('INVALID', `${METHOD}: a command has no session header`)
       return new Promise<Response[number]>((resolve) => {
         const done = (error: BalsaError | null): void => resolve(error && [error.code, error.message, request.verdict])
-        const request: Request = { call, bytes, origin, caution: cautions[at], isPinned, done }
+        const request: Request = { call, bytes, origin, caution: cautions[at], isPinned, isUnordered: program === undefined, done }
         requests.push(request)
       })
     })

@@ -36,6 +36,8 @@ export interface Request {
   verdict?: Verdict
   /** Runs on this member even if it does not lead. */
   isPinned?: boolean
+  /** From release 0.3.0, whose retries would not arrive in order. */
+  readonly isUnordered?: boolean
   /** It was in a batch that may have been applied. */
   wasProposed?: boolean
   /** Its caller no longer waits. */
@@ -141,6 +143,8 @@ export class Executor {
     }
     if (context.machine().data.mode !== 'changes' || this.#isReserved()) return context.sleep(POLL_MS)
     this.#refuseUnrunnable()
+    this.#dropAbandoned()
+    this.#refuseEarly()
     if (this.#queue.length === 0 && !this.#isMigrationDue) return
     if (needsReservation) {
       const version = await context.propose(['reserve', Math.ceil(MIN_RESERVATION_MS + RESERVATION_FACTOR * this.#lostMs)])
@@ -168,6 +172,22 @@ export class Executor {
       else if (caution === 'lookup') decline(request, 'withheld', 'the call has no result yet')
       else if (this.#interrupted.has(keyOf(call))) decline(request, 'interrupted', 'the command was interrupted')
       else this.#queue.push(request)
+    }
+  }
+
+  /** A call runs only after the one before it in its session. Its member retries in order, with a floor above the calls that it has given up. */
+  #refuseEarly(): void {
+    const machine = this.#context.machine()
+    const lastQueued = new Map<number, number>()
+    for (const request of this.#queue.splice(0)) {
+      const { call } = request
+      const isNew = machine.isNew(call)
+      if (isNew && request.isUnordered !== true && lastQueued.get(call.session) !== call.sequence - 1 && !machine.isNext(call)) {
+        refuse(request, new BalsaError('NO_LEADER', 'an earlier call of this member has not run yet'))
+        continue
+      }
+      if (isNew) lastQueued.set(call.session, call.sequence)
+      this.#queue.push(request)
     }
   }
 
@@ -225,6 +245,7 @@ export class Executor {
     const { clock, supervisor } = this.#context.ports
     this.#dropAbandoned()
     this.#refuseUnrunnable()
+    this.#refuseEarly()
     const isLimited = this.#queue[0]?.caution === 'limit'
     let count = 0
     const isFinished = this.#context.machine().withDraft((draft, state) => {

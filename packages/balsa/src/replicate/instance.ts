@@ -106,7 +106,7 @@ export class Instance {
     this.dispatcher = new Dispatcher(context, this.#executor, new Routing(context, this.#migrator))
     this.subscriptions = new Subscriptions(context)
     const propose = this.dispatcher.propose.bind(this.dispatcher)
-    this.#proposer = new SessionProposer({ ...ports, tag: TAG, maxPending: MAX_PENDING, propose })
+    this.#proposer = new SessionProposer({ ...ports, tag: TAG, maxPending: MAX_PENDING, isOrdered: true, propose })
     let removed = replica.status().configuration.removed.length
     replica.on('membership', ({ configuration }) => {
       if (configuration.removed.length !== removed) void this.#announce()

@@ -6,7 +6,8 @@
  *   lookup  Lost twice, or interrupted, or named by a runner as it exited. The runner only returns the result, if the call has one.
  *
  * A loss no longer counts once that process responds: it was slow or partitioned. A call that is only looked up fails once every process
- * that lost it is known to have ended, or at its deadline.
+ * that lost it is known to have ended, or at its deadline. Later calls may not overtake it, so one that was interrupted or named fails
+ * sooner if it holds them up.
  */
 import { BalsaError, type MemberId } from '@balsa/raft'
 import { SEND_AT_ONCE, type SessionCommand } from '@balsa/raft/internal'
@@ -19,6 +20,8 @@ const UPTIME = 'balsa.replicate.uptime'
 /** [session, sequence][] -> nothing. The sender is exiting because of these calls. */
 const EXITING = 'balsa.replicate.exiting'
 const CALL_TIMEOUT_MS = 500
+/** How long a confirmed suspect may hold up later ones. */
+const MAX_HOLD_MS = 3000
 
 export type Caution = 'limit' | 'lookup'
 
@@ -36,6 +39,8 @@ interface Suspect {
   losses: Delivery[]
   /** It was interrupted, or named by an exiting runner. */
   isConfirmed: boolean
+  /** When a runner first withheld it. */
+  withheldAtMs?: number
 }
 
 export class Suspects {
@@ -45,6 +50,7 @@ export class Suspects {
   readonly #disconnects = new Map<MemberId, number>()
   readonly #probing = new Set<MemberId>()
   #session = 0
+  #lastSequence = 0
 
   constructor(context: MemberContext) {
     const { replica, ports } = context
@@ -81,6 +87,7 @@ export class Suspects {
   /** For the next attempt of this call. */
   cautionFor({ session, sequence, floor }: SessionCommand): Caution | undefined {
     this.#session = session
+    this.#lastSequence = Math.max(this.#lastSequence, sequence)
     if (this.#calls.size === 0) return undefined
     for (const oldest of this.#calls.keys()) {
       if (oldest >= floor) break
@@ -98,14 +105,18 @@ export class Suspects {
   /** The error for a call that a runner has withheld. The caller retries after NO_LEADER, and gives up after ABORTED. */
   refusal({ sequence, command }: SessionCommand): BalsaError {
     const { members } = this.#context.replica.status().configuration
-    const losses = this.#calls.get(sequence)?.losses ?? []
+    const suspect = this.#calls.get(sequence)
+    const losses = suspect?.losses ?? []
+    const nowMs = this.#context.ports.clock.now()
+    const heldMs = suspect === undefined ? 0 : nowMs - (suspect.withheldAtMs ??= nowMs)
+    const mustGiveWay = suspect?.isConfirmed === true && sequence < this.#lastSequence && heldMs >= MAX_HOLD_MS
     const ended = new Set(losses.filter(({ process }) => process === 'ended').map(({ connection }) => connection))
     const open = losses.filter(({ connection }) => !ended.has(connection))
     for (const { member } of open) void this.#probe(member)
     const names = members.filter(({ id }) => losses.some(({ member }) => member === id)).map(({ name }) => name)
     const [, name] = decodeValue(command) as CallEntry
     const message = `command "${name}" may have hung or ended member ${names.join(' and ')}, so it is not run again`
-    return new BalsaError(open.length === 0 && ended.size > 0 ? 'ABORTED' : 'NO_LEADER', message)
+    return new BalsaError(mustGiveWay || (open.length === 0 && ended.size > 0) ? 'ABORTED' : 'NO_LEADER', message)
   }
 
   /** Tells the callers' members. It sends synchronously, because the process is exiting. */

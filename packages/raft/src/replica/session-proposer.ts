@@ -3,6 +3,7 @@ import type { Clock, Random } from '../ports/clock.js'
 import { encodeSessionCommand } from '../sessions/session-format.js'
 import type { SessionOutcome } from '../sessions/session-table.js'
 import { newStreamId } from '../wire/replica-messages.js'
+import { AttemptOrder } from './attempt-order.js'
 import type { ProposeOptions } from './calls.js'
 import { overloaded, type Proposed } from './proposals.js'
 import { isLeaderChange, retryCall } from './retry.js'
@@ -13,6 +14,8 @@ interface Parts<Result> {
   /** The tag of the `SessionMachine` behind `propose`. */
   readonly tag: Uint8Array
   readonly maxPending: number
+  /** Starts attempts in the order of the calls, for a `propose` that refuses a command ahead of its predecessor. */
+  readonly isOrdered?: boolean
   readonly propose: (command: Uint8Array, options: ProposeOptions) => Promise<Proposed<SessionOutcome<Result>>>
 }
 
@@ -21,6 +24,7 @@ export class SessionProposer<Result> {
   readonly #parts: Parts<Result>
   readonly #session: number
   readonly #pending = new Set<number>()
+  readonly #order: AttemptOrder | null
   #nextSequence = 1
   #floor = 1
   /** A log index that is known to be committed. */
@@ -28,6 +32,7 @@ export class SessionProposer<Result> {
 
   constructor(parts: Parts<Result>) {
     this.#parts = parts
+    this.#order = parts.isOrdered === true ? new AttemptOrder(parts.clock) : null
     this.#session = newStreamId(parts.random)
   }
 
@@ -35,20 +40,15 @@ export class SessionProposer<Result> {
     if (this.#pending.size >= this.#parts.maxPending) throw overloaded(`${this.#pending.size} commands are pending`)
     const sequence = this.#nextSequence++
     this.#pending.add(sequence)
-    try {
-      const outcome = await this.#untilApplied(sequence, command, options)
-      if ('result' in outcome) return outcome
-      throw new BalsaError(
-        'OUTCOME_UNKNOWN',
-        `the command was applied at index ${outcome.index}, but its result was not kept in a snapshot`,
-        {
-          hint: 'Do not repeat the command. Pass exactlyOnce: { encode, decode } to keep such results.',
-        },
-      )
-    } finally {
-      this.#pending.delete(sequence)
-      while (this.#floor < this.#nextSequence && !this.#pending.has(this.#floor)) this.#floor++
-    }
+    const outcome = await this.#untilApplied(sequence, command, options)
+    if ('result' in outcome) return outcome
+    throw new BalsaError(
+      'OUTCOME_UNKNOWN',
+      `the command was applied at index ${outcome.index}, but its result was not kept in a snapshot`,
+      {
+        hint: 'Do not repeat the command. Pass exactlyOnce: { encode, decode } to keep such results.',
+      },
+    )
   }
 
   async #untilApplied(sequence: number, command: Uint8Array, options: ProposeOptions) {
@@ -69,8 +69,10 @@ export class SessionProposer<Result> {
       if (error.code === 'NOT_LEADER') return options.forward === true
       return error.family === 'unknown' || isLeaderChange(error) || (mayBeApplied && ['OVERLOADED', 'UNAVAILABLE'].includes(error.code))
     }
+    const order = this.#order
+    const turn = order?.add()
     try {
-      return await retryCall(clock, options, attempt, shouldRetry)
+      return await retryCall(clock, options, order && turn ? (limited) => order.run(turn, limited, attempt) : attempt, shouldRetry)
     } catch (cause) {
       // The refusal of a retry says nothing about the attempts before it.
       if (!mayBeApplied) throw cause
@@ -78,6 +80,14 @@ export class SessionProposer<Result> {
         hint: 'Read the state before proposing it again: a new call is a new command.',
         cause,
       })
+    } finally {
+      this.#finish(sequence)
+      if (turn !== undefined) order?.remove(turn)
     }
+  }
+
+  #finish(sequence: number): void {
+    this.#pending.delete(sequence)
+    while (this.#floor < this.#nextSequence && !this.#pending.has(this.#floor)) this.#floor++
   }
 }

@@ -60,6 +60,12 @@ export class SessionTable<Result> {
     return session?.applied.has(sequence) !== true
   }
 
+  /** Whether the command before this one in its session was applied, or never will be once this one is. Changes nothing. */
+  isNext({ session: id, sequence, floor }: SessionCommand): boolean {
+    const session = this.#sessions.get(id)
+    return sequence <= Math.max(floor, session?.floor ?? 0) || session?.applied.has(sequence - 1) === true
+  }
+
   record({ session, sequence }: SessionCommand, applied: Applied<Result>): void {
     const commands = this.#sessions.get(session)?.applied
     invariant(commands?.has(sequence) !== true, "a session's command is applied once")

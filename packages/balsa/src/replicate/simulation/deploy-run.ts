@@ -49,6 +49,8 @@ class DeployRun {
   readonly #releases = new Map<number, number>()
   /** The most calls that each member has shown. */
   readonly #shown = new Map<number, number>()
+  /** The member that made each call. */
+  readonly #callers = new Map<number, number>()
   #simulation!: Simulation<State>
   #nextId = 0
 
@@ -132,6 +134,7 @@ class DeployRun {
     const calls = []
     for (let at = 0; at < CALLS_PER_STEP; at++) {
       const [member, id] = [random.pick(cluster.members), ++this.#nextId]
+      this.#callers.set(id, member)
       const check = this.#checker(member, 'a result')
       const call = instance(member).call('record', [id, this.#releases.get(member) ?? 0], { timeoutMs: 30_000 })
       const succeeded = (length: unknown): void => {
@@ -208,7 +211,11 @@ class DeployRun {
     const { calls = [], ...fields } = state ?? {}
     if (others.some((other) => JSON.stringify(other) !== JSON.stringify(state)))
       throw new Violation('state-machine-safety', 'the members end with different states')
+    const lastIds = new Map<number | undefined, number>()
     for (const [id, caller, runner, needed] of calls) {
+      const lastId = lastIds.get(this.#callers.get(id)) ?? 0
+      if (id < lastId) throw new Violation('write-order', `call ${id} ran after call ${lastId} of the same member`)
+      lastIds.set(this.#callers.get(id), id)
       if (runner < caller) throw new Violation('code-fits-caller', `release ${runner} ran call ${id} of release ${caller}`)
       if (runner < needed) throw new Violation('code-fits-state', `release ${runner} ran call ${id} on the state of release ${needed}`)
       if (caller < needed) this.#hit('replicate called by old code')

@@ -1,0 +1,86 @@
+import type { Clock } from '../ports/clock.js'
+import type { CallOptions } from './calls.js'
+
+/** The longest that a waiting command takes to notice its signal. */
+const POLL_MS = 50
+
+/** A pending command. */
+export interface Turn {
+  previous: Turn | null
+  next: Turn | null
+  /** It waits for a retry, or for the command before it. */
+  isHeld: boolean
+  wake: (() => void) | null
+}
+
+/**
+ * Starts the attempts of pending commands in the order of their calls. A runner that checks the order refuses what comes early, and retries on
+ * independent timers would keep coming early.
+ */
+export class AttemptOrder {
+  readonly #clock: Clock
+  #last: Turn | null = null
+  #held = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  add(): Turn {
+    const turn: Turn = { previous: this.#last, next: null, isHeld: false, wake: null }
+    if (this.#last !== null) this.#last.next = turn
+    this.#last = turn
+    return turn
+  }
+
+  remove(turn: Turn): void {
+    const { previous, next } = turn
+    this.#setHeld(turn, false)
+    if (previous !== null) previous.next = next
+    if (next === null) this.#last = previous
+    else next.previous = previous
+    if (previous?.isHeld !== true) next?.wake?.()
+  }
+
+  /** Calls `attempt` once the command before this one is on its way, or with options that have run out. */
+  async run<Value, Options extends CallOptions>(
+    turn: Turn,
+    options: Options,
+    attempt: (options: Options) => Promise<Value>,
+  ): Promise<Value> {
+    // While any command is held, those in flight behind it will be refused, and a new one would be too.
+    const mustWait = turn.previous !== null && (turn.isHeld ? turn.previous.isHeld : this.#held > 0)
+    const limited = mustWait ? await this.#wait(turn, options) : options
+    this.#setHeld(turn, false)
+    try {
+      const attempting = attempt(limited)
+      turn.next?.wake?.()
+      return await attempting
+    } catch (error) {
+      this.#setHeld(turn, true)
+      throw error
+    }
+  }
+
+  async #wait<Options extends CallOptions>(turn: Turn, options: Options): Promise<Options> {
+    const clock = this.#clock
+    const untilMs = Math.min(options.untilMs ?? Infinity, clock.now() + (options.timeoutMs ?? Infinity))
+    this.#setHeld(turn, true)
+    for (let isWoken = false; !isWoken && clock.now() < untilMs && options.signal?.aborted !== true; ) {
+      isWoken = await new Promise<boolean>((resolve) => {
+        const timer = clock.setTimer(Math.min(POLL_MS, untilMs - clock.now()), () => resolve(turn.previous?.isHeld !== true))
+        turn.wake = () => {
+          timer.cancel()
+          resolve(true)
+        }
+      })
+    }
+    turn.wake = null
+    return { ...options, untilMs }
+  }
+
+  #setHeld(turn: Turn, isHeld: boolean): void {
+    this.#held += Number(isHeld) - Number(turn.isHeld)
+    turn.isHeld = isHeld
+  }
+}
