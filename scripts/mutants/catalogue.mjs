@@ -20,6 +20,7 @@ import { replication } from './catalogue/replication.mjs'
 import { safety } from './catalogue/safety.mjs'
 import { service } from './catalogue/service.mjs'
 import { snapshots } from './catalogue/snapshots.mjs'
+import { storeRules } from './catalogue/store-rules.mjs'
 
 /**
  * File below packages without `dist/` and `.js` (`raft/core/leader`), the exact text there, what takes its place. @typedef {readonly
@@ -58,6 +59,7 @@ export const catalogue = [
   ...deploys,
   ...jobs,
   ...host,
+  ...storeRules,
 ]
 
 /** Entries in the list: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */

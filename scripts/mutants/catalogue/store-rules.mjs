@@ -1,0 +1,78 @@
+// @ts-check
+/** The order of one client's writes, expired keys, and the cost of long reads. */
+/** @type {import('../catalogue.mjs').Mutant[]} */
+export const storeRules = [
+  {
+    key: 'O1',
+    title: 'a write is applied before the one that precedes it in its session',
+    patches: [['kv/machine/sessions', 'stamp.isOrdered === true && !isNext', 'false']],
+    swarm: ['store', 'default'],
+  },
+  {
+    key: 'O2',
+    title: 'writes return from an expired session in the order of their refusals',
+    patches: [['kv/api/calls/write-queue', 'this.#needsSorting = true;', '']],
+    tests: ['packages/kv/src/api/calls/write-queue.test.ts'],
+  },
+  {
+    key: 'O3',
+    title: 'writes to an older cluster do not wait for the previous batch',
+    patches: [['kv/api/calls/write-queue', 'backend.checksOrder === false', 'false']],
+    tests: ['packages/service/src/write-order.test.ts'],
+  },
+  {
+    key: 'O4',
+    title: 'a range shows expired keys that wait for their deletion',
+    patches: [['kv/mvcc/walks', 'entries.length > 1 && !this.#expiry.hasBacklog', 'true']],
+    swarm: ['store', 'default'],
+  },
+  {
+    key: 'O5',
+    title: 'a transaction that writes sees expired keys',
+    patches: [['kv/mvcc/execute-txn', "hasRule(cluster.version, 'hiddenExpiredKeys')", 'false']],
+    swarm: ['store', 'default'],
+  },
+  {
+    key: 'O6',
+    title: 'a read takes the time of the last log entry for the present',
+    patches: [['service/store/read-clock', 'read({ startMs, onUndecided: abandonRead })', 'read()']],
+    tests: ['packages/service/src/store/read-clock.test.ts'],
+  },
+  {
+    key: 'O6b',
+    title: "a read hides keys by its member's clock, without the log",
+    patches: [['service/store/read-clock', 'onUndecided: abandonRead', 'onUndecided: () => undefined']],
+    swarm: ['store', 'default'],
+  },
+  {
+    key: 'O6c',
+    title: 'an expiring key outlives its TTL by half',
+    patches: [
+      [
+        'kv/mvcc/lease-writes',
+        'this.#set(this.#freeKeyLease(), ttlMs, timeMs + ttlMs)',
+        'this.#set(this.#freeKeyLease(), ttlMs, timeMs + 1.5 * ttlMs)',
+      ],
+    ],
+    swarm: ['store', 'default'],
+  },
+  {
+    key: 'O7',
+    title: 'a step of a long read ends by keys and bytes only',
+    patches: [['kv/scheduling/step-timer', 'const STEP_MS = 2;', 'const STEP_MS = Infinity;']],
+    tests: ['packages/engine/src/cold-disk.test.ts'],
+  },
+  {
+    key: 'O8',
+    title: 'a read at an earlier revision lists every key that was ever deleted',
+    patches: [['kv/mvcc/deleted-keys', 'this.#search !== null && !this.#isComplete', 'false']],
+    tests: ['packages/kv/src/mvcc/deleted-keys.test.ts'],
+  },
+  {
+    key: 'O9',
+    title: 'a call of replicate runs before the one that its member made earlier',
+    patches: [['balsa/replicate/executor', 'isNew && request.isUnordered !== true', 'false']],
+    swarm: ['deploy'],
+    tests: ['packages/balsa/src/replicate/order.test.ts'],
+  },
+]
