@@ -30,7 +30,7 @@ export function checkJsonBounds(text: string, maxValues: number = MAX_JSON_VALUE
       case OPEN_ARRAY:
       case OPEN_OBJECT:
         values++
-        if (++depth > MAX_JSON_DEPTH) throw new BalsaError('MALFORMED', `JSON more than ${MAX_JSON_DEPTH} deep`)
+        if (++depth > MAX_JSON_DEPTH) throw new BalsaError('MALFORMED', `JSON nested more than ${MAX_JSON_DEPTH} deep`)
         break
       case CLOSE_ARRAY:
       case CLOSE_OBJECT:
@@ -39,7 +39,7 @@ export function checkJsonBounds(text: string, maxValues: number = MAX_JSON_VALUE
       case COMMA:
         values++
     }
-    if (values > maxValues) throw new BalsaError('MALFORMED', `JSON of more than ${maxValues} values`)
+    if (values > maxValues) throw new BalsaError('MALFORMED', `JSON with more than ${maxValues} values`)
   }
 }
 

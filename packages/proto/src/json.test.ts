@@ -147,7 +147,7 @@ describe('JSON decoding', () => {
     expect(() => fromJson(TxnRequestType, { compare: [1] })).toThrow(malformed(/TxnRequest\.compare\[0\]: not an object/))
     expect(() => fromJson(RangeResponseType, { count: '9007199254740993' })).toThrow(malformed(/count: a number of more than 53 bits/))
     expect(() => fromJson(v3electionpb.LeaderKeyType, { lease: 'x' })).toThrow(malformed(/whole number/))
-    expect(() => fromJsonText(etcdserverpb.AuthenticateRequestType, '{"name":"\\ud800"}')).toThrow(malformed(/name: not a text/))
+    expect(() => fromJsonText(etcdserverpb.AuthenticateRequestType, '{"name":"\\ud800"}')).toThrow(malformed(/name: not a valid string/))
   })
 
   it('refuses excessive nesting', () => {

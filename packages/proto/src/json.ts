@@ -176,7 +176,7 @@ function malformed(path: string, what: string): never {
 
 function readMessage<Message extends object>(type: MessageType<Message>, json: unknown, path: string, depth: number): Message {
   if (typeof json !== 'object' || json === null || Array.isArray(json)) malformed(path, 'not an object')
-  if (depth > MAX_DEPTH) malformed(path, `messages more than ${MAX_DEPTH} deep`)
+  if (depth > MAX_DEPTH) malformed(path, `messages nested more than ${MAX_DEPTH} deep`)
   const message = type.create()
   const values = message as Record<string, unknown>
   const fields = fieldsOf(type)
@@ -201,7 +201,7 @@ function readValue(field: FieldType, json: unknown, path: string, depth: number)
       return typeof json === 'boolean' ? json : malformed(path, 'not true or false')
     case 'string':
       // A lone surrogate cannot be encoded as UTF-8.
-      return typeof json === 'string' && !/\p{Surrogate}/u.test(json) ? json : malformed(path, 'not a text')
+      return typeof json === 'string' && !/\p{Surrogate}/u.test(json) ? json : malformed(path, 'not a valid string')
     case 'bytes':
       return readBase64(json, path)
     case 'enum':

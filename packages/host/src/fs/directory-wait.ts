@@ -27,7 +27,7 @@ export async function whenUnlocked<Result>(
     } catch (error) {
       if (!(error instanceof BalsaError) || error.code !== 'LOCKED' || limitMs === 0) throw error
       const waitedMs = performance.now() - startMs
-      if (waitedMs >= limitMs) throw new BalsaError('LOCKED', `${error.message}, still after ${limitMs} ms`, { hint: error.hint })
+      if (waitedMs >= limitMs) throw new BalsaError('LOCKED', `${error.message} (waited ${limitMs} ms)`, { hint: error.hint })
       if (waitedMs >= WARN_AFTER_MS && !hasWarned) {
         hasWarned = true
         warn(`waiting for the data directory: ${error.message}`)

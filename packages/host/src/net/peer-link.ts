@@ -249,7 +249,7 @@ export class PeerLink {
 
   #receiveAnswer(body: Uint8Array): void {
     const frame = decodePeerHandshake(body)
-    if (frame.type === 'hello') throw new BalsaError('MALFORMED', 'malformed handshake: a hello in answer to a hello')
+    if (frame.type === 'hello') throw new BalsaError('MALFORMED', 'malformed handshake: a hello in response to a hello')
     if (frame.type === 'refusal') return this.#refused('peer', refusalError(frame.refusal, this.#peer))
     const problem = this.#problemOf(frame.welcome)
     if (problem !== null) return this.#refused('us', problem)

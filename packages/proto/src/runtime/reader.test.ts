@@ -55,7 +55,7 @@ describe('numbers', () => {
     expect(() => read([...Array(9).fill(0x80), 0x02], (reader) => reader.int64Big())).toThrow(malformed(/64 bits/))
     expect(() => read(Array(11).fill(0x80), (reader) => reader.bool())).toThrow(malformed(/64 bits/))
     for (let length = 0; length < 10; length++) {
-      expect(() => read(Array(length).fill(0x80), (reader) => reader.uint32())).toThrow(malformed(/cut off/))
+      expect(() => read(Array(length).fill(0x80), (reader) => reader.uint32())).toThrow(malformed(/truncated/))
     }
   })
 
@@ -96,14 +96,14 @@ describe('text and bytes', () => {
 
   it('are refused if their length exceeds the input', () => {
     for (const bytes of [[], [1], [5, 1, 2, 3, 4], [0xff, 0xff, 0xff, 0xff, 0x0f, 1], [0x80, 0x80, 0x80, 0x80, 0x80, 0x01, 1]]) {
-      expect(() => read(bytes, (reader) => reader.bytes())).toThrow(malformed(/cut off/))
-      expect(() => read(bytes, (reader) => reader.string())).toThrow(malformed(/cut off/))
+      expect(() => read(bytes, (reader) => reader.bytes())).toThrow(malformed(/truncated/))
+      expect(() => read(bytes, (reader) => reader.string())).toThrow(malformed(/truncated/))
     }
   })
 
   it('cannot extend beyond the enclosing message', () => {
-    expect(() => read([2, 5, 1, 2, 3, 4, 5], (reader) => [reader.open(), reader.bytes()])).toThrow(malformed(/cut off/))
-    expect(() => read([1, 0x80, 1], (reader) => [reader.openPacked(), reader.uint32()])).toThrow(malformed(/cut off/))
+    expect(() => read([2, 5, 1, 2, 3, 4, 5], (reader) => [reader.open(), reader.bytes()])).toThrow(malformed(/truncated/))
+    expect(() => read([1, 0x80, 1], (reader) => [reader.openPacked(), reader.uint32()])).toThrow(malformed(/truncated/))
   })
 })
 
@@ -123,14 +123,14 @@ describe('unknown fields', () => {
   ])('are skipped: %s', (_name, bytes) => expect(skip(bytes)).toBe(false))
 
   it.each([
-    ['a group', [0x7b, 0x7c], /a group/],
-    ['the end of a group', [0x7c], /a group/],
+    ['a group', [0x7b, 0x7c], /groups are not supported/],
+    ['the end of a group', [0x7c], /groups are not supported/],
     ['wire type 6', [0x7e], /wire type 6/],
     ['wire type 7', [0x7f], /wire type 7/],
     ['field 0', [0x02, 0], /field number 0/],
-    ['a truncated fixed64', [0x79, 1, 2, 3, 4, 5, 6, 7], /cut off/],
-    ['a truncated fixed32', [0x7d, 1, 2, 3], /cut off/],
-    ['a truncated length-delimited field', [0x7a, 3, 1, 2], /cut off/],
+    ['a truncated fixed64', [0x79, 1, 2, 3, 4, 5, 6, 7], /truncated/],
+    ['a truncated fixed32', [0x7d, 1, 2, 3], /truncated/],
+    ['a truncated length-delimited field', [0x7a, 3, 1, 2], /truncated/],
     ['a field number of 30 bits', [0x80, 0x80, 0x80, 0x80, 0x10], /29 bits/],
   ])('are refused: %s', (_name, bytes, what) => expect(() => skip(bytes)).toThrow(malformed(what)))
 

@@ -83,7 +83,7 @@ export class Reader {
   /** Narrows the reader to the nested message that starts here. Pass the result to {@link Reader.close}. */
   open(): number {
     const length = this.#length()
-    if (++this.#depth >= MAX_DEPTH) this.fail(`messages more than ${MAX_DEPTH} deep`)
+    if (++this.#depth >= MAX_DEPTH) this.fail(`messages nested more than ${MAX_DEPTH} deep`)
     return this.#narrow(length)
   }
 
@@ -207,12 +207,12 @@ export class Reader {
     const field = tag >>> 3
     if (field === 0) this.fail('field number 0')
     const wireType = tag & 7
-    if (known.has(field)) this.fail(`wire type ${wireType} where the field has another`)
+    if (known.has(field)) this.fail(`wire type ${wireType} does not match the field`)
     if (wireType === 0) this.#varint()
     else if (wireType === 1) this.#advance(8)
     else if (wireType === 2) this.#advance(this.#length())
     else if (wireType === 5) this.#advance(4)
-    else this.fail(wireType === 3 || wireType === 4 ? 'a group' : `wire type ${wireType}`)
+    else this.fail(wireType === 3 || wireType === 4 ? 'groups are not supported' : `wire type ${wireType}`)
   }
 
   /** Throws MALFORMED. */
@@ -221,7 +221,7 @@ export class Reader {
   }
 
   #advance(count: number): void {
-    if (count > this.#end - this.#at) this.fail('cut off')
+    if (count > this.#end - this.#at) this.fail('truncated')
     this.#at += count
   }
 
@@ -233,9 +233,9 @@ export class Reader {
     if (first < 0x80 && at < this.#end) this.#at = at + 1
     else {
       length = this.#varint()
-      if (this.#high !== 0) this.fail('cut off')
+      if (this.#high !== 0) this.fail('truncated')
     }
-    if (length > this.#end - this.#at) this.fail('cut off')
+    if (length > this.#end - this.#at) this.fail('truncated')
     return length
   }
 
@@ -252,7 +252,7 @@ export class Reader {
     }
     let low = 0
     for (let shift = 0; shift < 28; shift += 7) {
-      if (at >= end) this.fail('cut off')
+      if (at >= end) this.fail('truncated')
       const byte = bytes[at++] as number
       low |= (byte & 0x7f) << shift
       if (byte < 0x80) {
@@ -270,7 +270,7 @@ export class Reader {
     let low = lowest
     let high = 0
     for (let count = 4; count < MAX_VARINT_BYTES; count++) {
-      if (at >= this.#end) this.fail('cut off')
+      if (at >= this.#end) this.fail('truncated')
       const byte = bytes[at++] as number
       const bits = byte & 0x7f
       if (count === 4) {

@@ -248,7 +248,7 @@ export class Writer {
 }
 
 function refuse(value: number | bigint, type: string): never {
-  throw new BalsaError('INVALID', `${value} is no ${type}`)
+  throw new BalsaError('INVALID', `${value} is not a valid ${type}`)
 }
 
 /** The writer that every `encode` uses. One is enough, because encoding is synchronous. */

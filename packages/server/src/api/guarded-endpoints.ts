@@ -42,7 +42,7 @@ export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }:
   return [...open.values()].map((endpoint) => {
     const { path } = endpoint.method
     const callers = callersOf(path)
-    invariant(callers !== null, 'every method says who may call it', { path })
+    invariant(callers !== null, 'every method has an access rule', { path })
     const of = (caller: Caller): Endpoint => {
       if (!doorkeeper.enabled || callers === 'everybody') return endpoint
       const principal = principalOf(caller, doorkeeper, guard, path === OUTLIVES_TOKENS)

@@ -32,6 +32,6 @@ export function clusterIdOf(token: string, members: readonly FoundingMember[]): 
 export function parseId(text: string): number {
   const id = /^[0-9a-f]{1,16}$/.test(text) ? Number(fromPublicId(BigInt(`0x${text}`))) : 0
   if (!Number.isSafeInteger(id) || id === 0)
-    throw new BalsaError('INVALID', `${JSON.stringify(text)} is not an id: hexadecimal digits, as status shows them`)
+    throw new BalsaError('INVALID', `${JSON.stringify(text)} is not an id: expected hexadecimal digits, as shown by balsactl status`)
   return id
 }

@@ -251,7 +251,7 @@ const isRead = ({ method }: IncomingMessage): boolean => method === 'GET' || met
 
 function pageOf(request: IncomingMessage, asked: string, query: string, source: HttpSource): Page {
   const path = pathOf(asked)
-  if (path === 'other' || path === 'etcd') return text(404, `not found: there are ${PAGES}`)
+  if (path === 'other' || path === 'etcd') return text(404, `not found; try ${PAGES}`)
   if (!isRead(request)) return text(405, 'only GET and HEAD')
   if (asked === '/') return rootOf(request)
   const wantsJson = query === 'format=json' || (request.headers.accept ?? '').includes('application/json')
@@ -281,6 +281,6 @@ function pageOf(request: IncomingMessage, asked: string, query: string, source: 
 
 /** Serves the console to browsers, and plain text to other clients. */
 function rootOf(request: IncomingMessage): Page {
-  const page = (request.headers.accept ?? '').includes('text/html') ? CONSOLE : text(200, `a member of a Balsa cluster; there are ${PAGES}`)
+  const page = (request.headers.accept ?? '').includes('text/html') ? CONSOLE : text(200, `a member of a Balsa cluster; see ${PAGES}`)
   return { ...page, headers: { ...page.headers, Vary: 'Accept' } }
 }

@@ -62,7 +62,7 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
       ids.map((id) => configuration.members.find((member) => member.id === id)?.name || formatId(id)).join(' ')
     logger.info(
       { index, voters: names(voters), outgoing: names(votersOutgoing), learners: names(learners), witnesses: names(witnesses) },
-      'configuration in force',
+      'current configuration',
     )
   })
   replica.on('truncated', ({ fromIndex, lastIndex }) => {
@@ -75,7 +75,7 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
   })
   replica.on('restored', ({ meta }) => {
     metrics.snapshotsInstalled.increment({})
-    logger.info({ index: meta.index, term: meta.term, bytes: meta.sizeBytes }, 'snapshot of the leader installed')
+    logger.info({ index: meta.index, term: meta.term, bytes: meta.sizeBytes }, 'installed a snapshot from the leader')
   })
   return peersUp
 }

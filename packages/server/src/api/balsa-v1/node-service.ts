@@ -79,7 +79,7 @@ export class NodeService {
 
   async #follow(events: AsyncIterator<ReplicaEvent>, commits: boolean, sink: Sink<EventInit>, alarms: AlarmChanges): Promise<void> {
     const { role, term, leaderId, members, appliedIndex } = this.#member.store.status()
-    sink.send({ event: { case: 'role', value: { role: ROLES[role], term, leaderId: idOf(leaderId), reason: 'as it is now' } } })
+    sink.send({ event: { case: 'role', value: { role: ROLES[role], term, leaderId: idOf(leaderId), reason: 'current state' } } })
     sink.send({ event: { case: 'membership', value: { index: appliedIndex, members: members.map(infoOf) } } })
     await alarms.begin()
     for (let next = await events.next(); next.done !== true; next = await events.next()) {

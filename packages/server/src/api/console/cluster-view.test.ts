@@ -79,7 +79,7 @@ describe('ClusterView', () => {
   it("reports why a member did not respond, and omits the leader's view if the leader refuses", async () => {
     const { watched } = view({ 'c:2': () => Promise.resolve(status(3)), 'c:4': () => Promise.resolve(status(4)) })
     const { members, alarms } = await watched.report()
-    expect(members.map(({ error }) => error)).toEqual([null, 'another member answers at c:2', 'no answer within 1 s', null])
+    expect(members.map(({ error }) => error)).toEqual([null, 'a different member responds at c:2', 'no response within 1 s', null])
     expect(members.map(({ toLeader }) => toLeader)).toEqual([null, null, null, null])
     expect(alarms).toEqual([{ kind: 'full', member: 'n2', byHand: false }])
   })

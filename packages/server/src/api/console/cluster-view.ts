@@ -114,7 +114,7 @@ export class ClusterView {
     try {
       const status = await this.#options.peers.status(asMemberId(id), this.#deadline())
       // If the member has moved, another may now listen at its old address.
-      if (status.memberId !== id) return { ...known, status: null, error: `another member answers at ${clientAddress}` }
+      if (status.memberId !== id) return { ...known, status: null, error: `a different member responds at ${clientAddress}` }
       return { ...known, status: ownWords(status), error: null }
     } catch (error) {
       return { ...known, status: null, error: reasonOf(error, clientAddress) }
@@ -155,8 +155,8 @@ function toLeaderOf(row: MemberDetail | undefined): MemberReport['toLeader'] {
 /** Describes why a member could not be queried. Rethrows anything that is not a BalsaError. */
 function reasonOf(error: unknown, address: string): string {
   if (!(error instanceof BalsaError)) throw error
-  if (error.code === 'DEADLINE' || error.code === 'OUTCOME_UNKNOWN') return `no answer within ${TIMEOUT_MS / 1000} s`
+  if (error.code === 'DEADLINE' || error.code === 'OUTCOME_UNKNOWN') return `no response within ${TIMEOUT_MS / 1000} s`
   if (error.message.endsWith('not connected')) return 'no connection to its peer port'
-  if (error.message.includes('ECONNREFUSED')) return 'connection refused, nothing listens there'
+  if (error.message.includes('ECONNREFUSED')) return 'connection refused'
   return error.message.replace(`${address}: `, '')
 }

@@ -18,7 +18,7 @@ export const CONSOLE_HTML = `<!doctype html>
 <link rel="icon" href="${ICON}">
 <style>${STYLE}</style>
 <body>
-<noscript>This console needs JavaScript. The same is there as text: /status, /metrics, and balsactl.</noscript>
+<noscript>This console needs JavaScript. For the same information as text, use /status, /metrics or balsactl.</noscript>
 <script type="module">${SCRIPT}</script>
 </body>
 </html>

@@ -24,8 +24,8 @@ export const ETCD_ERRORS = {
   noSpace: [RESOURCE_EXHAUSTED, 'etcdserver: mvcc: database space exceeded'],
   tooManyRequests: [RESOURCE_EXHAUSTED, 'etcdserver: too many requests'],
   /** This error and the next are Balsa's own: etcd does not limit these responses. */
-  tooManyLeaseKeys: [RESOURCE_EXHAUSTED, 'etcdserver: the lease has too many keys for one answer'],
-  tooManyLeases: [RESOURCE_EXHAUSTED, 'etcdserver: there are too many leases for one answer'],
+  tooManyLeaseKeys: [RESOURCE_EXHAUSTED, 'etcdserver: the lease has too many keys for one response'],
+  tooManyLeases: [RESOURCE_EXHAUSTED, 'etcdserver: there are too many leases for one response'],
   leaseNotFound: [NOT_FOUND, 'etcdserver: requested lease not found'],
   leaseExists: [FAILED_PRECONDITION, 'etcdserver: lease already exists'],
   memberNotFound: [NOT_FOUND, 'etcdserver: member not found'],

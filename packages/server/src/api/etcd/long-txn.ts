@@ -67,7 +67,7 @@ export async function encodeReadTxn(
 }
 
 async function encodeRange(outcome: OperationOutcome, revision: number, nextTurn: () => Promise<void>): Promise<EncodedAnswer> {
-  invariant(outcome.type === 'range', 'what writes nothing reads', { type: outcome.type })
+  invariant(outcome.type === 'range', 'a read-only operation returns a range', { type: outcome.type })
   const { entries, more, count } = outcome
   const parts = [encodeRangeResponse({ header: { revision } })]
   for (const piece of piecesOf(entries)) {

@@ -75,7 +75,7 @@ export class ReflectionService {
       }
       default:
     }
-    const errorMessage = asked === null ? 'nothing is asked' : `not found: ${String(asked?.case)}`
+    const errorMessage = asked === null ? 'the request is empty' : `not found: ${String(asked?.case)}`
     return answer({ case: 'errorResponse', value: { errorCode: GrpcCode.NOT_FOUND, errorMessage } })
   }
 }

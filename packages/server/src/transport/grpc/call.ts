@@ -188,8 +188,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
 
   onEnd(): void {
     if (this.#done) return
-    if (this.#reader?.isPartial === true)
-      return this.#giveUp(new GrpcError(GrpcCode.INTERNAL, 'grpc: the request ended inside of a message'))
+    if (this.#reader?.isPartial === true) return this.#giveUp(new GrpcError(GrpcCode.INTERNAL, 'grpc: the request ended inside a message'))
     this.#requestEnded = true
     if (this.#requests === null) {
       if (this.#request === null) return this.#giveUp(cardinality('no request message'))

@@ -53,7 +53,7 @@ export function responseFields(entries: readonly MetadataEntry[]): FlatFields {
     const binary = name.endsWith('-bin')
     if (!NAME.test(name) || RESERVED.test(name)) throw new TypeError(`metadata: bad name ${name}`)
     if (binary !== (typeof value !== 'string'))
-      throw new TypeError(`metadata ${name}: bytes belong to names that end in -bin, text to others`)
+      throw new TypeError(`metadata ${name}: a name ending in -bin needs bytes, any other name a string`)
     const text = typeof value === 'string' ? value : Buffer.from(value).toString('base64').replace(/=+$/, '')
     if (!TEXT.test(text)) throw new TypeError(`metadata ${name}: not printable ASCII`)
     fields.push(name, text.trim())

@@ -184,7 +184,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     if (nowMs - begunMs >= limits.frameTimeoutMs)
       return this.#fail(Http2Code.ENHANCE_YOUR_CALM, 'a frame or header block was not finished in time')
     const alive = this.#keepAlive.check(nowMs)
-    if (alive === 'end') return this.#fail(Http2Code.NO_ERROR, 'no answer to a ping')
+    if (alive === 'end') return this.#fail(Http2Code.NO_ERROR, 'ping timeout')
     if (alive === 'ping') this.#ping(PING_ALIVE)
     for (const stream of this.#streams.values()) {
       stream.consumer?.onTick(nowMs)
@@ -272,7 +272,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
 
   onFrame(type: number, flags: number, id: number, bytes: Buffer, start: number, end: number): boolean {
     if (!this.#gotSettings && type !== FrameType.SETTINGS) throw protocolError('the first frame is not SETTINGS')
-    if (this.#block !== null && type !== FrameType.CONTINUATION) throw protocolError('a frame inside of a header block')
+    if (this.#block !== null && type !== FrameType.CONTINUATION) throw protocolError('a frame inside a header block')
     switch (type) {
       case FrameType.DATA:
         this.#onData(flags, id, bytes, start, end)
@@ -290,7 +290,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
         this.#onSettings(flags, id, bytes, start, end)
         break
       case FrameType.PUSH_PROMISE:
-        throw protocolError('PUSH_PROMISE of a client')
+        throw protocolError('PUSH_PROMISE from a client')
       case FrameType.PING:
         this.#onPing(flags, id, bytes, start, end)
         break
@@ -322,7 +322,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
   /** Charges the rate limit for a frame that advances no request. */
   #control(cost = 1): void {
     if (!this.#controls.take(this.#nowMs, cost)) throw calm('too many control frames')
-    if (this.#sender.out.length > this.limits.maxStuckBytes) throw calm('answers are not read')
+    if (this.#sender.out.length > this.limits.maxStuckBytes) throw calm('the client does not read its responses')
   }
 
   /** RFC 9113 6.1. */
@@ -364,7 +364,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
   /** The connection window is replenished at once, so it limits only the rate. The streams' consumers limit the memory. */
   #takeWindow(length: number): void {
     this.#receiveWindow -= length
-    if (this.#receiveWindow < 0) throw flowControlError('more DATA than the window of the connection')
+    if (this.#receiveWindow < 0) throw flowControlError('DATA exceeds the connection window')
     this.#unreturned += length
     if (this.#unreturned * 2 < this.limits.connectionWindowBytes) return
     writeWindowUpdate(this.#sender.out, 0, this.#unreturned)
@@ -521,7 +521,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#control()
     if (id === 0) {
       if (increment === 0) throw protocolError('WINDOW_UPDATE of 0')
-      if (!this.#sender.widenConnection(increment)) throw flowControlError('window of the connection too large')
+      if (!this.#sender.widenConnection(increment)) throw flowControlError('connection window too large')
       return
     }
     const stream = this.#streams.get(id)

@@ -70,7 +70,7 @@ class Scan {
 
   #pseudoField(name: string, value: string): void {
     if (!REQUEST_PSEUDO.has(name)) this.malformed = 'unknown pseudo field'
-    else if (this.#regular) this.malformed = 'pseudo field behind others'
+    else if (this.#regular) this.malformed = 'pseudo field after a regular field'
     else if (this.pseudo.has(name)) this.malformed = 'pseudo field twice'
     this.pseudo.set(name, value)
   }

@@ -41,7 +41,7 @@ export const defaultPeerSettings = (): PeerSettings => ({
  * length is not a multiple of six, and PROTOCOL_ERROR or FLOW_CONTROL_ERROR for a value that RFC 9113 6.5.2 forbids.
  */
 export function parseSettings(bytes: Uint8Array, start: number, end: number, before: PeerSettings): PeerSettings {
-  if ((end - start) % 6 !== 0) throw frameSizeError('length of SETTINGS')
+  if ((end - start) % 6 !== 0) throw frameSizeError('SETTINGS length is not a multiple of 6')
   const after = { ...before }
   for (let at = start; at < end; at += 6) {
     const value = readUint32(bytes, at + 2)

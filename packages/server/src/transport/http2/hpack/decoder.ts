@@ -95,7 +95,7 @@ export class HpackDecoder<T> {
     while (this.#at < end) {
       const first = bytes[this.#at] as number
       if ((first & 0xe0) === 0x20) {
-        if (listBytes > 0) throw new HpackError('a table size update behind a field')
+        if (listBytes > 0) throw new HpackError('a table size update after a field')
         this.#resize(this.#integer(bytes, end, 5))
         continue
       }
@@ -120,7 +120,7 @@ export class HpackDecoder<T> {
   }
 
   #resize(maxSize: number): void {
-    if (maxSize > this.#maxTableBytes) throw new HpackError(`a table of ${maxSize} bytes; at most ${this.#maxTableBytes}`)
+    if (maxSize > this.#maxTableBytes) throw new HpackError(`table size ${maxSize} exceeds the limit of ${this.#maxTableBytes}`)
     this.table.resize(maxSize)
   }
 
@@ -147,7 +147,7 @@ export class HpackDecoder<T> {
     let value = (bytes[this.#at++] as number) & mask
     if (value < mask) return value
     for (let shift = 0; shift <= 21; shift += 7) {
-      if (this.#at >= end) throw new HpackError('the block ends inside of an integer')
+      if (this.#at >= end) throw new HpackError('the block ends inside an integer')
       const byte = bytes[this.#at++] as number
       value += (byte & 0x7f) << shift
       if ((byte & 0x80) === 0) return value

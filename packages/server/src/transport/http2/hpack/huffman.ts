@@ -103,7 +103,7 @@ export function huffmanDecode(bytes: Uint8Array, start: number, end: number, tar
     if ((step & WRONG) !== 0) break
     state = step >>> STATE_SHIFT
   }
-  if ((step & MAY_END) === 0 || (step & WRONG) !== 0) throw new HpackError('a Huffman string ends wrongly')
+  if ((step & MAY_END) === 0 || (step & WRONG) !== 0) throw new HpackError('invalid padding or EOS in a Huffman string')
   return length
 }
 
