@@ -31,7 +31,7 @@ export function toJson<Message extends object>(type: MessageType<Message>, messa
 }
 
 /** A chunk is emitted once it has this many characters. */
-const PIECE_CHARACTERS = 32 * 1024
+const CHUNK_CHARACTERS = 32 * 1024
 
 /** A nested message that is given in parts, like the top-level message of {@link toJsonPieces}. */
 export class MessageParts {
@@ -47,14 +47,14 @@ export class MessageParts {
  * order, and a list may continue in the next part.
  */
 export function* toJsonPieces<Message extends object>(type: MessageType<Message>, parts: Iterable<Message>): Generator<string, void, void> {
-  let piece = ''
+  let chunk = ''
   for (const text of textsOf(type, parts)) {
-    piece += text
-    if (piece.length < PIECE_CHARACTERS) continue
-    yield piece
-    piece = ''
+    chunk += text
+    if (chunk.length < CHUNK_CHARACTERS) continue
+    yield chunk
+    chunk = ''
   }
-  yield piece
+  yield chunk
 }
 
 function* textsOf(type: MessageType, parts: Iterable<object>): Generator<string, void, void> {

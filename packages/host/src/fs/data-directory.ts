@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { resolveDirectory, restrictAccess } from './directory-access.js'
 import { lockDirectory } from './directory-lock.js'
 import { fileThreads } from './file-threads.js'
-import { inTurn } from './system-lock.js'
+import { inSequence } from './system-lock.js'
 
 /** A data directory that this process has locked. */
 export interface DataDirectory {
@@ -34,7 +34,7 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
   try {
     if (!inspectOnly) for (const warning of await restrictAccess(directory)) onWarning(warning)
     const stopThreads = fileThreads()?.hold()
-    return { path: directory, close: stopThreads === undefined ? close : inTurn(close, stopThreads) }
+    return { path: directory, close: stopThreads === undefined ? close : inSequence(close, stopThreads) }
   } catch (error) {
     await close()
     throw error

@@ -18,7 +18,7 @@ import { codeOf } from '../runtime/code-of.js'
 import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
 import { Claims, listen, newClaimName, pidOf } from './lock-claim.js'
 import { fileError } from './node-file-system.js'
-import { inTurn, lockOnUnix, lockOnWindows, type Release, type SystemLock } from './system-lock.js'
+import { inSequence, lockOnUnix, lockOnWindows, type Release, type SystemLock } from './system-lock.js'
 
 const ATTEMPTS = 4
 const LONGEST_PAUSE_MS = 40
@@ -43,7 +43,7 @@ export async function lockDirectory(directory: string, pause: (ms: number) => Pr
 /** Runs `next` with `release`'s resource held. Returns a function that frees both, in reverse order. */
 async function holding(release: Release, next: () => Promise<Release>): Promise<Release> {
   try {
-    return inTurn(await next(), release)
+    return inSequence(await next(), release)
   } catch (error) {
     await release()
     throw error

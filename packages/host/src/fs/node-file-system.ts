@@ -5,7 +5,7 @@ import { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock } f
 import { codeOf } from '../runtime/code-of.js'
 import { denialError, isDenial, isRestricted } from '../runtime/permissions.js'
 import { type FileCalls, handleCalls, isDirectory, isFile, POOL_CALLS } from './file-calls.js'
-import { SyncPlace } from './sync-place.js'
+import { FsyncPolicy } from './fsync-policy.js'
 
 const FILE_MODE = 0o600
 const DIRECTORY_MODE = 0o700
@@ -64,7 +64,7 @@ async function attempt<Result>(operation: string, path: string, work: () => Prom
 interface Shared {
   readonly calls: FileCalls
   readonly retries: Retries
-  readonly syncPlace: SyncPlace
+  readonly fsyncPolicy: FsyncPolicy
 }
 
 class NodeFileHandle implements FileHandle {
@@ -72,16 +72,16 @@ class NodeFileHandle implements FileHandle {
   readonly #descriptor: number
   readonly #calls: FileCalls
   readonly #retries: Retries
-  readonly #syncPlace: SyncPlace
+  readonly #fsyncPolicy: FsyncPolicy
   #unsyncedBytes = 0
   #closed = false
 
-  constructor(path: string, descriptor: number, { calls, retries, syncPlace }: Shared) {
+  constructor(path: string, descriptor: number, { calls, retries, fsyncPolicy }: Shared) {
     this.path = path
     this.#descriptor = descriptor
     this.#calls = calls
     this.#retries = retries
-    this.#syncPlace = syncPlace
+    this.#fsyncPolicy = fsyncPolicy
   }
 
   /** Returns the descriptor, or throws if it is closed, because its number may have been reused. */
@@ -137,9 +137,9 @@ class NodeFileHandle implements FileHandle {
     const bytes = this.#unsyncedBytes
     this.#unsyncedBytes = 0
     const startMs = performance.now()
-    if (!this.#syncPlace.isHere(bytes)) {
+    if (!this.#fsyncPolicy.shouldBlock(bytes)) {
       return attempt('datasync', this.path, () => this.#calls.fdatasync(descriptor)).then(() =>
-        this.#syncPlace.took(bytes, performance.now() - startMs),
+        this.#fsyncPolicy.took(bytes, performance.now() - startMs),
       )
     }
     try {
@@ -147,7 +147,7 @@ class NodeFileHandle implements FileHandle {
     } catch (cause) {
       throw fileError('datasync', this.path, cause)
     }
-    this.#syncPlace.took(bytes, performance.now() - startMs)
+    this.#fsyncPolicy.took(bytes, performance.now() - startMs)
     return null
   }
 
@@ -220,7 +220,7 @@ export class NodeFileSystem implements FileSystem {
     const { calls = isRestricted() ? handleCalls() : POOL_CALLS, clock = SYSTEM_CLOCK } = systems.get(options) ?? {}
     const mayWait = (calls.allowsBlockingSync ? options.mayWait : undefined) ?? (() => false)
     this.#calls = calls
-    this.#shared = { calls, retries: new Retries(clock), syncPlace: new SyncPlace(mayWait) }
+    this.#shared = { calls, retries: new Retries(clock), fsyncPolicy: new FsyncPolicy(mayWait) }
   }
 
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {

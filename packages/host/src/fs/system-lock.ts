@@ -18,7 +18,7 @@ import { codeOf } from '../runtime/code-of.js'
 export type Release = () => Promise<void>
 
 /** Runs `second` after `first`, even if that fails. */
-export const inTurn =
+export const inSequence =
   (first: Release, second: Release): Release =>
   async () => {
     try {
@@ -64,7 +64,7 @@ export async function lockOnUnix(directory: string, claimPath: string): Promise<
   const { O_RDONLY, O_NONBLOCK } = fs.constants
   const lock = HAS_O_EXLOCK.has(process.platform) ? await lockByOpening(directory, O_RDONLY | O_NONBLOCK | O_EXLOCK, 'EAGAIN') : UNAVAILABLE
   const helper = lock.state === 'busy' ? null : await startHelper(claimPath, null)
-  return helper === null ? lock : { ...lock, removesClaim: true, release: inTurn(helper.stop, lock.release) }
+  return helper === null ? lock : { ...lock, removesClaim: true, release: inSequence(helper.stop, lock.release) }
 }
 
 /** Tries once, without waiting. Windows deletes the file when it is closed. */
@@ -90,7 +90,7 @@ async function lockByOpening(path: string, flags: number, busyCode: string): Pro
 async function lockByHelper(directory: string, claimPath: string): Promise<SystemLock> {
   const descriptor = await open(directory, 'r')
   const helper = await startHelper(claimPath, descriptor)
-  const release = inTurn(helper?.stop ?? nothing, () => close(descriptor))
+  const release = inSequence(helper?.stop ?? nothing, () => close(descriptor))
   // BusyBox also exits with 1 after other errors, but then prints a message.
   const state = helper?.output === '0' ? 'held' : helper?.output === '1' ? 'busy' : 'unavailable'
   return { state, removesClaim: helper !== null, release }

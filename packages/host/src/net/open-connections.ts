@@ -20,7 +20,7 @@ export class OpenConnections {
   readonly #limits: ConnectionLimits
   readonly #byAddress = new Map<string, number>()
   /** The connections without a completed handshake, oldest first, keyed by address and port. */
-  readonly #strangers = new Map<string, Open>()
+  readonly #unauthenticated = new Map<string, Open>()
   #count = 0
 
   constructor(limits: ConnectionLimits) {
@@ -28,44 +28,44 @@ export class OpenConnections {
   }
 
   /**
-   * Returns false if members hold all the slots, and the caller must then close the socket. `onDismissed` reports an evicted connection.
+   * Returns false if members hold all the slots, and the caller must then close the socket. `onEvicted` reports an evicted connection.
    */
-  admit(socket: Socket, onDismissed: (remote: string) => void): boolean {
+  admit(socket: Socket, onEvicted: (remote: string) => void): boolean {
     const address = socket.remoteAddress ?? 'unknown'
     const { maxConnections, maxConnectionsPerAddress } = this.#limits
-    if ((this.#byAddress.get(address) ?? 0) >= maxConnectionsPerAddress && !this.#dismiss(address, onDismissed)) return false
-    if (this.#count >= maxConnections && !this.#dismiss(null, onDismissed)) return false
+    if ((this.#byAddress.get(address) ?? 0) >= maxConnectionsPerAddress && !this.#evict(address, onEvicted)) return false
+    if (this.#count >= maxConnections && !this.#evict(null, onEvicted)) return false
     const remote = `${address}:${socket.remotePort}`
     const open: Open = { socket, address, isCounted: true }
-    this.#strangers.set(remote, open)
+    this.#unauthenticated.set(remote, open)
     this.#count += 1
     this.#byAddress.set(address, (this.#byAddress.get(address) ?? 0) + 1)
     socket.once('close', () => {
-      if (this.#strangers.get(remote) === open) this.#strangers.delete(remote)
-      this.#forget(open)
+      if (this.#unauthenticated.get(remote) === open) this.#unauthenticated.delete(remote)
+      this.#untrack(open)
     })
     return true
   }
 
   /** Marks the connection from `remote` (address and port) as a member's, which protects it from eviction. */
   isMember(remote: string): void {
-    this.#strangers.delete(remote)
+    this.#unauthenticated.delete(remote)
   }
 
   /** Evicts the oldest unauthenticated connection from this address, or from any address if it is null. */
-  #dismiss(address: string | null, onDismissed: (remote: string) => void): boolean {
-    for (const [remote, stranger] of this.#strangers) {
-      if (address !== null && stranger.address !== address) continue
-      this.#strangers.delete(remote)
-      this.#forget(stranger)
-      stranger.socket.destroy()
-      onDismissed(remote)
+  #evict(address: string | null, onEvicted: (remote: string) => void): boolean {
+    for (const [remote, candidate] of this.#unauthenticated) {
+      if (address !== null && candidate.address !== address) continue
+      this.#unauthenticated.delete(remote)
+      this.#untrack(candidate)
+      candidate.socket.destroy()
+      onEvicted(remote)
       return true
     }
     return false
   }
 
-  #forget(open: Open): void {
+  #untrack(open: Open): void {
     if (!open.isCounted) return
     open.isCounted = false
     const { address } = open

@@ -25,7 +25,7 @@ import type { PeerContext } from './peer-context.js'
 const MAX_HELLO_BYTES = 1024
 /** How long a refused peer has to read the refusal. */
 const LINGER_MS = 1000
-const TELL_EVERY_MS = 1000
+const PROGRESS_PONG_INTERVAL_MS = 1000
 const NOTHING = new Uint8Array(0)
 /** A pong is a few bytes, so a peer that leaves this much unread is not reading them at all. */
 const MAX_UNREAD_BYTES = 64 * 1024
@@ -54,9 +54,9 @@ export class PeerAcceptor {
   #version = 0
   #ended = false
   /** The hello has been read, and is waiting for the peer's incarnation to be recorded. */
-  #judging = false
+  #verifying = false
   /** When the last unsolicited pong was sent. */
-  #toldMs = -Infinity
+  #lastProgressPongMs = -Infinity
 
   constructor(context: PeerContext, socket: Socket, handlers: AcceptorHandlers) {
     this.#context = context
@@ -117,7 +117,7 @@ export class PeerAcceptor {
 
   #decode(): void {
     let pings = 0
-    while (!this.#ended && !this.#judging) {
+    while (!this.#ended && !this.#verifying) {
       const body = this.#decoder.next()
       if (body === null) break
       if (this.#peer === null) this.#receiveHello(body)
@@ -125,18 +125,18 @@ export class PeerAcceptor {
       else if (body[0] === PeerFrame.ping && body.length === 1) pings += 1
       else throw new BalsaError('MALFORMED', `malformed frame: type ${body[0]} after the handshake`)
     }
-    if (!this.#ended && (pings > 0 || this.#isLongInComing())) this.#sendPong()
+    if (!this.#ended && (pings > 0 || this.#isProgressPongDue())) this.#sendPong()
   }
 
   /**
    * Whether to send an unsolicited pong while a message is arriving. The peer's ping is queued behind that message, so on a slow link the
    * peer would time out and resend it forever.
    */
-  #isLongInComing(): boolean {
+  #isProgressPongDue(): boolean {
     if (this.#peer === null || this.#decoder.bufferedBytes === 0) return false
     const nowMs = this.#context.clock.now()
-    if (nowMs - this.#toldMs < TELL_EVERY_MS) return false
-    this.#toldMs = nowMs
+    if (nowMs - this.#lastProgressPongMs < PROGRESS_PONG_INTERVAL_MS) return false
+    this.#lastProgressPongMs = nowMs
     return true
   }
 
@@ -165,19 +165,19 @@ export class PeerAcceptor {
     if (refusal?.code === 'CLUSTER_MISMATCH') this.#context.onForeignHello?.(hello)
     if (refusal !== null) return this.#refuse(refusal, hello.memberId)
     const known = this.#context.memory.meet(hello.memberId, hello.incarnation)
-    if (typeof known === 'number') return this.#judge(hello, known)
+    if (typeof known === 'number') return this.#verifyIncarnation(hello, known)
     // A new peer's incarnation must be durable before anything relies on it, so stop reading until then.
-    this.#judging = true
+    this.#verifying = true
     this.#socket.pause()
     const resume = (next: () => void): void => {
-      this.#judging = false
+      this.#verifying = false
       if (this.#ended) return
       next()
       this.#socket.resume()
       this.#receive(NOTHING)
     }
     known.then(
-      (incarnation) => resume(() => this.#judge(hello, incarnation)),
+      (incarnation) => resume(() => this.#verifyIncarnation(hello, incarnation)),
       (error: unknown) => {
         const reason = messageOf(error)
         resume(() =>
@@ -187,7 +187,7 @@ export class PeerAcceptor {
     )
   }
 
-  #judge(hello: PeerHello, known: number): void {
+  #verifyIncarnation(hello: PeerHello, known: number): void {
     if (known !== hello.incarnation) {
       const text = (incarnation: number): string => `data directory ${formatId(incarnation)}`
       const ours = `met member ${formatId(hello.memberId)} with ${text(known)}`

@@ -45,7 +45,7 @@ type LinkState = 'idle' | 'connecting' | 'open' | 'waiting' | 'closed'
 type Retry = 'soon' | 'late'
 
 /** After this many consecutive malformed responses, the listener is probably not a member, so the long backoff applies. */
-const MALFORMED_BEFORE_LATE = 3
+const MALFORMED_BEFORE_SLOW_RETRY = 3
 
 /** Shared by all links, because a batch is encoded synchronously. */
 const writer = new ByteWriter()
@@ -83,7 +83,7 @@ export class PeerLink {
   #malformed = 0
   #openedAtMs = 0
   #pingedAtMs = Number.NEGATIVE_INFINITY
-  #pingUnderWay = false
+  #pingInFlight = false
   #flushScheduled = false
 
   constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, onUp: (up: boolean) => void) {
@@ -241,7 +241,7 @@ export class PeerLink {
     } catch (error) {
       if (!(error instanceof BalsaError)) throw error
       this.#malformed += 1
-      const late = error.code === 'VERSION_MISMATCH' || this.#malformed >= MALFORMED_BEFORE_LATE
+      const late = error.code === 'VERSION_MISMATCH' || this.#malformed >= MALFORMED_BEFORE_SLOW_RETRY
       this.#context.report({ type: 'malformed', direction: 'outgoing', peer: this.#peer, remote: this.#address, error })
       this.#fail(error.message, late ? 'late' : 'soon')
     }
@@ -256,18 +256,18 @@ export class PeerLink {
     const { incarnation, protocol } = frame.welcome
     this.#version = protocol
     const known = this.#context.memory.meet(this.#peer, incarnation)
-    if (typeof known === 'number') return this.#judge(incarnation, known)
+    if (typeof known === 'number') return this.#verifyIncarnation(incarnation, known)
     const attempt = this.#attempt
     const settled = (next: () => void): void => {
       if (attempt === this.#attempt && this.#state === 'connecting') next()
     }
     known.then(
-      (first) => settled(() => this.#judge(incarnation, first)),
+      (first) => settled(() => this.#verifyIncarnation(incarnation, first)),
       (error: unknown) => settled(() => this.#fail(messageOf(error), 'soon')),
     )
   }
 
-  #judge(incarnation: number, known: number): void {
+  #verifyIncarnation(incarnation: number, known: number): void {
     if (incarnation === known) return this.#open()
     const text = `member ${formatId(this.#peer)} at ${this.#address} has data directory ${formatId(incarnation)}, but was first seen with ${formatId(known)}`
     const hint = 'Its disk was replaced: replace the member too, with balsactl member replace.'
@@ -302,8 +302,8 @@ export class PeerLink {
     this.#context.report({ type: 'refused', by, direction: 'outgoing', peer: this.#peer, remote: this.#address, error })
     // UNAVAILABLE and OVERLOADED may be temporary. A member with a replaced disk stops when it is refused, but may be restarted. Any other
     // refusal needs an operator.
-    const passing = error.code === 'UNAVAILABLE' || error.code === 'OVERLOADED' || error.code === 'DISK_REPLACED'
-    this.#fail(error.message, passing ? 'soon' : 'late')
+    const isTransient = error.code === 'UNAVAILABLE' || error.code === 'OVERLOADED' || error.code === 'DISK_REPLACED'
+    this.#fail(error.message, isTransient ? 'soon' : 'late')
   }
 
   #open(): void {
@@ -352,7 +352,7 @@ export class PeerLink {
     this.#watch?.cancel()
     this.#timer = null
     this.#watch = null
-    this.#pingUnderWay = false
+    this.#pingInFlight = false
     this.#pingedAtMs = Number.NEGATIVE_INFINITY
     this.#decoder = null
     const socket = this.#socket
@@ -376,13 +376,13 @@ export class PeerLink {
     if (this.#queue.length === 0 || socket === null || this.#state !== 'open') return
     // Under backpressure, messages stay in the queue, where its limit applies.
     while (this.#queue.length > 0 && !socket.writableNeedDrain && !socket.destroyed) this.#writeBatch(socket)
-    if (socket.writableNeedDrain && this.#watch === null) this.#watchForLife()
+    if (socket.writableNeedDrain && this.#watch === null) this.#startLivenessTimer()
   }
 
   #writeBatch(socket: Socket): void {
     const { crc32, statistics } = this.#context
     writer.reset()
-    const pieces: Uint8Array[] = []
+    const chunks: Uint8Array[] = []
     let bytes = 0
     while (bytes < MAX_BATCH_BYTES) {
       const message = this.#queue.shift()
@@ -392,29 +392,29 @@ export class PeerLink {
       if (message.length <= COPY_LIMIT_BYTES) {
         writeFrame(writer, PeerFrame.message, message, crc32)
       } else {
-        if (writer.length > 0) pieces.push(takeFrames())
-        pieces.push(frameHead(PeerFrame.message, message, crc32), message)
+        if (writer.length > 0) chunks.push(takeFrames())
+        chunks.push(frameHead(PeerFrame.message, message, crc32), message)
       }
     }
     if (this.#pingIsDue()) writeFrame(writer, PeerFrame.ping, NOTHING, crc32)
-    if (writer.length > 0) pieces.push(takeFrames())
+    if (writer.length > 0) chunks.push(takeFrames())
     statistics.sentBytes += bytes
     statistics.writes += 1
-    if (pieces.length > 1) socket.cork()
-    for (const piece of pieces) {
+    if (chunks.length > 1) socket.cork()
+    for (const chunk of chunks) {
       // A Buffer may be part of Node's pool, and must not be reused.
-      if (this.#lane === 'snapshot' && !Buffer.isBuffer(piece)) socket.write(piece, (error) => error ?? reuseMessage(piece))
-      else socket.write(piece)
+      if (this.#lane === 'snapshot' && !Buffer.isBuffer(chunk)) socket.write(chunk, (error) => error ?? reuseMessage(chunk))
+      else socket.write(chunk)
     }
-    if (pieces.length > 1) socket.uncork()
+    if (chunks.length > 1) socket.uncork()
   }
 
   #pingIsDue(): boolean {
     const nowMs = this.#context.clock.now()
-    if (this.#pingUnderWay || nowMs - this.#pingedAtMs < PING_INTERVAL_MS) return false
-    this.#pingUnderWay = true
+    if (this.#pingInFlight || nowMs - this.#pingedAtMs < PING_INTERVAL_MS) return false
+    this.#pingInFlight = true
     this.#pingedAtMs = nowMs
-    this.#watchForLife()
+    this.#startLivenessTimer()
     return true
   }
 
@@ -422,22 +422,22 @@ export class PeerLink {
     if (body.length !== 1 || body[0] !== PeerFrame.pong)
       throw new BalsaError('MALFORMED', `malformed frame: type ${body[0]} from the accepting side`)
     const { clock, onRoundTrip } = this.#context
-    if (this.#pingUnderWay && this.#lane === 'control') onRoundTrip?.(this.#peer, clock.now() - this.#pingedAtMs)
-    this.#pingUnderWay = false
-    this.#watchForLife()
+    if (this.#pingInFlight && this.#lane === 'control') onRoundTrip?.(this.#peer, clock.now() - this.#pingedAtMs)
+    this.#pingInFlight = false
+    this.#startLivenessTimer()
   }
 
   #onDrain(): void {
-    this.#watchForLife()
+    this.#startLivenessTimer()
     this.flush()
   }
 
   /** Restarts the liveness timeout after any progress. It runs only while a pong or a drain is awaited. */
-  #watchForLife(): void {
+  #startLivenessTimer(): void {
     const { clock, limits } = this.#context
     this.#watch?.cancel()
     this.#watch = null
-    if (!this.#pingUnderWay && this.#socket?.writableNeedDrain !== true) return
+    if (!this.#pingInFlight && this.#socket?.writableNeedDrain !== true) return
     const watch = clock.setTimer(limits.livenessTimeoutMs, () => {
       // Poll the socket first: if this process was the one that stalled, the response is already waiting to be read.
       clock.defer(() => this.#watch === watch && this.#fail(`no response for ${limits.livenessTimeoutMs} ms`, 'soon'))

@@ -61,8 +61,8 @@ export function pskPeerSockets(secret: string | Uint8Array, previous: string | U
       const offer = offers.get(peer) ?? usual
       const switchOffer = (): void => void offers.set(peer, offer === usual ? named : usual)
       // A server may ignore the key and present a certificate. No authority is trusted, and `usedKey` does not depend on that.
-      const trustNobody = { ca: [], rejectUnauthorized: true }
-      const socket = connect({ host, port, path, ...TLS_OPTIONS, ...trustNobody, pskCallback: () => offer }, () => {
+      const rejectCertificates = { ca: [], rejectUnauthorized: true }
+      const socket = connect({ host, port, path, ...TLS_OPTIONS, ...rejectCertificates, pskCallback: () => offer }, () => {
         socket.off('error', switchOffer)
         if (usedKey(socket)) onReady()
         else socket.destroy(new Error('the peer did not authenticate with the shared secret'))

@@ -123,7 +123,7 @@ export class TcpTransport implements Transport {
     this.#context = {
       identity,
       incarnation: options.incarnation ?? 1 + Math.floor(random.next() * LARGEST_INCARNATION),
-      memory: options.memory ?? new ShortMemory(),
+      memory: options.memory ?? new VolatilePeerMemory(),
       versions: PEER_PROTOCOL,
       peerAddress: options.peerAddress ?? (() => ''),
       clientAddress: options.clientAddress ?? (() => ''),
@@ -428,7 +428,7 @@ function hostOf(address: string): string {
 }
 
 /** An in-memory PeerMemory, for a member without a data directory. */
-class ShortMemory implements PeerMemory {
+class VolatilePeerMemory implements PeerMemory {
   readonly #known = new Map<MemberId, number>()
 
   meet(id: MemberId, incarnation: number): number {

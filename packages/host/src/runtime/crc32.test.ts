@@ -2,7 +2,7 @@ import { crc32 as zlibCrc32 } from 'node:zlib'
 import { crc32 as plainCrc32 } from '@balsa/raft'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { crc32, quickestCrc32 } from './crc32.js'
+import { crc32, fastestCrc32 } from './crc32.js'
 
 describe('crc32', () => {
   const bytes = Uint8Array.from({ length: 20_000 }, (_, at) => Math.imul(at, at + 77) >> 5)
@@ -18,11 +18,11 @@ describe('crc32', () => {
   })
 
   it('uses the native library if it is installed', () => {
-    expect(quickestCrc32()).not.toBe(zlibCrc32)
+    expect(fastestCrc32()).not.toBe(zlibCrc32)
   })
 
   it('falls back to zlib if the native library cannot be loaded', () => {
-    const without = quickestCrc32(() => {
+    const without = fastestCrc32(() => {
       throw new Error('no binary for this machine')
     })
     expect(without(bytes, 7)).toBe(plainCrc32(bytes, 7))

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers'
  * The budget for deferred work per event-loop iteration. A single task may exceed it. It is about the time of one batch of commands, and a
  * minor garbage collection can add 3 to 6 ms under load.
  */
-const TURN_MS = 2
+const TIME_SLICE_MS = 2
 
 /**
  * Runs deferred tasks in order, for at most a few milliseconds per event-loop iteration, so that sockets, files and timers are served
@@ -36,7 +36,7 @@ export class DeferredWork {
       this.#startMs = this.#now()
     }
     this.#left -= 1
-    if (isFirst || this.#now() - this.#startMs < TURN_MS) this.#waiting.shift()?.()
+    if (isFirst || this.#now() - this.#startMs < TIME_SLICE_MS) this.#waiting.shift()?.()
     else this.#schedule(this.#run)
   }
 }

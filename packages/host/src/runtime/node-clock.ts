@@ -48,11 +48,11 @@ export class NodeClock implements Clock {
     this.#awakeUntilMs = performance.now() + forMs
     if (this.#isAwake) return
     this.#isAwake = true
-    setImmediate(this.#look)
+    setImmediate(this.#poll)
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     this.#isAwake = performance.now() < this.#awakeUntilMs
-    if (this.#isAwake) setImmediate(this.#look)
+    if (this.#isAwake) setImmediate(this.#poll)
   }
 }

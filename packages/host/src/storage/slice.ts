@@ -9,7 +9,7 @@ const SHORTEST_MS = 2
 const LONGEST_MS = 4
 
 /** Resolves in a later event-loop iteration. */
-const breathe = (): Promise<void> => new Promise((resolve) => defer(resolve))
+const yieldToEventLoop = (): Promise<void> => new Promise((resolve) => defer(resolve))
 
 /** Divides long work into time slices, so that it does not block the event loop. */
 export class Slice {
@@ -22,7 +22,7 @@ export class Slice {
 
   async next(): Promise<void> {
     const endMs = performance.now()
-    await breathe()
+    await yieldToEventLoop()
     this.#startMs = performance.now()
     this.#lengthMs = Math.min(LONGEST_MS, Math.max(SHORTEST_MS, SHARE * (this.#startMs - endMs)))
   }

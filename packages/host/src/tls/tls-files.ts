@@ -64,7 +64,7 @@ interface Part {
 }
 
 /** How often the files are polled. Certificates are renewed days before they expire. */
-const LOOK_EVERY_MS = 10_000
+const POLL_INTERVAL_MS = 10_000
 
 /** A listener's certificate, key and CAs. They are reloaded when their files change, so that a renewal needs no restart. */
 export class TlsFiles implements TlsSource {
@@ -73,7 +73,7 @@ export class TlsFiles implements TlsSource {
   readonly #parts: readonly Part[]
   readonly #listeners: (() => void)[] = []
   #timer: Timer | null = null
-  #looking: Promise<boolean> | null = null
+  #polling: Promise<boolean> | null = null
   #closed = false
 
   private constructor(parts: readonly Part[], current: TlsSource['current']) {
@@ -97,16 +97,16 @@ export class TlsFiles implements TlsSource {
   }
 
   /**
-   * Starts polling the files. Calls `tell` with null after a reload, or with the error for an unusable file, whose previous contents stay
-   * in use. Calls `same` if nothing has changed.
+   * Starts polling the files. Calls `onReload` with null after a reload, or with the error for an unusable file, whose previous contents
+   * stay in use. Calls `same` if nothing has changed.
    */
-  watch(clock: Clock, tell: (failure: BalsaError | null) => void, same: () => void = () => undefined): void {
-    this.#timer = clock.setTimer(LOOK_EVERY_MS, () => {
+  watch(clock: Clock, onReload: (failure: BalsaError | null) => void, same: () => void = () => undefined): void {
+    this.#timer = clock.setTimer(POLL_INTERVAL_MS, () => {
       void this.refresh().then(
-        (changed) => (changed ? tell(null) : same()),
-        (error: unknown) => tell(error instanceof BalsaError ? error : new BalsaError('CONFIG', String(error))),
+        (changed) => (changed ? onReload(null) : same()),
+        (error: unknown) => onReload(error instanceof BalsaError ? error : new BalsaError('CONFIG', String(error))),
       )
-      if (!this.#closed) this.watch(clock, tell, same)
+      if (!this.#closed) this.watch(clock, onReload, same)
     })
   }
 
@@ -120,11 +120,11 @@ export class TlsFiles implements TlsSource {
    * check.
    */
   refresh(): Promise<boolean> {
-    this.#looking ??= this.#look().finally(() => (this.#looking = null))
-    return this.#looking
+    this.#polling ??= this.#poll().finally(() => (this.#polling = null))
+    return this.#polling
   }
 
-  async #look(): Promise<boolean> {
+  async #poll(): Promise<boolean> {
     const changes: Partial<TlsSource['current']> = {}
     const failures: unknown[] = []
     for (const part of this.#parts) {

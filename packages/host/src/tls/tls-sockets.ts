@@ -106,7 +106,7 @@ function certificateGate(
     const { revokedSerials = new Set<string>() } = source.current
     for (const [socket, certificates] of open) if (revocationAmong(certificates, revokedSerials) !== null) socket.destroy()
   })
-  const judge: Gate = (socket) => {
+  const verify: Gate = (socket) => {
     const { revokedSerials, ca } = source.current
     if (revokedSerials === undefined && policy()?.allowedNames === undefined && policy()?.allowedHosts === undefined) return null
     const chain = reportedChain(socket)
@@ -122,7 +122,7 @@ function certificateGate(
   }
   return (socket) => {
     try {
-      return judge(socket)
+      return verify(socket)
     } catch (error) {
       return `a certificate cannot be read: ${messageOf(error)}`
     }
@@ -167,7 +167,7 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
     const trust = given.ca === undefined ? {} : { ca: anchors.intermediatesPem + given.ca.toString() }
     return { ...given, ...trust, ...protocolOptions(source.policy), secureOptions }
   }
-  const judgedHere = new WeakSet<TLSSocket>()
+  const verifiedHere = new WeakSet<TLSSocket>()
   const gate = certificateGate('client', source)
   const server: TlsServer = createServer(
     {
@@ -180,7 +180,7 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
       ...SOCKET_OPTIONS,
     },
     (socket) => {
-      const rejection = (judgedHere.has(socket) ? distrustOf(socket, anchors) : null) ?? (demandCertificate ? gate(socket) : null)
+      const rejection = (verifiedHere.has(socket) ? distrustOf(socket, anchors) : null) ?? (demandCertificate ? gate(socket) : null)
       if (source.policy?.noCertificateLogin === true) withoutLogin.add(socket)
       if (rejection === null) return onConnection(socket)
       server.emit('tlsClientError', new Error(rejection), socket)
@@ -193,7 +193,7 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
   })
   // Node.js has no verification callback, and without `rejectUnauthorized` it would not send the alert "certificate required". `keylog`
   // is the only event that exposes a socket during its handshake. A runtime without it, or without the field, keeps OpenSSL's verdict.
-  if (demandCertificate) server.on('keylog', (_line, socket) => judgedHere.add(Object.assign(socket, { _rejectUnauthorized: false })))
+  if (demandCertificate) server.on('keylog', (_line, socket) => verifiedHere.add(Object.assign(socket, { _rejectUnauthorized: false })))
   return server
 }
 
@@ -201,15 +201,15 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
  * Reports failed TLS handshakes. `connection` is the underlying TCP socket. Connections that the client just closes, as port probes do, are
  * not reported. Does nothing on a server without TLS.
  */
-export function onHandshakeFailure(server: Server, tell: (reason: string, socket: Socket, connection: Socket) => void): void {
+export function onHandshakeFailure(server: Server, listener: (reason: string, socket: Socket, connection: Socket) => void): void {
   // Read the address now: Node.js caches it, so it is still available after a refused socket has closed.
   server.prependListener('connection', (socket: Socket) => void socket.remoteAddress)
   server.on('tlsClientError', (error: NodeJS.ErrnoException, socket: TLSSocket & { readonly _parent?: Socket }) => {
     const connection = socket._parent ?? socket
     // Despite its type, this is a string. Node.js reports a rejected certificate in no other way.
     const refused = socket.authorizationError as unknown as string | null | undefined
-    if (refused) tell(refused, socket, connection)
-    else if (error.code !== 'ECONNRESET') tell(socketFailure(error), socket, connection)
+    if (refused) listener(refused, socket, connection)
+    else if (error.code !== 'ECONNRESET') listener(socketFailure(error), socket, connection)
   })
 }
 

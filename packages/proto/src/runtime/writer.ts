@@ -7,7 +7,7 @@
  */
 import { BalsaError } from '@balsa/raft'
 
-const PIECE_BYTES = 32 * 1024
+const CHUNK_BYTES = 32 * 1024
 const TWO_32 = 0x1_0000_0000
 const SHORT_TEXT = 32
 /** Up to this size, a loop is faster than a call to `set`. */
@@ -21,16 +21,16 @@ const LOW = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1 ? 0 : 1
 const HIGH = 1 - LOW
 
 export class Writer {
-  #buffer: Uint8Array = new Uint8Array(PIECE_BYTES)
+  #buffer: Uint8Array = new Uint8Array(CHUNK_BYTES)
   #memory: ArrayBufferLike = this.#buffer.buffer
   /** The offset of the current message's first written byte. */
-  #at: number = PIECE_BYTES
-  #end: number = PIECE_BYTES
+  #at: number = CHUNK_BYTES
+  #end: number = CHUNK_BYTES
 
   /** Starts a message, discarding any unfinished one. `expectedBytes` is a size hint, which saves a large message from repeated growth. */
   begin(expectedBytes = 0): void {
     if (expectedBytes > this.#at) {
-      this.#use(new Uint8Array(Math.max(expectedBytes, PIECE_BYTES)))
+      this.#use(new Uint8Array(Math.max(expectedBytes, CHUNK_BYTES)))
       this.#at = this.#buffer.length
     }
     this.#end = this.#at
@@ -44,9 +44,9 @@ export class Writer {
   /** Returns the message. Its bytes are never overwritten. */
   finish(): Uint8Array {
     const message = new Uint8Array(this.#memory, this.#at, this.#end - this.#at)
-    if (this.#buffer.length > PIECE_BYTES) {
-      this.#use(new Uint8Array(PIECE_BYTES))
-      this.#at = PIECE_BYTES
+    if (this.#buffer.length > CHUNK_BYTES) {
+      this.#use(new Uint8Array(CHUNK_BYTES))
+      this.#at = CHUNK_BYTES
     }
     this.#end = this.#at
     return message
@@ -101,7 +101,7 @@ export class Writer {
 
   bytes(tag: number, value: Uint8Array): void {
     const length = value.length
-    const at = this.#room(length)
+    const at = this.#reserve(length)
     const buffer = this.#buffer
     if (length > SHORT_BYTES) buffer.set(value, at)
     else for (let index = 0; index < length; index++) buffer[at + index] = value[index] as number
@@ -121,7 +121,7 @@ export class Writer {
   /** Writes an ASCII string. Returns false and writes nothing for any other. */
   #ascii(value: string): boolean {
     const length = value.length
-    const at = this.#room(length)
+    const at = this.#reserve(length)
     const buffer = this.#buffer
     for (let index = 0; index < length; index++) {
       const unit = value.charCodeAt(index)
@@ -182,17 +182,17 @@ export class Writer {
 
   #byte(value: number): void {
     // Reserve the space first, because that may replace the buffer.
-    const at = this.#room(1)
+    const at = this.#reserve(1)
     this.#buffer[at] = value
   }
 
   /** Writes a non-negative safe integer. */
   #varint(value: number): void {
     if (value < 0x80) {
-      const at = this.#room(1)
+      const at = this.#reserve(1)
       this.#buffer[at] = value
     } else if (value < 0x4000) {
-      const at = this.#room(2)
+      const at = this.#reserve(2)
       this.#buffer[at] = (value & 0x7f) | 0x80
       this.#buffer[at + 1] = value >>> 7
     } else if (value < TWO_32) this.#middle(value)
@@ -201,7 +201,7 @@ export class Writer {
 
   /** Writes a varint of 15 to 32 bits. */
   #middle(value: number): void {
-    let at = this.#room(value < 0x20_0000 ? 3 : value < 0x1000_0000 ? 4 : 5)
+    let at = this.#reserve(value < 0x20_0000 ? 3 : value < 0x1000_0000 ? 4 : 5)
     const buffer = this.#buffer
     let rest = value
     for (; rest > 0x7f; rest >>>= 7) buffer[at++] = (rest & 0x7f) | 0x80
@@ -213,7 +213,7 @@ export class Writer {
     let size = 5
     // The fifth byte holds three bits of the upper half.
     for (let rest = high >>> 3; rest > 0; rest >>>= 7) size += 1
-    let at = this.#room(size)
+    let at = this.#reserve(size)
     const buffer = this.#buffer
     let rest = low
     for (let count = 0; count < 4; count++, rest >>>= 7) buffer[at++] = (rest & 0x7f) | 0x80
@@ -224,7 +224,7 @@ export class Writer {
   }
 
   /** Reserves `count` bytes before the written content, and returns their offset. */
-  #room(count: number): number {
+  #reserve(count: number): number {
     if (count > this.#at) this.#grow(count)
     this.#at -= count
     return this.#at
@@ -238,7 +238,7 @@ export class Writer {
   #grow(count: number): void {
     const used = this.#end - this.#at
     const needed = used + count
-    const size = needed * 2 > PIECE_BYTES ? needed * 2 : PIECE_BYTES
+    const size = needed * 2 > CHUNK_BYTES ? needed * 2 : CHUNK_BYTES
     const larger = new Uint8Array(size)
     larger.set(this.#buffer.subarray(this.#at, this.#end), size - used)
     this.#use(larger)

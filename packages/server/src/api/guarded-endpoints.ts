@@ -17,7 +17,7 @@ export interface GuardedEndpointsOptions {
 type Table = ReadonlyMap<string, Endpoint>
 
 /** As in etcd, an unauthorized caller has each watch refused instead of the stream. Clients silently reopen a failed stream forever. */
-const REFUSES_BY_ITSELF = '/etcdserverpb.Watch/Watch'
+const AUTHORIZES_ITSELF = '/etcdserverpb.Watch/Watch'
 /**
  * This method accepts expired tokens. A client may do nothing else for months, and some log in again only for other calls, so they would
  * lose their leases on a reconnect. etcd requires no login for it.
@@ -43,31 +43,31 @@ export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }:
     const { path } = endpoint.method
     const callers = callersOf(path)
     invariant(callers !== null, 'every method has an access rule', { path })
-    const of = (caller: Caller): Endpoint => {
+    const authorize = (caller: Caller): Endpoint => {
       if (!doorkeeper.enabled || callers === 'everybody') return endpoint
       const principal = principalOf(caller, doorkeeper, guard, path === OUTLIVES_TOKENS)
       const refusal = refusalFor(callers, principal, guard)
       if (refusal !== null) throw statusOfError(refusalError(refusal))
       return tableOf(principal).get(path) ?? endpoint
     }
-    const ofStranger = (caller: Caller): Endpoint => {
+    const authorizeAfterCatchUp = (caller: Caller): Endpoint => {
       try {
-        return of(caller)
+        return authorize(caller)
       } catch (error) {
-        if (path === REFUSES_BY_ITSELF) return endpoint
+        if (path === AUTHORIZES_ITSELF) return endpoint
         throw error
       }
     }
     const handle = (request: never, caller: Caller): unknown => {
       if (caller.header('hasleader') === 'true' && !hasLeader()) throw etcdError('noLeader')
-      let his: Endpoint
+      let authorized: Endpoint
       try {
-        his = of(caller)
+        authorized = authorize(caller)
       } catch {
         // Catch up and retry, even without a token: authentication may just have been disabled.
-        return doorkeeper.catchUp().then(() => ofStranger(caller).handle(request, caller as never))
+        return doorkeeper.catchUp().then(() => authorizeAfterCatchUp(caller).handle(request, caller as never))
       }
-      return his.handle(request, caller as never)
+      return authorized.handle(request, caller as never)
     }
     return { ...endpoint, handle } as Endpoint
   })

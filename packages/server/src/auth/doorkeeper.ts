@@ -29,7 +29,7 @@ const MAX_KNOWN = 10_000
 /** Only `revisionAboveTokens` takes the auth revision this high. */
 const RAISED_REVISIONS_FROM = 1e12
 
-const unproved = (message: string): BalsaError =>
+const unauthenticated = (message: string): BalsaError =>
   new BalsaError('UNAUTHENTICATED', message, { hint: 'Log in again, with name and password.' })
 
 /** Authenticates callers. The state machine's guard authorizes them. */
@@ -42,13 +42,13 @@ export class Doorkeeper {
   readonly #nonce = randomBytes(16).toString('base64url')
   /** The token of connections from other members. It depends on the current secret, and is valid only on this member. */
   #memberPass: string
-  readonly #forget: () => void
+  readonly #unsubscribe: () => void
 
   constructor(options: DoorkeeperOptions) {
     this.#options = options
     this.#secret = options.guard.state.secret
     this.#memberPass = this.#passOfNow()
-    this.#forget = options.guard.onChange(() => {
+    this.#unsubscribe = options.guard.onChange(() => {
       const { secret } = options.guard.state
       if (!bytesEqual(secret, this.#secret)) this.#known.clear()
       this.#secret = secret
@@ -72,18 +72,18 @@ export class Doorkeeper {
     if (user === '') {
       const addresses = this.#options.ownAddresses?.() ?? []
       if (addresses.some((address) => isMemberProof(token, address, challenge, this.#key))) return this.#memberPass
-      throw unproved('authentication failed: invalid member credentials')
+      throw unauthenticated('authentication failed: invalid member credentials')
     }
     if (token !== '') {
-      if (this.principalOf(token) !== user) throw unproved('authentication failed: the token belongs to another user')
+      if (this.principalOf(token) !== user) throw unauthenticated('authentication failed: the token belongs to another user')
       return token
     }
     const hash = this.#options.guard.state.users.get(user)?.passwordHash ?? null
     if (!(await this.passwords.isRight({ user, password }, hash, from, signal)))
-      throw unproved('authentication failed: invalid user name or password')
+      throw unauthenticated('authentication failed: invalid user name or password')
     const known = this.#options.guard.state.users.get(user)
     // The user was deleted, or the password changed, during the check.
-    if (known === undefined || known.passwordHash !== hash) throw unproved('the password has just changed')
+    if (known === undefined || known.passwordHash !== hash) throw unauthenticated('the password has just changed')
     const claim = this.#claimFor(user, known)
     return this.#options.jwtTokens?.sign(claim) ?? makeToken(claim, this.#key)
   }
@@ -122,13 +122,14 @@ export class Doorkeeper {
     const now = this.#now()
     const known = this.#known.get(token)
     const claim = known ?? readToken(token, this.#key) ?? this.#options.jwtTokens?.read(token) ?? null
-    if (claim === null) throw unproved('authentication failed: the token is invalid')
+    if (claim === null) throw unauthenticated('authentication failed: the token is invalid')
     const { user, endsMs, isJwt = false } = claim
     const hasEnded = endsMs < now
     // A lifetime that the operator has chosen has no exceptions.
     if (hasEnded && !(mayHaveEnded && this.#options.tokenTtlMs === undefined))
-      throw unproved('authentication failed: the token has expired')
-    if (!isForCurrentPassword(claim, guard.state)) throw unproved('authentication failed: the user was deleted or has a new password')
+      throw unauthenticated('authentication failed: the token has expired')
+    if (!isForCurrentPassword(claim, guard.state))
+      throw unauthenticated('authentication failed: the user was deleted or has a new password')
     const renewedMs = isJwt ? endsMs : now + this.#ttlMs
     if (!hasEnded && (known === undefined || renewedMs - endsMs >= this.#ttlMs * RENEWAL_SHARE))
       this.#remember(token, { ...claim, endsMs: Math.max(endsMs, renewedMs) })
@@ -157,7 +158,7 @@ export class Doorkeeper {
   }
 
   close(): Promise<void> {
-    this.#forget()
+    this.#unsubscribe()
     return this.passwords.close()
   }
 

@@ -1,12 +1,12 @@
 /** A bounded queue that serves its owners round-robin, so that no owner can crowd out the others. */
 export class FairQueue<Work> {
-  readonly #most: number
+  readonly #capacity: number
   /** In serving order. */
   readonly #byOwner = new Map<string, Work[]>()
   #size = 0
 
-  constructor(most: number) {
-    this.#most = most
+  constructor(capacity: number) {
+    this.#capacity = capacity
   }
 
   /** Adds work. If the queue is full, evicts and returns the newest work of the owner with the most, which may be this work. */
@@ -15,7 +15,7 @@ export class FairQueue<Work> {
     if (own === undefined) this.#byOwner.set(owner, [work])
     else own.push(work)
     this.#size += 1
-    return this.#size > this.#most ? this.#giveWay(owner) : null
+    return this.#size > this.#capacity ? this.#evict(owner) : null
   }
 
   next(): Work | null {
@@ -49,10 +49,10 @@ export class FairQueue<Work> {
   }
 
   /** Evicts the newest work of the owner with the most. `last`, the owner that just added work, loses a tie. */
-  #giveWay(last: string): Work | null {
-    let most = this.#byOwner.get(last) ?? []
-    for (const work of this.#byOwner.values()) if (work.length > most.length) most = work
+  #evict(last: string): Work | null {
+    let longest = this.#byOwner.get(last) ?? []
+    for (const work of this.#byOwner.values()) if (work.length > longest.length) longest = work
     this.#size -= 1
-    return most.pop() ?? null
+    return longest.pop() ?? null
   }
 }

@@ -19,7 +19,7 @@ const SALT_BYTES = 16
 const KEY_BYTES = 32
 const HEAD_BYTES = 2
 /** The limit on queued hashes, including the running one. Above it, the client with the most queued logins is refused. */
-const MAX_AT_A_TIME = 64
+const MAX_PENDING_JOBS = 64
 /** The length limit for every password. */
 export const MAX_PASSWORD_BYTES = 1024
 
@@ -73,18 +73,18 @@ interface Waiting {
   readonly resolve: (key: Uint8Array) => void
   readonly reject: (error: BalsaError) => void
   /** Removes the abort listener once the job has left the queue. */
-  readonly forget: () => void
+  readonly unsubscribe: () => void
 }
 
 const abandoned = (): BalsaError => new BalsaError('ABORTED', 'login cancelled: the client has disconnected')
 
 export class Passwords {
   #worker: Worker | null = null
-  readonly #waiting = new FairQueue<Waiting>(MAX_AT_A_TIME - 1)
+  readonly #waiting = new FairQueue<Waiting>(MAX_PENDING_JOBS - 1)
   /** The job that the thread is running. */
-  #underWay: Waiting | null = null
+  #running: Waiting | null = null
   #closed = false
-  readonly #nobody = randomBytes(SALT_BYTES)
+  readonly #decoyKey = randomBytes(SALT_BYTES)
 
   /** `from` is the client's address, for fair queueing. Rejects with OVERLOADED, TOO_LARGE or STOPPED. */
   async hash(password: string, from = ''): Promise<Uint8Array> {
@@ -111,14 +111,14 @@ export class Passwords {
       return timingSafeEqual(await this.#derive(job, from, signal), hash)
     }
     const known = hash !== null && hash.length === HEAD_BYTES + SALT_BYTES + KEY_BYTES && hash[0] === FORMAT && hash[1] === COST_LOG2
-    const salt = known ? hash.subarray(HEAD_BYTES, HEAD_BYTES + SALT_BYTES) : this.#saltOfNobody(user)
+    const salt = known ? hash.subarray(HEAD_BYTES, HEAD_BYTES + SALT_BYTES) : this.#decoySalt(user)
     const key = await this.#derive({ password, salt, costLog2: COST_LOG2 }, from, signal)
     return known && timingSafeEqual(key, hash.subarray(HEAD_BYTES + SALT_BYTES))
   }
 
   /** Gives each unknown name its own salt, like a real user. Otherwise the timing of two concurrent logins would reveal who exists. */
-  #saltOfNobody(name: string): Uint8Array {
-    return createHmac('sha256', this.#nobody).update(name).digest().subarray(0, SALT_BYTES)
+  #decoySalt(name: string): Uint8Array {
+    return createHmac('sha256', this.#decoyKey).update(name).digest().subarray(0, SALT_BYTES)
   }
 
   async close(): Promise<void> {
@@ -135,25 +135,25 @@ export class Passwords {
     if (!mayStartWorkers())
       return Promise.reject(new BalsaError('UNAVAILABLE', notPermitted('hash passwords in a thread', '--allow-worker').message))
     return new Promise((resolve, reject) => {
-      const [owner, waiting] = [networkOf(from), { job, resolve, reject, forget: () => signal?.removeEventListener('abort', giveUp) }]
+      const [owner, waiting] = [networkOf(from), { job, resolve, reject, unsubscribe: () => signal?.removeEventListener('abort', giveUp) }]
       // Drop abandoned checks. Clients time out and retry, and their old requests would otherwise keep the queue full forever.
       const giveUp = (): void => {
         if (this.#waiting.remove(owner, waiting)) reject(abandoned())
       }
       signal?.addEventListener('abort', giveUp, { once: true })
       const refused = this.#waiting.add(owner, waiting)
-      refused?.forget()
+      refused?.unsubscribe()
       refused?.reject(new BalsaError('OVERLOADED', 'login rejected: too many logins are queued'))
-      if (this.#underWay === null) this.#goOn()
+      if (this.#running === null) this.#runNext()
     })
   }
 
-  #goOn(): void {
-    this.#underWay = this.#waiting.next()
-    this.#underWay?.forget()
+  #runNext(): void {
+    this.#running = this.#waiting.next()
+    this.#running?.unsubscribe()
     // An idle worker must not keep the process alive.
-    if (this.#underWay === null) return this.#worker?.unref()
-    const { job } = this.#underWay
+    if (this.#running === null) return this.#worker?.unref()
+    const { job } = this.#running
     const worker = (this.#worker ??= this.#start())
     worker.ref()
     worker.postMessage({ ...job, salt: new Uint8Array(job.salt) })
@@ -162,14 +162,14 @@ export class Passwords {
   #start(): Worker {
     const worker = new Worker(`(${String(runThread)})(process.getBuiltinModule, ${KEY_BYTES})`, { eval: true, ...withoutPreloads() })
     worker.on('message', (key: Uint8Array) => {
-      const done = this.#underWay
+      const done = this.#running
       done?.resolve(key)
       // Share the result with identical checks: an application's processes all reconnect at once, as the same user.
       for (const same of done === null ? [] : this.#waiting.take(({ job }) => isSame(job, done.job))) {
-        same.forget()
+        same.unsubscribe()
         same.resolve(key)
       }
-      this.#goOn()
+      this.#runNext()
     })
     worker.on('error', (error: Error) => {
       this.#worker = null
@@ -179,7 +179,7 @@ export class Passwords {
   }
 
   #fail(error: BalsaError): void {
-    for (let waiting = this.#underWay; waiting !== null; waiting = this.#waiting.next()) waiting.reject(error)
-    this.#underWay = null
+    for (let waiting = this.#running; waiting !== null; waiting = this.#waiting.next()) waiting.reject(error)
+    this.#running = null
   }
 }

@@ -58,13 +58,13 @@ export interface ClientPortOptions {
 }
 
 /** The first bytes of a native protocol connection. The next two bytes are its version. */
-const LETTERS = Buffer.from('BALSAC', 'latin1')
+const MAGIC_PREFIX = Buffer.from('BALSAC', 'latin1')
 /** No HTTP/1.1 request starts with these bytes. */
 const HTTP2_START = Buffer.from(PREFACE).subarray(0, 'PRI * HTTP/2.0'.length)
 const TLS_HANDSHAKE_RECORD = 0x16
 /** How long a closing connection may take to flush its last responses before it is destroyed. */
 const LINGER_MS = 1000
-const REFUSED_TOLD_EVERY_MS = 60_000
+const TLS_WARNING_INTERVAL_MS = 60_000
 /** Metrics listeners may exceed the connection limits by this much, so that a busy member still passes its liveness probe. */
 const PROBE_CONNECTIONS = 8
 
@@ -79,7 +79,7 @@ interface Client {
 /** Detects the protocol from the first bytes. Returns `new` if there are too few. */
 function kindOf(head: Buffer): Kind {
   for (const [kind, start] of [
-    ['balsa', LETTERS],
+    ['balsa', MAGIC_PREFIX],
     ['grpc', HTTP2_START],
   ] as const) {
     const length = Math.min(head.length, start.length)
@@ -104,7 +104,7 @@ export class ClientPort {
   readonly #sockets = new Set<Socket>()
   readonly #clients = new Set<Client>()
   readonly #byAddress = new Map<string, number>()
-  #toldOfRefusedMs = Number.NEGATIVE_INFINITY
+  #lastTlsWarningMs = Number.NEGATIVE_INFINITY
   #sweeper: Timer | null = null
   #closing: Promise<void> | null = null
 
@@ -136,17 +136,17 @@ export class ClientPort {
     const server = createTlsServer(source, options, (socket) => this.#accept(socket, listener))
     onHandshakeFailure(server, (detail, socket, connection) => {
       this.metrics.connectionsCut.increment({ reason: 'tls' })
-      this.#tellOfRefused(addressOf(connection), detail)
+      this.#logTlsFailure(addressOf(connection), detail)
       socket.destroy()
     })
     return server
   }
 
   /** Warns at most once a minute, so that a client's expired certificate is visible but attackers cannot flood the log. */
-  #tellOfRefused(remote: string, detail: string): void {
+  #logTlsFailure(remote: string, detail: string): void {
     const nowMs = this.clock.now()
-    const level = nowMs - this.#toldOfRefusedMs < REFUSED_TOLD_EVERY_MS ? 'debug' : 'warn'
-    if (level === 'warn') this.#toldOfRefusedMs = nowMs
+    const level = nowMs - this.#lastTlsWarningMs < TLS_WARNING_INTERVAL_MS ? 'debug' : 'warn'
+    if (level === 'warn') this.#lastTlsWarningMs = nowMs
     this.#options.logger[level]({ remote, reason: 'tls', detail }, 'TLS handshake with a client failed (logged once a minute)')
   }
 
@@ -229,7 +229,7 @@ export class ClientPort {
     this.metrics.connections.increment({})
     this.#sockets.add(socket)
     this.#byAddress.set(remote, (this.#byAddress.get(remote) ?? 0) + 1)
-    socket.once('close', () => this.#forget(socket, remote))
+    socket.once('close', () => this.#untrack(socket, remote))
   }
 
   /** Starts to serve a connection. With TLS, `socket` wraps the one that was admitted. */
@@ -255,7 +255,7 @@ export class ClientPort {
     return (this.#byAddress.get(remote) ?? 0) >= this.limits.maxConnectionsPerAddress + extra ? 'perAddress' : null
   }
 
-  #forget(socket: Socket, remote: string): void {
+  #untrack(socket: Socket, remote: string): void {
     this.#sockets.delete(socket)
     const left = (this.#byAddress.get(remote) ?? 1) - 1
     if (left === 0) this.#byAddress.delete(remote)

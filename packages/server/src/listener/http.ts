@@ -119,7 +119,7 @@ export function createHttpServer(
     }),
   )
   server.timeout = limits.slowReaderTimeoutMs
-  endWhatIsLate(server, answers)
+  enforceTimeouts(server, answers)
   // There is no 'upgrade' listener, so a client that offers h2c, as Java's does, gets an HTTP/1.1 response.
   server.on('connect', (_request, socket) => socket.destroy())
   // Without this listener, Node would respond to thousands of pipelined requests at once.
@@ -169,7 +169,7 @@ function oneAtATime(answers: Answers, scheduler: Scheduler, handle: RequestListe
 }
 
 /** Enforces timeouts as Node.js does, except for streams: once its response has begun, a request lasts as long as its client reads. */
-function endWhatIsLate(server: Server, answers: Answers): void {
+function enforceTimeouts(server: Server, answers: Answers): void {
   const isAnswering = (socket: Duplex): boolean => {
     const current = answers.get(socket)
     return current?.headersSent === true && !current.writableEnded

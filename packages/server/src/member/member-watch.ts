@@ -20,7 +20,7 @@ type Watched = Pick<Replica, 'on' | 'status' | 'id'> & Partial<Pick<Replica, 'on
 export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): ReadonlySet<MemberId> {
   const peersUp = new Set<MemberId>()
   let lastLeader: MemberId | null = null
-  let lastTold = ''
+  let lastLogged = ''
   replica.on('role', ({ role, term, leaderId, reason }) => {
     if (role === 'candidate') metrics.elections.increment({})
     if (role === 'preCandidate') metrics.preVotes.increment({})
@@ -29,9 +29,9 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
       lastLeader = leaderId
     }
     // Skip repeats. Without a quorum a member campaigns several times a second, which would flood the log.
-    const told = `${role} ${term} ${leaderId} ${reason}`
-    if (told === lastTold) return
-    lastTold = told
+    const state = `${role} ${term} ${leaderId} ${reason}`
+    if (state === lastLogged) return
+    lastLogged = state
     logger.info(
       {
         role,
@@ -85,13 +85,13 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
  * changes. That reason is the only sign of a wrong host name or a firewall.
  */
 export function transportLog(logger: Logger): (event: TransportEvent) => void {
-  const told = new Map<string, string>()
+  const lastReasons = new Map<string, string>()
   return (event) => {
     if (event.type !== 'disconnected') return logTransport(logger, event)
     const { peer, lane, remote, reason, retryInMs } = event
-    const isNews = told.get(`${peer} ${lane}`) !== reason
-    told.set(`${peer} ${lane}`, reason)
-    logger[isNews ? 'info' : 'debug'](
+    const hasChanged = lastReasons.get(`${peer} ${lane}`) !== reason
+    lastReasons.set(`${peer} ${lane}`, reason)
+    logger[hasChanged ? 'info' : 'debug'](
       { peer: formatId(peer), lane, remote, reason, retryInMs: Math.round(retryInMs) },
       'no connection to peer',
     )

@@ -52,17 +52,17 @@ export function murmur3(bytes: DataView, from: number, to: number): number {
 }
 
 /** The most recent input. Callers reuse their buffers, and creating a DataView costs as much as a checksum. */
-let seen: Uint8Array = new Uint8Array(0)
-let memory: ArrayBufferLike = seen.buffer
+let lastBytes: Uint8Array = new Uint8Array(0)
+let memory: ArrayBufferLike = lastBytes.buffer
 let words = new DataView(memory)
 
 /** Points `memory` and `words` at the bytes' buffer, and returns their offset in it. */
-function see(bytes: Uint8Array): number {
-  if (bytes !== seen && bytes.buffer !== memory) {
+function selectBuffer(bytes: Uint8Array): number {
+  if (bytes !== lastBytes && bytes.buffer !== memory) {
     memory = bytes.buffer
     words = new DataView(memory)
   }
-  seen = bytes
+  lastBytes = bytes
   return bytes.byteOffset
 }
 
@@ -70,7 +70,7 @@ function see(bytes: Uint8Array): number {
 export function withChecksum(key: ByteString, value: Uint8Array): Uint8Array {
   const stored = new Uint8Array(value.length + CHECKSUM_BYTES)
   stored.set(value)
-  const from = see(stored)
+  const from = selectBuffer(stored)
   const to = from + value.length
   words.setInt32(to, fnv1a(key) ^ murmur3(words, from, to), true)
   return stored
@@ -78,7 +78,7 @@ export function withChecksum(key: ByteString, value: Uint8Array): Uint8Array {
 
 /** Returns a view of the value in its stored form, or null if the checksum does not match. */
 export function checkedValue(key: ByteString, stored: Uint8Array): Uint8Array | null {
-  const from = see(stored)
+  const from = selectBuffer(stored)
   const to = from + stored.length - CHECKSUM_BYTES
   if (to < from || words.getInt32(to, true) !== (fnv1a(key) ^ murmur3(words, from, to))) return null
   return new Uint8Array(memory, from, to - from)

@@ -140,8 +140,8 @@ class AlarmChanges {
     // If the state is briefly unreadable, assume that the alarms have not changed.
     const now = await this.#member.alarms().catch(() => this.#known)
     if (this.#stopped) return
-    for (const alarm of now) if (!includes(this.#known, alarm)) this.#tell(alarm, true)
-    for (const alarm of this.#known) if (!includes(now, alarm)) this.#tell(alarm, false)
+    for (const alarm of now) if (!includes(this.#known, alarm)) this.#notify(alarm, true)
+    for (const alarm of this.#known) if (!includes(now, alarm)) this.#notify(alarm, false)
     this.#known = now
     this.#timer = this.#member.clock.setTimer(ALARM_CHECK_MS, () => void this.begin())
   }
@@ -151,7 +151,7 @@ class AlarmChanges {
     this.#timer?.cancel()
   }
 
-  #tell(alarm: AlarmMember, raised: boolean): void {
+  #notify(alarm: AlarmMember, raised: boolean): void {
     this.#sink.send({ event: { case: 'alarm', value: { alarm, raised } } })
   }
 }

@@ -5,7 +5,7 @@ import { BalsaError } from '@balsa/raft'
  * Narrows a result to the expected type. Throws the state machine's refusal as a BalsaError, or OUTCOME_UNKNOWN for a result of another
  * type.
  */
-export function fitting<Type extends CommandResult['type']>(
+export function expectResult<Type extends CommandResult['type']>(
   result: CommandResult,
   type: Type,
 ): Extract<CommandResult, { readonly type: Type }> {

@@ -12,7 +12,7 @@ import {
 import { type Endpoint, unary } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { rethrow } from './errors.js'
-import { fitting } from './results.js'
+import { expectResult } from './results.js'
 
 /** Implements balsa.v1.Sessions. */
 export class SessionsService {
@@ -36,17 +36,17 @@ export class SessionsService {
       throw new BalsaError('INVALID', `client_nonce has ${clientNonce.length} bytes, not ${CLIENT_NONCE_BYTES}`)
     const nonce = clientNonce.length === 0 ? drawNonce(this.#member.random) : clientNonce
     const result = await this.#member.execute({ type: 'openSession', ttlMs: wantedMs, clientNonce: nonce })
-    const { session, ttlMs } = fitting(result, 'sessionOpened')
+    const { session, ttlMs } = expectResult(result, 'sessionOpened')
     return { header: this.#member.header(), session, ttlMs }
   }
 
   async keepAlive({ session }: KeepSessionRequest): Promise<KeepSessionResponseInit> {
-    fitting(await this.#member.execute(commandOf('keepAlive', session)), 'sessionAlive')
+    expectResult(await this.#member.execute(commandOf('keepAlive', session)), 'sessionAlive')
     return { header: this.#member.header() }
   }
 
   async close({ session }: CloseSessionRequest): Promise<CloseSessionResponseInit> {
-    fitting(await this.#member.execute(commandOf('closeSession', session)), 'sessionClosed')
+    expectResult(await this.#member.execute(commandOf('closeSession', session)), 'sessionClosed')
     return { header: this.#member.header() }
   }
 }

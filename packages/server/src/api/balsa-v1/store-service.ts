@@ -14,7 +14,7 @@ import { type Endpoint, unary } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { deleteResponse, deleteToModel, putCommand, putResponse, putToModel, single, txnResponse, txnToModel } from '../etcd/txn.js'
 import { rethrow } from './errors.js'
-import { fitting } from './results.js'
+import { expectResult } from './results.js'
 
 type TxnResult = Extract<CommandResult, { readonly type: 'txn' }>
 
@@ -37,12 +37,12 @@ export class StoreService {
 
   async #bumpRevision(atLeast: number): Promise<BumpRevisionResponseInit> {
     const command: WriteCommand = { type: 'bumpRevision', stamp: null, by: 0, atLeast, markCompacted: false }
-    return { header: this.#member.header(fitting(await this.#member.execute(command), 'compacted').revision) }
+    return { header: this.#member.header(expectResult(await this.#member.execute(command), 'compacted').revision) }
   }
 
   async append({ key, value, stamp }: AppendRequest): Promise<AppendResponseInit> {
     const command: WriteCommand = { type: 'append', stamp: stampOf(stamp), key, value }
-    const { metadata, valueBytes } = fitting(await this.#member.execute(command), 'written')
+    const { metadata, valueBytes } = expectResult(await this.#member.execute(command), 'written')
     return { header: this.#member.header(metadata.modRevision), length: valueBytes }
   }
 
@@ -72,7 +72,7 @@ export class StoreService {
       const header = this.#member.header(result.metadata.modRevision)
       return { header, result: { case: 'put', value: { header } } }
     }
-    const { revision, responses } = fitting(result, 'txn')
+    const { revision, responses } = expectResult(result, 'txn')
     const header = this.#member.header(revision)
     const [outcome] = responses ?? []
     const value = { header, ...(outcome === undefined ? {} : putResponse(outcome, operation)) }
@@ -96,7 +96,7 @@ export class StoreService {
   }
 
   async #transaction(command: WriteCommand): Promise<TxnResult> {
-    return fitting(await this.#member.execute(command), 'txn')
+    return expectResult(await this.#member.execute(command), 'txn')
   }
 }
 

@@ -19,7 +19,7 @@ import { allAlarms, type Divergence, type PeerClient, type Readiness, type Route
 import { formatId } from '../../base/ids.js'
 
 /** The status that a member reports about itself. */
-export type OwnWords = Omit<MemberStatus, 'clusterId' | 'memberId' | 'leaderId' | 'leaderAddress' | 'members' | 'name'> & {
+export type ReportedStatus = Omit<MemberStatus, 'clusterId' | 'memberId' | 'leaderId' | 'leaderAddress' | 'members' | 'name'> & {
   readonly leaderId: string | null
 }
 
@@ -31,7 +31,7 @@ export interface MemberReport {
   /** Empty when unknown. */
   readonly clientAddress: string
   /** Null if the member could not be queried. `error` then gives the reason. */
-  readonly status: OwnWords | null
+  readonly status: ReportedStatus | null
   readonly error: string | null
   /** The leader's view of this member, or null if the leader could not be queried. */
   readonly toLeader: Pick<MemberDetail, 'lag' | 'healthy' | 'heardMsAgo' | 'sending' | 'stage'> | null
@@ -110,12 +110,12 @@ export class ClusterView {
 
   async #reportOf({ id, name, role, address, clientAddress }: MemberSummary, own: MemberStatus) {
     const known = { id, name, kind: role, peerAddress: address, clientAddress }
-    if (id === own.memberId) return { ...known, status: ownWords(own), error: null }
+    if (id === own.memberId) return { ...known, status: reportedStatus(own), error: null }
     try {
       const status = await this.#options.peers.status(asMemberId(id), this.#deadline())
       // If the member has moved, another may now listen at its old address.
       if (status.memberId !== id) return { ...known, status: null, error: `a different member responds at ${clientAddress}` }
-      return { ...known, status: ownWords(status), error: null }
+      return { ...known, status: reportedStatus(status), error: null }
     } catch (error) {
       return { ...known, status: null, error: reasonOf(error, clientAddress) }
     }
@@ -141,7 +141,7 @@ export class ClusterView {
   }
 }
 
-function ownWords(status: MemberStatus): OwnWords {
+function reportedStatus(status: MemberStatus): ReportedStatus {
   const { clusterId: _, memberId: __, leaderAddress: ___, members: ____, name: _____, leaderId, ...words } = status
   return { ...words, leaderId: leaderId === null ? null : formatId(leaderId) }
 }

@@ -69,7 +69,7 @@ it('yields to the event loop while it writes a large stream message', async () =
 })
 
 /** A client that sends most of a request and then stalls. Records the response's status. */
-class Dawdler extends EventEmitter {
+class SlowClient extends EventEmitter {
   headersSent = false
   status = 0
   readonly request: Readable
@@ -102,11 +102,11 @@ it.each<readonly [string, Endpoint, string]>([
   const turns = async (): Promise<void> => {
     for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
   }
-  const send = async (): Promise<Dawdler> => {
-    const dawdler = new Dawdler(`{"key":"${'a'.repeat(30_000)}`)
-    gateway.handle(path, dawdler.request as never, dawdler as never)
+  const send = async (): Promise<SlowClient> => {
+    const slowClient = new SlowClient(`{"key":"${'a'.repeat(30_000)}`)
+    gateway.handle(path, slowClient.request as never, slowClient as never)
     await turns()
-    return dawdler
+    return slowClient
   }
   const sent = [await send(), await send(), await send(), await send()]
   expect(sent.map(({ status }) => status)).toEqual([0, 0, 0, 429])

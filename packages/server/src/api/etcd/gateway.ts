@@ -62,17 +62,17 @@ const errorJson = ({ code, message, trailers }: GrpcError): object => ({
 
 /** The memory budget that all large responses share. */
 class HeldBytes {
-  readonly #most: number
+  readonly #maxBytes: number
   #bytes = 0
 
-  constructor(most: number) {
-    this.#most = most
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes
   }
 
   /** Reserves bytes, or releases them if negative. Throws GrpcError above the limit. */
   take(bytes: number): void {
     this.#bytes += bytes
-    if (bytes > 0 && this.#bytes > this.#most) throw etcdError('tooManyRequests')
+    if (bytes > 0 && this.#bytes > this.#maxBytes) throw etcdError('tooManyRequests')
   }
 }
 
@@ -183,19 +183,19 @@ export class Gateway {
     }
   }
 
-  async #write(pieces: Generator<string, void, void>, call: HttpCall, response: ServerResponse): Promise<void> {
-    let piece = pieces.next().value ?? ''
-    for (let next = pieces.next(); next.done !== true; next = pieces.next()) {
+  async #write(chunks: Generator<string, void, void>, call: HttpCall, response: ServerResponse): Promise<void> {
+    let chunk = chunks.next().value ?? ''
+    for (let next = chunks.next(); next.done !== true; next = chunks.next()) {
       if (!response.headersSent) response.writeHead(200, JSON_TYPE)
       // Destroy the connection, so that a partial response does not look complete.
-      await call.writePiece(piece).catch((error: unknown) => {
+      await call.writeChunk(chunk).catch((error: unknown) => {
         response.destroy()
         throw error
       })
-      piece = next.value
+      chunk = next.value
     }
-    if (!response.headersSent) response.writeHead(200, { ...JSON_TYPE, 'Content-Length': Buffer.byteLength(piece) })
-    response.end(piece)
+    if (!response.headersSent) response.writeHead(200, { ...JSON_TYPE, 'Content-Length': Buffer.byteLength(chunk) })
+    response.end(chunk)
   }
 }
 
@@ -249,8 +249,8 @@ async function* messagesOf(type: MessageType, request: IncomingMessage, hold: Ho
   }
 }
 
-const tooLarge = (mostBytes: number): GrpcError =>
-  new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${mostBytes} as JSON)`)
+const tooLarge = (limit: number): GrpcError =>
+  new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${limit} as JSON)`)
 
 function statusOfRequest(error: unknown): GrpcError {
   if (error instanceof BalsaError && error.code === 'MALFORMED') return new GrpcError(GrpcCode.INVALID_ARGUMENT, error.message)
@@ -337,9 +337,9 @@ class HttpCall implements Sink<object> {
     return false
   }
 
-  async #write(pieces: Iterable<string>): Promise<void> {
+  async #write(chunks: Iterable<string>): Promise<void> {
     this.#response.write('{"result":')
-    for (const piece of pieces) await this.writePiece(piece)
+    for (const chunk of chunks) await this.writeChunk(chunk)
     if (this.cancelled === null) this.#response.write('}\n')
   }
 
@@ -347,9 +347,9 @@ class HttpCall implements Sink<object> {
    * Writes one chunk of a large message and yields to the event loop. Resolves when the next chunk may be written. Rejects if the client
    * has disconnected.
    */
-  async writePiece(piece: string): Promise<void> {
+  async writeChunk(chunk: string): Promise<void> {
     if (this.cancelled !== null) throw this.cancelled
-    this.#response.write(piece)
+    this.#response.write(chunk)
     await new Promise<void>((resolve) => this.#clock.defer(resolve))
     await this.#drained()
   }
@@ -364,9 +364,9 @@ class HttpCall implements Sink<object> {
     if (!this.#response.writableNeedDrain) return
     await new Promise<void>((resolve, reject) => {
       // A slow watcher waits thousands of times, so each wait must remove its listener.
-      const forget = this.onCancelled(reject)
+      const unsubscribe = this.onCancelled(reject)
       this.#response.once('drain', () => {
-        forget()
+        unsubscribe()
         resolve()
       })
     })

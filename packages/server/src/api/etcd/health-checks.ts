@@ -63,9 +63,9 @@ export class HealthChecks {
     })
   }
 
-  async #read(consistency: 'stale' | 'linearizable', judge: (stats: KvStats) => string | null): Promise<string | null> {
+  async #read(consistency: 'stale' | 'linearizable', check: (stats: KvStats) => string | null): Promise<string | null> {
     try {
-      return judge((await this.#member.store.readWithAge({ type: 'stats' }, { consistency, untilMs: this.#member.untilMs() })).answer)
+      return check((await this.#member.store.readWithAge({ type: 'stats' }, { consistency, untilMs: this.#member.untilMs() })).answer)
     } catch (error) {
       // A witness reports that it has no data only after a quorum has confirmed the read.
       return this.#member.isWitness && error instanceof BalsaError && error.code === 'UNAVAILABLE' ? null : statusOfError(error).message

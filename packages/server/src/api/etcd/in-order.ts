@@ -4,23 +4,23 @@
  */
 export function answerInOrder<Request, Answer>(
   requests: AsyncIterable<Request>,
-  most: number,
+  maxInFlight: number,
   work: (request: Request) => Promise<Answer>,
   send: (answer: Answer) => Promise<void>,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const underWay: Promise<void>[] = []
+    const inFlight: Promise<void>[] = []
     const readAll = async (): Promise<void> => {
       for await (const request of requests) {
-        const answered = Promise.all([work(request), underWay.at(-1)]).then(async ([answer]) => {
+        const answered = Promise.all([work(request), inFlight.at(-1)]).then(async ([answer]) => {
           await send(answer)
-          void underWay.shift()
+          void inFlight.shift()
         })
         answered.catch(reject)
-        underWay.push(answered)
-        if (underWay.length >= most) await underWay[0]
+        inFlight.push(answered)
+        if (inFlight.length >= maxInFlight) await inFlight[0]
       }
-      await underWay.at(-1)
+      await inFlight.at(-1)
     }
     readAll().then(resolve, reject)
   })

@@ -12,17 +12,17 @@ export class JsonSplitter {
   }
 
   /** Returns the values that this chunk completes. */
-  push(piece: string): string[] {
+  push(chunk: string): string[] {
     const values: string[] = []
     let start = 0
-    for (let at = 0; at < piece.length; at++) {
-      if (!this.#step(piece.charCodeAt(at))) continue
-      values.push(this.#text + piece.slice(start, at + 1))
+    for (let at = 0; at < chunk.length; at++) {
+      if (!this.#step(chunk.charCodeAt(at))) continue
+      values.push(this.#text + chunk.slice(start, at + 1))
       this.#text = ''
       this.#depth = 0
       start = at + 1
     }
-    this.#text += piece.slice(start)
+    this.#text += chunk.slice(start)
     return values
   }
 

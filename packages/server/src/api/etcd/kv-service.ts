@@ -73,23 +73,23 @@ export class KvService {
   /** Like `range`, but encodes while it scans. Encoding several hundred thousand pairs in one step takes as long as an election timeout. */
   longRange(request: RangeRequest, caller?: QueryCaller): Promise<EncodedAnswer> {
     return this.#whileHeld(async (hold) => {
-      const { answer, pieces } = await this.#scanEncoded(request, hold, caller)
+      const { answer, chunks } = await this.#scanEncoded(request, hold, caller)
       const { header, more, count } = this.#found(answer)
-      const parts = [encodeRangeResponse({ header }), ...pieces, encodeRangeResponse({ more, count })]
+      const parts = [encodeRangeResponse({ header }), ...chunks, encodeRangeResponse({ more, count })]
       return new EncodedAnswer(parts, decodedRange(parts))
     })
   }
 
   /** Scans a range into encoded chunks. As objects, the pairs would take several times as much memory, all on the heap. */
   async #scanEncoded(request: RangeRequest, hold: (bytes: number) => void, caller?: QueryCaller) {
-    const pieces: Uint8Array[] = []
+    const chunks: Uint8Array[] = []
     const visit = (entries: readonly KeyEntry[]): void => {
       if (entries.length === 0) return
-      const piece = encodePairs(entries)
-      pieces.push(piece)
-      hold(piece.length)
+      const chunk = encodePairs(entries)
+      chunks.push(chunk)
+      hold(chunk.length)
     }
-    return { answer: await this.#member.scan(rangeToModel(request), request.serializable, visit, caller), pieces }
+    return { answer: await this.#member.scan(rangeToModel(request), request.serializable, visit, caller), chunks }
   }
 
   /** Runs `make`, which reports its memory through `hold` until it finishes. `hold` throws if the shared budget is exceeded. */
@@ -134,8 +134,8 @@ export class KvService {
   /** An order other than by key is known only when every pair has been read. */
   #sendSorted(request: RangeRequest, sink: RangeSink): Promise<RangeAnswer> {
     return this.#whileHeld(async (hold) => {
-      const { answer, pieces } = await this.#scanEncoded(request, hold, sink)
-      for (const piece of pieces) await this.#sendPairs(decodeRangeResponse(piece).kvs, sink)
+      const { answer, chunks } = await this.#scanEncoded(request, hold, sink)
+      for (const chunk of chunks) await this.#sendPairs(decodeRangeResponse(chunk).kvs, sink)
       return answer
     })
   }

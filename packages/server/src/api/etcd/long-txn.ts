@@ -29,7 +29,7 @@ export const weightIn = ({ responses }: TxnOutcome): number =>
   }, 0)
 
 /** Splits the entries into groups that each fit in one time slice. */
-function* piecesOf(entries: readonly KeyEntry[]): Generator<readonly KeyEntry[], void, void> {
+function* chunksOf(entries: readonly KeyEntry[]): Generator<readonly KeyEntry[], void, void> {
   let from = 0
   let weight = 0
   for (let to = 1; to <= entries.length; to++) {
@@ -70,9 +70,9 @@ async function encodeRange(outcome: OperationOutcome, revision: number, nextTurn
   invariant(outcome.type === 'range', 'a read-only operation returns a range', { type: outcome.type })
   const { entries, more, count } = outcome
   const parts = [encodeRangeResponse({ header: { revision } })]
-  for (const piece of piecesOf(entries)) {
+  for (const chunk of chunksOf(entries)) {
     await nextTurn()
-    parts.push(encodePairs(piece))
+    parts.push(encodePairs(chunk))
   }
   parts.push(encodeRangeResponse({ more, count: count ?? entries.length }))
   return new EncodedAnswer(parts, decodedRange(parts))

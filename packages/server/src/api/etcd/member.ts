@@ -74,7 +74,7 @@ export interface EtcdMemberOptions {
 }
 
 /** Streams that require a leader end after more than this many election timeouts without one. */
-const PATIENCE = 3
+const MAX_LEADERLESS_TIMEOUTS = 3
 
 /** Wraps this member's store with etcd's response headers and errors. */
 export class EtcdMember {
@@ -146,18 +146,18 @@ export class EtcdMember {
    */
   onLeaderGone(listener: () => void): () => void {
     this.#leaderListeners.add(listener)
-    if (this.#leaderListeners.size === 1) this.#lookForLeader(0)
+    if (this.#leaderListeners.size === 1) this.#pollLeader(0)
     return () => {
       this.#leaderListeners.delete(listener)
       if (this.#leaderListeners.size === 0) this.#leaderTimer?.cancel()
     }
   }
 
-  #lookForLeader(without: number): void {
+  #pollLeader(timeoutsSoFar: number): void {
     this.#leaderTimer?.cancel()
     this.#leaderTimer = this.clock.setTimer(this.electionTimeoutMs, () => {
-      const now = this.hasLeader ? 0 : without + 1
-      if (now <= PATIENCE) return this.#lookForLeader(now)
+      const timeouts = this.hasLeader ? 0 : timeoutsSoFar + 1
+      if (timeouts <= MAX_LEADERLESS_TIMEOUTS) return this.#pollLeader(timeouts)
       const listeners = [...this.#leaderListeners]
       this.#leaderListeners.clear()
       for (const listener of listeners) listener()
@@ -214,7 +214,7 @@ export class EtcdMember {
 
   /** Rejects with GrpcError. */
   read<Query extends KvQuery>(query: Query, serializable: boolean): Promise<AnswerOf<Query>> {
-    return this.answerRead(query, serializable, asItIs)
+    return this.answerRead(query, serializable, identity)
   }
 
   /** Scans a range of any size. The entries go to `visit` in batches, and are not in the result. Rejects with GrpcError. */
@@ -256,7 +256,7 @@ export class EtcdMember {
 
   /** Rejects with GrpcError, also when the state machine refuses. */
   write<Type extends CommandResult['type']>(command: ClientCommand & WriteCommand, type: Type): Promise<ResultOf<Type>> {
-    return this.answer(command, type, asItIs)
+    return this.answer(command, type, identity)
   }
 
   /** Like `write`, but builds the response in the same promise step. Each extra step would allocate another promise per call. */
@@ -267,7 +267,7 @@ export class EtcdMember {
   ): Promise<Answer> {
     return this.execute(command).then((result) => {
       if (result.type === 'refused') throw statusOfRefusal(result.code, command, this.clusterVersion())
-      return answerOf(fitting(result, type))
+      return answerOf(expectResult(result, type))
     }, rethrow)
   }
 
@@ -282,7 +282,7 @@ export class EtcdMember {
     const untilMs = this.untilMs()
     for (;;) {
       try {
-        return fitting(await this.execute(typeof command === 'function' ? command() : command), type)
+        return expectResult(await this.execute(typeof command === 'function' ? command() : command), type)
       } catch (error) {
         const isUnknown = error instanceof BalsaError && error.family === 'unknown'
         if (!isUnknown || this.clock.now() >= untilMs) throw statusOfError(error)
@@ -330,10 +330,10 @@ export class EtcdMember {
 
 type ResultOf<Type extends CommandResult['type']> = Extract<CommandResult, { readonly type: Type }>
 
-const asItIs = <Result>(result: Result): Result => result
+const identity = <Result>(result: Result): Result => result
 
 /** Narrows a result to the expected type. Throws GrpcError for a refusal or any other type. */
-function fitting<Type extends CommandResult['type']>(result: CommandResult, type: Type): ResultOf<Type> {
+function expectResult<Type extends CommandResult['type']>(result: CommandResult, type: Type): ResultOf<Type> {
   if (result.type === 'refused') throw statusOfCode(result.code, `refused: ${result.code}`)
   if (result.type !== type) throw statusOfCode('OUTCOME_UNKNOWN', 'the store returned an unexpected result')
   return result as ResultOf<Type>

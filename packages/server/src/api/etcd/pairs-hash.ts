@@ -1,7 +1,7 @@
 import { crc32 } from '@balsa/host'
 import type { KeyEntry } from '@balsa/kv'
 
-const GATHERED_BYTES = 64 * 1024
+const BATCH_BYTES = 64 * 1024
 /** The fixed part of a pair: key and value lengths, revisions, version and lease. */
 const NUMBERS_BYTES = 40
 
@@ -10,13 +10,13 @@ const NUMBERS_BYTES = 40
  * a small pair.
  */
 export class PairsHash {
-  readonly #bytes = new Uint8Array(GATHERED_BYTES)
+  readonly #bytes = new Uint8Array(BATCH_BYTES)
   readonly #numbers = new DataView(this.#bytes.buffer)
   #used = 0
   #hash = 0
 
   add({ key, value, createRevision, modRevision, version, lease }: KeyEntry): void {
-    if (this.#used + NUMBERS_BYTES + key.length > GATHERED_BYTES) this.#flush()
+    if (this.#used + NUMBERS_BYTES + key.length > BATCH_BYTES) this.#flush()
     const numbers = this.#numbers
     const at = this.#used
     numbers.setUint32(at, key.length)
@@ -31,8 +31,8 @@ export class PairsHash {
   }
 
   #addValue(value: Uint8Array): void {
-    if (this.#used + value.length > GATHERED_BYTES) this.#flush()
-    if (value.length > GATHERED_BYTES) {
+    if (this.#used + value.length > BATCH_BYTES) this.#flush()
+    if (value.length > BATCH_BYTES) {
       this.#hash = crc32(value, this.#hash)
       return
     }

@@ -142,23 +142,23 @@ async function lastBefore(member: EtcdMember, name: Uint8Array, { key, createRev
 async function deletionOf(member: EtcdMember, entry: KeyEntry, revision: number, caller: Caller): Promise<void> {
   const key = keyFromString(entry.key)
   const request = { key, rangeEnd: EMPTY, startRevision: revision + 1, previous: false, noPut: true, noDelete: false }
-  let look = (): void => {}
-  let forget = (): void => {}
-  let unsubscribe: (() => void) | undefined
-  const watcher = member.store.watches.open(request, () => look())
+  let poll = (): void => {}
+  let offStop = (): void => {}
+  let offBehind: (() => void) | undefined
+  const watcher = member.store.watches.open(request, () => poll())
   try {
     await new Promise<void>((resolve, reject) => {
-      forget = member.onStop(() => reject(etcdError('stopped')))
+      offStop = member.onStop(() => reject(etcdError('stopped')))
       caller.onCancelled(reject)
-      unsubscribe = member.store.onBehind?.((error) => reject(statusOfError(error)))
-      look = () => {
+      offBehind = member.store.onBehind?.((error) => reject(statusOfError(error)))
+      poll = () => {
         if (watcher.pull(1) !== null) resolve()
       }
-      look()
+      poll()
     })
   } finally {
-    forget()
-    unsubscribe?.()
+    offStop()
+    offBehind?.()
     watcher.close()
   }
 }

@@ -9,10 +9,10 @@ import { untilEnd } from './stream-end.js'
 
 class ElectingStore extends LocalStore {
   hasLeader = true
-  looks = 0
+  polls = 0
 
   override status(): MemberStatus {
-    this.looks += 1
+    this.polls += 1
     return { ...super.status(), leaderId: this.hasLeader ? this.memberId : null }
   }
 }
@@ -23,12 +23,12 @@ class WantingSink extends TestSink<unknown> {
   }
 }
 
-const forEver = new Promise<void>(() => undefined)
+const forever = new Promise<void>(() => undefined)
 
 /** Opens an unbounded stream. `text` is its error message, or empty while it is open. */
 function follow(member: EtcdMember, caller: Caller = new WantingSink()): { text: string } {
   const outcome = { text: '' }
-  void untilEnd(member, caller, forEver).catch((error: unknown) => {
+  void untilEnd(member, caller, forever).catch((error: unknown) => {
     outcome.text = error instanceof Error ? error.message : String(error)
   })
   return outcome
@@ -40,9 +40,9 @@ it('ends streams that require a leader after several election timeouts without o
   const member = etcdMember(store, { clock })
   const streams = Array.from({ length: 50 }, () => follow(member))
   const indifferent = follow(member, new TestSink())
-  store.looks = 0
+  store.polls = 0
   await clock.advanceAsync(10_000)
-  expect(store.looks).toBe(10)
+  expect(store.polls).toBe(10)
   store.hasLeader = false
   await clock.advanceAsync(3000)
   expect(streams.map(({ text }) => text)).toEqual(streams.map(() => ''))

@@ -7,17 +7,17 @@ import type { EtcdMember } from './member.js'
  * leader ends the wait too. The caller must then stop any work that is still running.
  */
 export async function untilEnd(member: EtcdMember, caller: Caller, work: Promise<void>): Promise<void> {
-  const forget: (() => void)[] = []
+  const unsubscribers: (() => void)[] = []
   const end = new Promise<never>((_, reject) => {
     caller.onCancelled(reject)
-    forget.push(member.onStop(() => reject(etcdError('stopped'))))
+    unsubscribers.push(member.onStop(() => reject(etcdError('stopped'))))
     if (caller.header('hasleader') !== 'true') return
-    forget.push(member.onLeaderGone(() => reject(etcdError('noLeader'))))
+    unsubscribers.push(member.onLeaderGone(() => reject(etcdError('noLeader'))))
   })
   try {
     await Promise.race([work, end])
   } finally {
-    for (const each of forget) each()
+    for (const each of unsubscribers) each()
   }
 }
 

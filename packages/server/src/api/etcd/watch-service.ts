@@ -30,7 +30,7 @@ export class WatchService {
     const output = new WatchEncoder(this.#member, sink)
     const stream = new WatchStream(this.#member, output)
     try {
-      await whileUpToDate(this.#member, sink, Promise.race([output.failure, this.#listen(requests, stream, output).then(forEver, rethrow)]))
+      await whileUpToDate(this.#member, sink, Promise.race([output.failure, this.#listen(requests, stream, output).then(forever, rethrow)]))
     } finally {
       stream.close()
     }
@@ -91,5 +91,5 @@ const REQUESTS_PER_TURN = 100
 /** Requests are not read while the client has more than this many unread response bytes. */
 const MAX_UNREAD_BYTES = 64 * 1024
 /** Never settles, so that the end of the requests does not end the watches. */
-const forEver = (): Promise<never> => new Promise(() => {})
+const forever = (): Promise<never> => new Promise(() => {})
 const ZERO = Uint8Array.of(0)

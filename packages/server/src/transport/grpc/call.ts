@@ -31,12 +31,9 @@ function prefixOf(length: number): Uint8Array {
 
 /** Shared, because a connection may close with ten thousand calls, and each new error would capture a stack trace. */
 const GONE = new GrpcError(GrpcCode.CANCELLED, 'the client is gone')
-const NO_ROOM = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, 'too many unfinished requests')
+const OUT_OF_REQUEST_MEMORY = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, 'too many unfinished requests')
 /** Not RESOURCE_EXHAUSTED, because the handler may already have applied the request. */
-const ENDED_FOR_ROOM = new GrpcError(
-  GrpcCode.UNAVAILABLE,
-  'request cancelled: the server needs the memory that it has held for over five seconds',
-)
+const EVICTED = new GrpcError(GrpcCode.UNAVAILABLE, 'request cancelled: the server needs the memory that it has held for over five seconds')
 
 const cardinality = (text: string): GrpcError => new GrpcError(GrpcCode.INTERNAL, `grpc: cardinality violation: ${text}`)
 
@@ -216,7 +213,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   }
 
   evict(): void {
-    this.#giveUp(this.#running ? ENDED_FOR_ROOM : NO_ROOM)
+    this.#giveUp(this.#running ? EVICTED : OUT_OF_REQUEST_MEMORY)
   }
 
   #onMessage(message: Uint8Array): void {
@@ -229,7 +226,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   #countHeld(): void {
     const bytes = (this.#reader?.heldBytes ?? 0) + (this.#request?.length ?? 0) + (this.#requests?.bytes ?? 0)
     this.#holds = bytes > 0
-    if (!this.#host.requests.hold(this, bytes)) throw NO_ROOM
+    if (!this.#host.requests.hold(this, bytes)) throw OUT_OF_REQUEST_MEMORY
   }
 
   /** Called when the handler has read a message. */

@@ -52,7 +52,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
 
 const TOO_MANY_CALLS = trailersOnly(GrpcCode.RESOURCE_EXHAUSTED, 'too many calls')
 /** A stream with a queued response no longer counts as an open call, but takes about 1 KiB of heap however short the response is. */
-const MOST_WAITING_STREAMS = 2 ** 17
+const MAX_WAITING_STREAMS = 2 ** 17
 /** Open requests that are not gRPC. Each costs about as much as two HTTP/1.1 connections. */
 const MAX_HTTP_REQUESTS = 4096
 
@@ -189,12 +189,12 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   }
 
   /** A small share of the limit on all queued responses. */
-  get #littleBytes(): number {
+  get #slackBytes(): number {
     return this.#limits.maxAllQueuedBytes / 16
   }
 
   get #streamBytes(): number {
-    return this.#limits.maxAllQueuedBytes / MOST_WAITING_STREAMS
+    return this.#limits.maxAllQueuedBytes / MAX_WAITING_STREAMS
   }
 
   #weightOf({ queuedBytes, openStreams }: Http2Connection): number {
@@ -204,7 +204,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   /** Checks the total between sweeps too, because clients can request gigabytes in one sweep interval. */
   #queued(bytes: number): void {
     this.#newlyQueuedBytes += bytes + this.#streamBytes
-    if (this.#newlyQueuedBytes < this.#littleBytes) return
+    if (this.#newlyQueuedBytes < this.#slackBytes) return
     this.#newlyQueuedBytes = 0
     // Deferred, because the check may close the current call's connection.
     process.nextTick(() => this.#endSlowest())
@@ -218,7 +218,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     for (const transport of [...this.#transports].sort((a, b) => this.#weightOf(b.connection) - this.#weightOf(a.connection))) {
       const { connection } = transport
       // Allow one oversized response. Other connections always have a few bytes queued.
-      const isOneAnswer = connection.openStreams === 1 && queued - this.#weightOf(connection) < this.#littleBytes
+      const isOneAnswer = connection.openStreams === 1 && queued - this.#weightOf(connection) < this.#slackBytes
       if (queued <= this.#limits.maxAllQueuedBytes || isOneAnswer) return
       queued -= this.#weightOf(connection)
       connection.close(Http2Code.ENHANCE_YOUR_CALM, 'too many unread responses')

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { Flag, FrameType } from '../http2/frames.js'
 import { frame, Peer, REQUEST } from '../http2/peer.test-support.js'
-import { REFUSAL_PATIENCE_MS, refuse } from './refusal.js'
+import { REFUSAL_TIMEOUT_MS, refuse } from './refusal.js'
 
 const BEGIN_MS = 70_000
 
@@ -36,8 +36,8 @@ describe('the refusal of a request', () => {
 
   it('is sent after a timeout if the body only trickles in', () => {
     const peer = refused(['content-length', '100'])
-    expect(said(peer.tick(BEGIN_MS + REFUSAL_PATIENCE_MS - 1).send(data(1)))).toEqual([])
-    expect(said(peer.tick(BEGIN_MS + REFUSAL_PATIENCE_MS))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
+    expect(said(peer.tick(BEGIN_MS + REFUSAL_TIMEOUT_MS - 1).send(data(1)))).toEqual([])
+    expect(said(peer.tick(BEGIN_MS + REFUSAL_TIMEOUT_MS))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
     expect(peer.connection.openStreams).toBe(0)
   })
 })

@@ -2,7 +2,7 @@ import type { FlatFields } from '../http2/hpack/decoder.js'
 import type { Http2Stream } from '../http2/stream.js'
 
 /** How long a refusal waits for the request's body. No call limit counts the stream meanwhile. */
-export const REFUSAL_PATIENCE_MS = 5000
+export const REFUSAL_TIMEOUT_MS = 5000
 
 /**
  * Responds to a request that will not be served. A response that completes before its request is followed by RST_STREAM (RFC 9113 8.1),
@@ -16,7 +16,7 @@ export function refuse(stream: Http2Stream, answer: FlatFields, nowMs: number): 
     onData: (_bytes, start, end, last) => (last ? respond() : stream.consumed(end - start)),
     onEnd: respond,
     onTick: (laterMs) => {
-      if (laterMs - nowMs >= REFUSAL_PATIENCE_MS) respond()
+      if (laterMs - nowMs >= REFUSAL_TIMEOUT_MS) respond()
     },
     onWritable: () => {},
     onClosed: () => {},

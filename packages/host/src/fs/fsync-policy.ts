@@ -1,7 +1,7 @@
 /** An fsync up to this duration counts as fast. */
-const QUICK_MS = 1
+const FAST_MS = 1
 /** The disk counts as fast after this many consecutive fast fsyncs. */
-const PROOF = 4
+const FAST_SYNCS_REQUIRED = 4
 /**
  * The largest blocking fsync: about one batch from a few hundred callers, who all wait for it. With many more callers, new commands arrive
  * during the fsync and the event loop has work to do.
@@ -13,20 +13,20 @@ const SMALL_BYTES = 64 * 1024
  * as a fast fsync, in latency and in CPU. So a caller with nothing else to do, such as a follower, may block. Only small fsyncs on a fast
  * disk do: after one slow fsync, threads are used until the disk has proved fast again.
  */
-export class SyncPlace {
+export class FsyncPolicy {
   readonly #mayWait: () => boolean
-  #quick = 0
+  #fastSyncs = 0
 
   constructor(mayWait: () => boolean) {
     this.#mayWait = mayWait
   }
 
-  isHere(bytes: number): boolean {
-    return this.#quick >= PROOF && bytes <= SMALL_BYTES && this.#mayWait()
+  shouldBlock(bytes: number): boolean {
+    return this.#fastSyncs >= FAST_SYNCS_REQUIRED && bytes <= SMALL_BYTES && this.#mayWait()
   }
 
   took(bytes: number, durationMs: number): void {
-    if (durationMs > QUICK_MS) this.#quick = 0
-    else if (bytes <= SMALL_BYTES) this.#quick += 1
+    if (durationMs > FAST_MS) this.#fastSyncs = 0
+    else if (bytes <= SMALL_BYTES) this.#fastSyncs += 1
   }
 }
