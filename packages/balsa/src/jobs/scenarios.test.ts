@@ -310,6 +310,41 @@ it('retries a job that kills its process and a voter alone, then sets it aside, 
   expect(site.warnings).toEqual([expect.stringContaining('the worker died')])
 })
 
+it('counts the crashes of a job that follows a cancelled one in its group', async () => {
+  const site = new Deployment(undefined, 1)
+  const queue = site.start().store.queue<string>('q')
+  const [first, poison] = await site.done(Promise.all(['first', 'poison'].map((name) => queue.add(name, { group: 'g' }))))
+  const runs: string[] = []
+  const launch = (): void => {
+    const instance = site.start()
+    instance.store.queue<string>('q', { backoffMs: 0 }).work(({ data, attempt }) => {
+      if (data === 'first' && attempt === 1) throw new Error('once')
+      runs.push(data)
+      instance.kill()
+      if (data === 'first') void queue.cancel(first?.id ?? '')
+      launch()
+      return instance.sleep(1)
+    }, FAST)
+  }
+  launch()
+  await site.pass(30_000)
+  expect(runs).toEqual(['first', 'poison', 'poison', 'poison'])
+  expect(await site.done(queue.get(poison?.id ?? ''))).toMatchObject({ state: 'dead', crashes: 3 })
+})
+
+it('goes on when the lease of a worker is revoked without its knowledge', async () => {
+  const site = new Deployment(undefined, 1)
+  const { store } = site.start()
+  const done: unknown[] = []
+  store.queue('q').work((job) => done.push(job.data), { ttlMs: 600_000 })
+  store.cron('tick', '10 * * * * *', { ttlMs: 600_000 }, () => done.push('tick'))
+  await site.pass(5000)
+  for (const { lease } of (await site.done(store.range({ prefix: '_jobs/' }))).entries) await site.done(store.revokeLease(lease))
+  await site.done(store.queue('q').add('job'))
+  await site.pass(10_000)
+  expect(done).toEqual(['job', 'tick'])
+})
+
 it('runs a group singly and in commit order through retries, and lets no group delay another', async () => {
   const site = new Deployment()
   const started: string[] = []

@@ -111,8 +111,9 @@ export class Run {
     this.#job = job
     if (this.#cancelled?.includes(job.id) === true) return this.#finish(job)
     const stored = this.held.token
-    const token: Token =
-      stored.job === undefined || stored.job === job.id ? { ...stored, job: job.id } : { after: stored.after, job: job.id }
+    // The counts are those of a cancelled job. They must be cleared first, or a crash would be charged to it.
+    if (stored.job !== undefined && stored.job !== job.id) return this.#park({ after: stored.after }, null)
+    const token: Token = { ...stored, job: job.id }
     if ((token.crashes ?? 0) >= policy.crashes)
       return this.#bury(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
     // The token of a group comes up as soon as the job before this one has ended or was cancelled.
