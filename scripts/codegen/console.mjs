@@ -7,7 +7,9 @@ import { root } from '../processes.mjs'
 
 const source = 'packages/console/src'
 /** From their sources: the page can be made before anything is built. */
-const packages = ['kv', 'raft'].map((name) => [`@balsa/${name}`, join(root, `packages/${name}/src/index.ts`)])
+const packages = ['kv', 'raft'].flatMap((name) =>
+  ['/internal', ''].map((entry) => [`@balsa/${name}${entry}`, join(root, `packages/${name}/src${entry}/index.ts`)]),
+)
 
 /** The text of packages/server/src/api/console/generated/parts.ts. @returns {Promise<string>} */
 export async function consoleParts() {

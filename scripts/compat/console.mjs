@@ -82,7 +82,7 @@ async function looks({ cluster, checks }, browser) {
   for (const width of [390, 1280])
     await checks.check(`nothing is wider than a window of ${width}`, async () => {
       await browser.look(width, 800, 'dark')
-      for (const screen of ['Cluster', 'Metrics', 'Keys', 'Watch', 'Leases']) {
+      for (const screen of ['Cluster', 'Metrics', 'Keys', 'Watch', 'Leases', 'Jobs']) {
         await browser.click(screen)
         equal([screen, await browser.evaluate('document.documentElement.scrollWidth - innerWidth <= 0')], [screen, true])
       }

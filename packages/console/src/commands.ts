@@ -21,6 +21,11 @@ export class Commands {
   readonly leases = (): string => this.#line(['lease', 'list'])
   readonly revokeLease = (id: string): string => this.#line(['lease', 'revoke', id])
 
+  jobs(command: string, namespace: string, words: readonly string[]): string {
+    const guard = words.some((word) => word.startsWith('-')) ? ['--'] : []
+    return this.#line(['jobs', command, ...(namespace === '' ? [] : [`--namespace=${namespace}`]), ...guard, ...words])
+  }
+
   list(prefix: Uint8Array): string {
     return this.#withBytes(['get', '--prefix', '--keys-only', '--limit', '100'], [prefix])
   }

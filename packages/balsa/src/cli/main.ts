@@ -6,6 +6,7 @@ import { addData } from './data-commands.js'
 import { addDev } from './dev-command.js'
 import { addPlayground } from './playground-command.js'
 import { EXIT, EXIT_MEANINGS, type Io } from './io.js'
+import { addJobs } from './job-commands.js'
 import { addMembers } from './member-commands.js'
 import { addUsers } from './user-commands.js'
 import type { CommonFlags } from './options.js'
@@ -92,6 +93,7 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
     .version(`balsactl ${VERSION}`)
   addData(program, io, choose, withEtcd)
   addCoordination(program, io, choose, withEtcd)
+  addJobs(program, io, choose, withEtcd)
   addCluster(program, io, choose)
   addAlarms(program, io, choose, withCommon)
   addMembers(program, io, choose, withCommon)

@@ -12,6 +12,7 @@ import { clusterScreen } from './cluster-screen.js'
 import type { Context, Screen, Seen } from './context.js'
 import { askLogIn } from './dialogs.js'
 import { button, h, setAttribute, setText } from './dom.js'
+import { jobsScreen } from './jobs-screen.js'
 import { keysScreen } from './keys-screen.js'
 import { leasesScreen } from './leases-screen.js'
 import { metricsScreen } from './metrics-screen.js'
@@ -23,6 +24,7 @@ const SCREENS = {
   keys: { title: 'Keys', make: keysScreen },
   watch: { title: 'Watch', make: watchScreen },
   leases: { title: 'Leases', make: leasesScreen },
+  jobs: { title: 'Jobs', make: jobsScreen },
 } as const
 type ScreenName = keyof typeof SCREENS
 const NAMES = Object.keys(SCREENS) as ScreenName[]

@@ -1,3 +1,4 @@
+import { jobTotals } from '@balsa/kv/internal'
 import type { Server as HttpServer } from 'node:http'
 import { freeDiskBytes } from '@balsa/host'
 import { type MemberService, type Readiness, statusJson } from '@balsa/service'
@@ -162,6 +163,7 @@ export class ClientEndpoint {
       clock,
       status: () => replica.status(),
       store: () => machine.query({ type: 'stats' }),
+      jobs: () => jobTotals((query) => machine.query(query), Date.now()),
       ready: () => this.#health.readiness().ready,
       connections: (protocol) => this.#port.connections(protocol),
       inFlight: () => this.#service.native.inFlight,

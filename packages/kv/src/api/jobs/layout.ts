@@ -187,3 +187,14 @@ export function hashOf(text: string, seed = 0): number {
 /** Groups whose 64-bit hashes collide share a line, which keeps the order of both. */
 export const groupPrefix = (group: string): string =>
   `${[0, 0x9e3779b9].map((seed) => hashOf(group, seed).toString(36).padStart(7, '0')).join('')}.`
+
+/**
+ * For a search of all queues: the queue that the first key found belongs to, and the key at which the search goes on. Either is null if
+ * there is none.
+ */
+export function queueAt(key: Uint8Array | undefined): { readonly name: string | null; readonly next: string | null } {
+  const [name = '', ...rest] = decoder.decode(key).slice(ROOT.length).split('/')
+  // Another program's key that is not UTF-8 cannot be skipped by its name.
+  if (key === undefined || name.includes('\ufffd')) return { name: null, next: null }
+  return rest.length > 0 ? { name, next: endOf(`${ROOT}${name}/`) } : { name: null, next: `${ROOT}${name}\0` }
+}

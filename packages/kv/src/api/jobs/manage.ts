@@ -1,7 +1,7 @@
 /** Inspects, retries and cancels jobs. It needs only transactions, so that the library, `balsactl` and the console share it. */
 import { invalid } from '../calls/selection.js'
 import type { KeyPrefix } from '../daily/key-prefix.js'
-import type { KeyValue, Operation, OperationResult, Transaction, TransactionOutcome } from '../key-value-store.js'
+import type { BytesLike, KeyValue, Operation, OperationResult, Transaction, TransactionOutcome } from '../key-value-store.js'
 import {
   type DeadRecord,
   endOf,
@@ -12,6 +12,7 @@ import {
   lastPart,
   Layout,
   placeOf,
+  queueAt,
   recordOf,
   ROOT,
   type ScheduleState,
@@ -27,28 +28,6 @@ export interface QueueSummary extends QueueCounts {
   readonly name: string
   /** Null unless the queue belongs to a schedule. */
   readonly schedule: Pick<ScheduleState, 'pattern' | 'timeZone' | 'lastMs' | 'nextMs'> | null
-}
-
-const decoder = new TextDecoder()
-
-/** Yields the names of the queues that have any key, with one read for each. */
-async function* queueNames(transact: Transact, namespace: KeyPrefix | null): AsyncGenerator<string> {
-  const keyOf = (path: string): string | Uint8Array => namespace?.join(path) ?? path
-  for (let from = ROOT; ; ) {
-    const { results } = await transact({
-      success: [{ type: 'range', key: { from: keyOf(from), to: keyOf(endOf(ROOT)) }, limit: 1, keysOnly: true }],
-    })
-    const [entry] = entriesIn(results[0])
-    if (entry === undefined) return
-    const [name = '', ...rest] = decoder
-      .decode(namespace?.strip(entry.key) ?? entry.key)
-      .slice(ROOT.length)
-      .split('/')
-    // Another program's key that is not UTF-8 cannot be skipped by name.
-    if (name.includes('\ufffd')) return
-    if (rest.length > 0) yield name
-    from = rest.length > 0 ? endOf(`${ROOT}${name}/`) : `${ROOT}${name}\0`
-  }
 }
 
 const countIn = (result: OperationResult | undefined): number => (result?.type === 'range' ? result.count : 0)
@@ -108,6 +87,10 @@ export class QueueManager {
         if (entry !== undefined) yield held === null ? this.#deadInfo(entry) : this.#info(entry, held)
       }
     }
+  }
+
+  async *deadIds(): AsyncGenerator<string> {
+    for await (const { key } of this.#entries('dead/', true)) yield lastPart(this.#layout.pathOf(key))
   }
 
   async retry(id: string): Promise<boolean> {
@@ -220,9 +203,14 @@ export async function summarize(
   wallMs: () => number,
   limit = Infinity,
 ): Promise<QueueSummary[]> {
+  const keyOf = (path: string): BytesLike => namespace?.join(path) ?? path
   const summaries: QueueSummary[] = []
-  for await (const name of queueNames(transact, namespace)) {
-    if (summaries.push(await new QueueManager(transact, new Layout(name, namespace), wallMs).summary()) >= limit) break
+  for (let from: string | null = ROOT; from !== null && summaries.length < limit; ) {
+    const first: Operation = { type: 'range', key: { from: keyOf(from), to: keyOf(endOf(ROOT)) }, limit: 1, keysOnly: true }
+    const [entry] = entriesIn((await transact({ success: [first] })).results[0])
+    const { name, next } = queueAt(entry && (namespace?.strip(entry.key) ?? entry.key))
+    if (name !== null) summaries.push(await new QueueManager(transact, new Layout(name, namespace), wallMs).summary())
+    from = next
   }
   return summaries
 }

@@ -46,7 +46,7 @@ function integer(call: string, name: string, value: number, min: number, max: nu
 }
 
 export function checkName(call: string, name: string): string {
-  if (typeof name !== 'string' || name.length > MAX_NAME_LENGTH || !/^[^/\p{Cc}\p{Cs}]+$/u.test(name))
+  if (typeof name !== 'string' || name.length > MAX_NAME_LENGTH || !/^[^/\p{Cc}\p{Cs}\ufffd]+$/u.test(name))
     throw invalid(`${call}: the name must be a string of 1 to ${MAX_NAME_LENGTH} characters, without slashes and control characters`)
   return name
 }

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { CONSOLE_HEADERS, CONSOLE_HTML } from './page.js'
 
 describe('the console page', () => {
-  it('is small', () => expect(Buffer.byteLength(CONSOLE_HTML)).toBeLessThan(60_000))
+  it('is small', () => expect(Buffer.byteLength(CONSOLE_HTML)).toBeLessThan(82_000))
 
   it('is self-contained and refers to no other host', () => {
     expect(CONSOLE_HTML.match(/<(?:link|script|img|iframe)[^>]* (?:src|href)="(?!data:)/g)).toBeNull()

@@ -1,13 +1,15 @@
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { type KvStats, saysFull } from '@balsa/kv'
+import type { JobTotals } from '@balsa/kv/internal'
 import type { Clock, ReplicaStatus } from '@balsa/raft'
 import { kindOf, sweepEvery } from '@balsa/service'
-import { CONNECTION_PROTOCOLS, type MemberMetrics, MEMBERSHIP_KINDS, ROLES } from './member-metrics.js'
+import { CONNECTION_PROTOCOLS, JOB_STATES, type MemberMetrics, MEMBERSHIP_KINDS, ROLES } from './member-metrics.js'
 
 export interface CollectSources {
   readonly clock: Clock
   status(): ReplicaStatus
   store(): KvStats
+  jobs?(): JobTotals
   ready(): boolean
   connections(protocol: (typeof CONNECTION_PROTOCOLS)[number]): number
   inFlight(): number
@@ -33,6 +35,7 @@ export function collectMetrics(metrics: MemberMetrics, sources: CollectSources):
   metrics.registry.collect(() => {
     collectConsensus(metrics, sources.status())
     collectStore(metrics, sources.store())
+    collectJobs(metrics, sources)
     metrics.ready.set({}, sources.ready() ? 1 : 0)
     metrics.peersUp.set({}, sources.peersUp())
     metrics.snapshotBytes.set({}, sources.snapshotBytes())
@@ -77,6 +80,17 @@ function collectStore(metrics: MemberMetrics, store: KvStats): void {
   metrics.revision.set({}, store.revision)
   metrics.sessions.set({}, store.sessions)
   metrics.sessionResults.set({}, store.sessionResults)
+}
+
+function collectJobs(metrics: MemberMetrics, sources: CollectSources): void {
+  let totals: JobTotals | undefined
+  try {
+    totals = sources.jobs?.()
+  } catch {
+    // Unlike the other gauges, these read the tables. A member whose tables fail must still report the rest.
+  }
+  for (const state of JOB_STATES) metrics.jobs.set({ state }, totals?.[state] ?? Number.NaN)
+  metrics.oldestJob.set({}, (totals?.oldestMs ?? Number.NaN) / 1000)
 }
 
 function collectProcess(metrics: MemberMetrics): void {

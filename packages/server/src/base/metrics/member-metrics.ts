@@ -8,6 +8,7 @@ export const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 
 /** What a member can be in a configuration. */
 export const MEMBERSHIP_KINDS = ['voter', 'learner', 'witness', 'none'] as const
 export const CONNECTION_PROTOCOLS = ['balsa', 'grpc', 'http'] as const
+export const JOB_STATES = ['waiting', 'running', 'dead'] as const
 export const REFUSED_CONNECTIONS = ['total', 'perAddress', 'closing'] as const
 
 /** Position = first byte of an encoded message between members; the rest of the names is for bytes that no version knows. */
@@ -118,6 +119,8 @@ function storageMetrics(r: Registry) {
     bufferedChanges: r.gauge('balsa_buffered_changes', 'Always 0. Releases up to 0.2.0 had a change buffer.'),
     noSpace: r.gauge('balsa_no_space', '1 while writes that add are refused because the quota is used up.'),
     downtimeCounted: r.gauge('balsa_downtime_counted', '1 once the current leader has logged a wall time on which a majority agrees.'),
+    jobs: r.gauge('balsa_jobs', 'Jobs in all queues outside namespaces.', { state: JOB_STATES }),
+    oldestJob: r.gauge('balsa_jobs_oldest_seconds', 'How long the oldest of those jobs that could start has waited for a worker.'),
     revision: r.gauge('balsa_revision', 'Revision of the store.'),
     sessions: r.gauge('balsa_sessions', 'Open client sessions.'),
     sessionResults: r.gauge('balsa_session_results', 'Results kept for retried requests.'),
