@@ -22,6 +22,7 @@ const SUITES = {
   'balsa-v1': () => import('./compat/balsa-v1.mjs'),
   client: () => import('./compat/client.mjs'),
   patroni: () => import('./compat/patroni.mjs'),
+  jobs: () => import('./compat/jobs.mjs'),
   migrate: () => import('./compat/migrate.mjs'),
   model: () => import('./compat/model.mjs'),
   tls: () => import('./compat/tls.mjs'),

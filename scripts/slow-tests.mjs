@@ -13,6 +13,8 @@ export const SLOW_TESTS = [
   'packages/balsa/src/etcd-store.test.ts',
   'packages/balsa/src/expiring-keys.test.ts',
   'packages/balsa/src/failed-storage.test.ts',
+  'packages/balsa/src/jobs/cost.test.ts',
+  'packages/balsa/src/jobs/quota.test.ts',
   'packages/balsa/src/jobs/scenarios.test.ts',
   'packages/balsa/src/migration.test.ts',
   'packages/balsa/src/node-replica.test.ts',

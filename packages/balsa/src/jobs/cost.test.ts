@@ -1,0 +1,100 @@
+/** The cost of a job, counted in calls to the store and in the keys that they touch. */
+import type { JobOptions, KeyValue, Operation, OperationResult, Transaction } from '@balsa/kv'
+import { expect, it } from 'vitest'
+import { testStore } from '../test-store/test-store.js'
+import { Deployment } from './instances.test-support.js'
+
+/** `BALSA_WAITING_JOBS=1000000` runs the test at full size. */
+const MANY_WAITING = Number(process.env['BALSA_WAITING_JOBS'] ?? 10_000)
+const MANY_IN_GROUP = Number(process.env['BALSA_GROUP_JOBS'] ?? 1000)
+
+/** A sorted range scans all its keys. */
+function keysOf(operations: readonly Operation[], results: readonly OperationResult[]): number {
+  return results.reduce((sum, result, at) => {
+    const operation = operations[at]
+    if (result.type === 'transaction' && operation?.type === 'transaction')
+      return sum + keysOf((result.succeeded ? operation.success : operation.failure) ?? [], result.results)
+    if (result.type !== 'range' || operation?.type !== 'range') return sum + 1
+    return sum + Math.max(1, operation.sortBy === undefined ? result.entries.length : result.count)
+  }, 0)
+}
+
+/** Runs `measured` of `waiting` jobs, and returns the calls and keys per job. */
+async function costOf(waiting: number, measured: number, options: JobOptions): Promise<{ calls: number; keys: number }> {
+  const store = await testStore()
+  const queue = store.queue('q')
+  for (let added = 0; added < waiting; added += 5000)
+    await Promise.all(Array.from({ length: Math.min(5000, waiting - added) }, (_, n) => queue.add(n, options)))
+  let [calls, keys, done] = [0, 0, 0]
+  const [transaction, range, entries] = [store.transaction.bind(store), store.range.bind(store), store.entries.bind(store)]
+  Object.assign(store, {
+    async transaction(request: Transaction) {
+      const result = await transaction(request)
+      calls += 1
+      keys += keysOf((result.succeeded ? request.success : request.failure) ?? [], result.results)
+      return result
+    },
+    async range(...given: Parameters<typeof range>) {
+      const page = await range(...given)
+      calls += 1
+      keys += given[1]?.sortBy === undefined ? page.entries.length : page.count
+      return page
+    },
+    async *entries(...given: Parameters<typeof entries>): AsyncGenerator<KeyValue> {
+      calls += 1
+      for await (const entry of entries(...given)) {
+        keys += 1
+        yield entry
+      }
+    },
+  })
+  const cost = await new Promise<{ calls: number; keys: number }>((resolve) => {
+    queue.work(() => ++done === measured && resolve({ calls: calls / measured, keys: keys / measured }), { concurrency: 16 })
+  })
+  await store.close()
+  return cost
+}
+
+it('does not grow with the number of waiting jobs', { timeout: 600_000 }, async () => {
+  const [few, many] = [await costOf(1000, 600, {}), await costOf(MANY_WAITING, 600, {})]
+  expect(many.keys).toBeLessThan(1.05 * few.keys)
+  expect(many.keys).toBeLessThan(8)
+  expect(many.calls).toBeLessThan(0.25)
+})
+
+it('does not grow with the size of the group', { timeout: 600_000 }, async () => {
+  const [few, many] = [await costOf(50, 50, { group: 'g' }), await costOf(MANY_IN_GROUP, MANY_IN_GROUP, { group: 'g' })]
+  expect(many.keys).toBeLessThan(1.05 * few.keys)
+  expect(many.calls).toBeLessThan(3.1)
+})
+
+it('is one write for a job that an idle local worker takes', async () => {
+  const store = await testStore()
+  const queue = store.queue<number>('q')
+  queue.work(({ data }) => void (data < 100 && queue.add(data + 1)))
+  await store.advance()
+  const revision = async (): Promise<number> => (await store.range('any')).revision
+  const before = await revision()
+  await queue.add(1)
+  await store.advance()
+  expect((await revision()) - before).toBe(101)
+  await store.close()
+})
+
+it('is nothing but the renewal of leases while workers and schedules are idle', async () => {
+  const site = new Deployment(undefined, 1)
+  const { store } = site.start()
+  store.queue('q').work(() => undefined)
+  store.queue('limited', { limit: 1 }).work(() => undefined)
+  store.cron('nightly', '@daily', () => undefined)
+  await site.done(store.queue('q').add(1, { delayMs: 86_400_000 }))
+  await site.pass(5000)
+  const calls = new Map<string, number>()
+  for (const name of ['get', 'range', 'entries', 'transaction', 'put', 'watch', 'lease', 'keepLeaseAlive'] as const) {
+    const original = store[name].bind(store) as (...given: unknown[]) => unknown
+    Object.assign(store, { [name]: (...given: unknown[]) => calls.set(name, (calls.get(name) ?? 0) + 1) && original(...given) })
+  }
+  await site.pass(300_000)
+  // Four leases, each renewed every ten seconds.
+  expect(Object.fromEntries(calls)).toEqual({ keepLeaseAlive: 4 * 30 })
+})

@@ -1,0 +1,45 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Job } from '@balsa/kv'
+import { expect, it, onTestFinished } from 'vitest'
+import { openStore } from '../open-store.js'
+
+const PATIENCE = { timeout: 60_000 }
+
+it.each(['before', 'after'])('drains a store that is over its quota, with workers that start %s it fills up', async (start) => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'balsa-jobs-'))
+  const store = await openStore({ dataDir, quotaBackendBytes: 1024 * 1024, logger: { debug() {}, info() {}, warn() {}, error() {} } })
+  onTestFinished(async () => {
+    await store.close()
+    await rm(dataDir, { recursive: true })
+  })
+  const queue = store.queue<number>('q', { backoffMs: 50 })
+  const done: number[] = []
+  let open = (): void => undefined
+  const isFull = new Promise<void>((resolve) => (open = resolve))
+  const handler = async (job: Job<number>): Promise<void> => {
+    await isFull
+    if (job.data < 2 && job.attempt === 1) throw new Error('not yet')
+    if (job.data % 3 === 0) await job.commit([{ type: 'delete', key: `input/${job.data}` }])
+    done.push(job.data)
+  }
+  const work = (): unknown => queue.work(handler, { concurrency: 4, onError: () => undefined })
+  const numbers = Array.from({ length: 40 }, (_, n) => n)
+  await Promise.all(numbers.map((n) => queue.add(n, n % 2 === 0 ? { coalesce: String(n) } : { group: 'odd' })))
+  if (start === 'before') {
+    work()
+    work()
+    await expect.poll(() => queue.counts(), PATIENCE).toMatchObject({ workers: 2, running: 8 })
+  }
+  let ballast = 0
+  const fill = (): Promise<unknown> => store.put(`ballast/${ballast++}`, new Uint8Array(512 * 1024)).catch((error: unknown) => error)
+  await expect.poll(fill, PATIENCE).toMatchObject({ code: 'NO_SPACE' })
+  await expect(queue.add(99)).rejects.toMatchObject({ code: 'NO_SPACE' })
+  if (start === 'after') work()
+  open()
+  await expect.poll(() => queue.counts(), PATIENCE).toMatchObject({ waiting: 0, running: 0, dead: 0 })
+  expect(await fill()).toMatchObject({ code: 'NO_SPACE' })
+  await expect.poll(() => done.toSorted((a, b) => a - b), PATIENCE).toEqual(numbers)
+  expect(done.filter((n) => n % 2 === 1)).toEqual(numbers.filter((n) => n % 2 === 1))
+})
