@@ -39,6 +39,7 @@ export default {
         'tests/release/record-fixtures.mjs',
         'bench/load/app.mjs',
         'bench/load/app-calls.mjs',
+        'bench/load/job-app.mjs',
         'bench/load/replicated-app.mjs',
         'bench/*.{ts,mjs}',
         'tests/**/*.test.{ts,mjs}',
