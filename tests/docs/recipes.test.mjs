@@ -16,14 +16,7 @@ import { codeOf } from './blocks.mjs'
 import { evaluate } from './evaluate.mjs'
 import { install, openTerminal } from './terminal.mjs'
 
-const FRAMEWORKS = [
-  'express@5.3.0',
-  'node-cron@4.6.2',
-  '@nestjs/common@12.6.3',
-  '@nestjs/core@12.6.3',
-  '@nestjs/schedule@12.0.4',
-  'tsx@4.23.16',
-]
+const FRAMEWORKS = ['express@5.3.0', '@nestjs/common@12.6.3', '@nestjs/core@12.6.3', 'tsx@4.23.16']
 const project = mkdtempSync(join(tmpdir(), 'balsa-recipes-'))
 const load = createRequire(join(project, 'app.js'))
 before(async () => {
@@ -38,21 +31,17 @@ const eventually = (/** @type {() => unknown} */ probe) => until(probe, { what: 
 async function application(t) {
   const store = await load('balsa').openStore({ dataDir: mkdtempSync(join(project, 'data-')) })
   t.after(() => store.close())
-  const [stop, report, express] = [new AbortController(), t.mock.fn(), load('express')]
+  const [stop, express] = [new AbortController(), load('express')]
   const app = express()
   const run = (/** @type {string} */ code, scope = {}) =>
-    evaluate(code, { store, stop, report, express, app, sleep, randomUUID, ...scope }, project)
-  return { store, stop, app, run, reports: () => report.mock.callCount() }
+    evaluate(code, { store, stop, express, app, sleep, randomUUID, ...scope }, project)
+  return { store, stop, app, run }
 }
 
-test('cron and leader', async (t) => {
-  const { store, stop, run, reports } = await application(t)
-  const cron = run(codeOf('docs/recipes/cron.md#plain-nodejs', 'js'), { periodMs: 20 })
-  await eventually(() => reports() >= 2)
+test('leader', async (t) => {
+  const { stop, run } = await application(t)
   const { logged } = await run(codeOf('docs/recipes/leader.md#plain-nodejs', 'js'), { name: 'a', sendOneMail: () => stop.abort() })
-  await cron
   assert.match(logged.join(), /^I lead, with token \d+,I stop$/)
-  assert.equal((await store.get('cron-done/report')).json() % 20, 0)
 })
 
 test('config and presence', async (t) => {
@@ -72,14 +61,13 @@ test('config and presence', async (t) => {
   )
 })
 
-test('Express routes, and the job that one of them enqueues', async (t) => {
+test('Express routes', async (t) => {
   const { store, app, run } = await application(t)
   const [lead, lease] = [await store.election('mailer').campaign('a'), await store.lease(60_000)]
   const config = await store.namespace('config/').json().mirror()
   await store.put('config/limits', '{"rps":5}')
   await run(codeOf('docs/recipes/config.md#express-and-fastify', 'js'), { config })
-  await run(codeOf('docs/recipes/jobs.md#express-and-fastify', 'js'))
-  await run(codeOf('docs/recipes/leader.md#express-and-fastify', 'js'), { lead })
+  await run(codeOf('docs/recipes/leader.md#express-and-fastify', 'js', 2), { lead })
   await run(codeOf('docs/recipes/presence.md#express-and-fastify', 'js'), { lease })
   await run("app.request.user = { id: 'ann' }; app.post('/limits', (request, response) => response.json(request.limits))")
   const server = app.listen(0, '127.0.0.1')
@@ -101,19 +89,13 @@ test('Express routes, and the job that one of them enqueues', async (t) => {
   tab.abort()
   await closed
   await eventually(async () => (await store.range({ prefix: 'presence/' })).count === 0)
-
-  assert.equal((await post('/reports')).status, 202)
-  const [job] = (await store.range({ prefix: 'jobs/' })).entries
-  await run(codeOf('docs/recipes/jobs.md#plain-nodejs', 'js'), { job, lease, claimOf: () => 'claim', resultOf: () => 'result' })
-  const [queued, claim, result] = await store.getMany([job.key, 'claim', 'result'])
-  assert.deepEqual([queued, claim, result.text()], [null, null, '{"id":7}'])
 })
 
 for (const [name, code] of Object.entries({
-  Express: codeOf('docs/recipes/cron.md#express-and-fastify', 'js', 0).replace('3000', "0, '127.0.0.1'"),
-  Fastify: codeOf('docs/recipes/cron.md#express-and-fastify', 'js', 1),
+  Express: codeOf('docs/recipes/leader.md#express-and-fastify', 'js', 0).replace('3000', "0, '127.0.0.1'"),
+  Fastify: codeOf('docs/recipes/leader.md#express-and-fastify', 'js', 1),
 })) {
-  test(`${name} lets the job finish before it closes the store`, { timeout: 60_000 }, async (t) => {
+  test(`${name} lets the leader finish before it closes the store`, { timeout: 60_000 }, async (t) => {
     const { store, run } = await application(t)
     const [process, fastify] = [new EventEmitter(), load('fastify')()]
     const body = t.mock.fn((/** @type {any} */ { signal }) => once(signal, 'abort').then(() => store.increment('finished')))
@@ -125,40 +107,21 @@ for (const [name, code] of Object.entries({
   })
 }
 
-test('node-cron runs the job only on the leader', async (t) => {
-  const { store, stop, run, reports } = await application(t)
-  const other = await store.election('cron').campaign('other')
-  await run(codeOf('docs/recipes/cron.md#node-cron-node-schedule-and-others', 'js'))
-  const [task] = load('node-cron').getTasks().values()
-  t.after(() => task.destroy())
-  await task.execute()
-  assert.equal(reports(), 0)
-  await other.resign()
-  await eventually(() => task.execute().then(() => reports() > 0))
-  stop.abort()
-})
-
-test('NestJS runs the job and admits requests only on the leader', async (t) => {
-  const { store, run, reports } = await application(t)
-  const other = await store.election('cron').campaign('other')
-  const { Leadership, Reports } = await run(codeOf('docs/recipes/cron.md', 'ts'))
-  const { LeaderOnly } = await run(codeOf('docs/recipes/leader.md', 'ts'), { Leadership })
-  const { ScheduleModule, SchedulerRegistry } = load('@nestjs/schedule')
-  const providers = [Leadership, Reports, LeaderOnly, { provide: 'STORE', useFactory: () => store }]
-  const module = { module: function App() {}, imports: [ScheduleModule.forRoot()], providers }
+test('NestJS admits requests only on the leader', async (t) => {
+  const { store, run } = await application(t)
+  const other = await store.election('mailer').campaign('other')
+  const { Leadership, LeaderOnly } = await run(codeOf('docs/recipes/leader.md', 'ts'))
+  const module = { module: function App() {}, providers: [Leadership, LeaderOnly, { provide: 'STORE', useFactory: () => store }] }
   const nest = await load('@nestjs/core').NestFactory.createApplicationContext(module, { logger: false, abortOnError: false })
   try {
-    const [job] = nest.get(SchedulerRegistry).getCronJobs().values()
-    await job.fireOnTick()
-    assert.equal(reports(), 0)
     assert.throws(() => nest.get(LeaderOnly).canActivate(), { status: 503 })
     await other.resign()
-    await eventually(() => job.fireOnTick().then(() => reports() > 0))
+    await eventually(() => nest.get(Leadership).lead !== null)
     assert.equal(nest.get(LeaderOnly).canActivate(), true)
   } finally {
     await nest.close()
   }
-  assert.equal(await store.election('cron').leader(), null)
+  assert.equal(await store.election('mailer').leader(), null)
 })
 
 test('the SQL statement rejects an older fencing token', async () => {

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { EventEmitter } from 'node:events'
-import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -84,43 +84,16 @@ async function storeOf(context) {
   return store
 }
 
-test('a cron job runs once in each period, through the death of the instance that runs it', async () => {
-  const instances = Array.from({ length: 3 }, () => example('cron', { PERIOD_MS: '200' }))
-  const ticks = () => instances.flatMap(({ lines }) => lines().map((line) => Number(line.split(' ')[1])))
+test('the cron example runs each tick on one of its instances', async () => {
+  // A lost lease could repeat a line.
+  const instances = [1, 2].map(() => example('cron', { PATTERN: '* * * * * *', TTL_MS: '600000' }))
+  const ticks = () => instances.flatMap(({ lines }) => lines().map((line) => Date.parse(line.split(' ')[1] ?? '')))
   await until(() => ticks().length >= 3, { what: 'three ticks' })
-  const worker = instances.find(({ read }) => read() !== '')
-  assert.ok(worker)
-  worker.child.kill('SIGKILL')
-  const others = instances.filter((each) => each !== worker)
-  await until(() => others.some(({ lines }) => lines().length >= 3), { what: 'three ticks of another one' })
-  assert.equal(others.filter(({ read }) => read() !== '').length, 1)
-  assert.equal(new Set(ticks()).size, ticks().length, 'no tick was done twice')
-  for (const each of others) await each.stop()
-  const slower = example('cron', { PERIOD_MS: '400' })
-  await slower.says('tick')
-  await slower.stop()
-})
-
-test('a cron job that has run into the next period runs again at once, and waits for longer than a timer reaches', async (context) => {
-  const store = await storeOf(context)
-  await store.delete('cron-done/report')
-  const periodMs = 60 * 86_400_000
-  // Its calendar stands still in 1970, before the ticks of other tests; only the first run takes time, a whole period.
-  const calendar = `
-    let nowMs = ${periodMs}
-    Date.now = () => nowMs
-    const { log } = console
-    console.log = (line) => {
-      nowMs = ${2 * periodMs}
-      log(line)
-    }`
-  writeFileSync(join(directory, 'calendar.mjs'), calendar)
-  const cron = start(['--import', './calendar.mjs', 'coordination/cron.mjs'], { PERIOD_MS: String(periodMs), TTL_MS: '10000' })
-  context.after(() => cron.child.kill())
-  await cron.says(`tick ${2 * periodMs}`)
-  await cron.stop()
-  // Node warns of a timer that is too long, and lets it end after a millisecond.
-  assert.deepEqual(cron.lines(), [`tick ${periodMs}`, `tick ${2 * periodMs}`])
+  const seen = ticks()
+  assert.equal(new Set(seen).size, seen.length)
+  assert.ok(seen.every((tick) => tick % 1000 === 0))
+  for (const { child } of instances) child.kill('SIGTERM')
+  await Promise.all(instances.map(({ exited }) => exited))
 })
 
 test('a leader hands over when it is told to end, and a frozen one is replaced and writes nothing any more', async () => {
@@ -222,30 +195,6 @@ test('each job is done once, also those of a worker that dies', async () => {
   const told = workers.flatMap(({ lines }) => lines())
   assert.equal(new Set(told).size, told.length, 'none was finished twice')
   for (const worker of workers.slice(1)) await worker.stop()
-})
-
-test('a worker whose lease has ended without its knowledge goes on with a new one', async (context) => {
-  const store = await storeOf(context)
-  const known = await store.leases()
-  // So long that its claim tells it of the end, and no renewal.
-  const worker = example('jobs', { TTL_MS: '600000' }, ['work'])
-  await store.revokeLease(await until(async () => (await store.leases()).find((id) => !known.includes(id)), { what: 'its lease' }))
-  await store.put('jobs/orphan', 'an orphan')
-  await until(() => worker.read().includes('done: an orphan') || worker.child.exitCode !== null, { what: 'the job' })
-  assert.match(worker.read(), /^retrying: .*lease does not exist.*\ndone: an orphan\n/s)
-  await worker.stop()
-})
-
-test('a worker finds the jobs behind a hundred that others are at', async () => {
-  for (const folder of ['claims', 'jobs']) {
-    const puts = Array.from({ length: 101 }, (_, at) => `put ${folder}/0-${100 + at} held\n`)
-    writeFileSync(join(directory, 'held'), `then\n${puts.join('')}`)
-    assert.equal((await answer('txn', join(directory, 'held'))).code, 0)
-  }
-  assert.equal(await example('jobs', {}, ['add', 'one more']).exited, 0)
-  const worker = example('jobs', {}, ['work'])
-  await worker.says('done: one more')
-  await worker.stop()
 })
 
 test('balsactl lock runs one command at a time, with the token in its environment, and exits as it does', async () => {

@@ -16,7 +16,7 @@ const LIMIT = { timeout: 150_000 }
 const snippetFor = (members) => SNIPPET.replace(/(?<=const members = ).*/, JSON.stringify(members))
 
 test('the snippet runs as three instances, closes cleanly and keeps its data', LIMIT, async (context) => {
-  assert.equal(codeOf('README.md', 'js'), SNIPPET)
+  assert.equal(codeOf('README.md', 'js', 0), SNIPPET)
   const { members, write, start } = await appDirectory(context)
   write('app.js', snippetFor(members))
   for (const expected of ['123', '456']) {
