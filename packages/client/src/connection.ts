@@ -108,6 +108,9 @@ interface Pending {
 /** Ids start again at 1 on the next connection long before they would run out. */
 const LAST_ID = 0xffff_fff0
 
+/** A larger output buffer is given to the connection instead of being reused. */
+const KEPT_BUFFER_BYTES = 64 * 1024
+
 /** An answer may take so long, and longer by what has come of it at 64 kbit/s. */
 const PATIENCE_WITH_PART_MS = 5000
 const LEAST_RECEIVED_BYTES_PER_MS = 8
@@ -389,7 +392,8 @@ export class ServerConnection {
   #flush(): void {
     for (const pending of this.#unflushed) pending.sent = true
     this.#unflushed = []
-    if (this.#writer.length > 0) this.#connection?.write(this.#writer.detach())
+    if (this.#writer.length > 0)
+      this.#connection?.write(this.#writer.length > KEPT_BUFFER_BYTES ? this.#writer.detach() : this.#writer.take())
   }
 
   #received(bytes: Uint8Array): void {

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client'
-import { crc32, NodeClock } from '@balsa/host'
+import { NodeClock } from '@balsa/host'
 import { mayStartWorkers, withoutPreloads } from '@balsa/host/internal'
 import type { LocalChannel } from '@balsa/kv'
 import { BalsaError, type Connection, type ConnectionHandlers } from '@balsa/raft'
@@ -9,7 +9,16 @@ import type { MemberHandle } from './managed-store.js'
 import type { ManagementRequest } from './management.js'
 import type { OpenContext } from './opening.js'
 import type { StoreSettings } from './store-options.js'
-import { type FromMember, fromPlain, portConnection, readPort, type ThreadCall, type ToMember, toPlain } from './thread-protocol.js'
+import {
+  type FromMember,
+  fromPlain,
+  noChecksum,
+  portConnection,
+  readPort,
+  type ThreadCall,
+  type ToMember,
+  toPlain,
+} from './thread-protocol.js'
 
 const NO_WORKER =
   'openStore cannot find its worker file, so the member runs on this thread, where a blocked event loop can cause elections. ' +
@@ -86,7 +95,7 @@ export class MemberThread implements MemberHandle {
       endpoint: 'embedded member',
       dialer: { dial: (_endpoint, handlers) => this.#dial(handlers) },
       clock: this.#clock,
-      crc32,
+      crc32: noChecksum,
       // The port reports a dead thread, and the store limits what it sends.
       connectTimeoutMs: Number.POSITIVE_INFINITY,
       maxBufferedBytes: Number.POSITIVE_INFINITY,

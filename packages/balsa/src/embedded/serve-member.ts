@@ -3,7 +3,7 @@ import { invariant } from '@balsa/raft'
 import type { Logger, Member } from '@balsa/server'
 import { manage } from './management.js'
 import { startMember } from './start-member.js'
-import { type FromMember, portConnection, readPort, type ThreadCall, type ToMember, toPlain } from './thread-protocol.js'
+import { type FromMember, noChecksum, portConnection, readPort, type ThreadCall, type ToMember, toPlain } from './thread-protocol.js'
 
 /** Runs one member for the application at the other end of `control`. */
 export function serveMember(control: MessagePort): void {
@@ -30,7 +30,7 @@ export function serveMember(control: MessagePort): void {
 
   function accept(port: MessagePort): void {
     if (member === null || member.service.native.draining) return port.close()
-    readPort(port, member.service.accept(portConnection(port), { trusted: true, forwarding: 'always' }))
+    readPort(port, member.service.accept(portConnection(port), { trusted: true, forwarding: 'always', crc32: noChecksum }))
   }
 
   control.on('message', (message: ToMember) => {

@@ -36,6 +36,9 @@ export function toPlain(error: unknown): PlainError {
 
 export const fromPlain = ({ code, message, hint }: PlainError): BalsaError => new BalsaError(code, message, { hint })
 
+/** Frames between threads are copied in memory, so nothing can corrupt them on the way. */
+export const noChecksum = (): number => 0
+
 /** One end of a byte stream. The limits on calls in flight and the credit of watches bound what can queue up in the port. */
 export const portConnection = (port: MessagePort): Connection => ({
   // Posting a view would clone the whole buffer behind it.

@@ -64,6 +64,8 @@ export interface ClientInfo {
   readonly openedMs?: number
   /** The client is the application that embeds this member. It has every right, and is never disconnected for being slow or idle. */
   readonly trusted?: boolean
+  /** The checksum of this connection's frames, if its two ends have agreed on another than the member's. */
+  readonly crc32?: Crc32
 }
 
 /** Until the handshake is done, a client cannot make the server buffer more than this. */
@@ -109,6 +111,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   readonly #stream: ClientStream
   readonly #address: string
   readonly #trusted: boolean
+  readonly #crc32: Crc32
   readonly #host: SessionHost
   readonly #throttle: ReadThrottle
   readonly #decoder: FrameDecoder
@@ -145,11 +148,12 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     this.#host = host
     this.#address = client.address ?? ''
     this.#trusted = client.trusted ?? false
+    this.#crc32 = client.crc32 ?? host.crc32
     this.#challenge = drawChallenge(host.random)
     this.#throttle = new ReadThrottle(stream, host.scheduler, (data) => this.#read(data))
     this.#openedMs = client.openedMs ?? host.clock.now()
     this.#lastRequestMs = this.#openedMs
-    this.#decoder = new FrameDecoder({ crc32: host.crc32, maxBodyBytes: MAX_HELLO_BYTES, magic: CLIENT_MAGIC })
+    this.#decoder = new FrameDecoder({ crc32: this.#crc32, maxBodyBytes: MAX_HELLO_BYTES, magic: CLIENT_MAGIC })
     const connection = {
       send: (response: ServerResponse) => this.#send(response),
       writable: () => !this.#closed && this.#queuedBytes < UNREAD_EVENTS_BYTES,
@@ -387,8 +391,8 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
 
   #send(response: ServerResponse): void {
     const change = this.#history?.change() ?? null
-    if (change !== null) writeResponse(this.#writer, change, this.#host.crc32)
-    writeResponse(this.#writer, response, this.#host.crc32)
+    if (change !== null) writeResponse(this.#writer, change, this.#crc32)
+    writeResponse(this.#writer, response, this.#crc32)
     if (this.#flushScheduled) return
     this.#flushScheduled = true
     this.#host.needsFlush(this)
