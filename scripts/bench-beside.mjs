@@ -1,16 +1,17 @@
 // @ts-check
 /**
- * `npm run bench:beside -- OTHER [--keys N] [--seconds S]`: the puts of `bench:store` here, as a multiple of those in another checkout, in
- * which `npm ci` has run. A shared machine changes its speed by more within a minute than most changes of the code do. So both run at the
- * same time and take turns: each is stopped (SIGSTOP) while the other has the machine. That leaves nothing to say of delays; nor of reads,
- * which are over too soon to be at the same time in both.
+ * `npm run bench:beside -- OTHER [--keys N] [--seconds S]`: compares the put rate of `bench:store` with that of another checkout, in which
+ * `npm ci` has run.
+ *
+ * A shared machine's speed varies more within a minute than most code changes gain. So both benchmarks run at once, and SIGSTOP lets only
+ * one use the CPU at a time. That method cannot measure latency, or reads, which finish too soon to overlap.
  */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { joinModules } from './join-modules.mjs'
 import { build, root, run, signalGroup } from './processes.mjs'
 
-/** Long beside what is under way on the disk when a turn ends. */
+/** Much longer than the disk writes that are still in flight when a turn ends. */
 const TURN_MS = 500
 const DEADLINE_MS = 3_600_000
 const RATES = /** @type {const} */ ([
@@ -24,7 +25,10 @@ function fail(message, exitCode) {
   process.exit(exitCode)
 }
 
-/** The command that runs its benchmark, on data of its own. @param {string} checkout @param {readonly string[]} options */
+/**
+ * Builds a checkout, and returns the command that runs its benchmark in a new directory. @param {string} checkout @param {readonly
+ * string[]} options
+ */
 async function prepare(checkout, options) {
   await build([process.execPath, join(checkout, 'scripts', 'build.mjs')])
   const directory = mkdtempSync(join(root, '.bench-'))
@@ -35,7 +39,7 @@ async function prepare(checkout, options) {
 }
 
 /**
- * What each has printed. The turns of one that has ended stay empty, or the other would be twice as fast at its end.
+ * Returns each command's output. A command that has ended keeps its turns, or the other would run twice as fast from then on.
  * @param {readonly string[][]} commands @param {string} parts
  */
 async function inTurns(commands, parts) {
@@ -59,7 +63,7 @@ if (given === undefined || !['bench/store.mjs', 'node_modules'].every((name) => 
   fail('Name a checkout in which `npm ci` has run: npm run bench:beside -- OTHER [--keys N] [--seconds S]', 2)
 
 const commands = [await prepare(root, options), await prepare(other, options)]
-// By itself, so that both begin to measure at about the same time, however long each takes to load.
+// Loading is a separate step, so that both measurements start at about the same time.
 console.log('Both load their keys.')
 await inTurns(commands, 'restart')
 console.log(`Both are measured, in turns of ${TURN_MS} ms.`)

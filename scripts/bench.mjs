@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * `npm run bench [-- NAME ...]`: every benchmark in bench/, or the named ones, each in a process of its own; `npm run bench -- NAME
- * --option VALUE` hands options to it. Compare figures of one run only: the speed of shared machines changes from minute to minute.
+ * `npm run bench [-- NAME ...]`: runs the named benchmarks in bench/, or all, each in its own process. With one NAME, further arguments are
+ * passed on to it. Compare only figures of one run: the speed of shared machines changes from minute to minute.
  */
 import { readdirSync } from 'node:fs'
 import { cpus } from 'node:os'
@@ -9,16 +9,16 @@ import { join } from 'node:path'
 import { joinModules } from './join-modules.mjs'
 import { build, root, run } from './processes.mjs'
 
-/** These have the member in their own process. They run as one file, as `balsad` does: engines make other code of that. */
+/** These benchmarks run a member in their own process. They are bundled into one file like `balsad`, which V8 optimizes differently. */
 const JOINED = new Set(['store'])
-/** `store` runs this one itself, and it takes minutes: once is enough when all are run. */
+/** Skipped in a full run, because `store` already runs it and it takes minutes. */
 const PART_OF_STORE = 'watch-server'
 
 /** @param {string} name */
 async function programOf(name) {
   const source = join(root, 'bench', `${name}.mjs`)
   if (!JOINED.has(name)) return source
-  // As deep as the scripts in it, which find the repository from where they are.
+  // At the same depth as the sources, which find the repository by a relative path.
   const joined = join(root, '.bench', `${name}.mjs`)
   await joinModules(source, joined)
   return joined

@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * `npm run compat -- NAME ...`: tools of the field, unmodified, against a cluster of three `balsad`. Each suite installs what it needs
+ * `npm run compat -- NAME ...`: runs third-party tools, unmodified, against a cluster of three `balsad`. Each suite installs what it needs
  * (Debian packages through apt, npm packages in a temporary folder), runs every command group of its tool, and prints how many checks
  * passed.
  */
@@ -33,7 +33,7 @@ const SUITES = {
   console: () => import('./compat/console.mjs'),
 }
 
-/** etcd's own: patient enough for a machine that is busy. */
+/** etcd's defaults, which are long enough for a busy machine. */
 const TIMES = ['--heartbeat-interval', '100', '--election-timeout', '1000']
 
 const SIGNALS = /** @type {const} */ (['SIGINT', 'SIGTERM'])
@@ -50,7 +50,7 @@ async function runSuite(name) {
   const checks = new Checks(name)
   /** @type {LocalCluster | null} */
   let cluster = null
-  // Interrupted, it leaves nobody behind.
+  // Stops the cluster on an interrupt, so that no process is left behind.
   const interrupted = () => void Promise.resolve(cluster?.close()).then(() => process.exit(130))
   for (const signal of SIGNALS) process.once(signal, interrupted)
   try {
@@ -69,7 +69,7 @@ async function runSuite(name) {
     for (const signal of SIGNALS) process.off(signal, interrupted)
     for (const program of Running.all) await program.end('SIGKILL')
     await cluster?.close()
-    // Processes of a browser write to its profile until they have ended, a little after it.
+    // A browser's child processes may write to its profile for a moment after it exits.
     await rm(directory, { recursive: true, force: true, maxRetries: 20 })
   }
   return checks

@@ -1,12 +1,12 @@
 // @ts-check
-/** The script and the style of the web console, as a module of the server: `balsad` is one file and reads nothing beside it. */
+/** Compiles the web console's script and style into a module of the server, because `balsad` is one file and reads no assets. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 import { root } from '../processes.mjs'
 
 const source = 'packages/console/src'
-/** From their sources: the page can be made before anything is built. */
+/** Resolves the packages to their sources, so that no build is needed. */
 const packages = ['kv', 'raft'].flatMap((name) =>
   ['/internal', ''].map((entry) => [`@balsa/${name}${entry}`, join(root, `packages/${name}/src${entry}/index.ts`)]),
 )
@@ -25,7 +25,7 @@ export async function consoleParts() {
   const style = readFileSync(join(root, source, 'console.css'), 'utf8')
     .replace(/\/\*.*?\*\/|\n\s*/gs, '')
     .replace(/ ?([{};]) ?|([:,]) /g, '$1$2')
-  // Either would end the element that it stands in.
+  // Either sequence would end the enclosing HTML element.
   if (/<\/|<!--/.test(script + style)) throw new Error('the parts of the console must not hold markup')
   return [
     `// Written by \`npm run codegen\` from ${source}. Do not edit.`,

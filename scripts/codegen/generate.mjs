@@ -1,5 +1,5 @@
 // @ts-check
-/** .proto texts in, TypeScript texts out. */
+/** Generates TypeScript sources from .proto sources. */
 import { compile } from './compile.mjs'
 import { allEnums, allMessages } from './model.mjs'
 import { readDescriptors } from './read-descriptors.mjs'

@@ -46,7 +46,7 @@
  * Service[] }} File
  */
 
-/** The rule of protobuf: underscores go, what follows them is upper case. @param {string} name */
+/** Protobuf's JSON name: snake_case becomes camelCase. @param {string} name */
 export const jsonName = (name) => name.replace(/_+(.?)/g, (_, letter) => String(letter).toUpperCase())
 
 /** Every message of the file, outer ones first. @param {{ messages: Message[] }} scope @returns {Message[]} */

@@ -1,5 +1,5 @@
 // @ts-check
-/** The function that reads a message. One case for each way in which a field may come; what is not known is skipped. */
+/** Generates the function that decodes a message. It has one case for each tag that a field can have, and skips unknown fields. */
 import { jsonName } from './model.mjs'
 import { codecOf, quote, tagOf } from './typescript.mjs'
 

@@ -23,7 +23,7 @@ export function codecOf({ kind, range }) {
   return kind
 }
 
-/** The quoted name unless it is good as it is. @param {string} text */
+/** Returns a single-quoted string literal. @param {string} text */
 export const quote = (text) => `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`
 
 /** @param {File} file */

@@ -1,5 +1,5 @@
 // @ts-check
-/** The function that writes a message, from its last field to its first, because the writer goes from the back to the front. */
+/** Generates the function that encodes a message. Fields go in reverse order, because the writer fills its buffer backwards. */
 import { jsonName } from './model.mjs'
 import { codecOf, quote, tagOf } from './typescript.mjs'
 
@@ -28,7 +28,7 @@ export function writeFunction(message, reference) {
   ].join('\n')
 }
 
-/** Never a name of somebody's field: one of them may be called `message`. @param {Field} field */
+/** Uses the field's number, because its name could collide with `message` or `writer`. @param {Field} field */
 const variableOf = ({ number }) => `v${number}`
 
 /** @param {string} oneof @param {readonly Field[]} fields @param {Reference} reference */
