@@ -46,8 +46,8 @@ export const applications = [
   {
     key: 'U7',
     title: 'a read returns an expired key',
-    patches: [['service/store/replica-store', 'this.#expired.mayExist', 'false']],
-    tests: ['packages/service/src/store/expired-keys.test.ts'],
+    patches: [['kv/machine/store-reads', 'this.#hasExpired(record.lease, timeMs, time)', 'false']],
+    tests: ['packages/service/src/store/read-clock.test.ts'],
   },
   {
     key: 'U8',
