@@ -33,11 +33,17 @@ describe('demandOpenFiles', () => {
 describe('withinOpenFiles', () => {
   it('reserves descriptors for the log on both ports, and warns how to raise the limit', () => {
     const { limits, peerConnections, warning } = withinOpenFiles(DEFAULT_CLIENT_LIMITS, 1024)
-    expect([limits.maxConnections, limits.maxConnectionsPerAddress, peerConnections]).toEqual([672, 672, 256])
-    expect(warning).toMatch(/may open 1024 files: clients get 672 connections .*ulimit -n/)
-    for (const files of [128, 129, 300, 700, 16_000]) {
+    expect([limits.maxConnections, limits.maxConnectionsPerAddress, peerConnections]).toEqual([448, 448, 256])
+    expect(warning).toMatch(/may open 1024 files: clients get 448 connections .*ulimit -n/)
+    for (const [files, own] of [
+      [128, 96],
+      [129, 96],
+      [300, 100],
+      [700, 233],
+      [16_000, 320],
+    ] as const) {
       const allowed = withinOpenFiles(DEFAULT_CLIENT_LIMITS, files)
-      expect(files - allowed.limits.maxConnections - allowed.peerConnections).toBe(96)
+      expect(files - allowed.limits.maxConnections - allowed.peerConnections).toBe(own)
     }
   })
 

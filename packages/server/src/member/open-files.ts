@@ -3,12 +3,14 @@ import { BalsaError } from '@balsa/raft'
 import type { ClientLimits } from '@balsa/service'
 
 /** Log, snapshots, tables, connections to other members, and what the runtime holds itself. */
-const OWN_FILES = 96
+const FEWEST_OWN_FILES = 96
+/** A large store has about a hundred data files, and the file watch holds a second descriptor of each. */
+const OWN_FILES = 320
 /** Below this nobody could even ask what is wrong. */
 const FEWEST_CONNECTIONS = 16
 /** To the port for members, where anybody can knock. */
 const MOST_PEER_CONNECTIONS = 256
-const FEWEST_FILES: number = OWN_FILES + 2 * FEWEST_CONNECTIONS
+const FEWEST_FILES: number = FEWEST_OWN_FILES + 2 * FEWEST_CONNECTIONS
 
 /** How many files and connections this process may have open at once (RLIMIT_NOFILE); null when the system does not say so in /proc. */
 export function openFileLimit(limits: string = '/proc/self/limits'): number | null {
@@ -42,7 +44,8 @@ export interface AllowedConnections {
  * use it up, because a member that cannot open its next file stops.
  */
 export function withinOpenFiles(limits: ClientLimits, openFiles: number | null): AllowedConnections {
-  const forConnections = (openFiles ?? Number.POSITIVE_INFINITY) - OWN_FILES
+  const total = openFiles ?? Number.POSITIVE_INFINITY
+  const forConnections = total - Math.max(FEWEST_OWN_FILES, Math.min(OWN_FILES, Math.floor(total / 3)))
   const peerConnections = Math.min(MOST_PEER_CONNECTIONS, Math.max(FEWEST_CONNECTIONS, Math.floor(forConnections / 2)))
   const most = Math.max(FEWEST_CONNECTIONS, forConnections - peerConnections)
   if (limits.maxConnections <= most) return { limits, peerConnections, warning: null }
