@@ -213,3 +213,15 @@ it('reopens once for damage that intact files do not explain, and advises no rep
   expect(error?.hint).toContain('balsactl salvage')
   expect(error?.hint).not.toContain('member replace')
 })
+
+it('takes over the copies that a crash has left while files were being put back', async () => {
+  const { files, model } = await usedNode(new SeededRandom(1))
+  const paths = await pathsOf(files)
+  for (const path of paths) if (/\.(?:wal|seg)$/.test(path)) await files.rename(path, `${path}.restored`)
+  for (const name of ['kind', 'peers', 'notes']) await files.open(`${DIRECTORY}/${name}.restored`, 'create')
+  const node = new MemoryNode(files)
+  await node.start()
+  expect(await node.serving(async ({ engine }) => wrongKeys(engine, model))).toEqual([])
+  await node.close()
+  expect((await pathsOf(files)).filter((path) => path.endsWith('.restored'))).toEqual([`${DIRECTORY}/notes.restored`])
+})

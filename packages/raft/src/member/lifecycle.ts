@@ -23,6 +23,7 @@ import { growthChanges } from './growth.js'
 import { LogReplacedError } from './lost-files.js'
 import type { LifecycleOptions, MemberFront } from './options.js'
 import { claimDirectory, type LabelStep } from './ownership.js'
+import { adoptRestoredFiles } from './restored-files.js'
 import { Run } from './run.js'
 import { StorageHealth } from './storage-health.js'
 
@@ -136,6 +137,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     try {
       if (discovery !== undefined && discovery.peers.length > 0) this.#stopAnnouncing = await discovery.announceData()
       this.#label = await claimDirectory(this.#options)
+      if (this.#files !== null) await adoptRestoredFiles(this.#options, this.#options.storage?.walDirectory)
       await this.#open(undefined, waitsAtStart)
       await this.#grow()
       if (this.#stop.aborted) throw new BalsaError('ABORTED', 'the start of the member was aborted', { cause: signal?.reason })

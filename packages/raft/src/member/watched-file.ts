@@ -2,6 +2,7 @@
 import { syncOrFail } from '../log/spare-pool.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { QUARANTINE_SUFFIX } from '../repair/files.js'
+import { RESTORED_SUFFIX } from './restored-files.js'
 
 /** A second descriptor of a file, which keeps its bytes readable after another program has removed or replaced it. No call throws. */
 export interface HeldFile {
@@ -135,7 +136,7 @@ export class WatchedFile {
    */
   async relink(fileSystem: FileSystem, hold: (path: string) => HeldFile | null): Promise<boolean> {
     const { path } = this
-    const temporary = `${path}.restored`
+    const temporary = path + RESTORED_SUFFIX
     await fileSystem.makeDirectory(parentOf(path))
     if (await fileSystem.exists(temporary)) await fileSystem.remove(temporary)
     let spare = await fileSystem.open(temporary, 'create')

@@ -1,0 +1,34 @@
+/** Deals with the copies that a crash has left while the file watch was putting files back. */
+import { findIdentity, homeOf } from '../log/identity-file.js'
+import type { StoreOptions } from '../log/survey.js'
+
+export const RESTORED_SUFFIX = '.restored'
+/** The directory may also hold files of other programs. */
+const OWN_NAME = /^(?:identity|kind|applied|peers|peer-positions|other-cluster|wal-|snapshot-|spare-|MANIFEST|CURRENT|\d+[-.])/
+
+/**
+ * A copy whose original is gone takes its place, because it may be all that is left. If it is incomplete, its checksums fail and the usual
+ * repair follows. Any other copy is removed.
+ */
+export async function adoptRestoredFiles({ fileSystem, directory, crc32 }: StoreOptions, walDirectory = directory): Promise<void> {
+  const home = homeOf(directory, (await findIdentity(fileSystem, directory, crc32))?.home ?? 0)
+  for (const each of new Set([directory, home, walDirectory, `${directory}/tables`])) {
+    const names = (await fileSystem.exists(each)) ? await fileSystem.list(each) : []
+    const copies = names.filter((name) => name.endsWith(RESTORED_SUFFIX) && OWN_NAME.test(name))
+    for (const name of copies) {
+      const [path, original] = [`${each}/${name}`, name.slice(0, -RESTORED_SUFFIX.length)]
+      if (names.includes(original) || (await isEmpty(fileSystem, path))) await fileSystem.remove(path)
+      else await fileSystem.rename(path, `${each}/${original}`)
+    }
+    if (copies.length > 0) await fileSystem.syncDirectory(each)
+  }
+}
+
+async function isEmpty(fileSystem: StoreOptions['fileSystem'], path: string): Promise<boolean> {
+  const handle = await fileSystem.open(path, 'read')
+  try {
+    return (await handle.size()) === 0
+  } finally {
+    await handle.close()
+  }
+}
