@@ -86,7 +86,7 @@ describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as 
     const nodes = await startAll()
     for (const node of nodes) await node.add()
     for (const name of ['m1', 'm2', 'm3']) {
-      if (entryPoint !== 'Replica') await expect.poll(() => namesOf(site, name, /\.log$/), PATIENT).toEqual([])
+      await expect.poll(() => namesOf(site, name, /\.log$/), PATIENT).toEqual([])
       await site.loseLog(name)
     }
     await nodes[0].add()

@@ -135,15 +135,17 @@ describe('Replica.open', () => {
   })
 
   it('renames its snapshot once earlier releases are ruled out', async () => {
-    const first = await Replica.open(alone())
+    const first = await Replica.open({ ...alone(), maxClusterVersion: 3 })
     await first.waitFor('is-leader')
     await first.propose(Uint8Array.of(5))
     await first.takeSnapshot()
     first.setMinClusterVersion(3)
     await first.close()
-    expect((await readdir(alone().dataDir)).flatMap((name) => /\.snap.*/.exec(name) ?? [])).toEqual(['.snapshot'])
     await using again = await Replica.open(alone())
+    await again.waitFor('is-leader')
     expect(again.query(null)).toBe(5)
+    const names = (await readdir(alone().dataDir)).sort()
+    expect(names.flatMap((name) => /\.(?:snap.*|log|wal)$/.exec(name) ?? [])).toEqual(['.snapshot', '.log'])
   })
 
   it('stops at corruption without a factory, and repairs it with one', async () => {
@@ -153,7 +155,7 @@ describe('Replica.open', () => {
     await first.takeSnapshot()
     await first.close()
     const { dataDir } = alone()
-    for (const name of await readdir(dataDir)) if (name.endsWith('.snap')) await truncate(join(dataDir, name), 20)
+    for (const name of await readdir(dataDir)) if (name.endsWith('.snapshot')) await truncate(join(dataDir, name), 20)
     await expect(Replica.open(alone())).rejects.toMatchObject({ code: 'CORRUPT' })
     await using repaired = await Replica.open({ ...alone(), stateMachine: () => new Sum(), logger: SILENT_LOGGER })
     await repaired.waitFor('caught-up')

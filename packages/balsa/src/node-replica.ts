@@ -24,6 +24,8 @@ export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOption
   readonly exactlyOnce?: RaftReplicaOptions<Result, Query, Answer>['exactlyOnce']
   /** Poll instead of sleeping for up to 0.3 ms while a single read waits on a fast network. Default true. */
   readonly busyPolling?: boolean
+  /** The highest cluster version to use. 3 keeps a new cluster's directories readable by release 0.3.0. Default: the newest. */
+  readonly maxClusterVersion?: number
 }
 
 interface WithFactory<Result, Query, Answer> extends Omit<OpenReplicaOptions<Result, Query, Answer>, 'stateMachine'> {
@@ -40,6 +42,7 @@ const OPTIONS: OptionKinds<OpenReplicaOptions<unknown, unknown, unknown>> = {
   forwarding: 'boolean',
   exactlyOnce: 'any',
   busyPolling: 'boolean',
+  maxClusterVersion: 'number',
 }
 
 /** One member of a replicated state machine. Create one with `Replica.open`. */
@@ -92,6 +95,7 @@ export const Replica = {
         stateMachine: unused.pop() ?? create(),
         exactlyOnce: exactlyOnce === true ? valueCodec() : exactlyOnce,
         ...(forwarding === undefined ? {} : { forwarding }),
+        ...(options.maxClusterVersion === undefined ? {} : { maxClusterVersion: options.maxClusterVersion }),
         busyPolling,
         core,
         snapshots,

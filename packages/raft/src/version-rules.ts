@@ -53,7 +53,7 @@ export const RULE_VERSIONS = {
   /** The `acquire` command. */
   lockCommand: 3,
 
-  /** Log segments have an extension that clean-up jobs do not match. */
+  /** Log segments have an extension that clean-up jobs do not match. Peer link: a member tells its peers that it uses it. */
   logExtension: 4,
   /** `replicate` runs a call only on a member whose program fits both the state and the caller. */
   guardedCommands: 4,

@@ -24,6 +24,7 @@ import type { Cluster } from '../cluster-options.js'
 import { withCredentials } from '../credentials.js'
 import { DEFAULT_OPEN_TIMEOUT_MS, errorsAsWarnings, Opening } from '../embedded/opening.js'
 import { announceWhileLocked, findPlace, type Place, peerPortFor } from '../peer-discovery.js'
+import { raiseVersionWhenSupported } from './first-version.js'
 import type { OperatingOptions } from './operating-options.js'
 import { ReplicaFront } from './replica-front.js'
 import { SupervisedReplica } from './supervised-replica.js'
@@ -87,6 +88,7 @@ async function start<Result, Query, Answer>(
   const health = new StorageHealth(ports.clock, logger)
   const metrics = new ReplicaMetrics(ports.clock, health, lock.path)
   const token = cluster?.token ?? DEFAULT_IDENTITY.token
+  const isNewCluster = place.members.length > 0 && (await findIdentity(ports.fileSystem, lock.path, crc32)) === null
   let member: SupervisedReplica | null = null
   const lifecycle = new Lifecycle<ReplicaFront, ReplicaFront>(
     {
@@ -109,6 +111,7 @@ async function start<Result, Query, Answer>(
           metrics.meters,
         )
         metrics.watch(replica, logger)
+        if (options.call === 'Replica.open' && isNewCluster) raiseVersionWhenSupported(replica)
         return new ReplicaFront(replica, { ...ports, token, electionTimeoutMs: core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS })
       },
       serve: (front) => {

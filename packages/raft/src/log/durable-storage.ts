@@ -167,9 +167,10 @@ export class DurableStorage implements Storage {
     }
   }
 
-  /** Renames the segments to `.wal`. The identity file must already say so. */
-  useSafeNames(): Promise<void> {
-    return this.#wal.useSafeNames()
+  /** Renames the segments to `.wal` and the snapshots to `.snapshot`. The identity file must already say so. */
+  async useSafeNames(): Promise<void> {
+    await this.#wal.useSafeNames()
+    await this.snapshots.dropLegacyExtension()
   }
 
   /** See `Wal.replace`. Always rejects: with `ended` if the log was replaced. */

@@ -34,3 +34,24 @@ it('the vote floor survives restarts until the member has an entry of that term'
   await cluster.stop()
   expect((await openStorage(reset.fileSystem)).recovered.voteFloor).toBeUndefined()
 })
+
+it('members that never learn the cluster version, such as witnesses, rename their files once a peer has', async () => {
+  const cluster = new RepairCluster(3)
+  const [first, second, absent] = cluster.three
+  const extensions = async ({ fileSystem }: typeof first) =>
+    [...new Set((await fileSystem.list('/data')).flatMap((name) => /^(?:wal|snapshot)-\d.*\.(\w+)$/.exec(name)?.[1] ?? []))].join()
+  for (const member of cluster.members) member.maxClusterVersion = 4
+  cluster.start()
+  await cluster.write(20)
+  await cluster.converge()
+  await absent.stop()
+  expect(await extensions(second)).toBe('snap,log')
+  first.replica?.setMinClusterVersion(4)
+  await cluster.clock.advanceAsync(1000)
+  expect([await extensions(second), await extensions(absent)]).toEqual(['snapshot,wal', 'snap,log'])
+  await cluster.stop()
+  cluster.start([second, absent])
+  await cluster.clock.advanceAsync(1000)
+  expect(await extensions(absent)).toBe('snapshot,wal')
+  await cluster.stop()
+})

@@ -12,7 +12,7 @@ import type { DurablePosition } from '../log/segment-writer.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { Lane, Transport, TransportHandlers, VersionRange } from '../ports/transport.js'
 import type { Member, MemberId } from '../types.js'
-import { hasRule } from '../version-rules.js'
+import { hasRule, RULE_VERSIONS } from '../version-rules.js'
 import { type DiskSpace, isDiskFull } from './disk-space.js'
 import type { MemberFiles } from './files.js'
 import { decodeRepairMessage, isRepairMessage, type Position, type RepairMessage, sendRepairMessage, tryDecode } from './messages.js'
@@ -39,7 +39,7 @@ interface GuardParts {
   readonly positions: Map<MemberId, Position>
   readonly space: DiskSpace
   readonly minPeerVersion: number
-  /** Renames the log segments, once the identity file keeps earlier releases away. */
+  /** Renames the log segments and snapshots, once the identity file keeps earlier releases away. */
   readonly useSafeNames: () => Promise<void>
 }
 
@@ -55,6 +55,7 @@ export class GuardedTransport implements Transport {
   #handlers: TransportHandlers | null = null
   #peers: readonly MemberId[] = []
   #ownVersion = Infinity
+  #hasSafeNames = false
   #repair: RepairRecord | undefined
   /** As last written. While a replica runs, only this class writes the identity file. */
   #identity: StoredIdentity
@@ -81,7 +82,7 @@ export class GuardedTransport implements Transport {
       ...handlers,
       onMessage: (from, bytes) => this.#receive(from, bytes),
       onPeerState: (peer, up) => {
-        if (up) this.#contact(peer)
+        if (up) this.#connected(peer)
         else this.#disconnected(peer)
         handlers.onPeerState?.(peer, up)
       },
@@ -98,11 +99,22 @@ export class GuardedTransport implements Transport {
     this.#ownVersion = range.max
     this.#inner.setVersions?.(range)
     // Earlier releases are now refused as peers, so there is no rollback to them either.
-    if (!hasRule(range.min, 'logExtension')) return
+    if (hasRule(range.min, 'logExtension') || this.#identity.hasSafeNames === true) this.#useSafeNames()
+  }
+
+  #useSafeNames(): void {
+    if (this.#hasSafeNames || !hasRule(this.#ownVersion, 'logExtension')) return
+    this.#hasSafeNames = true
+    for (const peer of this.#agreed) this.#announceSafeNames(peer)
     this.#write(async () => {
       if (this.#identity.hasSafeNames !== true) await this.#updateIdentity({ hasSafeNames: true })
       await this.#parts.useSafeNames()
     })
+  }
+
+  /** A witness applies no commands, so only its peers can tell it that the cluster version has risen. */
+  #announceSafeNames(peer: MemberId): void {
+    if (this.#hasSafeNames) sendRepairMessage(this.#inner, peer, { kind: 'safeNames' }, RULE_VERSIONS.logExtension)
   }
 
   async #updateIdentity(change: Partial<StoredIdentity>): Promise<void> {
@@ -119,6 +131,11 @@ export class GuardedTransport implements Transport {
 
   flush(): void {
     this.#inner.flush?.()
+  }
+
+  #connected(peer: MemberId): void {
+    this.#contact(peer)
+    if (this.#agreed.has(peer)) this.#announceSafeNames(peer)
   }
 
   #disconnected(peer: MemberId): void {
@@ -174,6 +191,7 @@ export class GuardedTransport implements Transport {
   #handle(from: MemberId, message: RepairMessage): void {
     const { positions, nonce, clock } = this.#parts
     const known = positions.get(from) ?? NOWHERE
+    if (message.kind === 'safeNames') this.#useSafeNames()
     if (message.kind === 'fetch') this.#server.serve(from, message)
     if (message.kind === 'recall') sendRepairMessage(this.#inner, from, { kind: 'recalled', nonce: message.nonce, position: known })
     if (message.kind === 'recalled' && message.nonce === nonce && !this.#agreed.has(from)) this.#judge(from, message.position)
@@ -187,7 +205,7 @@ export class GuardedTransport implements Transport {
     const rollback = detectRollback(this.#parts.files.directory, this.#startedAt, peer, remembered)
     if (rollback !== null) return this.#handlers?.onExpelled?.(rollback)
     this.#agreed.add(peer)
-    this.#contact(peer)
+    this.#connected(peer)
     for (const bytes of this.#held.get(peer) ?? []) this.#handlers?.onMessage(peer, bytes)
     this.#held.delete(peer)
   }

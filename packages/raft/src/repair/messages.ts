@@ -12,7 +12,7 @@ import { ByteReader, ByteWriter } from '../wire/bytes.js'
 
 const TYPE = 63
 export const REPAIR_VERSION = RULE_VERSIONS.selfRepair
-const KINDS = ['position', 'recall', 'recalled', 'fetch', 'fetched'] as const
+const KINDS = ['position', 'recall', 'recalled', 'fetch', 'fetched', 'safeNames'] as const
 
 /** See DurablePosition. */
 export interface Position {
@@ -26,6 +26,8 @@ export type RepairMessage =
   /** Asks for the highest position that the sender has ever reported to the receiver. */
   | { readonly kind: 'recall'; readonly nonce: number }
   | { readonly kind: 'recalled'; readonly nonce: number; readonly position: Position }
+  /** The sender's files have names that earlier releases refuse. From cluster version 4. */
+  | { readonly kind: 'safeNames' }
   | Fetch
   | Fetched
 
@@ -114,6 +116,8 @@ export function decodeRepairMessage(bytes: Uint8Array): RepairMessage {
       return { kind, from: reader.varint('from'), count: reader.varint('count'), values: reader.bytes('values') }
     case 'fetched':
       return readFetched(reader)
+    case 'safeNames':
+      return { kind }
   }
 }
 

@@ -1,0 +1,18 @@
+/**
+ * A custom state machine has no replicated cluster version, so an existing cluster keeps its version until the program raises it. A new
+ * one has no earlier release to return to, and takes the version that all its members support, as a store does.
+ */
+import type { Replica } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
+
+export function raiseVersionWhenSupported(replica: Pick<Replica, 'on' | 'supportedClusterVersion' | 'setMinClusterVersion'>): void {
+  const check = (): void => {
+    const version = replica.supportedClusterVersion()
+    if (version === null) return
+    // Members of an earlier release took part in the bootstrap, so the program decides.
+    for (const subscription of subscriptions) subscription[Symbol.dispose]()
+    if (hasRule(version, 'logExtension')) replica.setMinClusterVersion(version)
+  }
+  const subscriptions = [replica.on('peer', check), replica.on('commit', check)]
+  check()
+}
