@@ -20,6 +20,7 @@ import { replication } from './catalogue/replication.mjs'
 import { safety } from './catalogue/safety.mjs'
 import { service } from './catalogue/service.mjs'
 import { snapshots } from './catalogue/snapshots.mjs'
+import { storage } from './catalogue/storage.mjs'
 import { storeRules } from './catalogue/store-rules.mjs'
 
 /**
@@ -60,6 +61,7 @@ export const catalogue = [
   ...jobs,
   ...host,
   ...storeRules,
+  ...storage,
 ]
 
 /** Entries in the list: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */

@@ -1,0 +1,27 @@
+// @ts-check
+/** Bugs in the handling of a full disk, and in the repairs of a single node. */
+
+const KEEPER = ['packages/service/src/background/disk-keeper.test.ts']
+const EVERY_FILE = ['tests/lifecycle/every-file.test.ts']
+
+/** @type {readonly import('../catalogue.mjs').Mutant[]} */
+export const storage = [
+  {
+    key: 'SG1',
+    title: 'a member that has spent its reserve accepts puts',
+    patches: [['service/background/disk-keeper', '!this.isStuck && !addsData(command)', '!this.isStuck']],
+    tests: KEEPER,
+  },
+  {
+    key: 'SG2',
+    title: 'a stale manifest is opened, which deletes the newer segments',
+    patches: [['engine/files/directory', 'byAge(copy, manifest) <= 0', 'true']],
+    tests: EVERY_FILE,
+  },
+  {
+    key: 'SG3',
+    title: 'a single node does not replay the log up to its snapshot after a rewind',
+    patches: [['host/storage/rewind', 'checkpoint.appliedIndex < snapshotIndex', 'false']],
+    tests: EVERY_FILE,
+  },
+]
