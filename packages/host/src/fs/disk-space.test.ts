@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { freeDiskBytes } from './disk-space.js'
 
-it('is a number where there is a directory, and unknown elsewhere', () => {
+it('returns a number for a directory, and null for a missing path', () => {
   expect(freeDiskBytes(tmpdir())).toBeGreaterThan(0)
   expect(freeDiskBytes(join(tmpdir(), 'balsa-there-is-none'))).toBeNull()
 })
 
-it('tells a full file system from one that reports no size', () => {
+it('distinguishes a full file system from one that reports no size', () => {
   expect(freeDiskBytes('', () => ({ bavail: 0, blocks: 100, bsize: 4096 }))).toBe(0)
   expect(freeDiskBytes('', () => ({ bavail: 0, blocks: 0, bsize: 4096 }))).toBeNull()
 })

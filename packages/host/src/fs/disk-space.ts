@@ -2,7 +2,7 @@ import { statfsSync } from 'node:fs'
 
 type Statfs = (path: string) => { readonly bavail: number; readonly blocks: number; readonly bsize: number }
 
-/** Bytes that this process may still write to the file system of a directory; null when the system does not say. */
+/** Returns the bytes available to this process on a directory's file system, or null if they are unknown. */
 export function freeDiskBytes(directory: string, statfs: Statfs = statfsSync): number | null {
   try {
     const { bavail, blocks, bsize } = statfs(directory)

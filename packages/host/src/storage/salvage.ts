@@ -56,7 +56,7 @@ export async function withSalvage<Result>(dataDir: string, use: Use<Result>, fil
   }
 }
 
-/** For a state whose entries are all readable: whether it fails all the same, because a file is short or a branch survives only as a spare. */
+/** Whether verification fails although all entries are readable, because a file is truncated or a branch survives only as a spare. */
 async function hasLostGarbage(files: EngineFiles): Promise<boolean> {
   const stored = await StoredState.open(files)
   return stored !== null && (await thenClose(stored.verify(), stored).catch(nullIfDamaged)) === null

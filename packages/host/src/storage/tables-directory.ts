@@ -29,8 +29,8 @@ export interface DirectoryWithTables {
 }
 
 /**
- * Opens the tables of the store in a data directory, which are closed with it. Frees the directory when it fails: IO_ERROR, DISK_FULL,
- * CORRUPT (fatal).
+ * Opens the store's tables in a data directory. Closing the returned directory closes them too. On failure, closes the directory and throws
+ * IO_ERROR, DISK_FULL or CORRUPT.
  */
 export async function openTables(
   directory: DataDirectory,

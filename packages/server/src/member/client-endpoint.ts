@@ -44,7 +44,7 @@ export class ClientEndpoint {
     this.#stopCollecting = this.#collect()
   }
 
-  /** `host:port`; empty unless listening. */
+  /** The bound `host:port`, or empty if not listening. */
   get address(): string {
     return this.#port.address ?? ''
   }
@@ -69,13 +69,13 @@ export class ClientEndpoint {
       doorkeeper,
       clock,
       random,
-      // As etcd has it.
+      // The same formula as in etcd.
       requestTimeoutMs: options.requestTimeoutMs + 2 * options.electionTimeoutMs,
       requestLimits: options,
       quotaBytes: options.quotaBackendBytes,
       electionTimeoutMs: options.electionTimeoutMs,
       watchProgressIntervalMs: options.watchProgressIntervalMs,
-      // Its own console, under the name that it is known by.
+      // Also allow the member's own console at its advertised address.
       corsOrigins: [...options.corsOrigins, ...(options.advertiseClient === undefined ? [] : [`http://${options.advertiseClient}`])],
       schemes: {
         peer: options.peerTls && options.listenPeer.plain !== true ? 'https' : 'http',

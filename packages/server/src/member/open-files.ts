@@ -2,17 +2,17 @@ import { readFileSync } from 'node:fs'
 import { BalsaError } from '@balsa/raft'
 import type { ClientLimits } from '@balsa/service'
 
-/** Log, snapshots, tables, connections to other members, and what the runtime holds itself. */
+/** Descriptors reserved for the log, snapshots, tables, outgoing peer connections and the runtime. */
 const FEWEST_OWN_FILES = 96
 /** A large store has about a hundred data files, and the file watch holds a second descriptor of each. */
 const OWN_FILES = 320
-/** Below this nobody could even ask what is wrong. */
+/** The minimum per port, so that an operator can still connect and diagnose the member. */
 const FEWEST_CONNECTIONS = 16
-/** To the port for members, where anybody can knock. */
+/** The limit for the peer port, which unauthenticated hosts can connect to as well. */
 const MOST_PEER_CONNECTIONS = 256
 const FEWEST_FILES: number = FEWEST_OWN_FILES + 2 * FEWEST_CONNECTIONS
 
-/** How many files and connections this process may have open at once (RLIMIT_NOFILE); null when the system does not say so in /proc. */
+/** Returns this process's descriptor limit (RLIMIT_NOFILE), or null if /proc does not report it. */
 export function openFileLimit(limits: string = '/proc/self/limits'): number | null {
   try {
     const soft = /^Max open files\s+(\d+|unlimited)/m.exec(readFileSync(limits, 'utf8'))?.[1]
@@ -23,7 +23,7 @@ export function openFileLimit(limits: string = '/proc/self/limits'): number | nu
   }
 }
 
-/** Comes before any file is opened: which one fails for want of a number is chance. CONFIG (fatal). */
+/** Throws CONFIG if the limit is too low. Call it before opening any file, because running out later would fail at a random place. */
 export function demandOpenFiles(openFiles: number | null): void {
   if (openFiles === null || openFiles >= FEWEST_FILES) return
   throw new BalsaError('CONFIG', `this process may open ${openFiles} files and connections, and a member needs ${FEWEST_FILES}`, {
@@ -33,15 +33,15 @@ export function demandOpenFiles(openFiles: number | null): void {
 
 export interface AllowedConnections {
   readonly limits: ClientLimits
-  /** To the port for members. */
+  /** The connection limit of the peer port. */
   readonly peerConnections: number
-  /** For the operator: why there are fewer than were asked for; null when there are not. */
+  /** Tells the operator why the configured limit was lowered. Null if it was not. */
   readonly warning: string | null
 }
 
 /**
- * Connections come out of the same number as the files of the log: neither clients nor who knocks at the port for members must be able to
- * use it up, because a member that cannot open its next file stops.
+ * Lowers the connection limits to fit the descriptor limit. Connections must never use up the descriptors, because a member stops if it
+ * cannot open its next log file.
  */
 export function withinOpenFiles(limits: ClientLimits, openFiles: number | null): AllowedConnections {
   const total = openFiles ?? Number.POSITIVE_INFINITY

@@ -16,9 +16,9 @@ export interface CollectSources {
   peersUp(): number
   snapshotBytes(): number
   bufferedChanges(): number
-  /** Null = unknown. */
+  /** Null if unknown. */
   diskFreeBytes(): number | null
-  /** Members whose state differs from this one's. */
+  /** The number of members whose state differs from this one's. */
   diverged(): number
   /** Whether the current leader has logged its wall clock. */
   isDowntimeCounted(): boolean
@@ -29,7 +29,7 @@ const LOOP_RESOLUTION_MS = 200
 const LOOP_WINDOW_MS = 30_000
 const NANOSECONDS = 1e9
 
-/** Fills the gauges from their sources whenever somebody asks for the metrics. Answers how to stop. */
+/** Updates the gauges from their sources on every scrape. Returns a function that stops the collection. */
 export function collectMetrics(metrics: MemberMetrics, sources: CollectSources): () => void {
   const stopLoop = collectLoopDelay(metrics, sources.clock)
   metrics.registry.collect(() => {
@@ -104,11 +104,11 @@ function collectProcess(metrics: MemberMetrics): void {
   metrics.info.set({}, 1)
 }
 
-/** The worse of this window and the one before: whoever asks twice a minute sees every stall, however many others ask. */
+/** Reports the worse of the current and the previous window, so that every scraper with a 30 s interval sees every stall. */
 function collectLoopDelay(metrics: MemberMetrics, clock: Clock): () => void {
   const histogram = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
   histogram.enable()
-  // What is measured is the distance between two ticks of the sampling timer; the delay is what exceeds its interval.
+  // The histogram measures the time between ticks of the sampling timer. The delay is the excess over its interval.
   const seconds = (nanoseconds: number): number =>
     histogram.count === 0 ? 0 : Math.max(0, nanoseconds / NANOSECONDS - LOOP_RESOLUTION_MS / 1000)
   const measure = () => ({ p50: seconds(histogram.percentile(50)), p99: seconds(histogram.percentile(99)), max: seconds(histogram.max) })

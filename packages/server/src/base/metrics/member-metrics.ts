@@ -5,13 +5,13 @@ import { PeerMetrics } from './peer-metrics.js'
 import { exponentialBounds, Registry } from './registry.js'
 
 export const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']
-/** What a member can be in a configuration. */
+/** The kinds of membership in a configuration. */
 export const MEMBERSHIP_KINDS = ['voter', 'learner', 'witness', 'none'] as const
 export const CONNECTION_PROTOCOLS = ['balsa', 'grpc', 'http'] as const
 export const JOB_STATES = ['waiting', 'running', 'dead'] as const
 export const REFUSED_CONNECTIONS = ['total', 'perAddress', 'closing'] as const
 
-/** Position = first byte of an encoded message between members; the rest of the names is for bytes that no version knows. */
+/** Indexed by the first byte of an encoded peer message. */
 export const MESSAGE_TYPES = [
   'unknown',
   'requestVote',
@@ -29,7 +29,7 @@ export const MESSAGE_TYPES = [
 const MESSAGE_LABELS = [...MESSAGE_TYPES, 'forward', 'forwardResponse', 'call', 'callResponse'] as const
 export type MessageTypeName = (typeof MESSAGE_LABELS)[number]
 const LANE_NAMES = ['control', 'append', 'snapshot'] as const
-/** `etcd`: its JSON gateway, `/health` and `/version`. `/console`: the page, and what it asks of the cluster. */
+/** `etcd` covers the JSON gateway, `/health` and `/version`. `/console` covers the page and its cluster queries. */
 const HTTP_PATHS = ['/healthz', '/readyz', '/metrics', '/status', '/console', 'etcd', 'other'] as const
 export type HttpPath = (typeof HTTP_PATHS)[number]
 
