@@ -13,6 +13,7 @@ import { jobs } from './catalogue/jobs.mjs'
 import { lifecycle } from './catalogue/lifecycle.mjs'
 import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
+import { mirrors } from './catalogue/mirrors.mjs'
 import { progress } from './catalogue/progress.mjs'
 import { reads } from './catalogue/reads.mjs'
 import { repair } from './catalogue/repair.mjs'
@@ -59,6 +60,7 @@ export const catalogue = [
   ...applications,
   ...deploys,
   ...jobs,
+  ...mirrors,
   ...host,
   ...storeRules,
   ...storage,
