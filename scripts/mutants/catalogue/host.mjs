@@ -20,7 +20,7 @@ export const host = [
   {
     key: 'Z3',
     title: 'a JWT that claims a future revision outlives a password change',
-    patches: [['server/auth/doorkeeper', 'isBounded && passwordRevision > state.revision', 'false']],
+    patches: [['server/auth/authenticator', 'isBounded && passwordRevision > state.revision', 'false']],
     tests: ['packages/server/src/api/etcd/auth-service.test.ts'],
   },
   {

@@ -11,7 +11,7 @@ import { EtcdMember } from './etcd/member.js'
 import { etcdEndpoints } from './etcd/services.js'
 import { TestSink } from './etcd/sink.test-support.js'
 import { GrpcCode, GrpcError } from '../transport/grpc/status.js'
-import { Doorkeeper } from '../auth/doorkeeper.js'
+import { Authenticator } from '../auth/authenticator.js'
 import { guardedEndpoints } from './guarded-endpoints.js'
 import { callersOf } from './method-rights.js'
 import { makeToken } from '../auth/tokens.js'
@@ -21,22 +21,22 @@ const NOW = Date.parse('2026-12-19')
 const store = new LocalStore()
 const { guard } = store.machine
 let today = NOW
-const doorkeeper = new Doorkeeper({ guard, clusterId: store.clusterId, today: () => today, catchUp: () => store.hear() })
+const authenticator = new Authenticator({ guard, clusterId: store.clusterId, today: () => today, catchUp: () => store.hear() })
 const options = localOptions(store)
 const endpointsFor = (principal: Principal): readonly Endpoint[] => {
-  const member = new EtcdMember({ ...options, guard, doorkeeper, principal, store: new GuardedStore({ store, guard, principal }) })
+  const member = new EtcdMember({ ...options, guard, authenticator, principal, store: new GuardedStore({ store, guard, principal }) })
   return etcdEndpoints(member, balsaEndpoints(member))
 }
 let hasLeader = true
-const endpoints = guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader: () => hasLeader })
+const endpoints = guardedEndpoints({ guard, authenticator, endpointsFor, hasLeader: () => hasLeader })
 const tokens = new Map<string, string>([['anonymous', ''], ['a forger', 'bm8=.1.1.x']]) // biome-ignore format: pairs
 
 beforeAll(async () => {
   const change = (made: AuthChange) => store.execute({ type: 'auth', change: made })
-  for (const user of [ROOT, 'ann']) await change({ type: 'addUser', user, passwordHash: await doorkeeper.passwords.hash('pass') })
+  for (const user of [ROOT, 'ann']) await change({ type: 'addUser', user, passwordHash: await authenticator.passwords.hash('pass') })
   await change({ type: 'grantRole', user: ROOT, role: ROOT })
   await change({ type: 'enable', secret: SECRET })
-  for (const user of [ROOT, 'ann']) tokens.set(user, await doorkeeper.login({ user, password: 'pass', token: '' }))
+  for (const user of [ROOT, 'ann']) tokens.set(user, await authenticator.login({ user, password: 'pass', token: '' }))
 })
 
 // The AuthDisable case turns authentication off.
@@ -131,11 +131,11 @@ it.each([
 
 it('catches up on users and roles that changed through another member before it refuses a caller', async () => {
   const list = endpoints.find(({ method }) => method.path === '/etcdserverpb.Auth/UserList') as Endpoint
-  const passwordHash = await doorkeeper.passwords.hash('pass')
+  const passwordHash = await authenticator.passwords.hash('pass')
   const late = (...changes: AuthChange[]) => (store.late = changes.map((change) => ({ type: 'auth', change, user: ROOT })))
   const [added, promoted] = [{ type: 'addUser', user: 'bob', passwordHash }, { type: 'grantRole', user: 'bob', role: ROOT }] as const // biome-ignore format: pairs
   late(added)
-  tokens.set('bob', await doorkeeper.login({ user: 'bob', password: 'pass', token: '' }))
+  tokens.set('bob', await authenticator.login({ user: 'bob', password: 'pass', token: '' }))
   expect(await refusal(list, 'bob')).toBe(DENIED)
   late(promoted)
   expect(await refusal(list, 'bob')).toBeNull()

@@ -2,12 +2,12 @@ import { type Guard, type Principal, type RefusalCode, refusalError } from '@bal
 import { invariant } from '@balsa/raft'
 import type { Caller, Endpoint } from './etcd/endpoint.js'
 import { etcdError, statusOfError } from './etcd/errors.js'
-import type { Doorkeeper } from '../auth/doorkeeper.js'
+import type { Authenticator } from '../auth/authenticator.js'
 import { type Callers, callersOf } from './method-rights.js'
 
 export interface GuardedEndpointsOptions {
   readonly guard: Guard
-  readonly doorkeeper: Pick<Doorkeeper, 'enabled' | 'principalOf' | 'catchUp'>
+  readonly authenticator: Pick<Authenticator, 'enabled' | 'principalOf' | 'catchUp'>
   /** Returns the endpoints that run with this principal's permissions. */
   readonly endpointsFor: (principal: Principal) => readonly Endpoint[]
   /** Whether the member knows a leader. Without one, calls with the `hasleader` header are refused. */
@@ -25,7 +25,7 @@ const AUTHORIZES_ITSELF = '/etcdserverpb.Watch/Watch'
 const OUTLIVES_TOKENS = '/etcdserverpb.Lease/LeaseKeepAlive'
 
 /** Returns endpoints that authenticate each call and dispatch it to the caller's own endpoint. */
-export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }: GuardedEndpointsOptions): readonly Endpoint[] {
+export function guardedEndpoints({ guard, authenticator, endpointsFor, hasLeader }: GuardedEndpointsOptions): readonly Endpoint[] {
   const tables = new Map<Principal, Table>()
   const tableOf = (principal: Principal): Table => {
     const known = tables.get(principal)
@@ -44,8 +44,8 @@ export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }:
     const callers = callersOf(path)
     invariant(callers !== null, 'every method has an access rule', { path })
     const authorize = (caller: Caller): Endpoint => {
-      if (!doorkeeper.enabled || callers === 'everybody') return endpoint
-      const principal = principalOf(caller, doorkeeper, guard, path === OUTLIVES_TOKENS)
+      if (!authenticator.enabled || callers === 'everybody') return endpoint
+      const principal = principalOf(caller, authenticator, guard, path === OUTLIVES_TOKENS)
       const refusal = refusalFor(callers, principal, guard)
       if (refusal !== null) throw statusOfError(refusalError(refusal))
       return tableOf(principal).get(path) ?? endpoint
@@ -65,7 +65,7 @@ export function guardedEndpoints({ guard, doorkeeper, endpointsFor, hasLeader }:
         authorized = authorize(caller)
       } catch {
         // Catch up and retry, even without a token: authentication may just have been disabled.
-        return doorkeeper.catchUp().then(() => authorizeAfterCatchUp(caller).handle(request, caller as never))
+        return authenticator.catchUp().then(() => authorizeAfterCatchUp(caller).handle(request, caller as never))
       }
       return authorized.handle(request, caller as never)
     }
@@ -81,14 +81,19 @@ export const tokenOf = (caller: Pick<Caller, 'header'>): string =>
   caller.header('token') ?? caller.header('authorization')?.replace(/^Bearer /i, '') ?? ''
 
 /** Identifies the caller by its token, or else by its certificate. Throws GrpcError. */
-function principalOf(caller: Caller, doorkeeper: Pick<Doorkeeper, 'principalOf'>, { state }: Guard, mayHaveEnded: boolean): Principal {
+function principalOf(
+  caller: Caller,
+  authenticator: Pick<Authenticator, 'principalOf'>,
+  { state }: Guard,
+  mayHaveEnded: boolean,
+): Principal {
   const token = tokenOf(caller)
   if (token === '') {
     if (state.users.has(caller.certificateName)) return caller.certificateName
     throw etcdError('emptyUser')
   }
   try {
-    return doorkeeper.principalOf(token, mayHaveEnded)
+    return authenticator.principalOf(token, mayHaveEnded)
   } catch (error) {
     throw statusOfError(error)
   }

@@ -2,7 +2,7 @@ import { jobTotals } from '@balsa/kv/internal'
 import type { Server as HttpServer } from 'node:http'
 import { freeDiskBytes } from '@balsa/host'
 import { type MemberService, type Readiness, statusJson } from '@balsa/service'
-import type { Doorkeeper } from '../auth/doorkeeper.js'
+import type { Authenticator } from '../auth/authenticator.js'
 import { usersWithoutBcrypt } from '../auth/passwords.js'
 import { writeEtcdSnapshot } from '../base/etcd-snapshot/export.js'
 import { openFileLimit } from './open-files.js'
@@ -34,11 +34,11 @@ export class ClientEndpoint {
   readonly #port: ClientPort
   readonly #stopCollecting: () => void
 
-  constructor(parts: Parts, service: MemberService, doorkeeper: Doorkeeper, health: MemberHealth) {
+  constructor(parts: Parts, service: MemberService, authenticator: Authenticator, health: MemberHealth) {
     this.#parts = parts
     this.#service = service
     this.#health = health
-    this.#etcd = this.#createEtcd(doorkeeper)
+    this.#etcd = this.#createEtcd(authenticator)
     this.#http = this.#createHttp()
     this.#port = this.#createPort()
     this.#stopCollecting = this.#collect()
@@ -60,13 +60,13 @@ export class ClientEndpoint {
     this.#stopCollecting()
   }
 
-  #createEtcd(doorkeeper: Doorkeeper): EtcdFront {
+  #createEtcd(authenticator: Authenticator): EtcdFront {
     const { options, clock, random, machine, logger, replica, peersUp } = this.#parts
     return new EtcdFront({
       store: this.#service.store,
       storeFor: (principal) => this.#service.storeFor(principal),
       guard: machine.guard,
-      doorkeeper,
+      authenticator,
       clock,
       random,
       // The same formula as in etcd.

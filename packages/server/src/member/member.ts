@@ -86,7 +86,7 @@ export class Member implements AsyncDisposable {
 
   /** The credentials with which this process can log in as a member at the client port `address`. */
   credentials(address: string, challenge: string): Credentials {
-    return this.#running.doorkeeper.memberCredentials(address, challenge)
+    return this.#running.authenticator.memberCredentials(address, challenge)
   }
 
   /** Resolves when the member is first ready, or has stopped before that. */

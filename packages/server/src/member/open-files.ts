@@ -3,14 +3,14 @@ import { BalsaError } from '@balsa/raft'
 import type { ClientLimits } from '@balsa/service'
 
 /** Descriptors reserved for the log, snapshots, tables, outgoing peer connections and the runtime. */
-const FEWEST_OWN_FILES = 96
+const MIN_OWN_FILES = 96
 /** A large store has about a hundred data files, and the file watch holds a second descriptor of each. */
 const OWN_FILES = 320
 /** The minimum per port, so that an operator can still connect and diagnose the member. */
-const FEWEST_CONNECTIONS = 16
+const MIN_CONNECTIONS = 16
 /** The limit for the peer port, which unauthenticated hosts can connect to as well. */
-const MOST_PEER_CONNECTIONS = 256
-const FEWEST_FILES: number = FEWEST_OWN_FILES + 2 * FEWEST_CONNECTIONS
+const MAX_PEER_CONNECTIONS = 256
+const MIN_FILES: number = MIN_OWN_FILES + 2 * MIN_CONNECTIONS
 
 /** Returns this process's descriptor limit (RLIMIT_NOFILE), or null if /proc does not report it. */
 export function openFileLimit(limits: string = '/proc/self/limits'): number | null {
@@ -25,8 +25,8 @@ export function openFileLimit(limits: string = '/proc/self/limits'): number | nu
 
 /** Throws CONFIG if the limit is too low. Call it before opening any file, because running out later would fail at a random place. */
 export function demandOpenFiles(openFiles: number | null): void {
-  if (openFiles === null || openFiles >= FEWEST_FILES) return
-  throw new BalsaError('CONFIG', `this process may open ${openFiles} files and connections, and a member needs ${FEWEST_FILES}`, {
+  if (openFiles === null || openFiles >= MIN_FILES) return
+  throw new BalsaError('CONFIG', `this process may open ${openFiles} files and connections, and a member needs ${MIN_FILES}`, {
     hint: 'Raise the limit to 65536 (ulimit -n, or LimitNOFILE= in systemd) and restart.',
   })
 }
@@ -45,16 +45,16 @@ export interface AllowedConnections {
  */
 export function withinOpenFiles(limits: ClientLimits, openFiles: number | null): AllowedConnections {
   const total = openFiles ?? Number.POSITIVE_INFINITY
-  const forConnections = total - Math.max(FEWEST_OWN_FILES, Math.min(OWN_FILES, Math.floor(total / 3)))
-  const peerConnections = Math.min(MOST_PEER_CONNECTIONS, Math.max(FEWEST_CONNECTIONS, Math.floor(forConnections / 2)))
-  const most = Math.max(FEWEST_CONNECTIONS, forConnections - peerConnections)
-  if (limits.maxConnections <= most) return { limits, peerConnections, warning: null }
+  const forConnections = total - Math.max(MIN_OWN_FILES, Math.min(OWN_FILES, Math.floor(total / 3)))
+  const peerConnections = Math.min(MAX_PEER_CONNECTIONS, Math.max(MIN_CONNECTIONS, Math.floor(forConnections / 2)))
+  const allowed = Math.max(MIN_CONNECTIONS, forConnections - peerConnections)
+  if (limits.maxConnections <= allowed) return { limits, peerConnections, warning: null }
   const { maxConnections, maxConnectionsPerAddress } = limits
   return {
-    limits: { ...limits, maxConnections: most, maxConnectionsPerAddress: Math.min(most, maxConnectionsPerAddress) },
+    limits: { ...limits, maxConnections: allowed, maxConnectionsPerAddress: Math.min(allowed, maxConnectionsPerAddress) },
     peerConnections,
     warning:
-      `this process may open ${openFiles} files: clients get ${most} connections instead of ${maxConnections}; ` +
-      `allow it ${maxConnections + MOST_PEER_CONNECTIONS + OWN_FILES} (ulimit -n, LimitNOFILE= of systemd), or lower --max-connections`,
+      `this process may open ${openFiles} files: clients get ${allowed} connections instead of ${maxConnections}; ` +
+      `allow it ${maxConnections + MAX_PEER_CONNECTIONS + OWN_FILES} (ulimit -n, LimitNOFILE= in systemd), or lower --max-connections`,
   }
 }

@@ -3,7 +3,7 @@ import { type BalsaError, isDamage, type MembershipChange } from '@balsa/raft'
 import type { MemberFront, RunContext } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, MemberService, type Readiness } from '@balsa/service'
 import { DiskKeeper } from '@balsa/service/internal'
-import { Doorkeeper } from '../auth/doorkeeper.js'
+import { Authenticator } from '../auth/authenticator.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
 import type { Parts } from './member-parts.js'
 import type { ClientEndpoint } from './client-endpoint.js'
@@ -14,7 +14,7 @@ import { hasClientPort } from './member-options.js'
 export class RunningMember implements MemberFront {
   readonly parts: Parts
   readonly service: MemberService
-  readonly doorkeeper: Doorkeeper
+  readonly authenticator: Authenticator
   /** Null if the caller supplied the state machine. */
   readonly #disk: DiskKeeper | null
   #endpoint: ClientEndpoint | null = null
@@ -23,7 +23,7 @@ export class RunningMember implements MemberFront {
   private constructor(parts: Parts) {
     const { options } = parts
     this.parts = parts
-    this.doorkeeper = new Doorkeeper({
+    this.authenticator = new Authenticator({
       guard: parts.machine.guard,
       clusterId: options.clusterId,
       tokenTtlMs: options.tokenTtlMs,
@@ -67,7 +67,7 @@ export class RunningMember implements MemberFront {
     await this.#disk?.stop()
     await this.#endpoint?.close()
     this.service.close()
-    await this.doorkeeper.close()
+    await this.authenticator.close()
   }
 
   async #listen(): Promise<void> {
@@ -79,7 +79,7 @@ export class RunningMember implements MemberFront {
       return isDamage(this.#fatal) ? null : code
     }
     const health = { readiness: () => this.readiness, fatal }
-    this.#endpoint = new ClientEndpoint(this.parts, this.service, this.doorkeeper, health)
+    this.#endpoint = new ClientEndpoint(this.parts, this.service, this.authenticator, health)
     await this.#endpoint.listen()
   }
 
@@ -113,7 +113,7 @@ export class RunningMember implements MemberFront {
           return isStuck()
         },
       },
-      authenticator: this.doorkeeper,
+      authenticator: this.authenticator,
       clientLimits: limits,
       clientAddress: () => options.advertiseClient ?? this.clientAddress,
       peerClientAddress: (id) => transport?.clientAddressOf(id) ?? '',

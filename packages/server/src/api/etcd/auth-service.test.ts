@@ -2,7 +2,7 @@ import { Permission_Type } from '@balsa/proto/authpb'
 import { AuthService as AuthMethods } from '@balsa/proto/etcdserverpb'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { GuardedStore } from '@balsa/service'
-import { Doorkeeper } from '../../auth/doorkeeper.js'
+import { Authenticator } from '../../auth/authenticator.js'
 import { openJwtTokens } from '../../auth/jwt-tokens.js'
 import { pemFile } from '../../tls.test-support.js'
 import { AuthService } from './auth-service.js'
@@ -106,13 +106,13 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
   async function clusterAt(clusterVersion: number) {
     await store.execute({ type: 'epoch', clusterVersion, id: 1, maxHistoryBytes: 2 ** 30, restarted: false } as never)
     const jwtTokens = await openJwtTokens({ algorithm: 'ES256', privateKeyFile: pemFile('server.key'), publicKeyFile: null })
-    const doorkeeper = new Doorkeeper({ guard: store.machine.guard, clusterId: 7, jwtTokens })
-    onTestFinished(() => doorkeeper.close())
-    service = new AuthService(etcdMember(store, { doorkeeper, clusterVersion: () => clusterVersion }))
+    const authenticator = new Authenticator({ guard: store.machine.guard, clusterId: 7, jwtTokens })
+    onTestFinished(() => authenticator.close())
+    service = new AuthService(etcdMember(store, { authenticator, clusterVersion: () => clusterVersion }))
     await call(UserAdd.path, { name: 'ann', password: 'old' })
     const tokenAt = (passwordRevision: number, user = 'ann') =>
       jwtTokens.sign({ user, passwordRevision, endsMs: Date.now() + 3_600_000 }) ?? ''
-    return { doorkeeper, tokenAt }
+    return { authenticator, tokenAt }
   }
 
   it.each([
@@ -122,23 +122,23 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
       () => call(UserDelete.path, { name: 'ann' }).then(() => call(UserAdd.path, { name: 'ann', password: 'new' })),
     ],
   ])('is invalidated by %s, whatever revision it claims', async (_, change) => {
-    const { doorkeeper, tokenAt } = await clusterAt(4)
+    const { authenticator, tokenAt } = await clusterAt(4)
     const earlier = [2, 3, 4, 5, 1e9, Number.MAX_SAFE_INTEGER].map((revision) => tokenAt(revision))
-    for (const token of earlier) expect(doorkeeper.principalOf(token)).toBe('ann')
+    for (const token of earlier) expect(authenticator.principalOf(token)).toBe('ann')
     await change()
     await call(RoleAdd.path, { name: 'later' })
-    for (const token of earlier) expect(() => doorkeeper.principalOf(token)).toThrow('has a new password')
-    expect(doorkeeper.principalOf(tokenAt(store.machine.guard.state.revision))).toBe('ann')
+    for (const token of earlier) expect(() => authenticator.principalOf(token)).toThrow('has a new password')
+    expect(authenticator.principalOf(tokenAt(store.machine.guard.state.revision))).toBe('ann')
   })
 
   it('still admits new users at a fixed revision after changes that invalidated no login token', async () => {
-    const { doorkeeper, tokenAt } = await clusterAt(4)
+    const { authenticator, tokenAt } = await clusterAt(4)
     const add = (name: string) => call(UserAdd.path, { name, options: { noPassword: true } })
     await add('bob')
     await call(UserDelete.path, { name: 'bob' })
     await expect(call(UserDelete.path, { name: 'mistyped' })).rejects.toThrow('user name not found')
     await add('cy')
-    expect(doorkeeper.principalOf(tokenAt(1e9, 'cy'))).toBe('cy')
+    expect(authenticator.principalOf(tokenAt(1e9, 'cy'))).toBe('cy')
   })
 
   it('does not skip revisions while an earlier release may be a member', async () => {

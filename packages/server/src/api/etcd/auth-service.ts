@@ -75,9 +75,9 @@ export class AuthService {
   }
 
   async status(): Promise<AuthStatusResponseInit> {
-    const { doorkeeper, guard } = this.#member
+    const { authenticator, guard } = this.#member
     // This call needs no login, so the caller may lack the right to read through the store.
-    await (doorkeeper.enabled ? doorkeeper.catchUp() : this.#member.synchronise())
+    await (authenticator.enabled ? authenticator.catchUp() : this.#member.synchronise())
     const { enabled, revision } = guard.state
     return { header: this.#member.header(), enabled, authRevision: revision }
   }
@@ -91,14 +91,14 @@ export class AuthService {
   }
 
   async authenticate({ name, password }: AuthenticateRequest, from: string, signal?: AbortSignal): Promise<AuthenticateResponseInit> {
-    const { doorkeeper } = this.#member
+    const { authenticator } = this.#member
     // A client that gets authNotEnabled continues without a token, so catch up before saying so.
-    if (!doorkeeper.enabled) await doorkeeper.catchUp()
-    if (!doorkeeper.enabled) throw etcdError('authNotEnabled')
+    if (!authenticator.enabled) await authenticator.catchUp()
+    if (!authenticator.enabled) throw etcdError('authNotEnabled')
     // Clients treat "user name is empty" as a missing token and log in again, so report a failed login instead.
     if (name === '') throw etcdError('authFailed')
     try {
-      const token = await doorkeeper.login({ user: name, password, token: '' }, '', from, signal)
+      const token = await authenticator.login({ user: name, password, token: '' }, '', from, signal)
       return { header: this.#member.header(), token }
     } catch (error) {
       // Like etcd, do not reveal whether the name or the password was wrong.
@@ -143,7 +143,7 @@ export class AuthService {
 
   /** Applies a change that must invalidate all of the user's earlier tokens. */
   async #endTokens(change: AuthChange & { readonly user: string }): Answer {
-    const revision = this.#member.doorkeeper.revisionAboveTokens()
+    const revision = this.#member.authenticator.revisionAboveTokens()
     if (revision === null || !hasRule(this.#member.clusterVersion(), 'raisedAuthRevision')) return this.#change(change)
     await this.#member.synchronise()
     const user = this.#member.guard.state.users.get(change.user)
@@ -154,10 +154,11 @@ export class AuthService {
   }
 
   async #hash(password: string, hashed: string): Promise<Uint8Array> {
-    const { doorkeeper, etcdSnapshot, clusterVersion } = this.#member
+    const { authenticator, etcdSnapshot, clusterVersion } = this.#member
     const allowsBcrypt = hasRule(clusterVersion(), 'hashedPasswords')
     const isForEtcd = etcdSnapshot !== undefined && allowsBcrypt
-    if (hashed === '') return (isForEtcd ? doorkeeper.passwords.hashForEtcd(password) : doorkeeper.passwords.hash(password)).catch(rethrow)
+    if (hashed === '')
+      return (isForEtcd ? authenticator.passwords.hashForEtcd(password) : authenticator.passwords.hash(password)).catch(rethrow)
     const hash = Buffer.from(hashed, 'base64')
     if (!BCRYPT.test(hash.toString('latin1'))) throw statusOfCode('INVALID', 'hashedPassword must be a bcrypt hash in base64')
     if (!allowsBcrypt) throw statusOfCode('INVALID', 'hashedPassword needs cluster version 2: upgrade all members')

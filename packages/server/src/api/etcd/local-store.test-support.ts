@@ -2,7 +2,7 @@
 import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine, type MemberStatus } from '@balsa/kv'
 import { type AgedAnswer, asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
 import { type ClientCommand, DEFAULT_REQUEST_LIMITS, type MemberStore, type ReadOptions } from '@balsa/service'
-import { Doorkeeper } from '../../auth/doorkeeper.js'
+import { Authenticator } from '../../auth/authenticator.js'
 import { EtcdMember, type EtcdMemberOptions } from './member.js'
 
 const CLUSTER = 0x1000
@@ -104,9 +104,9 @@ export const localOptions = (store: MemberStore): EtcdMemberOptions => ({
   snapshot: () => (store instanceof LocalStore ? store.machine.snapshot() : new LocalStore().machine.snapshot()),
 })
 
-function guardOf(store: MemberStore): Pick<EtcdMemberOptions, 'guard' | 'doorkeeper'> {
+function guardOf(store: MemberStore): Pick<EtcdMemberOptions, 'guard' | 'authenticator'> {
   const { guard } = store instanceof LocalStore ? store.machine : new KvStateMachine()
-  return { guard, doorkeeper: new Doorkeeper({ guard, clusterId: CLUSTER }) }
+  return { guard, authenticator: new Authenticator({ guard, clusterId: CLUSTER }) }
 }
 
 export const etcdMember = (store: MemberStore, more: Partial<EtcdMemberOptions> = {}): EtcdMember =>

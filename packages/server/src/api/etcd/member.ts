@@ -26,7 +26,7 @@ import {
   type RequestLimits,
   type StoreCallOptions,
 } from '@balsa/service'
-import type { Doorkeeper } from '../../auth/doorkeeper.js'
+import type { Authenticator } from '../../auth/authenticator.js'
 import type { EtcdExportOptions } from '../../base/etcd-snapshot/export.js'
 import { rethrow, statusOfCode, statusOfError } from './errors.js'
 import { statusOfRefusal } from './limits.js'
@@ -35,7 +35,7 @@ import { EtcdCounters } from './counters.js'
 export interface EtcdMemberOptions {
   readonly store: MemberStore
   readonly guard: Guard
-  readonly doorkeeper: Doorkeeper
+  readonly authenticator: Authenticator
   /** The user whose rights `store` has. Default: null, an unauthenticated caller. */
   readonly principal?: Principal
   /** Another view of the same member. The two share their stop signal, counters and response memory. */
@@ -95,7 +95,7 @@ export class EtcdMember {
   readonly clusterVersion: () => number
   readonly requestLimits: RequestLimits
   readonly guard: Guard
-  readonly doorkeeper: Doorkeeper
+  readonly authenticator: Authenticator
   readonly principal: Principal
   readonly #options: EtcdMemberOptions
   readonly #leaderListeners = new Set<() => void>()
@@ -106,7 +106,7 @@ export class EtcdMember {
     this.#options = options
     this.store = options.store
     this.guard = options.guard
-    this.doorkeeper = options.doorkeeper
+    this.authenticator = options.authenticator
     this.principal = options.principal ?? null
     this.#end = options.sameAs === undefined ? { stopped: false, listeners: new Set() } : options.sameAs.#end
     this.requestLimits = options.requestLimits

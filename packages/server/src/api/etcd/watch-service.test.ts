@@ -9,7 +9,7 @@ import {
   type WatchRequest,
   type WatchResponseInit,
 } from '@balsa/proto/etcdserverpb'
-import { Doorkeeper } from '../../auth/doorkeeper.js'
+import { Authenticator } from '../../auth/authenticator.js'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { etcdMember, LocalStore } from './local-store.test-support.js'
 import type { EtcdMember } from './member.js'
@@ -243,8 +243,8 @@ describe('a watch', () => {
     for (const user of [ROOT, 'ann']) await store.execute(auth({ type: 'addUser', user, passwordHash: new Uint8Array(0) }))
     await store.execute(auth({ type: 'grantRole', user: ROOT, role: ROOT }))
     await store.execute(auth({ type: 'enable', secret: new Uint8Array(32) }))
-    const doorkeeper = new Doorkeeper({ guard, clusterId: 1, catchUp: () => store.hear() })
-    member = etcdMember(new GuardedStore({ store, guard, principal: 'ann' }), { guard, doorkeeper, principal: 'ann' })
+    const authenticator = new Authenticator({ guard, clusterId: 1, catchUp: () => store.hear() })
+    member = etcdMember(new GuardedStore({ store, guard, principal: 'ann' }), { guard, authenticator, principal: 'ann' })
     store.late = [auth({ type: 'grantRole', user: 'ann', role: ROOT })]
     expect(await seen(client().create(ALL), 1)).toEqual(['0 r1 created'])
   })

@@ -39,7 +39,7 @@ export class WatchService {
   async #listen(requests: AsyncIterable<WatchRequest>, stream: WatchStream, output: WatchEncoder): Promise<void> {
     let taken = 0
     for await (const request of requests) {
-      if (this.#isForbidden(request)) await this.#member.doorkeeper.catchUp()
+      if (this.#isForbidden(request)) await this.#member.authenticator.catchUp()
       const isFromNow = request.requestUnion?.case === 'createRequest' && request.requestUnion.value.startRevision === 0
       const recovering = isFromNow ? this.#member.store.whenRecovered?.({ untilMs: this.#member.untilMs() }) : null
       if (recovering) await recovering

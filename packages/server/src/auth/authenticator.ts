@@ -5,7 +5,7 @@ import type { JwtTokens } from './jwt-tokens.js'
 import { Passwords } from './passwords.js'
 import { type Claim, fingerprintOf, isMemberProof, makeToken, memberProof, readToken, type TokenKey } from './tokens.js'
 
-export interface DoorkeeperOptions {
+export interface AuthenticatorOptions {
   readonly guard: Guard
   readonly clusterId: number
   /** Default: one day. */
@@ -33,9 +33,9 @@ const unauthenticated = (message: string): BalsaError =>
   new BalsaError('UNAUTHENTICATED', message, { hint: 'Log in again, with name and password.' })
 
 /** Authenticates callers. The state machine's guard authorizes them. */
-export class Doorkeeper {
+export class Authenticator {
   readonly passwords = new Passwords()
-  readonly #options: DoorkeeperOptions
+  readonly #options: AuthenticatorOptions
   /** Recently used tokens with their locally renewed expiry, least recently renewed first. */
   readonly #known = new Map<string, Claim>()
   #secret: Uint8Array
@@ -44,7 +44,7 @@ export class Doorkeeper {
   #memberPass: string
   readonly #unsubscribe: () => void
 
-  constructor(options: DoorkeeperOptions) {
+  constructor(options: AuthenticatorOptions) {
     this.#options = options
     this.#secret = options.guard.state.secret
     this.#memberPass = this.#passOfNow()

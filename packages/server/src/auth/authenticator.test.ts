@@ -1,13 +1,13 @@
 import { type AuthChange, ROOT } from '@balsa/kv'
 import { afterAll, expect, it } from 'vitest'
 import { LocalStore } from '../api/etcd/local-store.test-support.js'
-import { Doorkeeper } from './doorkeeper.js'
+import { Authenticator } from './authenticator.js'
 import { openJwtTokens } from './jwt-tokens.js'
 import { pemFile } from '../tls.test-support.js'
 
 const ADDRESS = '127.0.0.1:2379'
 const store = new LocalStore()
-const doorkeeper = new Doorkeeper({
+const authenticator = new Authenticator({
   guard: store.machine.guard,
   clusterId: 7,
   ownAddresses: () => [ADDRESS],
@@ -16,26 +16,26 @@ const doorkeeper = new Doorkeeper({
 const change = (made: AuthChange) => store.execute({ type: 'auth', change: made, user: ROOT })
 const secretOf = (byte: number): AuthChange => ({ type: 'enable', secret: new Uint8Array(32).fill(byte) })
 
-afterAll(() => doorkeeper.close())
+afterAll(() => authenticator.close())
 
 it('keeps a member authenticated until the secret changes', async () => {
   await change({ type: 'addUser', user: ROOT, passwordHash: new Uint8Array(0) })
   await change({ type: 'grantRole', user: ROOT, role: ROOT })
   await change(secretOf(1))
-  const prove = () => doorkeeper.login(doorkeeper.memberCredentials(ADDRESS, 'challenge'), 'challenge')
+  const prove = () => authenticator.login(authenticator.memberCredentials(ADDRESS, 'challenge'), 'challenge')
   const pass = await prove()
   await change({ type: 'addRole', role: 'keys' })
-  expect(doorkeeper.stillHolds(pass)).toBe(true)
+  expect(authenticator.stillHolds(pass)).toBe(true)
   // The peer could have been an attacker who had obtained the old secret.
   await change(secretOf(2))
-  expect(doorkeeper.stillHolds(pass)).toBe(false)
-  expect(doorkeeper.stillHolds(await prove())).toBe(true)
+  expect(authenticator.stillHolds(pass)).toBe(false)
+  expect(authenticator.stillHolds(await prove())).toBe(true)
 })
 
 it('accepts a user or password that was just set through another member', async () => {
-  const login = (password: string, token = '') => doorkeeper.login({ user: 'ann', password, token })
+  const login = (password: string, token = '') => authenticator.login({ user: 'ann', password, token })
   const late = async (type: 'addUser' | 'setPassword', password: string): Promise<void> => {
-    const made = { type, user: 'ann', passwordHash: await doorkeeper.passwords.hash(password) } as const
+    const made = { type, user: 'ann', passwordHash: await authenticator.passwords.hash(password) } as const
     store.late = [{ type: 'auth', change: made, user: ROOT }]
   }
   await late('addUser', 'old')
@@ -49,7 +49,7 @@ it('accepts a user or password that was just set through another member', async 
 it('renews a token on use, because some clients log in only at startup', async () => {
   let today = Date.parse('2026-12-21')
   const hours = (count: number) => void (today += count * 3_600_000)
-  const member = (): Doorkeeper => new Doorkeeper({ guard: store.machine.guard, clusterId: 7, today: () => today })
+  const member = (): Authenticator => new Authenticator({ guard: store.machine.guard, clusterId: 7, today: () => today })
   const [used, other] = [member(), member()]
   const who = (token: string, where = used) => {
     try {
@@ -81,7 +81,7 @@ it.each(['simple', 'jwt'])('refuses a %s token for another password at the same 
   const jwtTokens = kind === 'jwt' ? await openJwtTokens(setting) : undefined
   const clusterWith = async (password: string) => {
     const own = new LocalStore()
-    const member = new Doorkeeper({ guard: own.machine.guard, clusterId: 7, jwtTokens })
+    const member = new Authenticator({ guard: own.machine.guard, clusterId: 7, jwtTokens })
     const added = { type: 'addUser', user: ROOT, passwordHash: await member.passwords.hash(password) } as const
     for (const made of [added, { type: 'grantRole', user: ROOT, role: ROOT } as const, secretOf(1)])
       await own.execute({ type: 'auth', change: made, user: ROOT })
