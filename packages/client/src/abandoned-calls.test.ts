@@ -6,7 +6,7 @@ import { ScriptedCluster } from './scripted-cluster.test-support.js'
 
 const SHORT = { deadlineMs: 200 }
 
-/** How many calls in a row fail, up to 30. */
+/** Counts consecutive failed calls, up to 30. */
 async function failures(call: () => Promise<unknown>): Promise<number> {
   let count = 0
   while (count < 30 && (await Promise.allSettled([call()]))[0].status === 'rejected') count++
@@ -21,7 +21,7 @@ it('counts neither overlaps, nor idle time, nor waits before a response', () => 
 })
 
 describe('a client whose deadlines are shorter than its attempt timeout', () => {
-  it.each([true, false])('leaves a silent member (connected before: %s)', async (wasConnected) => {
+  it.each([true, false])('fails over from a silent member (connected before: %s)', async (wasConnected) => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     if (wasConnected) await cluster.settle(client.get('k'))
@@ -39,7 +39,7 @@ describe('a client whose deadlines are shorter than its attempt timeout', () => 
     expect(await failures(() => cluster.settle(client.put('k', 'v', SHORT)))).toBeLessThanOrEqual(10)
   })
 
-  it('leaves a silent etcd server', async () => {
+  it('fails over from a silent etcd server', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = (stream) => (stream.endpoint === 'a:1' ? undefined : stream.answer(encodePutResponse({ header: HEADER(2) })))
     const store = etcd.store()

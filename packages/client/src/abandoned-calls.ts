@@ -1,6 +1,6 @@
 /**
  * Adds up how long abandoned calls have waited at each endpoint since its last response. A call with a short deadline ends before its
- * attempt times out, so a client that makes only such calls would otherwise stay with a silent server for ever.
+ * attempt times out, so a client that makes only such calls would otherwise stay with a silent server forever.
  */
 export class AbandonedCalls {
   readonly #limitMs: number

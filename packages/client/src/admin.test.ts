@@ -15,7 +15,7 @@ function adminThatHears(answer: unknown): { readonly admin: Admin; readonly aske
 }
 
 describe('the admin calls of a client', () => {
-  it('send the changes in one request, unforced unless told otherwise', async () => {
+  it('send all changes in one request, with force off by default', async () => {
     const { admin, asked } = adminThatHears({ type: 'admin', admin: { type: 'changed', index: 9, ids: [3] } })
     const changes = [{ type: 'remove', id: asMemberId(2) }] as const
     expect(await admin.changeMembership(changes)).toEqual({ index: 9, ids: [3] })
@@ -26,19 +26,19 @@ describe('the admin calls of a client', () => {
     ])
   })
 
-  it('hand leadership to the best voter when nobody is named', async () => {
+  it('leave the transfer target to the leader when none is given', async () => {
     const { admin, asked } = adminThatHears({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
     expect(await admin.transferLeadership()).toBe(4)
     expect(asked).toEqual([{ type: 'transfer', target: null }])
   })
 
-  it('say that the outcome is unknown when the answer is to something else', async () => {
+  it('reject with OUTCOME_UNKNOWN when the response has the wrong type', async () => {
     const { admin } = adminThatHears({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
     await expect(admin.members()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', family: 'unknown' })
   })
 })
 
-/** What becomes of the call when a member does this with its first attempt, and whether it was asked again. */
+/** Applies `reaction` to the call's first attempt. Returns the call's outcome, and whether the client retried. */
 async function afterFirst(reaction: Reaction, ask: (client: Client) => Promise<unknown>): Promise<readonly [unknown, boolean]> {
   const cluster = new ScriptedCluster()
   const client = cluster.client()
@@ -53,13 +53,13 @@ async function afterFirst(reaction: Reaction, ask: (client: Client) => Promise<u
   return [outcome, attempts > 1]
 }
 
-describe.each(['executeAndBreak', 'executeMutely'] as const)('an admin call whose first answer is lost (%s)', (reaction) => {
-  it('is asked again when a repetition does no harm', async () => {
+describe.each(['executeAndBreak', 'executeMutely'] as const)('an admin call whose first response is lost (%s)', (reaction) => {
+  it('is retried if it is idempotent', async () => {
     expect(await afterFirst(reaction, (client) => client.admin.alarms())).toEqual([[], true])
     expect(await afterFirst(reaction, (client) => client.admin.disarm())).toEqual([{ alarms: [], cleared: [] }, true])
   })
 
-  it('has an unknown outcome when it is a change', async () => {
+  it('rejects with OUTCOME_UNKNOWN if it changes the cluster', async () => {
     expect(await afterFirst(reaction, (client) => client.admin.transferLeadership())).toEqual(['OUTCOME_UNKNOWN unknown', false])
     expect(await afterFirst(reaction, (client) => client.admin.changeMembership([{ type: 'remove', id: asMemberId(2) }]))).toEqual([
       'OUTCOME_UNKNOWN unknown',
@@ -68,10 +68,10 @@ describe.each(['executeAndBreak', 'executeMutely'] as const)('an admin call whos
   })
 })
 
-it('refuses what has no bytes, and nobody else on the connection notices', async () => {
+it('rejects a request that cannot be encoded, without affecting other requests on the connection', async () => {
   const cluster = new ScriptedCluster()
   const client = cluster.client()
-  // JavaScript lets pass what the compiler would not.
+  // A JavaScript caller can pass the wrong type.
   const byName = 'n1' as unknown as number
   const calls = [client.admin.transferLeadership(byName), client.put('k', 'v'), client.admin.changeMembership(undefined as never)]
   expect(await Promise.all(calls.map((call) => cluster.outcome(call)))).toEqual([

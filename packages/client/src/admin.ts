@@ -83,7 +83,7 @@ export class Admin {
   }
 }
 
-/** Whether a repetition of the request may have another effect than once. */
+/** Whether the request is not idempotent. */
 export const changes = (request: LeaderRequest): boolean => request.type === 'change' || request.type === 'transfer'
 
 const isOf = <T extends AdminAnswer['type']>(answer: AdminAnswer, type: T): answer is Extract<AdminAnswer, { readonly type: T }> =>

@@ -17,7 +17,7 @@ describe('sessions', () => {
     expect(kinds(cluster)).toEqual(['get', 'openSession', 'put', 'put'])
   })
 
-  it('open once, also when the answer to opening is lost', async () => {
+  it('open only once, even if the response to openSession is lost', async () => {
     const cluster = new ScriptedCluster()
     let opens = 0
     cluster.script((request) => (kindOf(request) === 'openSession' && opens++ < 3 ? 'executeAndBreak' : 'serve'))
@@ -27,7 +27,7 @@ describe('sessions', () => {
     expect(opens).toBe(4)
   })
 
-  it('stop being opened when nobody waits for one any more', async () => {
+  it('are no longer requested once no call is waiting for one', async () => {
     const cluster = new ScriptedCluster()
     cluster.script(() => 'ignore')
     const client = cluster.client()
@@ -40,7 +40,7 @@ describe('sessions', () => {
     expect(cluster.value('k')).toBe('v')
   })
 
-  it('are kept alive only when no write did it', async () => {
+  it('send keep-alives only while there are no writes', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ sessionTtlMs: 9000 })
     for (let round = 0; round < 20; round++) {
@@ -75,7 +75,7 @@ describe('sessions', () => {
       if (kindOf(request) !== 'append' || !first) return 'serve'
       first = false
       cluster.timeOffsetMs += 10_000_000
-      // Executed in the old session's time, or in this case too late: the client can not know.
+      // The client cannot know whether the write ran before the session expired. Here it did not.
       return 'executeAndBreak'
     })
     await expect(cluster.settle(client.append('k', '2'))).rejects.toMatchObject({
@@ -88,7 +88,7 @@ describe('sessions', () => {
     expect(cluster.value('k')).toBe('13')
   })
 
-  it('do not remember a refusal for want of a right: an attempt before it may have been applied', async () => {
+  it('report OUTCOME_UNKNOWN if a retry is denied permission, because an earlier attempt may have been applied', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.append('k', '1'))
@@ -104,7 +104,7 @@ describe('sessions', () => {
     expect(cluster.value('k')).toBe('12')
   })
 
-  it('that expired after refusals alone are replaced: nothing can have been applied', async () => {
+  it('are replaced after expiry if every attempt of the write was refused', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.append('k', '1'))
@@ -118,7 +118,7 @@ describe('sessions', () => {
     expect(cluster.value('k')).toBe('12')
   })
 
-  it('keep only the answers that somebody may still ask for', async () => {
+  it('keep only the results of writes that may still be retried', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     for (let at = 0; at < 50; at++) await cluster.settle(client.put('k', `${at}`))
@@ -129,7 +129,7 @@ describe('sessions', () => {
     expect(stats(cluster).sessionResults).toBe(1)
   })
 
-  it('are never asked to keep more answers than they can: one stuck write holds the others back', async () => {
+  it('hold back new writes when one stuck write would overflow the result table', async () => {
     const cluster = new ScriptedCluster()
     cluster.raiseVersion(4)
     const client = cluster.client({ attemptTimeoutMs: 50_000, maxInFlight: 100 })
@@ -148,7 +148,7 @@ describe('sessions', () => {
 })
 
 describe('load', () => {
-  it('sends a thousand requests over one connection in a handful of pieces', async () => {
+  it('batches a thousand requests into a few writes on one connection', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.put('k', 'v'))
@@ -166,7 +166,7 @@ describe('load', () => {
     expect(cluster.value('all')?.split(',').length).toBe(1001)
   })
 
-  it('has no more under way than it may, and refuses what is too much', async () => {
+  it('limits requests in flight, and rejects excess calls with OVERLOADED', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ maxInFlight: 10, maxCalls: 30, maxCallBytes: 10_000 })
     await cluster.settle(client.put('k', 'v'))
@@ -188,7 +188,7 @@ describe('load', () => {
     await cluster.settle(client.put('k', 'v'.repeat(6000)))
   })
 
-  it('respects the limit that the server names', async () => {
+  it("respects the server's in-flight limit", async () => {
     const cluster = new ScriptedCluster()
     const leader = cluster.member('a:1')
     leader.welcome = { maxInFlight: 3 }

@@ -4,19 +4,19 @@ import { describe, expect, it } from 'vitest'
 import { type Reaction, ScriptedCluster } from './scripted-cluster.test-support.js'
 
 const isUserWrite = (request: DecodedRequest): boolean => request.type === 'write' && request.parsed.type !== 'openSession'
-/** Only user writes are disturbed, so that sessions open. */
+/** Applies the reaction to user writes only, so that sessions can open. */
 const onWrites =
   (reaction: Reaction) =>
   (request: DecodedRequest): Reaction =>
     isUserWrite(request) ? reaction : 'serve'
 
-/** Disturbs the first `count` user writes, whatever member gets them. */
+/** Applies the reactions, in order, to the first user writes that any member receives. */
 function firstWrites(cluster: ScriptedCluster, ...reactions: Reaction[]): void {
   let at = 0
   cluster.script((request) => (isUserWrite(request) ? (reactions[at++] ?? 'serve') : 'serve'))
 }
 
-describe('the interface', () => {
+describe('the client API', () => {
   it('puts, gets, appends, deletes and compares', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
@@ -49,7 +49,7 @@ describe('the interface', () => {
     await cluster.settle(client.close())
   })
 
-  it('takes any bytes as a key and refuses what is none, before anything is sent', async () => {
+  it('accepts any bytes as a key, and rejects invalid arguments before sending', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     for (const key of ['__proto__', 'constructor', 'toString', new Uint8Array([0]), new Uint8Array([0xff, 0xfe])]) {
@@ -88,14 +88,17 @@ describe('the interface', () => {
     expect(() => cluster.client({ endpoints: [] })).toThrow(BalsaError)
   })
 
-  it.each([new Uint8Array([65, 66]), Buffer.from('AB')])('keeps bytes that the caller changes afterwards: %o', async (value) => {
-    const cluster = new ScriptedCluster()
-    const client = cluster.client()
-    const put = client.put('k', value)
-    value.fill(0)
-    await cluster.settle(put)
-    expect(cluster.value('k')).toBe('AB')
-  })
+  it.each([new Uint8Array([65, 66]), Buffer.from('AB')])(
+    'copies a value, so that the caller may change it afterwards: %o',
+    async (value) => {
+      const cluster = new ScriptedCluster()
+      const client = cluster.client()
+      const put = client.put('k', value)
+      value.fill(0)
+      await cluster.settle(put)
+      expect(cluster.value('k')).toBe('AB')
+    },
+  )
 
   it('leaves no timer, connection or listener behind', async () => {
     const cluster = new ScriptedCluster()
@@ -134,7 +137,7 @@ describe('finding the leader', () => {
     expect(cluster.member('a:1').requests.length).toBe(1)
   })
 
-  it('learns members that it was not told of', async () => {
+  it('learns unconfigured members from leader hints', async () => {
     const cluster = new ScriptedCluster()
     cluster.leader = 'c:1'
     const client = cluster.client({ endpoints: ['a:1'] })
@@ -142,7 +145,7 @@ describe('finding the leader', () => {
     expect(client.endpoints).toEqual(['a:1', 'c:1'])
   })
 
-  it('goes to the leader when the only member that it was told of is a witness, which reads nothing and gives no hint', async () => {
+  it('finds the leader when its only endpoint is a witness that refuses reads without a hint', async () => {
     const cluster = new ScriptedCluster()
     cluster.leader = 'c:1'
     cluster.member('a:1').script = () => ({ refuse: new BalsaError('UNAVAILABLE', 'this member is a witness: it holds no data') })
@@ -150,7 +153,7 @@ describe('finding the leader', () => {
     expect(await cluster.settle(client.get('k'))).toBeNull()
   })
 
-  it('asks now and then who the members are, and outlives the only one that it was told of', async () => {
+  it('refreshes the member list periodically, and survives the loss of its only configured endpoint', async () => {
     const cluster = new ScriptedCluster()
     const first = cluster.member('a:1')
     const client = cluster.client({ endpoints: ['a:1'] })
@@ -170,7 +173,7 @@ describe('finding the leader', () => {
     await cluster.settle(client.close())
   })
 
-  it('goes on to the next member on silence, with the same request', async () => {
+  it('sends the same request to the next member after a timeout', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ attemptTimeoutMs: 1000 })
     await cluster.settle(client.append('k', '0'))
@@ -185,7 +188,7 @@ describe('finding the leader', () => {
     expect(cluster.clock.now() - before).toBeLessThan(1100)
   })
 
-  it('repeats nothing that stands in the line of a member that answers others, unless it must be lost', async () => {
+  it('does not retry requests queued at a responsive member, until they must have been lost', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('first', 'v'))
@@ -202,7 +205,7 @@ describe('finding the leader', () => {
     await lost
   })
 
-  it('takes silence for silence on a clock that moves while it is read', async () => {
+  it('detects a silent member even if the clock advances between readings', async () => {
     const cluster = new ScriptedCluster()
     let readings = 0
     const { clock } = cluster
@@ -239,7 +242,7 @@ describe('finding the leader', () => {
     return [...cluster.members.values()].reduce((sum, member) => sum + member.requests.length, 0) - before
   }
 
-  it('does not run in a circle of hints, nor after a member that points to itself, nor without any hint', async () => {
+  it('backs off when leader hints form a cycle, point to their sender or are missing', async () => {
     const circle = await attemptsIn10s((cluster) => {
       for (const [from, to] of [
         ['a:1', 'b:1'],
@@ -274,7 +277,7 @@ describe('finding the leader', () => {
     expect(cluster.clock.now()).toBeLessThan(20)
   })
 
-  it('moves on from a member that accepts and then says nothing', async () => {
+  it('fails over from a member that accepts the connection but never responds', async () => {
     const cluster = new ScriptedCluster()
     cluster.member('a:1').dumb = true
     cluster.leader = 'b:1'
@@ -303,7 +306,7 @@ describe('outcomes', () => {
     return cluster.outcome(client.put('k', 'v', { deadlineMs }))
   }
 
-  it('takes a stale read that is too old to the next member, and what nobody can answer to its deadline; LEASES_OFF is final', async () => {
+  it('retries TOO_STALE on other members until the deadline, and does not retry LEASES_OFF', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.put('k', 'v'))
@@ -326,7 +329,7 @@ describe('outcomes', () => {
     }
   })
 
-  it('follows a transfer of leadership at once, and does not hammer a leader whose transfer drags on', async () => {
+  it('follows a quick leadership transfer at once, and backs off during a slow one', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.put('k', 'before'))
@@ -346,13 +349,13 @@ describe('outcomes', () => {
       await cluster.settle(client.put('k', 'after'))
       expect(clock.now() - beganMs).toBeLessThan(limitMs)
       expect(cluster.member(from).requests.length - before).toBeLessThanOrEqual(asked)
-      // The next transfer is another one.
+      // Wait, so that the client treats the next transfer as a new one.
       clock.advance(5000)
     }
     await cluster.settle(client.close())
   })
 
-  it('refused: certainly never applied', async () => {
+  it('reports a refusal if no attempt can have been applied', async () => {
     const unreachable = new ScriptedCluster([])
     expect(await cluster_(unreachable)).toBe('DEADLINE refused')
     for (const code of ['NOT_LEADER', 'NO_LEADER', 'OVERLOADED', 'UNAVAILABLE', 'STOPPED'] as const) {
@@ -386,7 +389,7 @@ describe('outcomes', () => {
     })
   })
 
-  it('unknown: some attempt may have been applied', async () => {
+  it('reports OUTCOME_UNKNOWN if an attempt may have been applied', async () => {
     const reactions: Reaction[] = [
       'ignore',
       'break',
@@ -402,7 +405,7 @@ describe('outcomes', () => {
     }
   })
 
-  it('an attempt that was refused does not hide an earlier one that is unknown', async () => {
+  it('reports OUTCOME_UNKNOWN if a refused attempt follows one with an unknown outcome', async () => {
     for (const last of ['NOT_LEADER', 'INVALID', 'TOO_LARGE'] as const) {
       const cluster = new ScriptedCluster()
       let writes = 0
@@ -411,7 +414,7 @@ describe('outcomes', () => {
     }
   })
 
-  it('a later answer of the same request decides', async () => {
+  it('accepts a late response to an earlier attempt', async () => {
     const cluster = new ScriptedCluster()
     firstWrites(cluster, { answerAfterMs: 1500 }, 'ignore', 'ignore')
     const client = cluster.client()
@@ -420,7 +423,7 @@ describe('outcomes', () => {
     expect(cluster.value('k')).toBe('x')
   })
 
-  it('reads have no unknown outcome', async () => {
+  it('never reports OUTCOME_UNKNOWN for a read', async () => {
     for (const reaction of ['ignore', 'break'] as const) {
       const cluster = new ScriptedCluster()
       cluster.script(() => reaction)
@@ -429,7 +432,7 @@ describe('outcomes', () => {
     }
   })
 
-  it('is executed once, whatever is broken on the way', async () => {
+  it('applies a write once despite lost connections and responses', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     firstWrites(
@@ -447,7 +450,7 @@ describe('outcomes', () => {
 })
 
 describe('abort, deadline and close', () => {
-  it('ends at the deadline in virtual time, not before and not later', async () => {
+  it('ends a call exactly at its deadline', async () => {
     for (const deadlineMs of [1, 50, 999, 12_345]) {
       const cluster = new ScriptedCluster()
       cluster.script(() => 'ignore')
@@ -460,7 +463,7 @@ describe('abort, deadline and close', () => {
     expect(cluster.clock.now()).toBe(10_000)
   })
 
-  it('abort: ABORTED when nothing was sent, OUTCOME_UNKNOWN afterwards', async () => {
+  it('rejects an aborted write with ABORTED before it is sent, and with OUTCOME_UNKNOWN afterwards', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     const early = new AbortController()
@@ -491,7 +494,7 @@ describe('abort, deadline and close', () => {
     expect(await cluster.outcome(reading)).toBe('ABORTED refused')
   })
 
-  it('close lets what is under way end, but not for ever: then STOPPED when it was never sent, OUTCOME_UNKNOWN when it was', async () => {
+  it('waits a limited time on close, then rejects unsent writes with STOPPED and sent ones with OUTCOME_UNKNOWN', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ maxInFlight: 1 })
     await cluster.settle(client.put('k', 'v'))
@@ -508,7 +511,7 @@ describe('abort, deadline and close', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('knows that a request never left a connection that was not open yet', async () => {
+  it('treats a request as unsent if its connection never completed the handshake', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('k', 'v'))
@@ -527,7 +530,7 @@ describe('abort, deadline and close', () => {
   })
 })
 
-it.each(['a time limit', 'a signal'])('%s that ends many calls at once begins none of those that wait', async (what) => {
+it.each(['a time limit', 'a signal'])('%s that ends many calls at once sends none of the queued ones', async (what) => {
   const cluster = new ScriptedCluster()
   const client = cluster.client({ maxInFlight: 2 })
   await cluster.settle(client.put('k', 'opens the session'))

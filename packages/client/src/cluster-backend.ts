@@ -36,7 +36,7 @@ export interface ClusterBackendOptions {
   readonly attemptTimeoutMs: number
 }
 
-/** Refusals that every member would repeat for ever. */
+/** Errors that no retry on any member can resolve. */
 const FINAL: ReadonlySet<ErrorCode> = new Set([
   'INVALID',
   'TOO_LARGE',
@@ -47,11 +47,11 @@ const FINAL: ReadonlySet<ErrorCode> = new Set([
   'PERMISSION_DENIED',
   'UNAUTHENTICATED',
 ])
-/** The member is the right one to ask, only not now. */
+/** Errors that are retried later on the same member. */
 const LATER: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'MEMBERSHIP_PENDING'])
 /** The member cannot serve, but another one behind the same name may. */
 const UNHEALTHY: ReadonlySet<ErrorCode> = new Set(['UNAVAILABLE', 'NO_LEADER', 'STOPPED', 'DEADLINE', 'TOO_STALE'])
-/** What the leader says of a change, and would say again. */
+/** Errors that are final for a membership change or a leadership transfer. */
 const FINAL_FOR_CHANGES: ReadonlySet<ErrorCode> = new Set([
   'MEMBER_EXISTS',
   'MEMBER_UNKNOWN',
@@ -61,14 +61,14 @@ const FINAL_FOR_CHANGES: ReadonlySet<ErrorCode> = new Set([
 ])
 /** Bytes that may wait to be sent on one connection. */
 const MAX_BUFFERED_BYTES = 16 * 1024 * 1024
-/** Longer than any call waits: a change is asked for once, because asked for again it would be another one. */
+/** Longer than any deadline. A membership change or transfer is sent only once, because a retry would count as a second change. */
 const NEVER_AGAIN_MS = 24 * 3_600_000
-/** A connection without any progress for so many attempt time-outs, while answers are awaited, is given up: its other end may be gone. */
+/** A connection with pending requests is closed after this many attempt timeouts without progress. */
 const DEAD_AFTER_TIMEOUTS = 3
-/** A member answers every request within five seconds, if only that its time is over: at the default this is a little longer. */
+/** A member responds to every request within five seconds, if only with a timeout error. By default, this limit is a little longer. */
 const LOST_AFTER_TIMEOUTS = 12
 const MIN_WRITE_WAIT_MS = 6000
-/** A client in use asks so often who the members are. */
+/** How often an active client refreshes its member list. */
 const LEARN_EVERY_MS = 30_000
 
 interface GuardedConnection extends PooledConnection {
@@ -77,7 +77,7 @@ interface GuardedConnection extends PooledConnection {
   readonly pinger: MemberPinger
 }
 
-/** A cluster over the network: a connection to each member that is needed, and the search for the leader. */
+/** The backend for a remote cluster. It connects to members on demand and searches for the leader. */
 export class ClusterBackend implements StoreBackend {
   readonly #options: ClusterBackendOptions
   readonly #finder: LeaderFinder
@@ -87,11 +87,11 @@ export class ClusterBackend implements StoreBackend {
   readonly #detector: ReplacementDetector
   #listener: BackendListener | null = null
   #members: readonly Pick<MemberSummary, 'id' | 'clientAddress'>[] = []
-  /** Cluster that the first welcome named; members of another one are refused, so that no write ever lands in the wrong place. */
+  /** The cluster id from the first handshake. Members of other clusters are rejected, so that no write reaches the wrong cluster. */
   #clusterId: number | null = null
   #closed = false
   #clusterVersion: number | undefined
-  /** When a member last said who the others are, or was asked. */
+  /** When the member list was last requested or received. */
   #learnedMs: number
 
   constructor(options: ClusterBackendOptions) {
@@ -115,7 +115,7 @@ export class ClusterBackend implements StoreBackend {
     this.#listener = listener
   }
 
-  /** The highest that a member has announced with a response. */
+  /** The highest cluster version that a member has announced with a response. */
   get clusterVersion(): number | undefined {
     return this.#clusterVersion
   }
@@ -134,7 +134,7 @@ export class ClusterBackend implements StoreBackend {
     const endpoint = pinned ?? this.#finder.target
     const member = this.#connections.to(endpoint)
     const { connection, guard, pinger } = member
-    // A stale read succeeds anywhere: it says nothing about who leads.
+    // Any member can serve a stale read, so its success does not identify the leader.
     const provesLeader = request.type === 'write' || request.type === 'admin' || (isRead(request) && request.consistency !== 'stale')
     const isChange = request.type === 'admin' && changes(request.admin)
     const sent = connection.request(unnumbered(request), {
@@ -150,7 +150,7 @@ export class ClusterBackend implements StoreBackend {
       onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, pinned !== null, isChange)),
     })
     if (request.type === 'write') pinger.writeSent()
-    // Not before the request was handed over: that itself counts as progress when nothing else was under way.
+    // Read the clock after sending, because the first request on an idle connection counts as progress.
     const beganMs = this.#options.clock.now()
     const leaving = { own: commandBytes(request), all: connection.commandBytes }
     let hasTimedOut = false
@@ -175,7 +175,7 @@ export class ClusterBackend implements StoreBackend {
     if (this.#abandoned.add(connection.endpoint, beganMs, this.#options.clock.now())) this.#silent(member, beganMs, leaving)
   }
 
-  /** What a member says of the others: a client outlives the members that it was told of. */
+  /** Records the member list in a response, so that the client survives the loss of its configured endpoints. */
   #learn(answer: StoreAnswer): void {
     if (answer.type === 'status') this.#members = answer.status.members
     else if (answer.type === 'admin' && answer.admin.type === 'members') this.#members = answer.admin.view.members
@@ -184,7 +184,7 @@ export class ClusterBackend implements StoreBackend {
     this.#learnedMs = this.#options.clock.now()
   }
 
-  /** Clusters change while they serve. Asked only by clients that are in use, and seldom. */
+  /** Refreshes the member list if it is due. Only a response triggers this, so idle clients do not poll. */
   #refresh(connection: ServerConnection): void {
     const nowMs = this.#options.clock.now()
     if (this.#closed || nowMs - this.#learnedMs < LEARN_EVERY_MS) return
@@ -208,7 +208,7 @@ export class ClusterBackend implements StoreBackend {
     })
     pinger.watchOpened()
     const silent = (): number => {
-      // A watch is silent for long: that others were answered in the first moments of it says nothing.
+      // A watch times out slowly, so only recent progress on the connection shows that the member is alive.
       const sinceMs = Math.max(heardMs, clock.now() - this.#options.attemptTimeoutMs)
       return this.#silent(member, sinceMs, { own: 0, all: 0 }) ?? 0
     }
@@ -295,7 +295,10 @@ export class ClusterBackend implements StoreBackend {
     return this.#finder.failed(connection.endpoint, error.leaderAddress, nowMs)
   }
 
-  /** `leaving`: bytes of the request, and of all that had to leave by then. */
+  /**
+   * Handles an attempt's timeout. Returns the delay before another attempt, or null to keep waiting.
+   * `leaving` holds the size of this command, and of all commands that were pending when it was sent.
+   */
   #silent(
     { connection, pinger }: GuardedConnection,
     beganMs: number,
@@ -308,11 +311,11 @@ export class ClusterBackend implements StoreBackend {
     if (leaving.own > 0 && pinger.isWorking && nowMs - beganMs < Math.max(MIN_WRITE_WAIT_MS, LOST_AFTER_TIMEOUTS * attemptTimeoutMs))
       return null
     const unheardMs = nowMs - connection.lastProgressMs
-    // Over a thin line a repetition would be in its own way.
+    // On a slow link, a retry would compete with the original for bandwidth.
     const isAnswering = unheardMs < attemptTimeoutMs
     const leavesForMs = (isAnswering ? leaving.all : leaving.own) / LEAST_BYTES_PER_MS
     if (!connection.closed && ((isAnswering && connection.isReceiving) || nowMs - beganMs < leavesForMs)) return null
-    // Others are answered there, so this one stands in a line. Repetitions would make that longer, and so more of them, without an end.
+    // The member responds to other requests, so this one is queued. Retries would lengthen the queue and cause more retries.
     if (isAnswering && connection.lastProgressMs > beganMs && !connection.closed)
       return connection.endpoint === this.#finder.target && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs ? null : 0
     const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / LEAST_BYTES_PER_MS

@@ -2,7 +2,7 @@ import { storeConformance } from '@balsa/kv/conformance'
 import { describe, it } from 'vitest'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
 
-describe('the store over a network', () => {
+describe('conformance of the native client', () => {
   it.each(storeConformance().map((one) => [one.name, one] as const))('%s', async (_name, { run }) => {
     const cluster = new ScriptedCluster(['a:1', 'b:1'])
     const client = cluster.client()

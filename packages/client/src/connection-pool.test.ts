@@ -21,21 +21,21 @@ class Scripted implements PooledConnection {
 describe('ConnectionPool', () => {
   const pool = (): ConnectionPool<Scripted> => new ConnectionPool((endpoint, onClosed) => new Scripted(endpoint, onClosed))
 
-  it('has one connection to each server, and another one when it takes no requests any more', () => {
+  it('keeps one connection per server, and replaces it when it becomes unusable', () => {
     const connections = pool()
     const first = connections.to('a')
     expect([connections.to('a'), connections.to('b').endpoint]).toEqual([first, 'b'])
     first.usable = false
     const second = connections.to('a')
     expect(second).not.toBe(first)
-    // The end of the one that was replaced is not that of its successor.
+    // Closing the old connection must not remove its replacement.
     first.close('done')
     expect(connections.to('a')).toBe(second)
     second.close('broken')
     expect(connections.to('a')).not.toBe(second)
   })
 
-  it('closes also those that were replaced', () => {
+  it('also closes connections that were replaced', () => {
     const connections = pool()
     const old = connections.to('a')
     old.usable = false

@@ -1,22 +1,21 @@
-/** What a pool keeps. */
 export interface PooledConnection {
-  /** New requests may be handed to it. */
+  /** Whether the connection accepts new requests. */
   readonly usable: boolean
   close(reason: string): void
 }
 
-/** The connections of a client: one to each server that takes new requests, and those that were replaced and still wait for answers. */
+/** A client's connections: one per server for new requests, plus replaced ones that still await responses. */
 export class ConnectionPool<Connection extends PooledConnection> {
   readonly #open: (endpoint: string, onClosed: () => void) => Connection
   readonly #current = new Map<string, Connection>()
   readonly #all = new Set<Connection>()
 
-  /** `open` begins a connection, which calls `onClosed` once it is none any more, and never before `open` returns. */
+  /** `open` creates a connection. That connection calls `onClosed` when it closes, but never before `open` returns. */
   constructor(open: (endpoint: string, onClosed: () => void) => Connection) {
     this.#open = open
   }
 
-  /** The usable one; opened when there is none. */
+  /** Returns the usable connection to `endpoint`, and opens one if necessary. */
   to(endpoint: string): Connection {
     const existing = this.#current.get(endpoint)
     if (existing?.usable === true) return existing
@@ -29,7 +28,7 @@ export class ConnectionPool<Connection extends PooledConnection> {
     return connection
   }
 
-  /** Every one, also those that were replaced. */
+  /** Closes all connections, including replaced ones. */
   close(reason: string): void {
     for (const connection of [...this.#all]) connection.close(reason)
   }

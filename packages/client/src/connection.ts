@@ -32,7 +32,7 @@ import {
   writeRequest,
 } from '@balsa/kv'
 
-/** A request without its id, which the connection gives it. */
+/** A request before the connection assigns its id. */
 export type Unnumbered =
   | { readonly type: 'write'; readonly command: Uint8Array }
   | ({ readonly type: 'get'; readonly key: Uint8Array } & ReadMode)
@@ -48,14 +48,14 @@ export interface RequestFilter {
 
 export interface RequestHandlers {
   onAnswer(answer: StoreAnswer): void
-  /** Family `refused` = certainly without effect. */
+  /** An error of the `refused` family means that the request had no effect. */
   onError(error: BalsaError): void
 }
 
 export interface SentRequest {
-  /** True = it has not left and never will. */
+  /** Returns true if the request was not sent and never will be. */
   cancel(): boolean
-  /** When the member has last said that it is at work on it; -Infinity = never. */
+  /** When the member last reported that it is working on the request, or -Infinity. */
   workingMs(): number
 }
 
@@ -64,28 +64,28 @@ export interface ServerConnectionOptions {
   readonly dialer: Dialer
   readonly clock: Clock
   readonly crc32: Crc32
-  /** For the connection and the handshake together. */
+  /** The time limit for connecting, including the handshake. */
   readonly connectTimeoutMs: number
   /** Bytes that may wait to be sent; then requests are refused with OVERLOADED. */
   readonly maxBufferedBytes: number
-  /** Who this side is, asked for with each connection; null (default) = it does not say. Nothing is asked before that is answered. */
+  /** Returns the credentials for this connection, or null (the default) for no login. Requests wait until the login completes. */
   readonly credentials?: (challenge: string) => Credentials | null
-  /** The token proves the same again. */
+  /** Receives a token that can replace the password in later logins. */
   readonly onLogin?: (token: string) => void
-  /** This token proves nothing any more; the next connection may say more. */
+  /** Called when the server rejects this token. The next connection can log in with the password. */
   readonly onVoid?: (token: string) => void
-  /** Checks the other side's first answer. A throw ends the connection. */
+  /** Checks the server's handshake response. Throwing closes the connection. */
   readonly onWelcome: (welcome: Welcome) => void
   /** Decides, after the handshake and the login, when each request is sent. Default: at once. */
   readonly filter?: RequestFilter
-  /** Called once, after all requests were told. */
+  /** Called once, after all pending requests have been failed. */
   readonly onClosed: () => void
 }
 
 interface Watch {
   readonly request: WatchRequest
   readonly handlers: ConnectionWatchHandlers
-  /** 0 until it is sent. */
+  /** 0 until the watch request is sent. */
   id: number
   credit: number
   cancelled: boolean
@@ -99,38 +99,38 @@ export interface ConnectionWatchHandlers {
 interface Pending {
   readonly request: Unnumbered
   readonly handlers: RequestHandlers
-  /** Its bytes may have left: what came of it is unknown if the connection ends. */
+  /** The request may have reached the server, so its outcome is unknown if the connection closes. */
   sent: boolean
   cancelled: boolean
   workingMs: number
 }
 
-/** Ids start again at 1 on the next connection long before they would run out. */
+/** The connection is replaced at this id, before request ids overflow. */
 const LAST_ID = 0xffff_fff0
 
 /** A larger output buffer is given to the connection instead of being reused. */
 const KEPT_BUFFER_BYTES = 64 * 1024
 
-/** An answer may take so long, and longer by what has come of it at 64 kbit/s. */
+/** A partly received response may take this long, plus the time for its bytes so far at 64 kbit/s. */
 const PATIENCE_WITH_PART_MS = 5000
 const LEAST_RECEIVED_BYTES_PER_MS = 8
-/** Passwords are checked slowly on purpose, one after the other. Who gives up and asks again is the last in the line, each time. */
+/** The server checks passwords slowly and one at a time. A client that times out and retries goes to the back of the queue. */
 const PASSWORD_TIMEOUT_MS = 10_000
 
 /**
- * One connection to one member: handshake, then many requests under way, answered in any order. What is asked in one turn leaves in one
- * write. Nothing the other side sends is believed: whatever does not fit ends the connection.
+ * A connection to one member. After the handshake it pipelines requests, and responses may arrive in any order. Requests made in one
+ * event-loop iteration are sent in one write. Any protocol violation by the server closes the connection.
  */
 export class ServerConnection {
   readonly #options: ServerConnectionOptions
   #connection: Connection | null = null
   readonly #decoder: FrameDecoder
   readonly #writer = new ByteWriter(4096)
-  /** Requests with an id. An answered or refused one is gone. */
+  /** Requests that have an id and await a response. */
   #pending = new NumberMap<Pending>()
-  /** Requests that wait for the welcome, or for the server's limit on requests under way. */
+  /** Requests that wait for the handshake, the filter or the server's in-flight limit. */
   readonly #waiting = new Set<Pending>()
-  /** From when it is sent until the member says that it has ended. */
+  /** Watches that were sent, until the member confirms that they have ended. */
   readonly #watches = new Map<number, Watch>()
   readonly #waitingWatches = new Set<Watch>()
   #unflushed: Pending[] = []
@@ -138,13 +138,13 @@ export class ServerConnection {
   #nextId = 1
   #welcome: Welcome | null = null
   #cluster: ClusterInfo | null = null
-  /** Id of the login that is not answered; 0 = none is. */
+  /** The id of the pending login, or 0. */
   #loginId = 0
   #loginToken = ''
   #connectTimer: Timer | null = null
   #closed = false
   #lastProgressMs: number
-  /** When the answer began of which a part is there. */
+  /** When the first bytes of the partly received response arrived. */
   #partSinceMs = 0
   #commandBytes = 0
   #lastHeardMs = -Infinity
@@ -165,7 +165,7 @@ export class ServerConnection {
       },
       onData: (bytes) => this.#received(bytes),
       onClose: (reason) => {
-        // The usual mistakes: the port for the other members, TLS that is spoken on one side alone, and a certificate that is not taken.
+        // Common causes: the peer port was given, only one side uses TLS, or a certificate was rejected.
         const doubt =
           isOpen && this.#welcome === null
             ? ', before the handshake: check that this is a client port, and whether it needs https:// or a client certificate'
@@ -199,14 +199,14 @@ export class ServerConnection {
     return (this.#connection?.bufferedBytes ?? 0) + this.#writer.length
   }
 
-  /** When the last answer arrived that was not a refusal, or a part of one; or when the present wait for answers began. */
+  /** When all or part of a successful response last arrived, or when the idle connection got a new request. */
   get lastProgressMs(): number {
     return this.#lastProgressMs
   }
 
   /**
-   * A part of an answer is there, and the rest may still come. When the length of one was damaged on the way, all that follows looks like
-   * more of it: then it comes too slowly for any line.
+   * Whether a response is partly received and still arriving at a plausible rate. After a corrupt length field, all later responses look
+   * like part of one frame, which then arrives too slowly to count.
    */
   get isReceiving(): boolean {
     const { bufferedBytes } = this.#decoder
@@ -214,12 +214,12 @@ export class ServerConnection {
     return bufferedBytes > 0 && lastsMs < PATIENCE_WITH_PART_MS + bufferedBytes / LEAST_RECEIVED_BYTES_PER_MS
   }
 
-  /** The member has answered, and is at the password. */
+  /** Whether a password login is in flight. */
   get isPasswordChecked(): boolean {
     return !this.#closed && this.#loginId !== 0 && this.#loginToken === ''
   }
 
-  /** Of all commands that are not answered. */
+  /** The total size of the commands that await a response. */
   get commandBytes(): number {
     return this.#commandBytes
   }
@@ -252,7 +252,7 @@ export class ServerConnection {
     if (!this.usable && this.#pending.size + this.#waiting.size + this.#watches.size === 0) this.close('the connection was replaced')
   }
 
-  /** At most one of the handlers is called, once; never before this returns. */
+  /** Sends a request. At most one handler is called, once, and never before this method returns. */
   request(request: Unnumbered, handlers: RequestHandlers): SentRequest {
     const pending: Pending = { request, handlers, sent: false, cancelled: false, workingMs: -Infinity }
     if (!this.usable || this.#bufferedBytes > this.#options.maxBufferedBytes) {
@@ -269,7 +269,10 @@ export class ServerConnection {
     return { cancel: () => this.#cancel(pending), workingMs: () => pending.workingMs }
   }
 
-  /** The handlers are never called before this returns; an error ends it. `credit`: bytes of events that may come. */
+  /**
+   * Starts a watch, which ends at its first error. `credit` is how many bytes of events the server may send. No handler is called before
+   * this method returns.
+   */
   watch(request: WatchRequest, credit: number, handlers: ConnectionWatchHandlers): Omit<WatchAttempt, 'silent'> {
     const watch: Watch = { request, handlers, id: 0, credit, cancelled: false }
     if (this.usable) {
@@ -370,7 +373,7 @@ export class ServerConnection {
     try {
       writeRequest(this.#writer, numbered(pending.request, id), this.#options.crc32)
     } catch (error) {
-      // One that has no bytes, such as a fraction where a whole number belongs, must not take along what others ask on this connection.
+      // A request that cannot be encoded, such as one with a fractional integer field, must not affect other requests.
       this.#writer.truncate(before)
       const refusal = error instanceof BalsaError ? error : new BalsaError('INVALID', 'the request cannot be written', { cause: error })
       return this.#options.clock.defer(() => this.#fail(pending, refusal))
@@ -408,7 +411,7 @@ export class ServerConnection {
       this.#end(known)
     }
     if (this.#closed) return
-    // A part that is no longer than these bytes has begun with them.
+    // If the partial frame is no longer than this chunk, it began in this chunk.
     const { bufferedBytes } = this.#decoder
     if (bufferedBytes > 0 && bufferedBytes <= bytes.length) this.#partSinceMs = this.#options.clock.now()
     if (this.isReceiving) this.#lastProgressMs = this.#options.clock.now()
@@ -458,7 +461,7 @@ export class ServerConnection {
   #working(id: number, pending: Pending): void {
     if (pending.request.type !== 'query') throw this.#malformed(`a progress report in response to a ${pending.request.type}`)
     this.#lastProgressMs = pending.workingMs = this.#options.clock.now()
-    // Who asks again after his deadline would else share the member with all that he has given up.
+    // Cancel abandoned queries, or they would compete with the caller's retries.
     if (pending.cancelled) this.#sendNow({ type: 'cancel', id })
   }
 
@@ -492,7 +495,7 @@ export class ServerConnection {
     this.#sendNow({ type: 'login', id: this.#loginId, ...credentials })
   }
 
-  /** A refusal ends the connection: nothing that was to be asked on it would be answered. */
+  /** Handles the login response. A failed login closes the connection, because the server would refuse every request on it. */
   #loggedIn(response: ServerResponse): void {
     if (response.type === 'error') {
       const error = errorFromWire(response.error)
@@ -512,7 +515,7 @@ export class ServerConnection {
     this.#connectTimer = null
   }
 
-  /** Unless it is `connected` by then. */
+  /** Closes the connection after `ms`, unless `#connected` is called first. */
   #endAfter(ms: number, what: string): void {
     this.#connectTimer?.cancel()
     this.#connectTimer = this.#options.clock.setTimer(ms, () =>
@@ -537,7 +540,7 @@ export class ServerConnection {
     this.#connection?.skipAddress?.()
     this.#connection?.close()
     const lost = new BalsaError('OUTCOME_UNKNOWN', `the connection was lost before the answer: ${reason.message}`, { cause: reason })
-    // A reason that says nothing about the request itself, such as another cluster's welcome, still means that it was not sent.
+    // Unsent requests had no effect, so their error must be a refusal, whatever closed the connection.
     const unsent = reason.family === 'refused' ? reason : new BalsaError('UNAVAILABLE', reason.message, { cause: reason })
     const requests = [...this.#pending.values(), ...this.#waiting]
     this.#pending = new NumberMap()
@@ -563,7 +566,7 @@ function requestError(endpoint: string, error: BalsaError): BalsaError {
   })
 }
 
-/** A small value must not keep the whole received piece of the stream in memory. */
+/** Copies the value, so that it does not keep the whole receive buffer in memory. */
 function ownValue({ revision, ageMs, record }: ServerResponse & { readonly type: 'value' }): StoreAnswer {
   if (record === null) return { type: 'value', revision, ageMs, record }
   const { createRevision, modRevision, version, lease, value } = record
@@ -572,7 +575,7 @@ function ownValue({ revision, ageMs, record }: ServerResponse & { readonly type:
 
 export const commandBytes = (request: { readonly type: string; readonly command?: Uint8Array }): number => request.command?.length ?? 0
 
-/** Which response answers which request. */
+/** The response type for each request type. */
 const ANSWERS = {
   write: 'result',
   get: 'value',

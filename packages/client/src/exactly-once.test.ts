@@ -87,7 +87,7 @@ async function run(seed: number): Promise<Record<Fate, number>> {
 }
 
 describe('exactly once under random faults', () => {
-  it(`acknowledged once, refused never, unknown at most once (seeds ${FIRST_SEED} to ${FIRST_SEED + SEEDS - 1})`, async () => {
+  it(`applies acknowledged writes once, refused ones never, unknown ones at most once (seeds ${FIRST_SEED} to ${FIRST_SEED + SEEDS - 1})`, async () => {
     const sum: Record<Fate, number> = { acknowledged: 0, refused: 0, unknown: 0 }
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const counts = await run(seed)

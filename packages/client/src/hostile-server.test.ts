@@ -41,7 +41,7 @@ const HOSTILE: Record<string, Uint8Array> = {
 
 describe('a hostile member', () => {
   for (const [name, sent] of Object.entries(HOSTILE)) {
-    it(`that answers with ${name} is left, and another one serves`, async () => {
+    it(`is disconnected when it responds with ${name}, and the client fails over`, async () => {
       const cluster = new ScriptedCluster()
       const client = cluster.client()
       await cluster.settle(client.append('k', '0'))
@@ -55,19 +55,19 @@ describe('a hostile member', () => {
       expect(cluster.clock.pending).toBe(0)
     })
 
-    it(`that greets with ${name} gets nothing, and nothing counts as sent`, async () => {
+    it(`receives no request when its handshake response is ${name}`, async () => {
       if (sent === welcome) return
       const cluster = new ScriptedCluster(['a:1'])
       cluster.member('a:1').greeting = sent
       const client = cluster.client()
       expect(await cluster.outcome(client.put('k', 'v', { deadlineMs: 700 }))).toBe('DEADLINE refused')
       expect(cluster.member('a:1').requests).toEqual([])
-      // Bounded by the back-off, not by how fast it fails.
+      // Backoff limits the reconnections, however quickly each one fails.
       expect(cluster.member('a:1').connectionsSeen).toBeLessThan(20)
     })
   }
 
-  it('that answers a write with a value, or a read with a result, is left', async () => {
+  it('is abandoned when its response has the wrong type for the request', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.append('k', '0'))
@@ -81,7 +81,7 @@ describe('a hostile member', () => {
     expect(cluster.value('k')).toBe('01')
   })
 
-  it('that answers with the result of another kind of write makes the outcome unknown, not a crash', async () => {
+  it('causes OUTCOME_UNKNOWN when it returns the result of another kind of write', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('k', '0'))
@@ -89,7 +89,7 @@ describe('a hostile member', () => {
     expect(await cluster.outcome(client.put('k', '1'))).toBe('OUTCOME_UNKNOWN unknown')
   })
 
-  it('that answers the same request twice is left', async () => {
+  it('is disconnected when it responds twice to one request', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('k', '0'))
@@ -105,7 +105,7 @@ describe('a hostile member', () => {
     expect(leader.connectionsSeen).toBe(2)
   })
 
-  it('can cut its stream anywhere', async () => {
+  it('may split its responses at any byte', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     cluster.streams.conditions = { delayMs: 1, maxPieceBytes: 3 }
     const client = cluster.client()

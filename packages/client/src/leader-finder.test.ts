@@ -5,7 +5,7 @@ import { LeaderFinder } from './leader-finder.js'
 const finder = (...endpoints: string[]): LeaderFinder => new LeaderFinder(endpoints, new SeededRandom(1))
 
 describe('LeaderFinder', () => {
-  it('goes where a member points, and stays after a success', () => {
+  it('follows a leader hint, and stays with that member after a success', () => {
     const search = finder('a', 'b', 'c')
     expect(search.failed('a', 'c', 0)).toBe(0)
     expect(search.target).toBe('c')
@@ -14,7 +14,7 @@ describe('LeaderFinder', () => {
     expect(search.target).toBe('c')
   })
 
-  it('ignores a member that points to itself or nowhere', () => {
+  it('ignores a hint that is missing, invalid or names its sender', () => {
     for (const hint of ['a', '', 'x'.repeat(300), undefined]) {
       const search = finder('a', 'b')
       search.failed('a', hint, 0)
@@ -23,7 +23,7 @@ describe('LeaderFinder', () => {
     }
   })
 
-  it('tries each member once, then waits, longer each round, up to the limit', () => {
+  it('tries each member once per round, with capped exponential backoff between rounds', () => {
     const search = finder('a', 'b', 'c')
     const waits: number[] = []
     let nowMs = 0
@@ -41,7 +41,7 @@ describe('LeaderFinder', () => {
     })
   })
 
-  it('makes calls that fail together wait together: old news does not move it again', () => {
+  it('gives concurrent failures the same delay, and ignores failures of a previous target', () => {
     const search = finder('a', 'b')
     search.failed('a', undefined, 0)
     const waitMs = search.failed('b', undefined, 0)
@@ -59,7 +59,7 @@ describe('LeaderFinder', () => {
     expect(search.known).toContain('a')
   })
 
-  it('takes the list of a member for what was learned before, and keeps to the one that it asks', () => {
+  it('replaces learned endpoints with a new member list, but keeps its current target', () => {
     const search = finder('a')
     search.learn(['a', 'b', '', 'x'.repeat(300), 'c'])
     expect(search.known).toEqual(['a', 'b', 'c'])

@@ -1,22 +1,22 @@
 import { BalsaError, type Random } from '@balsa/raft'
 
 interface BackOff {
-  /** First wait after every known member was tried in vain, in ms; doubles each time. */
+  /** The delay in ms after the first round in which every known member failed. It doubles each round. */
   readonly initialMs: number
   readonly maxMs: number
 }
 
 const DEFAULT_BACK_OFF: BackOff = { initialMs: 20, maxMs: 400 }
-/** Members that only hints or other members have named, beside the configured ones. */
+/** The most endpoints learned from hints and member lists, in addition to the configured ones. */
 const MAX_LEARNED = 16
-/** Hints followed without a wait before a wait comes, however many new addresses they name. */
+/** The most hints that are followed in one round. */
 const MAX_HOPS = 3
 const MAX_ADDRESS_LENGTH = 255
 
 /**
- * Which member to ask, and when. Remembers the one that answered; after a failure it goes where that member points, else to the next one.
- * Members are tried once each without a wait (a round), then comes a wait that doubles with jitter. So neither a cluster without a leader
- * nor hints in a circle make a tight loop.
+ * Chooses the member for the next attempt, and the delay before it. After a failure it follows that member's leader hint, or else moves to
+ * the next member. A round tries each member once without delay, and rounds are separated by exponential backoff with jitter. So neither a
+ * leaderless cluster nor a cycle of hints causes a tight loop.
  */
 export class LeaderFinder {
   readonly #configured: readonly string[]
@@ -29,7 +29,7 @@ export class LeaderFinder {
   #hops = 0
   #rounds = 0
   #notBeforeMs = 0
-  /** When the transfer that the leader speaks of was first and last heard of. */
+  /** When the current leadership transfer was first and last reported. */
   #transferSinceMs = -Infinity
   #transferHeardMs = -Infinity
 
@@ -42,7 +42,7 @@ export class LeaderFinder {
     this.#target = first
   }
 
-  /** The member to ask now. */
+  /** The member for the next attempt. */
   get target(): string {
     return this.#target
   }
@@ -52,7 +52,7 @@ export class LeaderFinder {
     return [...this.#configured, ...this.#learned]
   }
 
-  /** The member did what only a leader, or a member that reaches one, can do. */
+  /** Records a response that needed the leader, which resets the backoff. */
   succeeded(endpoint: string): void {
     if (endpoint !== this.#target) return
     this.#tried.clear()
@@ -61,21 +61,21 @@ export class LeaderFinder {
     this.#notBeforeMs = 0
   }
 
-  /** The member refused, was silent or could not be reached; `hint` is where it pointed. Answers the ms to wait before the next attempt. */
+  /** Records a refusal, timeout or connection failure, with the member's leader hint. Returns the delay in ms before the next attempt. */
   failed(endpoint: string, hint: string | undefined, nowMs: number): number {
-    // Old news of a member that was left already must not push the new one away.
+    // A late failure from a previous target must not displace the current one.
     if (endpoint === this.#target) this.#moveOn(endpoint, this.#usable(endpoint, hint), nowMs)
     return Math.max(0, this.#notBeforeMs - nowMs)
   }
 
-  /** The member is the right one to ask, only not now. Answers the ms to wait before that. */
+  /** Returns the delay in ms before retrying on the same member. */
   later(): number {
     return this.#jittered(this.#backOff.maxMs)
   }
 
   /**
-   * The leader hands over. Answers the ms to wait before it is asked again: a transfer takes a few round trips as a rule, and then the old
-   * leader knows the new one. One that fails takes an election time-out.
+   * Returns the delay in ms before retrying on a leader that is transferring leadership. The delay grows with the transfer's age: a
+   * transfer usually takes a few round trips, but a failed one takes an election timeout.
    */
   transferring(nowMs: number): number {
     const { initialMs, maxMs } = this.#backOff
@@ -113,25 +113,25 @@ export class LeaderFinder {
     this.#notBeforeMs = nowMs + this.#jittered(longestMs)
   }
 
-  /** The other known members in turn, beginning behind this one. */
+  /** Returns the other known members in rotation, starting after `endpoint`. */
   #after(endpoint: string): string[] {
     const known = this.known
     const at = known.indexOf(endpoint)
     return [...known.slice(at + 1), ...known.slice(0, Math.max(0, at))]
   }
 
-  /** A member has said where all of them are; what was learned before counts no more. Empty addresses are unknown ones. */
+  /** Replaces the learned endpoints with a member list. Empty addresses are skipped. */
   learn(addresses: readonly string[]): void {
     const usable = addresses.filter((address) => address !== '' && address.length <= MAX_ADDRESS_LENGTH)
-    // A member that waits to join knows of nobody.
+    // A member that is waiting to join reports no members.
     if (usable.length === 0) return
-    // The one that is being asked may be on its way out: it is left when it fails, not before.
+    // Keep the current target until it fails, even if it is being removed from the cluster.
     if (!this.#configured.includes(this.#target) && this.#learned.includes(this.#target)) usable.push(this.#target)
     this.#learned.length = 0
     for (const address of usable.slice(-MAX_LEARNED)) this.#learn(address)
   }
 
-  /** A member has named the leader when it was connected to. Worth knowing when it answers nothing itself, as a witness does with reads. */
+  /** Learns the leader's address from a handshake. This helps if the member gives no hints later, like a witness that refuses reads. */
   heard(endpoint: string, leader: string): void {
     const usable = this.#usable(endpoint, leader)
     if (usable !== null) this.#learn(usable)

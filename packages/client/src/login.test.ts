@@ -5,8 +5,8 @@ import { type ScriptedMember, ScriptedCluster } from './scripted-cluster.test-su
 const logins = ({ requests }: ScriptedMember) =>
   requests.flatMap((request: DecodedRequest) => (request.type === 'login' ? [request.password === '' ? 'token' : 'password'] : []))
 
-describe('a client with a name', () => {
-  it('says who it is before it asks for anything, with the password once and then with a token', async () => {
+describe('a client with credentials', () => {
+  it('logs in before any request, once with the password and then with a token', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ login: { user: 'ann', password: 'ann' } })
     await cluster.settle(client.put('k', 'v'))
@@ -17,7 +17,7 @@ describe('a client with a name', () => {
     await cluster.settle(client.close())
   })
 
-  it('logs in with its password again when the token is void', async () => {
+  it('logs in with its password again when the token is rejected', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ login: { user: 'ann', password: 'ann' } })
     await cluster.settle(client.put('k', 'v'))
@@ -28,7 +28,7 @@ describe('a client with a name', () => {
     await cluster.settle(client.close())
   })
 
-  it('waits for its turn where passwords are checked: who asks again is the last in the line', async () => {
+  it('waits for a slow password check instead of retrying it', async () => {
     const cluster = new ScriptedCluster()
     const members = [...cluster.members.values()]
     for (const member of members) member.passwordMs = 8000
@@ -38,7 +38,7 @@ describe('a client with a name', () => {
     await cluster.settle(client.close())
   })
 
-  it('goes elsewhere when a password is not checked at all', async () => {
+  it('fails over when a password check never completes', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ login: { user: 'ann', password: 'ann' }, deadlineMs: 30_000 })
     cluster.member('a:1').passwordMs = cluster.member('b:1').passwordMs = Number.MAX_SAFE_INTEGER
@@ -46,7 +46,7 @@ describe('a client with a name', () => {
     await cluster.settle(client.close())
   })
 
-  it('is told at once when nobody knows it', async () => {
+  it('rejects with UNAUTHENTICATED if the password is wrong', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ login: { user: 'ann', password: 'wrong' } })
     await expect(cluster.settle(client.put('k', 'v'))).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })

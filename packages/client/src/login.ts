@@ -8,10 +8,10 @@ export interface Login {
   readonly password: string
 }
 
-/** What proves it to the member at `endpoint`, on the connection that the challenge was made for. */
+/** Returns the credentials for the member at `endpoint`, given the challenge from that connection's handshake. */
 export type Prove = (endpoint: string, challenge: string) => Credentials | null
 
-/** Who a client is, on each of its connections. The password is checked once, which is slow on purpose; then a token says the same. */
+/** The credentials shared by a client's connections. Password checks are slow by design, so later logins use the first one's token. */
 export class LoginMemory {
   readonly #login: Login | Prove | null
   #token = ''
@@ -21,7 +21,7 @@ export class LoginMemory {
     this.#login = login
   }
 
-  /** Null = it does not say. */
+  /** Returns null if the client does not log in. */
   credentials(endpoint = '', challenge = ''): Credentials | null {
     if (this.#login === null || typeof this.#login === 'function') return this.#login?.(endpoint, challenge) ?? null
     const { user, password } = this.#login
@@ -33,7 +33,7 @@ export class LoginMemory {
     this.#refused = false
   }
 
-  /** The last time it was said, it was not believed: to say it again at once is no use. */
+  /** Whether the server rejected the last login, so that an immediate retry is pointless. */
   get refused(): boolean {
     return this.#refused
   }
@@ -42,7 +42,7 @@ export class LoginMemory {
     this.#refused = true
   }
 
-  /** It is void: it has ended, or there is a new password. A newer one stays. */
+  /** Discards a token that has expired or predates a password change. Keeps a newer token. */
   forget(token: string): void {
     if (this.#token === token) this.#token = ''
   }

@@ -34,7 +34,7 @@ import {
 } from '@balsa/kv'
 import { Client, type ClientOptions } from './client.js'
 
-/** Any function of the bytes does here; the real one is the host's. */
+/** A stand-in checksum. The real CRC-32 comes from the host package. */
 export const testCrc32 = (data: Uint8Array, previous = 0): number => data.reduce((sum, byte) => (Math.imul(sum, 31) + byte) >>> 0, previous)
 
 /** What a member does with a request. */
@@ -43,7 +43,7 @@ export type Reaction =
   | 'serve'
   /** Neither executes nor answers. */
   | 'ignore'
-  /** Executes and keeps the answer for itself. */
+  /** Executes the request but sends no response. */
   | 'executeMutely'
   /** Executes, then breaks the connection. */
   | 'executeAndBreak'
@@ -68,11 +68,11 @@ export class ScriptedMember {
   hint: () => string = () => this.cluster.leader ?? ''
   welcome: Partial<Welcome> = {}
   readonly voidTokens = new Set<string>()
-  /** How long it takes to check a password. */
+  /** How long a password check takes. */
   passwordMs = 0
   /** Sent instead of the welcome. */
   greeting: Uint8Array | null = null
-  /** Accepts connections and says nothing at all. */
+  /** The member accepts connections but never responds. */
   dumb = false
   /** Identifies the member's history. Null: a 0.1.0 member, which has no epochs. */
   epochId: number | null = 1
@@ -133,7 +133,7 @@ export class ScriptedMember {
     else this.reply(connection, response)
   }
 
-  /** The password is the name; a token is good until it is void. */
+  /** A user's password is the user's name. A token is valid unless it is in `voidTokens`. */
   #login(connection: Connection, { id, user, password, token }: Credentials & { readonly id: number }): void {
     if (token === '' && this.passwordMs > 0) {
       const known = { type: 'login', id, token: `${user}'s` } as const
@@ -246,7 +246,7 @@ export class ScriptedCluster {
   machine = new KvStateMachine()
   readonly members = new Map<string, ScriptedMember>()
   leader: string | null
-  /** What members say of each other. */
+  /** The member addresses in status responses. */
   advertised: readonly string[] = []
   #index = 0
   /** Added to the clock to make cluster time. */
@@ -315,7 +315,7 @@ export class ScriptedCluster {
     })
   }
 
-  /** Lets virtual time pass until the promise is settled; fails when nothing is left that could settle it. */
+  /** Advances virtual time until the promise settles. Throws if no timer remains that could settle it. */
   async settle<T>(promise: Promise<T>): Promise<T> {
     let settled = false
     const watched = promise.finally(() => {
@@ -329,7 +329,7 @@ export class ScriptedCluster {
     }
   }
 
-  /** Code of the rejection, or what it resolved to. */
+  /** Returns the promise's value, or the code and family of its error. */
   async outcome(promise: Promise<unknown>): Promise<unknown> {
     try {
       return await this.settle(promise)

@@ -1,4 +1,4 @@
-/** A query that takes the member many attempt time-outs, while its client asks nothing else. */
+/** Tests a query that takes many attempt timeouts, on an otherwise idle client. */
 import { encodeRangeResponse } from '@balsa/proto/etcdserverpb'
 import { describe, expect, it } from 'vitest'
 import { HEADER, ScriptedEtcd } from './etcd/scripted-etcd.test-support.js'
@@ -8,7 +8,7 @@ const TAKES_MS = 20_000
 const PATIENT = { deadlineMs: 60_000 }
 const ALL = { prefix: '' }
 
-/** The leader says for so long that it is at work on the first request of this type. */
+/** Makes the leader report progress on the first request of this type for `worksForMs`. */
 function slow(worksForMs: number, type: 'query' | 'get' = 'query') {
   const cluster = new ScriptedCluster()
   const leader = cluster.member('a:1')
@@ -25,13 +25,13 @@ function slow(worksForMs: number, type: 'query' | 'get' = 'query') {
 }
 
 describe('a slow query', () => {
-  it('is asked once, as long as the member says that it is at work', async () => {
+  it('is not retried while the member reports progress', async () => {
     const { cluster, leader, client, asked } = slow(TAKES_MS)
     expect(await cluster.settle(client.range(ALL, PATIENT))).toMatchObject({ count: 0 })
     expect([asked(), leader.connectionsSeen]).toEqual([[1, 0, 0], 1])
   })
 
-  it('is asked again soon after the member has fallen silent', async () => {
+  it('is retried soon after the progress reports stop', async () => {
     const { cluster, client, asked } = slow(8000)
     await cluster.settle(client.range(ALL, PATIENT))
     expect(asked()[0]).toBe(2)
@@ -39,7 +39,7 @@ describe('a slow query', () => {
     expect(cluster.clock.now()).toBeLessThan(9500)
   })
 
-  it('is cancelled at the member when its caller has given up, and not before', async () => {
+  it('is cancelled on the member once its caller gives up', async () => {
     const { cluster, leader, client } = slow(1500)
     const ids = (type: 'query' | 'cancel') => leader.requests.flatMap((request) => (request.type === type ? [request.id] : []))
     await expect(cluster.settle(client.range(ALL, { deadlineMs: 1050 }))).rejects.toMatchObject({ code: 'DEADLINE' })
@@ -50,7 +50,7 @@ describe('a slow query', () => {
     expect(leader.connectionsSeen).toBe(1)
   })
 
-  it('is the only thing that a member may be at work on', async () => {
+  it('is the only request type for which progress reports are accepted', async () => {
     const { cluster, leader, client } = slow(200, 'get')
     await cluster.settle(client.get('k'))
     expect([leader.connectionsSeen, cluster.clock.now() < 500]).toEqual([2, true])
@@ -66,14 +66,14 @@ describe('a slow query to etcd', () => {
     return etcd
   }
 
-  it('is asked once of each server', async () => {
+  it('is sent once to each server', async () => {
     const etcd = slowEtcd()
     await etcd.settle(etcd.store().range(ALL, PATIENT))
     expect(etcd.log).toEqual(['a:1 Range', 'b:1 Range'])
     expect(etcd.clock.now()).toBeLessThan(TAKES_MS + 100)
   })
 
-  it('is asked again when a server that it waits for gives no sign of life', async () => {
+  it('is retried when a server stops responding to pings', async () => {
     const etcd = slowEtcd()
     etcd.react = () => undefined
     const page = etcd.store().range(ALL, PATIENT)

@@ -1,4 +1,4 @@
-/** Large questions and answers over a line that takes seconds for them: they must not be in their own way. */
+/** Tests requests and responses that take seconds to transfer. Retries must not compete with them for bandwidth. */
 import { encodeRangeResponse } from '@balsa/proto/etcdserverpb'
 import { describe, expect, it } from 'vitest'
 import { HEADER, ScriptedEtcd } from './etcd/scripted-etcd.test-support.js'
@@ -9,7 +9,7 @@ const PIECE_MS = 400
 const value = new Uint8Array(100_000).fill(1)
 const record = { createRevision: 2, modRevision: 2, version: 1, lease: 0n, value }
 
-/** A client that has its session. `before`: requests that this took. */
+/** Returns a client with an open session. `before` is the number of requests so far. */
 async function inUse() {
   const cluster = new ScriptedCluster(['a:1'])
   const client = cluster.client()
@@ -18,8 +18,8 @@ async function inUse() {
   return { cluster, client, member, before: member.requests.length }
 }
 
-describe('over a thin line', () => {
-  it('an answer that arrives is waited for, and asked for once', async () => {
+describe('on a slow link, the client', () => {
+  it('waits for a partly received response without retrying', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const member = cluster.member('a:1')
     member.script = (request) => {
@@ -36,7 +36,7 @@ describe('over a thin line', () => {
     expect([member.requests.length, member.connectionsSeen]).toEqual([1, 1])
   })
 
-  it('an answer whose length was damaged is not waited for while others seem to be parts of it', async () => {
+  it('reconnects when a corrupt length makes later responses look like part of one frame', async () => {
     const { cluster, client, member, before } = await inUse()
     const usual = member.script
     member.script = (request) => {
@@ -49,7 +49,7 @@ describe('over a thin line', () => {
     expect(member.connectionsSeen).toBe(2)
   })
 
-  it('a large command has time to leave, also while others are asked', async () => {
+  it('does not retry a large command that is still being sent, even with other requests pending', async () => {
     const { cluster, client, member, before } = await inUse()
     member.script = () => ({ answerAfterMs: 2500 })
     const put = client.put('k', new Uint8Array(1_400_000))
@@ -59,14 +59,14 @@ describe('over a thin line', () => {
     expect(member.connectionsSeen).toBe(1)
   })
 
-  it('many commands leave one after the other, each once', async () => {
+  it('sends each of many large commands once', async () => {
     const { cluster, client, member, before } = await inUse()
     member.script = () => ({ answerAfterMs: (member.requests.length - before) * 190 })
     await cluster.settle(Promise.all(Array.from({ length: 10 }, (_, at) => client.put(`${at}`, value))))
     expect([member.requests.slice(before).filter(({ type }) => type === 'write').length, member.connectionsSeen]).toEqual([10, 1])
   })
 
-  it('an answer of etcd that arrives is waited for, and asked for once', async () => {
+  it('waits for a partly received etcd response without retrying', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = (stream) =>
       stream.answerSlowly(encodeRangeResponse({ header: HEADER(2), kvs: [{ key: value.slice(0, 1), ...record }] }), PIECES, PIECE_MS)

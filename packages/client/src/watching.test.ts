@@ -7,7 +7,7 @@ const FIRST_SEED = Number(process.env['BALSA_SEED'] ?? 1)
 const SEEDS = process.env['BALSA_SEED'] === undefined ? 12 : 1
 const WRITES = 60
 
-/** Watches while connections break and leaders change; answers what was seen, and what happened. */
+/** Runs a watch while connections break and leaders change. Returns the delivered events and the actual writes. */
 async function run(seed: number): Promise<{ readonly seen: string[]; readonly happened: string[] }> {
   const cluster = new ScriptedCluster(['a:1', 'b:1', 'c:1'], seed)
   const random = new SeededRandom(seed)
@@ -39,20 +39,20 @@ async function run(seed: number): Promise<{ readonly seen: string[]; readonly ha
 }
 
 describe('a watch over reconnects', () => {
-  it('misses nothing and repeats nothing, whatever breaks', async () => {
+  it('delivers each event exactly once despite faults', async () => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const { seen, happened } = await run(seed)
       expect(seen, `BALSA_SEED=${seed} npx vitest run packages/client/src/watching.test.ts`).toEqual(happened)
     }
   })
 
-  it('begins anew elsewhere when its member says nothing any more', async () => {
+  it('resumes on another member when its member goes silent', async () => {
     const cluster = new ScriptedCluster(['a:1', 'b:1'])
     const client = cluster.client()
     await cluster.settle(client.put('k', '0'))
     const events = client.watch('k', { fromRevision: 2 })[Symbol.asyncIterator]()
     expect((await cluster.settle(events.next())).value).toMatchObject({ revision: 2 })
-    // The member is gone, and nobody was told.
+    // The member has died without closing its connections.
     cluster.member('a:1').watches.forEach((watches) => watches.close())
     cluster.member('a:1').script = () => 'ignore'
     cluster.leader = 'b:1'
@@ -61,7 +61,7 @@ describe('a watch over reconnects', () => {
     await cluster.settle(client.close())
   })
 
-  it.each(['nothing else', 'nothing else any more'])('also when the client asks for %s', async (asked) => {
+  it.each(['nothing else', 'nothing else any more'])('leaves a frozen member even if the client requests %s', async (asked) => {
     const cluster = new ScriptedCluster(['a:1', 'b:1'])
     const [client, other] = [cluster.client(), cluster.client({ endpoints: ['b:1'] })]
     const events = client.watch('k')[Symbol.asyncIterator]()
@@ -81,7 +81,7 @@ describe('a watch over reconnects', () => {
     await cluster.settle(other.close())
   })
 
-  it('tells how far it is, when asked to', async () => {
+  it('reports progress if requested', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     const events = client.watch('k', { progress: true })[Symbol.asyncIterator]()

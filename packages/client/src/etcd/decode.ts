@@ -1,4 +1,4 @@
-/** Messages of etcd as results of the data model. */
+/** Converts etcd responses to the store's result types. */
 import {
   keyToString,
   type KeyEntry,
@@ -13,7 +13,7 @@ import type { RangeResponse, ResponseHeader, ResponseOp, TxnResponse } from '@ba
 import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError } from '@balsa/raft'
 
-/** Every answer has one. */
+/** Returns the revision in the response header, which every response must have. */
 export function revisionOf({ header }: { readonly header: ResponseHeader | null }): number {
   if (header === null) throw unfitting('it has no header')
   return header.revision
@@ -33,7 +33,7 @@ export const entryOf = (pair: KeyValue): KeyEntry => ({ key: keyToString(pair.ke
 
 export const metadataOf = ({ createRevision, modRevision, version }: KeyMetadata): KeyMetadata => ({ createRevision, modRevision, version })
 
-/** What a put made of the key, told from the pair before it. */
+/** Derives a key's metadata after a put from its previous metadata. */
 export const metadataAfterPut = (revision: number, before: KeyMetadata | null): KeyMetadata => ({
   createRevision: before?.createRevision ?? revision,
   modRevision: revision,
@@ -47,7 +47,7 @@ export const rangeResult = ({ kvs, more, count }: RangeResponse): Extract<Operat
   count,
 })
 
-/** `txn` is what was asked for: answers do not repeat it. */
+/** Needs the original `txn`, because a response does not repeat the operations. */
 export function txnOutcome(response: TxnResponse, txn: Txn, revision: number): TxnOutcome {
   const done = response.succeeded ? txn.success : txn.failure
   if (done.length !== response.responses.length) throw unfitting(`${response.responses.length} results`)

@@ -1,4 +1,4 @@
-/** The data model's requests as messages of etcd. Both name ranges alike. */
+/** Converts the store's requests to etcd messages. Both represent key ranges in the same way. */
 import {
   type Compare as ModelCompare,
   COMPARE_RESULTS,
@@ -63,7 +63,7 @@ function encodeCompare(compare: ModelCompare): CompareInit {
   }
 }
 
-/** A put always asks for the pair before it: without that its create revision and version are not known. */
+/** A put always requests the previous key-value pair, which is needed to derive the create revision and version. */
 function encodeOperation(operation: TxnOperation): RequestOpInit {
   switch (operation.type) {
     case 'range':

@@ -1,10 +1,10 @@
-/** What etcd says, as errors of ours. Its texts are part of its interface: its own clients match on them. */
+/** Maps etcd's errors to BalsaError. The messages are part of etcd's API: its own clients match on them. */
 import { refusalError } from '@balsa/kv'
 import { BalsaError, type ErrorCode } from '@balsa/raft'
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import { type GrpcStatus } from '../grpc/grpc-status.js'
 
-/** Refusals of etcd that are made before anything has happened, or instead of it. */
+/** etcd errors which guarantee that the request had no effect. */
 const TEXTS: ReadonlyMap<string, ErrorCode> = new Map([
   ['etcdserver: key is not provided', 'INVALID'],
   ['etcdserver: key not found', 'KEY_NOT_FOUND'],
@@ -35,7 +35,7 @@ const TEXTS: ReadonlyMap<string, ErrorCode> = new Map([
   ['etcdserver: invalid auth management', 'ROOT_REQUIRED'],
 ])
 
-/** Which of them a reason for the end of a watch names; null = none. Other words stand before it, and not always who says it. */
+/** Returns the error code for a watch's cancel reason, or null. The reason may have a prefix, and may lack "etcdserver: ". */
 export function refusalIn(reason: string): ErrorCode | null {
   for (const [text, code] of TEXTS) if (reason.includes(text.slice('etcdserver: '.length))) return code
   return null
@@ -43,7 +43,7 @@ export function refusalIn(reason: string): ErrorCode | null {
 
 const NO_SPACE = 'etcdserver: mvcc: database space exceeded'
 
-/** Codes of statuses that are given without anything having been done. */
+/** gRPC status codes which guarantee that the request had no effect. */
 const REFUSALS: ReadonlyMap<number, ErrorCode> = new Map([
   [GrpcCode.INVALID_ARGUMENT, 'INVALID'],
   [GrpcCode.NOT_FOUND, 'INVALID'],
@@ -55,7 +55,7 @@ const REFUSALS: ReadonlyMap<number, ErrorCode> = new Map([
   [GrpcCode.UNIMPLEMENTED, 'UNSUPPORTED'],
 ])
 
-/** After these another attempt, perhaps elsewhere, may do better. */
+/** Errors after which a retry, possibly on another server, may succeed. */
 const RETRYABLE: ReadonlySet<ErrorCode> = new Set(['UNAVAILABLE', 'NO_LEADER', 'OVERLOADED'])
 
 const UNKNOWN_HINT = 'The etcd API cannot deduplicate writes, so this one is not retried. Read the key to see whether it was applied.'
@@ -63,8 +63,8 @@ const UNKNOWN_HINT = 'The etcd API cannot deduplicate writes, so this one is not
 export const isRetryable = (error: BalsaError): boolean => RETRYABLE.has(error.code)
 
 /**
- * `changes`: the request has an effect when it is done twice. Then everything that does not prove that nothing was done is OUTCOME_UNKNOWN;
- * a read is merely UNAVAILABLE.
+ * Converts a gRPC status to an error. If `changes` is true, the request is not idempotent, and any status that does not rule out an effect
+ * becomes OUTCOME_UNKNOWN. For a read, such a status becomes UNAVAILABLE.
  */
 export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boolean): BalsaError {
   const { code, message, unprocessed } = status
@@ -73,7 +73,7 @@ export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boo
   // Balsa appends the limit in parentheses where it is not one of etcd's.
   const named = TEXTS.get(message.replace(/ \(.*\)$/, ''))
   if (named !== undefined) return refusalError(named, text)
-  // A member that finds only while it applies a write that its space is used up says so, although it has applied it.
+  // A member that exceeds its quota while applying a write reports this error, although it has applied the write.
   if (message === NO_SPACE) return changes ? unknown(text, new BalsaError('NO_SPACE', text)) : new BalsaError('NO_SPACE', text)
   const refusal = REFUSALS.get(code)
   if (refusal !== undefined) return new BalsaError(refusal, text)
@@ -83,7 +83,7 @@ export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boo
   return new BalsaError(code === GrpcCode.RESOURCE_EXHAUSTED ? 'TOO_LARGE' : 'UNAVAILABLE', text)
 }
 
-/** An answer that cannot be read: whatever was asked for was probably done. */
+/** The error for an undecodable response. The request was probably executed. */
 export function errorOfAnswer(cause: unknown, endpoint: string, changes: boolean): BalsaError {
   const text = `${endpoint} sent an answer that cannot be read`
   return changes ? unknown(text, cause) : new BalsaError('MALFORMED', text, { cause })

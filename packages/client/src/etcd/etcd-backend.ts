@@ -21,22 +21,22 @@ import { type Ask, EtcdTask } from './task.js'
 import { EtcdWatch } from './watching.js'
 import { write } from './writes.js'
 
-/** Of one query at a time, however many servers there are. */
+/** The most concurrent attempts of one query, regardless of the number of servers. */
 const MOST_ATTEMPTS = 3
 
-/** A cluster of etcd as something that takes attempts. */
+/** The backend for a cluster that serves the etcd API. */
 export class EtcdBackend implements StoreBackend {
   readonly hasAdjustableLimits = true
-  /** etcd's API has no counterpart of the later commands. */
+  /** The etcd API has no equivalent of the commands added in later cluster versions. */
   readonly clusterVersion = 1
   readonly #client: EtcdClient
   readonly #channel: GrpcChannel
   readonly #clock: Clock
   readonly #guard: EtcdGuard
-  /** The attempts of each query, by the object that they repeat. */
+  /** The attempts of each query, keyed by the request object that they share. */
   readonly #queries = new WeakMap<StoreRequest, readonly EtcdTask[]>()
 
-  /** Closes the client with itself. */
+  /** Takes ownership of `client`: `close` closes it too. */
   constructor(client: EtcdClient, clock: Clock) {
     this.#client = client
     this.#channel = client.channel
@@ -74,8 +74,8 @@ export class EtcdBackend implements StoreBackend {
   }
 
   /**
-   * A query may be about millions of keys, and etcd does not say that it is at work. Repeated again and again it would be in its own way,
-   * and never end. So no more attempts are open than there are servers; one that is dead is found out by pings, which ends its attempt.
+   * Limits a query's concurrent attempts to one per server. A query may scan millions of keys and etcd reports no progress, so unlimited
+   * retries would slow each other down and never finish. Pings detect a dead server, which ends its attempt.
    */
   #ofQuery(request: StoreRequest, task: EtcdTask): Attempt {
     const tasks = [...(this.#queries.get(request) ?? []).filter(({ isOpen }) => isOpen), task]

@@ -31,7 +31,7 @@ export interface EtcdStreamOptions {
 }
 
 const DEFAULT_DEADLINE_MS = 10_000
-/** Messages that may wait for whoever iterates; then the server is not read any more. */
+/** A stream stops reading from the server when this many messages wait for the consumer. */
 const MAX_WAITING_MESSAGES = 4
 
 const READS: ReadonlySet<string> = new Set([
@@ -118,7 +118,7 @@ export class EtcdClient implements AsyncDisposable {
       ended ??= { error }
       wake()
     }
-    /** What waits is not wanted any more. */
+    /** Discards the buffered messages and ends the stream. */
     const giveUp = (error: BalsaError): void => {
       waiting.length = 0
       end(error)
@@ -127,7 +127,7 @@ export class EtcdClient implements AsyncDisposable {
     const waiter = { stop: (): void => giveUp(new BalsaError('STOPPED', 'the client was closed')) }
     const sent = this.channel.call(method.path, metadata === undefined ? {} : { metadata }, {
       onMessage: (message) => {
-        // It would follow those that were given up: a reader of a watch would miss revisions, and not know it.
+        // Delivering a message after earlier ones were discarded would make a watch skip revisions silently.
         if (ended !== null) return
         waiting.push(message)
         if (waiting.length >= MAX_WAITING_MESSAGES) call.pause()

@@ -5,7 +5,7 @@ import { EtcdClient } from './etcd-client.js'
 
 export interface EtcdStoreOptions extends Omit<SessionStoreOptions, 'sessionTtlMs'>, GrpcChannelOptions {}
 
-/** A read that is not answered for so long is asked of another member, too. */
+/** A read that gets no response for this long is also sent to another member. */
 const DEFAULT_ATTEMPT_TIMEOUT_MS = 1000
 
 /**

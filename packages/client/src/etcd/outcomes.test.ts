@@ -1,6 +1,6 @@
 /**
- * What a caller is told about a call, whatever happens to it: above all, that a write which may have happened is never called refused, and
- * never made twice.
+ * Tests the outcome that a caller sees under faults. Above all, a write that may have been applied is never reported as refused, and is
+ * never sent twice.
  */
 import { getEventListeners } from 'node:events'
 import {
@@ -25,7 +25,7 @@ const codeOf = (work: Promise<unknown>): Promise<string> =>
     (error: unknown) => (error instanceof BalsaError ? error.code : String(error)),
   )
 
-/** The first request is treated so, the others are answered. */
+/** Handles the first request with `treat`, and responds normally to the rest. */
 function firstOnly(etcd: ScriptedEtcd, treat: (stream: ScriptedStream) => void, answer = PUT_DONE): void {
   etcd.react = (stream) => {
     if (etcd.log.length === 1) treat(stream)
@@ -42,7 +42,7 @@ describe('a write', () => {
     expect([done.version, done.revision, etcd.log]).toEqual([1, 2, ['b:1 Put']])
   })
 
-  it('is made again when it was certainly not done', async () => {
+  it('is retried if it certainly had no effect', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('refused stream', true),
       (stream: ScriptedStream) => stream.status(GrpcCode.UNAVAILABLE, 'etcdserver: no leader'),
@@ -55,7 +55,7 @@ describe('a write', () => {
     }
   })
 
-  it('is of unknown outcome, and not made again, when it may have been done', async () => {
+  it('rejects with OUTCOME_UNKNOWN, without a retry, if it may have been applied', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('connection reset', false),
       (stream: ScriptedStream) => stream.session.break('connection reset'),
@@ -75,7 +75,7 @@ describe('a write', () => {
     }
   })
 
-  it('is made when somebody can check the password, and refused when it is wrong', async () => {
+  it('fails over if the login times out, and is refused if the password is wrong', async () => {
     const login = { user: 'ann', password: 'secret' }
     for (const treat of [
       (stream: ScriptedStream) => stream.status(GrpcCode.UNAVAILABLE, 'etcdserver: request timed out'),
@@ -93,13 +93,13 @@ describe('a write', () => {
     expect(etcd.log).toEqual(['a:1 Authenticate'])
   })
 
-  it('is refused in the words of etcd', async () => {
+  it("rejects with the code that matches etcd's error message", async () => {
     const etcd = new ScriptedEtcd()
     firstOnly(etcd, (stream) => stream.status(GrpcCode.NOT_FOUND, 'etcdserver: requested lease not found'))
     expect(await etcd.settle(codeOf(etcd.store().put('a', '1')))).toBe('LEASE_NOT_FOUND')
   })
 
-  it('ends at its deadline: unknown once it was sent, refused before', async () => {
+  it('ends at its deadline with OUTCOME_UNKNOWN if it was sent, and DEADLINE otherwise', async () => {
     const etcd = new ScriptedEtcd()
     const store = etcd.store({ deadlineMs: 3000 })
     expect(await etcd.settle(codeOf(store.put('a', '1')))).toBe('OUTCOME_UNKNOWN')
@@ -122,7 +122,7 @@ describe('a write', () => {
     expect([await etcd.settle(sent), etcd.log]).toEqual(['OUTCOME_UNKNOWN', ['a:1 Put']])
   })
 
-  it('does not wait for ever on a connection that is dead', async () => {
+  it('does not wait forever on a dead connection', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = () => etcd.mute.add('a:1')
     const put = codeOf(etcd.store({ deadlineMs: Number.POSITIVE_INFINITY }).put('a', '1'))
@@ -131,8 +131,8 @@ describe('a write', () => {
   })
 })
 
-describe('a transaction that can only read', () => {
-  it('is asked again, elsewhere, when its answer is lost: nobody has to know whether it was done', async () => {
+describe('a read-only transaction', () => {
+  it('is retried on another server when its response is lost', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('connection reset', false),
       (stream: ScriptedStream) => stream.status(GrpcCode.UNAVAILABLE, 'etcdserver: leader changed'),
@@ -158,7 +158,7 @@ describe('an append', () => {
     ({ response: { case: 'responseRange', value: { kvs: [pair(value, modRevision)], count: 1 } } }) as const
   const putIn = { response: { case: 'responsePut', value: { prevKv: pair('xy', 3) } } } as const
 
-  it('is made anew as long as somebody comes between', async () => {
+  it('is retried while other writers change the key', async () => {
     const etcd = new ScriptedEtcd()
     const asked: TxnRequest[] = []
     etcd.react = (stream, message) => {
@@ -182,7 +182,7 @@ describe('an append', () => {
     expect(put?.case === 'requestPut' && [new TextDecoder().decode(put.value.value), put.value.ignoreLease]).toEqual(['xyz', true])
   })
 
-  it('is made once, although it takes long to look', async () => {
+  it('is applied once, even if its initial read is slow', async () => {
     const etcd = new ScriptedEtcd()
     let made = 0
     etcd.react = (stream, message) => {
@@ -199,7 +199,7 @@ describe('an append', () => {
     expect([made, etcd.log]).toEqual([1, ['a:1 Txn', 'b:1 Txn']])
   })
 
-  it('is refused for certain while it only looks, and unknown from then on', async () => {
+  it('is refused if it fails while reading, and has an unknown outcome if it fails while writing', async () => {
     for (const [broken, code] of [
       [1, 'DEADLINE'],
       [2, 'OUTCOME_UNKNOWN'],
@@ -215,17 +215,17 @@ describe('an append', () => {
   })
 })
 
-it('a request that cannot be written leaves nothing behind: no stream, no timer', async () => {
+it('leaves no stream or timer behind when a request cannot be encoded', async () => {
   const etcd = new ScriptedEtcd()
   const client = EtcdClient.open({ endpoints: ['a:1'], dialer: etcd, clock: etcd.clock, random: new SeededRandom(1) })
-  // As JavaScript lets it through.
+  // A JavaScript caller can pass the wrong type.
   const wrong = { lease: 5 as never }
   await expect(client.call(KVService.methods.Put, wrong)).rejects.toThrow(TypeError)
   await expect(client.stream(KVService.methods.Put, wrong)[Symbol.asyncIterator]().next()).rejects.toThrow(TypeError)
   expect([etcd.sessions.length, etcd.clock.pending]).toEqual([0, 0])
 })
 
-it('a stream that is aborted while its reader is busy leaves no gap: nothing follows what it has thrown away', async () => {
+it("delivers no more messages after an abort has discarded a stream's buffered ones", async () => {
   const etcd = new ScriptedEtcd()
   const client = EtcdClient.open({ endpoints: ['a:1'], dialer: etcd, clock: etcd.clock, random: new SeededRandom(1) })
   const controller = new AbortController()
@@ -251,7 +251,7 @@ describe('a read', () => {
     count: 1,
   })
 
-  it('is made again elsewhere, whatever happened to it', async () => {
+  it('is retried on another server after a failure or a timeout', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('connection reset', false),
       (stream: ScriptedStream) => stream.session.break('connection reset'),
@@ -265,7 +265,7 @@ describe('a read', () => {
     }
   })
 
-  it('of users and roles is one, too', async () => {
+  it('of users or roles is retried too', async () => {
     for (const name of ['UserList', 'UserGet', 'RoleList', 'RoleGet'] as const) {
       const etcd = new ScriptedEtcd()
       firstOnly(etcd, (stream) => stream.reset('connection reset', false), new Uint8Array(0))
@@ -275,13 +275,13 @@ describe('a read', () => {
     }
   })
 
-  it('whose answer makes no sense is malformed', async () => {
+  it('rejects with MALFORMED if the response is invalid', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = (stream) => stream.answer(encodeRangeResponse({ count: 1 }))
     expect(await etcd.settle(codeOf(etcd.store().get('a')))).toBe('MALFORMED')
   })
 
-  it('of a range comes in parts at one revision', async () => {
+  it('of a range fetches all pages at one revision', async () => {
     const etcd = new ScriptedEtcd()
     const asked: (readonly [string, number, number])[] = []
     const value = new Uint8Array(20_000)
@@ -303,7 +303,7 @@ describe('a read', () => {
     const page = await etcd.settle(etcd.store().range({ prefix: 'k' }))
     // 1 MiB of entries of 20 kB.
     expect([page.entries.length, page.more, page.count, page.revision]).toEqual([53, true, 100, 7])
-    // The second part is as long as what is probably left.
+    // The second page's limit is an estimate of how many entries still fit.
     expect(asked).toEqual([
       ['k', 0, 32],
       ['k031\0', 7, 21],
@@ -319,7 +319,7 @@ describe('a read', () => {
     expect(asked.slice(1).every(([, revision]) => revision === 7)).toBe(true)
   })
 
-  it('of a range asks for fewer entries when so many do not fit into a message', async () => {
+  it('of a range requests fewer entries when a page exceeds the message limit', async () => {
     const etcd = new ScriptedEtcd()
     const limits: number[] = []
     const kvs = [{ key: bytes('k1'), value: new Uint8Array(30_000), createRevision: 2, modRevision: 2, version: 1 }]
@@ -338,7 +338,7 @@ describe('a read', () => {
 })
 
 describe('a connection', () => {
-  it('that the server leaves keeps its calls, and gets no new ones', async () => {
+  it('finishes its calls after GOAWAY, and gets no new ones', async () => {
     const etcd = new ScriptedEtcd()
     const late: ScriptedStream[] = []
     etcd.react = (stream) => {
@@ -358,7 +358,7 @@ describe('a connection', () => {
     ])
   })
 
-  it('answers nothing but nonsense: the call ends as one whose outcome is unknown, or is tried elsewhere', async () => {
+  it('that returns an unknown status code causes OUTCOME_UNKNOWN for a write, and retries for a read', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = (stream) => stream.status(99, 'no such code')
     expect(await etcd.settle(codeOf(etcd.store({ deadlineMs: 1500 }).put('a', '1')))).toBe('OUTCOME_UNKNOWN')
@@ -366,8 +366,8 @@ describe('a connection', () => {
   })
 })
 
-describe('a single call', () => {
-  it('ends with its store, also when it waits to be made again', async () => {
+describe('a raw RPC', () => {
+  it('ends when its store closes, even while it waits to retry', async () => {
     const etcd = new ScriptedEtcd()
     etcd.down.add('a:1').add('b:1')
     const store = etcd.store()
@@ -378,7 +378,7 @@ describe('a single call', () => {
     expect(etcd.clock.pending).toBe(0)
   })
 
-  it('shares the one listener of its signal with others', async () => {
+  it('shares one abort listener with other calls on the same signal', async () => {
     const etcd = new ScriptedEtcd()
     const store = etcd.store()
     const controller = new AbortController()

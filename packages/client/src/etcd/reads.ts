@@ -22,17 +22,17 @@ const { Range, Txn } = KVService.methods
 const { LeaseTimeToLive, LeaseLeases } = LeaseService.methods
 
 const EMPTY = new Uint8Array(0)
-/** What an entry takes beside its key and value. */
+/** The estimated size of an entry, without its key and value. */
 const ENTRY_BYTES = 48
-/** etcd cuts its answers by numbers of keys alone. So this many are asked for first, and then as many as probably fit. */
+/** etcd limits a response by key count, not by size. The first page has this many keys, and later limits are estimated from it. */
 const FIRST_ENTRIES = 32
 const MOST_ENTRIES = 10_000
-/** Of the age of what a member has, etcd says nothing. */
+/** etcd does not report how stale a serializable read is. */
 const UNKNOWN_AGE = null
 
 export const isStale = ({ consistency }: ReadMode): boolean => consistency === 'stale'
 
-/** What etcd has nothing of. */
+/** Throws for read modes that etcd does not support. */
 export function refuseMode({ consistency, maxStaleMs }: ReadMode): void {
   if (consistency === 'lease') throw new BalsaError('LEASES_OFF', 'etcd has no lease reads', { hint: 'Read linearizably.' })
   if (maxStaleMs !== undefined) throw new BalsaError('UNSUPPORTED', 'maxStaleMs is not supported over the etcd API')
@@ -89,7 +89,7 @@ async function readAtOnce(ask: Ask, request: RangeRequest, maxBytes: number, sta
   return { type: 'range', revision: revisionOf(response), refusal: null, result }
 }
 
-/** All parts at the revision of the first one, and never much more in memory than was asked for. */
+/** Reads a range in pages, all at the first page's revision, and holds little more than `maxBytes` in memory. */
 async function readInParts(ask: Ask, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
   const entries: KeyEntry[] = []
   let bytes = 0
@@ -126,7 +126,7 @@ async function readInParts(ask: Ask, request: RangeRequest, maxBytes: number, st
   return { type: 'range', revision: first?.revision ?? revision, refusal: null, result: { entries, more, count: first?.count ?? 0 } }
 }
 
-/** Null = the entries are larger than those before them, and so many do not fit into a message. One alone has to. */
+/** Returns null if the page exceeds the message limit, so that the caller can request fewer entries. Throws if it has only one entry. */
 async function orTooLarge(asked: Promise<RangeResponse>, entries: number): Promise<RangeResponse | null> {
   try {
     return await asked

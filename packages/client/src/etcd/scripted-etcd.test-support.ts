@@ -15,7 +15,7 @@ import { framed, MessageFrames } from '../grpc/message-frames.js'
 import type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '../grpc/http2.js'
 import { EtcdStore, type EtcdStoreOptions } from './etcd-store.js'
 
-/** One request as a server sees it, and what the test lets it answer. */
+/** The server's side of one request, with methods for a test to respond. */
 export class ScriptedStream implements Http2Stream {
   readonly session: ScriptedSession
   readonly fields: HeaderFields
@@ -23,7 +23,7 @@ export class ScriptedStream implements Http2Stream {
   readonly #handlers: Http2StreamHandlers
   readonly #frames = new MessageFrames(1 << 24)
   #begun = false
-  /** What came while the client did not read. */
+  /** Data sent while the client had paused the stream. */
   #held: Uint8Array[] = []
   paused = false
   over = false
@@ -83,7 +83,7 @@ export class ScriptedStream implements Http2Stream {
     this.status(0)
   }
 
-  /** In so many pieces, with a pause before each. */
+  /** Sends the response in `pieces` chunks, with a pause before each. */
   answerSlowly(message: Uint8Array, pieces: number, pauseMs: number): void {
     this.#later(() => this.#handlers.onHeaders({ ':status': '200' }))
     const bytes = framed(message)
@@ -95,7 +95,7 @@ export class ScriptedStream implements Http2Stream {
       })
   }
 
-  /** The end without a status; as after a broken connection, or a refused stream. */
+  /** Ends the stream without a status, as a broken connection or a refused stream does. */
   reset(reason: string, unprocessed: boolean): void {
     this.#later(() => {
       this.cancel()
@@ -154,19 +154,19 @@ export class ScriptedSession implements Http2Session {
   }
 }
 
-/** Servers that say what a test lets them say. */
+/** Fake etcd servers whose responses a test scripts. */
 export class ScriptedEtcd implements Http2Dialer {
   readonly clock = new ManualClock()
   readonly sessions: ScriptedSession[] = []
-  /** Refuse connections. */
+  /** Endpoints that refuse connections. */
   readonly down = new Set<string>()
-  /** Neither open connections nor answer pings. */
+  /** Endpoints that neither complete connections nor respond to pings. */
   readonly mute = new Set<string>()
   readonly #seed: number
-  /** `endpoint method` of each request, in their order. */
+  /** The `endpoint method` of each request, in order. */
   readonly log: string[] = []
   pings = 0
-  /** What is done with a request. */
+  /** Handles each request. */
   react: (stream: ScriptedStream, message: Uint8Array) => void = () => undefined
 
   /** Answers the client's history check. By default the history contains whatever the client has seen. */
@@ -196,7 +196,7 @@ export class ScriptedEtcd implements Http2Dialer {
     this.react(stream, message)
   }
 
-  /** Lets time pass until the work is done. */
+  /** Advances virtual time until `work` settles. */
   async settle<Result>(work: Promise<Result>): Promise<Result> {
     let done = false
     const end = (): void => {
@@ -210,7 +210,6 @@ export class ScriptedEtcd implements Http2Dialer {
     return work
   }
 
-  /** So many ms pass. */
   pass(ms: number): Promise<void> {
     return this.clock.advanceAsync(ms)
   }
@@ -221,11 +220,11 @@ export const HEADER = (revision: number) => ({ clusterId: 1n, memberId: 1n, revi
 const REQUESTS = { Put: decodePutRequest, Range: decodeRangeRequest, DeleteRange: decodeDeleteRangeRequest, Txn: decodeTxnRequest } as const
 type Requests = { readonly [Name in keyof typeof REQUESTS]: ReturnType<(typeof REQUESTS)[Name]> }
 
-/** The message, when it is of this method. */
+/** Decodes the message if the stream's method is `name`, and returns null otherwise. */
 export const requestOf = <Name extends keyof Requests>(name: Name, stream: ScriptedStream, message: Uint8Array): Requests[Name] | null =>
   stream.method === name ? (REQUESTS[name](message) as Requests[Name]) : null
 
-/** What a watch stream was asked to watch; null for other requests. */
+/** Returns the message's watch create request, or null for any other message. */
 export function createdBy(stream: ScriptedStream, message: Uint8Array): WatchCreateRequest | null {
   if (stream.method !== 'Watch') return null
   const { requestUnion } = decodeWatchRequest(message)

@@ -4,34 +4,34 @@ import type { GrpcChannel } from '../grpc/grpc-channel.js'
 import type { HeaderFields } from '../grpc/http2.js'
 import { attemptUnary, type RpcMethod, type UnaryAttempt } from './unary.js'
 
-/** One question to etcd. `changes`: its outcome can be unknown. Rejects with BalsaErrors. */
+/** Makes one RPC to etcd, and rejects with a BalsaError. `changes` marks a write, whose outcome can be unknown. */
 export type Ask = <Request extends object, Response extends object>(
   method: RpcMethod<Request, Response>,
   request: Request,
   changes?: boolean,
 ) => Promise<Response>
 
-/** Longer than any call waits: a change is never made a second time, because it could not be told from the first. */
+/** Longer than any deadline. A write is never repeated, because etcd cannot deduplicate it. */
 const NEVER_AGAIN_MS = 24 * 3_600_000
-/** A member that knows no leader refuses at once, instead of waiting for one. */
+/** Makes a member without a leader refuse at once, instead of waiting for one. */
 const REQUIRE_LEADER: HeaderFields = { hasleader: 'true' }
 
 export interface TaskKind {
-  /** Members may answer from what they have. */
+  /** A member may serve the task from its local state. */
   readonly isLocal: boolean
-  /** It changes something sooner or later. */
+  /** One of the task's RPCs is a write. */
   readonly isWrite: boolean
 }
 
-/** One attempt of a request that may take several questions. At most one of them changes anything, or those before it certainly did not. */
+/** One attempt of a request, which may take several RPCs. At most one of them has an effect. */
 export class EtcdTask implements Attempt {
   readonly #channel: GrpcChannel
   readonly #metadata: HeaderFields
   readonly #isWrite: boolean
   #current: UnaryAttempt | null = null
-  /** A change is under way. */
+  /** A write is in flight. */
   #changing = false
-  /** One has been made, or may have been. */
+  /** A write was started, and may have been applied. */
   #touched = false
   #cancelled = false
   #ended = false
@@ -68,7 +68,7 @@ export class EtcdTask implements Attempt {
     return unsent || !this.#changing
   }
 
-  /** A second attempt of what is going to change something, while this one goes on, would do it twice. */
+  /** Never allows a second attempt of a write while this one runs, because both could be applied. */
   silent(): number | null {
     const delayMs = this.#current === null ? 0 : this.#current.silent()
     return this.#isWrite ? NEVER_AGAIN_MS : delayMs
@@ -80,7 +80,6 @@ export class EtcdTask implements Attempt {
     changes: boolean,
   ): Promise<Response> {
     return new Promise((resolve, reject) => {
-      // Nobody waits for what would come of it.
       if (this.#cancelled) return
       const message = method.request.encode(request)
       this.#changing = changes
@@ -109,7 +108,7 @@ export class EtcdTask implements Attempt {
   }
 }
 
-/** An answer that makes no sense leaves the outcome open only when there is one. */
+/** An invalid response becomes OUTCOME_UNKNOWN only if the task has started a write. */
 function asBalsaError(cause: unknown, touched: boolean): BalsaError {
   if (cause instanceof BalsaError && (touched || cause.family === 'refused')) return cause
   const text = cause instanceof Error ? cause.message : 'cannot decode the response'

@@ -3,8 +3,8 @@ import type { GrpcChannel } from '../grpc/grpc-channel.js'
 import { attemptUnary, type RpcMethod, type UnaryAttempt } from './unary.js'
 
 /**
- * `read` has no effect. `repeatable` may be done twice without harm, and is tried again when its outcome is not known. `once` is tried
- * again only when it has certainly had no effect.
+ * When a call may be retried. A `read` has no effect. A `repeatable` call is idempotent, and is retried even if its outcome is unknown. A
+ * `once` call is retried only if it certainly had no effect.
  */
 export type RepeatRule = 'read' | 'repeatable' | 'once'
 
@@ -15,7 +15,7 @@ export interface UnaryCallOptions {
   readonly onFinished: (call: { stop(): void }) => void
 }
 
-/** One call from its first attempt to its only outcome. */
+/** A unary call with its retries, deadline and abort signal. */
 export class UnaryCall<Request extends object, Response extends object> {
   readonly #channel: GrpcChannel
   readonly #clock: Clock
@@ -28,7 +28,7 @@ export class UnaryCall<Request extends object, Response extends object> {
   readonly #onAbort = (): void => this.#giveUp(new BalsaError('ABORTED', 'the call was aborted', { cause: this.#options.signal?.reason }))
   #attempt: UnaryAttempt | null = null
   #retryTimer: Timer | null = null
-  /** An attempt that may have had its effect has failed. */
+  /** A failed attempt may have taken effect. */
   #undecided = false
   #lastError: BalsaError | null = null
   #done = false
@@ -41,7 +41,7 @@ export class UnaryCall<Request extends object, Response extends object> {
     options: UnaryCallOptions,
     settle: { readonly resolve: (answer: Response) => void; readonly reject: (error: BalsaError) => void },
   ) {
-    // First: one that cannot be written leaves nothing behind.
+    // Encode first, so that an invalid request leaves no timer or listener behind.
     this.#message = method.request.encode(request)
     this.#channel = channel
     this.#clock = clock
@@ -91,7 +91,7 @@ export class UnaryCall<Request extends object, Response extends object> {
     this.#giveUp(new BalsaError('DEADLINE', text, last === null ? {} : { cause: last }))
   }
 
-  /** With `error` when it is certain that nothing was done. */
+  /** Rejects with `error`, or with OUTCOME_UNKNOWN if a write may have been applied. */
   #giveUp(error: BalsaError): void {
     const unsent = this.#attempt?.cancel() ?? true
     const certain = this.#options.rule === 'read' || (unsent && !this.#undecided) || error.family !== 'refused'

@@ -4,7 +4,7 @@ import type { GrpcChannel } from '../grpc/grpc-channel.js'
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import { errorOfAnswer, errorOfStatus, isRetryable } from './errors.js'
 
-/** A method of a service table of `@balsa/proto`. */
+/** A method in a service table from `@balsa/proto`. */
 export interface RpcMethod<Request extends object, Response extends object> {
   readonly name: string
   readonly path: string
@@ -15,25 +15,25 @@ export interface RpcMethod<Request extends object, Response extends object> {
 
 export interface UnaryHandlers<Response> {
   onAnswer(answer: Response): void
-  /** `retryAfterMs` null = it would fail again. */
+  /** `retryAfterMs` is null if the request must not be retried. */
   onError(error: BalsaError, retryAfterMs: number | null): void
 }
 
 export interface UnaryAttempt {
   readonly endpoint: string
-  /** Nobody listens any more. True = it has not left and never will. */
+  /** Stops the handlers. Returns true if the request was not sent and never will be. */
   cancel(): boolean
   /** See ChannelCall. */
   silent(): number | null
   probe(): void
 }
 
-/** Node.js may drop what nobody has read yet when a connection ends: then its loss is all that is known, and a read is asked again. */
+/** Node.js may drop unread data when a connection closes. Treat a missing message as a lost connection, so that a read is retried. */
 const NO_MESSAGE = { code: GrpcCode.UNAVAILABLE, message: 'an answer without its message', unprocessed: false }
 
 /**
- * One message out, the encoded `request`, one back: one attempt. `changes`: its outcome can be unknown. At most one handler is called,
- * once, never before this returns.
+ * Makes one attempt of a unary RPC with an encoded `request`. `changes` marks a write, whose outcome can be unknown. At most one handler is
+ * called, once, and never before this function returns.
  */
 export function attemptUnary<Request extends object, Response extends object>(
   channel: GrpcChannel,
@@ -69,7 +69,7 @@ export function attemptUnary<Request extends object, Response extends object>(
   return { endpoint: sent.endpoint, cancel, silent: () => sent.silent(), probe: () => sent.probe() }
 }
 
-/** Ms after which another attempt makes sense; null = never. */
+/** Returns the delay in ms before a retry, or null if the error is final. */
 export function retryAfter(channel: GrpcChannel, endpoint: string, error: BalsaError): number | null {
   if (channel.closed) return null
   if (error.code === 'UNAUTHENTICATED' && channel.logInAgain(endpoint)) return 0

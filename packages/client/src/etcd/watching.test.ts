@@ -19,7 +19,7 @@ const put = (key: string, modRevision: number, value = 'v'): EventInit => ({
 const shown = (event: WatchEvent): string =>
   event.type === 'progress' ? `progress ${event.revision}` : `${event.revision} ${text(event.key)}${event.more ? ' ...' : ''}`
 
-/** What is seen, as it comes. */
+/** Starts a watch and collects its events in `seen`. */
 function follow(
   store: KeyValueStore,
   options: Parameters<KeyValueStore['watch']>[1],
@@ -32,7 +32,7 @@ function follow(
   return { seen, end }
 }
 
-/** Streams of watches that were asked for, and with what. */
+/** Collects each watch create request with its stream. */
 function collect(etcd: ScriptedEtcd): { readonly stream: ScriptedStream; readonly request: WatchCreateRequest }[] {
   const asked: { readonly stream: ScriptedStream; readonly request: WatchCreateRequest }[] = []
   etcd.react = (stream, message) => {
@@ -44,8 +44,8 @@ function collect(etcd: ScriptedEtcd): { readonly stream: ScriptedStream; readonl
 
 const startsOf = (asked: ReturnType<typeof collect>): readonly number[] => asked.map(({ request }) => request.startRevision)
 
-describe('a watch over etcd’s interface', () => {
-  it('goes on behind what it has heard for certain, elsewhere', async () => {
+describe('a watch over the etcd API', () => {
+  it('resumes on another server after its last confirmed revision', async () => {
     const etcd = new ScriptedEtcd()
     const asked = collect(etcd)
     const { seen } = follow(etcd.store(), {})
@@ -55,7 +55,7 @@ describe('a watch over etcd’s interface', () => {
     last().reset('connection reset', false)
     await etcd.pass(1000)
     watchAnswer(last(), 9, { created: true })
-    // The member is further than this watch.
+    // The member's revision is ahead of the watch.
     watchAnswer(last(), 30, { events: [put('a', 8), put('b', 9)] })
     last().status(GrpcCode.UNAVAILABLE, 'etcdserver: no leader')
     await etcd.pass(1000)
@@ -70,7 +70,7 @@ describe('a watch over etcd’s interface', () => {
     expect(new Set(etcd.log)).toEqual(new Set(['a:1 Watch', 'b:1 Watch']))
   })
 
-  it('believes events, and not an answer to a question for progress that has overtaken them', async () => {
+  it('ignores a progress response that has overtaken events', async () => {
     const etcd = new ScriptedEtcd()
     const asked = collect(etcd)
     const { seen } = follow(etcd.store(), { fromRevision: 5, progress: true })
@@ -89,7 +89,7 @@ describe('a watch over etcd’s interface', () => {
     ])
   })
 
-  it('says of parts of a revision that they belong together, and skips those that it has had', async () => {
+  it('marks the fragments of a revision with `more`, and skips duplicates after resuming', async () => {
     const etcd = new ScriptedEtcd()
     const asked = collect(etcd)
     const { seen } = follow(etcd.store(), { fromRevision: 2 })
@@ -111,7 +111,7 @@ describe('a watch over etcd’s interface', () => {
     ])
   })
 
-  it('ends when the history is gone, or when it is refused', async () => {
+  it('ends when the history is compacted or the server refuses it', async () => {
     for (const [answer, code] of [
       [{ canceled: true, compactRevision: 9 }, 'COMPACTED'],
       [
@@ -120,7 +120,7 @@ describe('a watch over etcd’s interface', () => {
       ],
       [{ created: true, canceled: true, watchId: -1n, cancelReason: 'rpc error: permission denied' }, 'PERMISSION_DENIED'],
       [{ created: true, canceled: true, watchId: -1n, cancelReason: 'mvcc: watcher range is empty' }, 'INVALID'],
-      // Users were switched on after the connection was made.
+      // Authentication was enabled after the connection was opened.
       [{ created: true, canceled: true, watchId: -1n, cancelReason: 'rpc error: etcdserver: user name is empty' }, 'UNAUTHENTICATED'],
       [{ created: true, canceled: true, watchId: -1n, cancelReason: 'rpc error: revision of auth store is old' }, 'UNAUTHENTICATED'],
     ] as const) {
@@ -134,7 +134,7 @@ describe('a watch over etcd’s interface', () => {
     }
   })
 
-  it('begins anew elsewhere when its connection gives no sign of life', async () => {
+  it('resumes on another server when its connection stops responding to pings', async () => {
     const etcd = new ScriptedEtcd()
     const asked = collect(etcd)
     follow(etcd.store(), { fromRevision: 2 })
@@ -146,7 +146,7 @@ describe('a watch over etcd’s interface', () => {
     expect([asked.map(({ stream }) => stream.endpoint), etcd.sessions[0]?.over]).toEqual([['a:1', 'b:1'], true])
   })
 
-  it('stops reading when nobody takes what comes', async () => {
+  it('pauses the stream when the consumer falls behind', async () => {
     const etcd = new ScriptedEtcd()
     const asked = collect(etcd)
     const events = etcd.store().watch({ prefix: '' }, { fromRevision: 2 })[Symbol.asyncIterator]()
@@ -166,7 +166,7 @@ describe('a watch over etcd’s interface', () => {
     expect(stream.over).toBe(true)
   })
 
-  it('takes nothing more for a reader who does not come back, however often it begins anew', async () => {
+  it('stays paused across reconnections while the consumer is not reading', async () => {
     const etcd = new ScriptedEtcd()
     const paused: boolean[] = []
     etcd.react = (stream, message) => {
@@ -182,7 +182,7 @@ describe('a watch over etcd’s interface', () => {
   })
 })
 
-/** A server with a history, which cuts it into parts and breaks at random. Every other server is behind or ahead. */
+/** Scripts servers that send `history` in random fragments, and break streams at random. */
 function serve(etcd: ScriptedEtcd, random: SeededRandom, history: readonly (readonly string[])[]): void {
   etcd.react = (stream, message) => {
     const request = createdBy(stream, message)
@@ -209,9 +209,9 @@ function serve(etcd: ScriptedEtcd, random: SeededRandom, history: readonly (read
   }
 }
 
-describe('watches of a server that breaks and cuts at random', () => {
+describe('watches on a server that fragments responses and fails at random', () => {
   it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
-    'seed %i tells everything once, in order (again: BALSA_SEED=<seed> npx vitest run packages/client/src/etcd/watching.test.ts)',
+    'seed %i delivers each event once, in order (replay: BALSA_SEED=<seed> npx vitest run packages/client/src/etcd/watching.test.ts)',
     async (seed) => {
       const random = new SeededRandom(seed)
       const history = Array.from({ length: 30 }, (_, at) => Array.from({ length: 1 + random.int(4) }, (__, part) => `k${at}/${part}`))

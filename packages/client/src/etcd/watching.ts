@@ -15,19 +15,20 @@ import { recordOf } from './decode.js'
 import { errorOfAnswer, errorOfStatus, refusalIn } from './errors.js'
 import { retryAfter } from './unary.js'
 
-/** So often the server is asked for a sign of life of the watch itself. */
+/** How often a watch sends a progress request to check that its stream is alive. */
 const PROGRESS_MS = 10_000
-/** Of all watches of a stream. */
+/** The watch id of a response that applies to the whole stream. */
 const WHOLE_STREAM = -1n
 
-/** A member that has lost its leader ends the watch, which goes on elsewhere then. */
+/** Makes a member that loses its leader end the watch, so that the client resumes it elsewhere. */
 const REQUIRE_LEADER = { hasleader: 'true' }
 const PROGRESS_REQUEST = encodeWatchRequest({ requestUnion: { case: 'progressRequest', value: {} } })
 
 /**
- * One attempt of a watch, on a stream of its own: who reads slowly stops reading that stream, and its server keeps the rest. How far it is,
- * is told by events, by the answer that creates it, and by the notices that the server sends by itself. What it answers when it is asked
- * for progress counts as a sign of life alone: etcd before 3.4.25 and 3.5.8 lets that overtake events.
+ * One attempt of a watch. It has its own stream, so a slow consumer can pause that stream alone.
+ *
+ * Events, the create response and unsolicited progress notifications advance the position. A response to a progress request only shows that
+ * the stream is alive, because it can overtake events in etcd before 3.4.25 and 3.5.8.
  */
 export class EtcdWatch implements WatchAttempt {
   readonly #channel: GrpcChannel
@@ -37,9 +38,9 @@ export class EtcdWatch implements WatchAttempt {
   readonly #startRevision: number
   #timer: Timer | null = null
   #credit: number
-  /** Every event up to it has come. */
+  /** All events up to this revision have arrived. */
   #position: number
-  /** The last event of a response that goes on: whether the next one is of the same revision is not known yet. */
+  /** The last event of a fragment. It is held until the next fragment shows whether its revision continues. */
   #held: StoreEvent | null = null
   #ended = false
 
@@ -62,7 +63,7 @@ export class EtcdWatch implements WatchAttempt {
       },
     )
     this.#sent.call.send(encodeWatchRequest({ requestUnion: { case: 'createRequest', value: createRequest(request) } }), false)
-    // Begun anew for somebody who still has to read what came before.
+    // The watch has resumed, but the consumer has not read the earlier events yet.
     if (credit <= 0) this.#sent.call.pause()
     this.#askForProgress()
   }
@@ -111,7 +112,7 @@ export class EtcdWatch implements WatchAttempt {
     this.#deliver(revision, [], false)
   }
 
-  /** A watch from now on begins behind this revision; and goes on there, if it breaks before anything happens. */
+  /** A watch without a start revision begins after this revision. Report it, so that the watch can resume there before its first event. */
   #created(revision: number): void {
     this.#channel.succeeded(this.#sent.endpoint)
     if (this.#startRevision !== 0) return

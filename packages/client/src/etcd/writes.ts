@@ -26,9 +26,9 @@ const MS_PER_S = 1000
 type Of<Type extends Command['type']> = Extract<Command, { readonly type: Type }>
 type TxnResult = Extract<CommandResult, { readonly type: 'txn' }>
 
-/** A command of the store, done by etcd. Sessions are kept by nobody: they answer themselves. */
+/** Executes a store command over the etcd API. etcd has no sessions, so session commands succeed locally. */
 export function write(ask: Ask, command: Command): Promise<CommandResult> {
-  // A put must never lose its TTL on the way.
+  // Reject newer commands, or a put would silently lose its TTL.
   if (requiredVersion(command) > 1) return Promise.reject(new BalsaError('UNSUPPORTED', `etcd has no such ${command.type} command`))
   switch (command.type) {
     case 'openSession':
@@ -125,9 +125,9 @@ async function transact(ask: Ask, txn: Txn): Promise<TxnResult> {
 type Present = readonly (KeyEntry | null)[]
 
 /**
- * etcd has no append: it is a put of what was read and the new end, in a transaction around the one that was asked for, on the condition
- * that nobody has written those keys meanwhile; else once more. No key is written twice in a transaction, so what is read before it is what
- * the append finds in it.
+ * Emulates append, which etcd lacks. It reads the keys and turns each append into a put of the joined value. It then nests the transaction
+ * in one that checks that those keys are unchanged, and retries on a conflict. A transaction writes each key at most once, so the value
+ * read beforehand is the one that the append would see.
  */
 async function transactOver(
   ask: Ask,
@@ -188,14 +188,14 @@ async function grant(ask: Ask, { lease, ttlMs }: Of<'leaseGrant'>): Promise<Comm
   return { type: 'leaseGranted', lease: response.ID, ttlMs: response.TTL * MS_PER_S, revision: revisionOf(response) }
 }
 
-/** etcd does not say how many keys went with it: those are counted that it had right before. */
+/** etcd does not report how many keys a revocation deleted, so count them just before it. */
 async function revoke(ask: Ask, lease: bigint): Promise<CommandResult> {
   const { keys } = await ask(LeaseTimeToLive, { ID: lease, keys: true })
   const response = await ask(LeaseRevoke, { ID: lease }, true)
   return { type: 'leaseRevoked', revision: revisionOf(response), deleted: keys.length }
 }
 
-/** One that does not exist is kept for no time. */
+/** Returns a TTL of 0 if the lease does not exist. */
 async function keepAlive(ask: Ask, lease: bigint): Promise<CommandResult> {
   const response = await ask(LeaseKeepAlive, { ID: lease })
   return { type: 'leaseKept', lease, ttlMs: Math.max(0, response.TTL) * MS_PER_S, revision: revisionOf(response) }

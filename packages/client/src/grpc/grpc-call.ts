@@ -5,9 +5,9 @@ import type { HeaderFields, Http2Session, Http2Stream } from './http2.js'
 import { framed, MessageFrames } from './message-frames.js'
 
 export interface GrpcCallHandlers {
-  /** The bytes may be a view of something larger. */
+  /** `message` may be a view into a larger buffer. */
   onMessage(message: Uint8Array): void
-  /** Called exactly once, last; not after `cancel`. */
+  /** Called exactly once, after all messages, unless the call was cancelled. */
   onEnd(status: GrpcStatus): void
 }
 
@@ -23,7 +23,7 @@ export interface GrpcCallEnvironment {
   readonly onFinished: (call: GrpcCall) => void
 }
 
-/** One call: messages out, messages in, a status. What is sent before the connection is open waits. */
+/** One gRPC call. Messages sent before the connection opens are buffered. */
 export class GrpcCall {
   readonly #environment: GrpcCallEnvironment
   readonly #handlers: GrpcCallHandlers
@@ -53,12 +53,12 @@ export class GrpcCall {
     }
   }
 
-  /** The server has begun to answer. */
+  /** Whether the response headers have arrived. */
   get hasBegun(): boolean {
     return this.#httpStatus !== ''
   }
 
-  /** `last`: no more messages follow. */
+  /** `last` ends the request stream. */
   send(message: Uint8Array, last: boolean): void {
     if (this.#finished) return
     const bytes = framed(message)
@@ -66,7 +66,7 @@ export class GrpcCall {
     else this.#stream.write(bytes, last)
   }
 
-  /** Stops reading; messages that have arrived together with one another still come. */
+  /** Stops reading. Messages in a chunk that has already arrived are still delivered. */
   pause(): void {
     this.#paused = true
     this.#stream?.pause()
@@ -77,7 +77,7 @@ export class GrpcCall {
     this.#stream?.resume()
   }
 
-  /** Nobody listens any more. True = it has not left and never will. */
+  /** Stops the handlers. Returns true if the call was not sent and never will be. */
   cancel(): boolean {
     const unsent = this.#stream === null
     this.#finish()
@@ -85,7 +85,7 @@ export class GrpcCall {
     return unsent
   }
 
-  /** By the connection, when it is open. `proof`: says who calls. */
+  /** Called by the connection once it is open. `proof` holds the authentication headers. */
   start(session: Http2Session, proof: HeaderFields): void {
     if (this.#finished || this.#stream !== null) return
     const stream = session.open(
@@ -103,12 +103,12 @@ export class GrpcCall {
     this.#unsent = []
   }
 
-  /** By the connection, when it cannot say who calls. */
+  /** Called by the connection when its login fails. */
   refused(status: GrpcStatus): void {
     this.#end({ ...status, unprocessed: false })
   }
 
-  /** By the connection, when it has ended before the call. */
+  /** Called by the connection when it closes before the call has ended. */
   connectionLost(reason: string): void {
     this.#end({ code: GrpcCode.UNAVAILABLE, message: reason, unprocessed: this.#stream === null })
   }

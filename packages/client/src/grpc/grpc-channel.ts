@@ -10,40 +10,41 @@ import { GrpcCode } from '@balsa/proto/grpc-code'
 import type { Http2Dialer } from './http2.js'
 
 export interface GrpcChannelOptions {
-  /** `host:port`, `http://host:port` or `https://host:port` of one or more servers that answer alike. */
+  /** One or more interchangeable servers, each as `host:port`, `http://host:port` or `https://host:port`. */
   readonly endpoints: readonly string[]
-  /** Who this client is, where servers ask for it. Default: it does not say (null). */
+  /** Credentials for a cluster with authentication. Default: none. */
   readonly login?: Login | null
   readonly dialer: Http2Dialer
   readonly clock: Clock
   readonly random: Random
-  /** Longer messages are refused by the client. Default 64 MiB. */
+  /** The client rejects larger messages. Default 64 MiB. */
   readonly maxMessageBytes?: number
 }
 
-/** An answer that has begun is waited for as long as something comes this often. */
+/** A partly received response is awaited as long as data arrives at least this often. */
 const ARRIVING_MS = 1000
-/** A server is left once abandoned calls have waited this long for it in all. */
+/** The channel fails over once abandoned calls have waited this long in total for a server. */
 const ABANDONED_MS = 1000
 const DEFAULT_MAX_MESSAGE_BYTES = 64 * 1024 * 1024
 
-/** A call, and where it went. */
+/** A call and the endpoint that it was sent to. */
 export interface ChannelCall {
   readonly call: GrpcCall
   readonly endpoint: string
   /**
-   * No answer came for a while: should another server be asked? Answers the ms after which; null = the answer is arriving. The call stays
-   * valid.
+   * Reports that the call has had no response for a while. Returns the delay in ms before another attempt, or null if the response is
+   * arriving. The call stays open.
    */
   silent(): number | null
-  /** For who waits on: the call ends if its server gives no sign of life. */
+  /** Pings the server. The call ends if the server does not respond. */
   probe(): void
   /** The caller has given up without a response. Enough of that makes the channel try another server. */
   abandoned?(): void
 }
 
 /**
- * Calls to one of several servers: the one that answered last, until it fails. Retries are the caller's, who knows what may be repeated.
+ * Sends calls to one of several servers, and stays with it until it fails. The caller retries, because only it knows which calls are
+ * idempotent.
  */
 export class GrpcChannel {
   readonly #options: GrpcChannelOptions
@@ -81,7 +82,7 @@ export class GrpcChannel {
     return this.#connections.to(endpoint)
   }
 
-  /** One attempt. No handler is called before this returns. */
+  /** Makes one attempt. No handler is called before this method returns. */
   call(path: string, options: GrpcCallOptions, handlers: GrpcCallHandlers): ChannelCall {
     const endpoint = this.#finder.target
     const connection = this.connectionTo(endpoint)
@@ -92,7 +93,7 @@ export class GrpcChannel {
         handlers.onEnd(status)
       },
     })
-    // Not before the call has begun: that itself counts as progress when nothing else was under way.
+    // Read the clock after starting the call, because the first call on an idle connection counts as progress.
     const beganMs = this.#options.clock.now()
     const silent = (): number | null => this.#silent(connection, call, beganMs)
     const abandoned = (): void => {
@@ -101,23 +102,23 @@ export class GrpcChannel {
     return { call, endpoint, silent, abandoned, probe: () => connection.probe() }
   }
 
-  /** What a server does that serves. */
+  /** Records a successful response, which resets the backoff. */
   succeeded(endpoint: string): void {
     this.#abandoned.answered(endpoint)
     this.#finder.succeeded(endpoint)
   }
 
-  /** Another one is asked from now on. Answers the ms to wait before that. */
+  /** Moves on to another server. Returns the delay in ms before the next attempt. */
   failed(endpoint: string): number {
     return this.#finder.failed(endpoint, undefined, this.#options.clock.now())
   }
 
-  /** A server does not know who calls. True: with another connection it may. */
+  /** Handles UNAUTHENTICATED. Returns true if a new connection will log in, so that a retry may succeed. */
   logInAgain(endpoint: string): boolean {
     return this.#connections.to(endpoint).leaveToLogIn()
   }
 
-  /** The ms to wait before the same server is asked again: it has too much to do. */
+  /** Returns the delay in ms before retrying on an overloaded server. */
   later(): number {
     return this.#finder.later()
   }
@@ -129,9 +130,9 @@ export class GrpcChannel {
   }
 
   #silent(connection: GrpcConnection, call: GrpcCall, beganMs: number): number | null {
-    // Over a thin line a repetition would be in its own way.
+    // On a slow link, a retry would compete with the original for bandwidth.
     if (call.hasBegun && !connection.closed && this.#options.clock.now() - connection.lastProgressMs < ARRIVING_MS) return null
-    // Others are answered there: only this one takes long.
+    // The server responds to other calls, so only this call is slow.
     if (connection.lastProgressMs > beganMs && !connection.closed) return 0
     connection.probe()
     return this.failed(connection.endpoint)

@@ -20,19 +20,19 @@ export interface GrpcConnectionOptions {
   readonly clock: Clock
   /** Longer messages end their call with RESOURCE_EXHAUSTED. */
   readonly maxMessageBytes: number
-  /** Who this client is, where servers ask for it. */
+  /** The credentials and token, shared by all of the client's connections. */
   readonly login: LoginMemory
-  /** Called once, after all calls were told. */
+  /** Called once, after all calls have been ended. */
   readonly onClosed: () => void
 }
 
 const CONNECT_TIMEOUT_MS = 2000
-/** While calls are open and nothing was heard for so long, the server is asked for a sign of life. etcd resents more than one in 5 s. */
+/** A connection with open calls pings the server after this much silence. etcd allows at most one ping in 5 s. */
 const KEEP_ALIVE_MS = 10_000
-/** The sign comes within this time, or the connection is given up. */
+/** The connection closes if a ping gets no response within this time. */
 const PING_TIMEOUT_MS = 3000
 
-/** One connection to one server: calls wait until it is open, and are told when it ends. */
+/** A connection to one gRPC server. Calls wait until it opens, and fail when it closes. */
 export class GrpcConnection {
   readonly endpoint: string
   filter: CallFilter | null = null
@@ -42,7 +42,7 @@ export class GrpcConnection {
   /** Calls that have not started. */
   readonly #held = new Map<GrpcCall, GrpcCallOptions>()
   #open = false
-  /** With which every call says who makes it; empty = none does. */
+  /** The authentication token sent with every call. Empty without a login. */
   #token = ''
   #closed = false
   #leaving = false
@@ -65,7 +65,7 @@ export class GrpcConnection {
     })
   }
 
-  /** New calls may begin here. */
+  /** Whether the connection accepts new calls. */
   get usable(): boolean {
     return !this.#closed && !this.#leaving
   }
@@ -74,12 +74,12 @@ export class GrpcConnection {
     return this.#closed
   }
 
-  /** When something was heard, or the first of the calls under way began. */
+  /** When data last arrived, or when the idle connection got a new call. */
   get lastProgressMs(): number {
     return this.#lastProgressMs
   }
 
-  /** Begins a call; only while usable. No handler is called before this returns. */
+  /** Starts a call. The connection must be usable. No handler is called before this method returns. */
   call(path: string, options: GrpcCallOptions, handlers: GrpcCallHandlers): GrpcCall {
     const call = this.#newCall(path, options, handlers)
     this.#held.set(call, options)
@@ -103,12 +103,13 @@ export class GrpcConnection {
   }
 
   /**
-   * The server does not know (any more) who calls: new calls go to another connection, which logs in. False: there is nothing new to say.
+   * Handles UNAUTHENTICATED by retiring this connection, so that new calls use one that logs in again. Returns false if there are no
+   * credentials, or the server has rejected them.
    */
   leaveToLogIn(): boolean {
     const { login } = this.#options
     if (login.credentials() === null || login.refused) return false
-    // One that is not open yet is that other connection.
+    // A connection that is not open yet is already the replacement.
     if (this.#open) {
       login.forget(this.#token)
       this.#goAway()
@@ -134,7 +135,7 @@ export class GrpcConnection {
     return call
   }
 
-  /** Somebody finds it too silent: unless it gives a sign of life soon, it is given up. */
+  /** Pings the server, and closes the connection if no response arrives in time. */
   probe(): void {
     const { clock } = this.#options
     if (!this.#open || this.#closed || this.#pingTimer !== null || clock.now() - this.#pingedMs < KEEP_ALIVE_MS) return
@@ -164,7 +165,7 @@ export class GrpcConnection {
     for (const [call, options] of [...this.#held]) this.#offer(call, options)
   }
 
-  /** The other calls wait for it. */
+  /** All other calls wait until the login completes. */
   #logIn(name: string, password: string): void {
     const { Authenticate } = AuthService.methods
     let token = ''
@@ -175,7 +176,7 @@ export class GrpcConnection {
         onMessage: (message) => (token = Authenticate.response.decode(message).token),
         onEnd: (status) => {
           if (this.#closed) return
-          // Nobody can check the password now. What waits for that has not left, and may go elsewhere.
+          // The server cannot check the password now. The waiting calls were not sent, so they can go to another server.
           if (status.code === GrpcCode.UNAVAILABLE) return this.close(status.message)
           const isOpenToAll = status.message === 'etcdserver: authentication is not enabled'
           if (status.code !== GrpcCode.OK && !isOpenToAll) return this.#refuse(status)

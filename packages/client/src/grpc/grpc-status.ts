@@ -5,11 +5,11 @@ import type { HeaderFields } from './http2.js'
 export interface GrpcStatus {
   readonly code: number
   readonly message: string
-  /** The server has certainly done nothing with it. */
+  /** The server certainly did not process the call. */
   readonly unprocessed: boolean
 }
 
-/** Of the last fields of a response; null when they hold none. */
+/** Returns the status in a response's trailers, or null if they have none. */
 export function statusOf(fields: HeaderFields): GrpcStatus | null {
   const text = fields['grpc-status']
   if (text === undefined) return null
@@ -17,7 +17,7 @@ export function statusOf(fields: HeaderFields): GrpcStatus | null {
   return { code, message: decodeMessage(fields['grpc-message'] ?? ''), unprocessed: false }
 }
 
-/** What stands in for a status when something that is no gRPC server answers (gRPC, "HTTP to gRPC Status Code Mapping"). */
+/** Derives a status from a response that is not gRPC. See gRPC's "HTTP to gRPC Status Code Mapping". */
 export function statusOfHttp(httpStatus: string): GrpcStatus {
   const message = `the server answered with HTTP status ${httpStatus}, not as gRPC`
   const retryable = ['429', '502', '503', '504'].includes(httpStatus)
@@ -25,7 +25,7 @@ export function statusOfHttp(httpStatus: string): GrpcStatus {
   return { code, message, unprocessed: false }
 }
 
-/** `grpc-message` is UTF-8, percent-encoded; what is not, is taken as it stands. */
+/** `grpc-message` is percent-encoded UTF-8. Text that cannot be decoded is returned unchanged. */
 function decodeMessage(text: string): string {
   try {
     return decodeURIComponent(text)

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { framed, MessageFrames } from './message-frames.js'
 
-describe('messages in frames', () => {
-  it('come out as they went in, whatever pieces they are cut into', () => {
+describe('gRPC message framing', () => {
+  it('round-trips messages however the bytes are chunked', () => {
     fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 }),
@@ -24,7 +24,7 @@ describe('messages in frames', () => {
     )
   })
 
-  it('are refused when they are too large or compressed', () => {
+  it('rejects oversized and compressed messages', () => {
     expect(() => new MessageFrames(3).push(framed(Uint8Array.of(1, 2, 3, 4)))).toThrow('a message of 4 bytes; this client takes 3')
     expect(() => new MessageFrames(9).push(Uint8Array.of(1, 0, 0, 0, 1, 7))).toThrow('compressed')
     const frames = new MessageFrames(9)

@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 
-/** Flag and length in front of each message (gRPC over HTTP/2, "Length-Prefixed-Message"). */
+/** The compression flag and length before each message. See "Length-Prefixed-Message" in gRPC over HTTP/2. */
 const PREFIX_BYTES = 5
 
 export function framed(message: Uint8Array): Uint8Array {
@@ -10,7 +10,7 @@ export function framed(message: Uint8Array): Uint8Array {
   return frame
 }
 
-/** Cuts the content of a response into messages, whatever pieces it comes in. */
+/** Splits a response body into messages, however it is chunked. */
 export class MessageFrames {
   readonly #maxMessageBytes: number
   readonly #prefix = new Uint8Array(PREFIX_BYTES)
@@ -22,12 +22,12 @@ export class MessageFrames {
     this.#maxMessageBytes = maxMessageBytes
   }
 
-  /** A message has begun and is not whole. */
+  /** Whether part of a message is buffered. */
   get isPartial(): boolean {
     return this.#prefixBytes > 0
   }
 
-  /** The messages that these bytes complete. Throws TOO_LARGE, and MALFORMED for compression that nobody asked for. */
+  /** Returns the messages that these bytes complete. Throws TOO_LARGE, or MALFORMED for a compressed message. */
   push(bytes: Uint8Array): Uint8Array[] {
     const messages: Uint8Array[] = []
     for (let at = 0; at < bytes.length; ) {

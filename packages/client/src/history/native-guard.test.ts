@@ -42,7 +42,7 @@ describe.each([
     await cluster.settle(client.close())
   })
 
-  test('gets no write of an old client, even at a higher revision', async () => {
+  test('receives no write from a client of the old cluster, even at a higher revision', async () => {
     const { cluster, client } = await started(before)
     cluster.recreate(after)
     const other = cluster.client()
@@ -83,7 +83,7 @@ test('on 0.1.0 members, a write is still applied once across a leader change', a
   expect(cluster.value('x')).toBe('12')
 })
 
-test('a stray endpoint gets no request and ends nothing, even while the cluster has no leader', async () => {
+test('sends no request to an endpoint of another cluster and keeps running, even while its own cluster has no leader', async () => {
   const { cluster, client } = await started(1)
   cluster.member('b:1').epochId = 9
   cluster.leader = null

@@ -1,4 +1,4 @@
-/** What the source changes from a revision on, as steps. */
+/** Watches the source for changes, and groups them by revision. */
 import type { KeyRange } from '@balsa/kv'
 import { WatchService, type WatchCreateRequestInit } from '@balsa/proto/etcdserverpb'
 import { type Event, Event_EventType } from '@balsa/proto/mvccpb'
@@ -7,18 +7,18 @@ import type { EtcdClient } from '../etcd/etcd-client.js'
 
 export interface Changed {
   readonly revision: number
-  /** In their order. Empty: nothing has changed up to the revision. */
+  /** The events in order. Empty if nothing has changed up to the revision. */
   readonly events: readonly Event[]
-  /** Nothing more has come so far. */
+  /** This is the last revision received so far. */
   readonly last: boolean
 }
 
-/** A member that has lost its leader ends the watch, which goes on elsewhere then. */
+/** Makes a member that loses its leader end the watch, so that the migration resumes it elsewhere. */
 const REQUIRE_LEADER = { hasleader: 'true' }
 
 /**
- * One stream, revision by revision, until it breaks. Throws COMPACTED (refused) when what it has to begin with is gone, UNAVAILABLE when
- * the server ends it, ABORTED by the signal.
+ * Yields the changes from one watch stream, revision by revision. Throws COMPACTED if the start revision is compacted, UNAVAILABLE if the
+ * server ends the watch, and ABORTED if the signal fires.
  */
 export async function* changesFrom(
   client: EtcdClient,

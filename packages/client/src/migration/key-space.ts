@@ -1,4 +1,4 @@
-/** Reading a key space page by page, as it was at one revision. */
+/** Reads a key space page by page, at one revision. */
 import { compareBytes, type KeyRange, restOf } from '@balsa/kv'
 import { KVService, type RangeResponse } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
@@ -9,24 +9,24 @@ const { Range } = KVService.methods
 
 const FIRST_PAGE_KEYS = 32
 const MOST_PAGE_KEYS = 10_000
-/** Pages are made larger below it and smaller above, whatever the pairs weigh. */
+/** The target size of a page. The key limit adapts to it. */
 const PAGE_BYTES = 1024 * 1024
 
-/** What a cluster says of itself and of a key space now. */
+/** A cluster's id and current revision, and the number of keys in the key space. */
 export interface KeySpaceNow {
   readonly clusterId: bigint
   readonly revision: number
   readonly count: number
 }
 
-/** Linearizable. */
+/** Reads the key space's summary linearizably. */
 export async function lookAt(client: EtcdClient, space: KeyRange): Promise<KeySpaceNow> {
   const { header, count } = await client.call(Range, { ...space, countOnly: true })
   if (header === null) throw new BalsaError('MALFORMED', 'an answer without a header')
   return { clusterId: header.clusterId, revision: header.revision, count }
 }
 
-/** In the order of keys. Throws COMPACTED (refused) when the revision is gone. */
+/** Yields the pairs in key order. Throws COMPACTED if the revision is compacted. */
 export async function* pairsAt(
   client: EtcdClient,
   space: KeyRange,
@@ -36,7 +36,7 @@ export async function* pairsAt(
   let limit = FIRST_PAGE_KEYS
   for (let range: KeyRange | null = space; range !== null; ) {
     const page: RangeResponse | null = await client.call(Range, { ...range, revision, limit, keysOnly }).catch((error: unknown) => {
-      // Large pairs behind small ones.
+      // These pairs are larger than the previous page's. Retry with a lower limit.
       if (error instanceof BalsaError && error.code === 'TOO_LARGE' && limit > 1) return null
       throw error
     })
@@ -54,7 +54,7 @@ export async function* pairsAt(
   }
 }
 
-/** Two sorted sequences as one: pairs of what has the same key, null where one side has none. */
+/** Joins two sorted sequences by key. A side that lacks the key yields null. */
 export async function* sideBySide(
   left: AsyncIterator<KeyValue>,
   right: AsyncIterator<KeyValue>,

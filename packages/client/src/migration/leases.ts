@@ -1,6 +1,6 @@
 /**
- * Leases of the target that stand for those of the source: with the same ids where they are free, and kept alive for as long as those of
- * the source live. When the migration ends they have their whole time again, in which whoever holds them has to come.
+ * Maps the source's leases to leases in the target, with the same ids where those are free. Each is kept alive as long as its source lease.
+ * When the migration ends, each has its full TTL, within which its holder must reconnect to the target.
  */
 import { keyToString } from '@balsa/kv'
 import { LeaseService } from '@balsa/proto/etcdserverpb'
@@ -10,9 +10,9 @@ import type { EtcdClient } from '../etcd/etcd-client.js'
 const { LeaseGrant, LeaseKeepAlive, LeaseTimeToLive } = LeaseService.methods
 
 const LOOK_MS = 500
-/** Renewed when so much of its time has passed. */
+/** A lease is renewed after this fraction of its TTL. */
 const RENEWED_AFTER = 1 / 3
-/** A cluster of etcd grants a few seconds at least, whatever is asked for. */
+/** etcd raises short TTLs to a minimum of a few seconds. */
 const LEAST_TTL = 5
 
 export interface MappedLeasesOptions {
@@ -20,7 +20,7 @@ export interface MappedLeasesOptions {
   readonly to: EtcdClient
   readonly clock: Clock
   readonly random: Random
-  /** Whether a key is among those that move. */
+  /** Whether a key is being migrated. */
   readonly moves: (key: Uint8Array) => boolean
 }
 
@@ -49,14 +49,14 @@ export class MappedLeases {
     this.#moves = moves
   }
 
-  /** So many were found. */
+  /** The number of source leases found. */
   get size(): number {
     return this.#mapped.size
   }
 
   /**
-   * The lease of the target for one of the source; 0 for none, and for one that has ended: then its keys go soon, too. `earlier`: the one
-   * that an earlier run has taken for it.
+   * Returns the target lease for a source lease. Returns 0 for no lease, and for an expired one, whose keys will soon be deleted. `earlier`
+   * is the target lease that a previous run chose.
    */
   async of(source: bigint, earlier = 0n): Promise<bigint> {
     if (source === 0n) return 0n
@@ -71,12 +71,12 @@ export class MappedLeases {
     }
   }
 
-  /** Each gets its whole time. Those that have ended in the target before those of the source are made anew when they are needed. */
+  /** Renews every lease to its full TTL. A lease that has expired only in the target is granted again when it is next needed. */
   renewAll(): Promise<void> {
     return this.#renewDue(Number.POSITIVE_INFINITY)
   }
 
-  /** From now on time goes on for the leases of the target. */
+  /** Stops renewing the target's leases. */
   stop(): void {
     this.#stopped = true
     this.#timer?.cancel()
@@ -91,7 +91,7 @@ export class MappedLeases {
     return { source, target, ttlMs: grantedTTL * 1000, renewAtMs: this.#clock.now() }
   }
 
-  /** False: it is somebody else's. Clusters of Balsa choose small ids, so two of them have the same ones. */
+  /** Returns false if an unrelated lease has this id. Balsa assigns small ids, so ids collide between two Balsa clusters. */
   async #grant(ID: bigint, TTL: number): Promise<boolean> {
     try {
       await this.#to.call(LeaseGrant, { ID, TTL }, { repeatable: true })
@@ -99,12 +99,12 @@ export class MappedLeases {
     } catch (error) {
       if (!(error instanceof BalsaError) || error.code !== 'LEASE_EXISTS') throw error
     }
-    // It may be that of an earlier run, or of a lost answer.
+    // The existing lease may come from an earlier run, or from a grant whose response was lost.
     const { grantedTTL, keys } = await this.#to.call(LeaseTimeToLive, { ID, keys: true })
     if (Math.max(LEAST_TTL, grantedTTL) !== Math.max(LEAST_TTL, TTL)) return false
     const outside = keys.filter((key) => !this.#moves(key))
     if (outside.length === 0) return true
-    // Or that of a run for another prefix: then it has a key that it has in the source, too.
+    // It may also come from a run for another prefix. Then it shares a key with the source lease.
     const ofSource = new Set((await this.#from.call(LeaseTimeToLive, { ID, keys: true })).keys.map(keyToString))
     return outside.some((key) => ofSource.has(keyToString(key)))
   }
@@ -123,7 +123,7 @@ export class MappedLeases {
     for (const mapping of [...this.#mapped.values()]) {
       const mapped = await mapping.catch(() => null)
       if (mapped === null || this.#stopped || mapped.renewAtMs > this.#clock.now() + withinMs) continue
-      // Whoever cannot be asked now is asked again.
+      // A failed renewal is retried at the next poll.
       await this.#renew(mapped).catch(() => undefined)
     }
   }
@@ -133,7 +133,7 @@ export class MappedLeases {
     if (TTL < 0) return void this.#mapped.set(mapped.source, Promise.resolve(null))
     const kept = await this.#to.call(LeaseKeepAlive, { ID: mapped.target })
     mapped.renewAtMs = this.#clock.now() + mapped.ttlMs * RENEWED_AFTER
-    // It has ended in the target, and its keys with it: the next look at all keys finds that.
+    // The lease and its keys have expired in the target. The next full key scan finds the missing keys.
     if (kept.TTL <= 0) this.#mapped.delete(mapped.source)
   }
 }

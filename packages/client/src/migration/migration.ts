@@ -1,7 +1,7 @@
 /**
- * Moving a key space from one cluster to another over etcd's interface, which both sides may be of etcd or of Balsa. First a copy of what
- * there is, in the order in which it was last changed; then the changes, in their order, for as long as wanted; at the end both sides are
- * compared pair by pair at fixed revisions.
+ * Migrates a key space between clusters over the etcd API. Either side may be etcd or Balsa. The migration copies the keys in order of
+ * their mod revisions, then follows the source's changes for as long as required, and finally compares both sides pair by pair at fixed
+ * revisions.
  */
 import { bytesEqual, compareBytes, type KeyRange, prefixRange } from '@balsa/kv'
 import { KVService, type RequestOpInit } from '@balsa/proto/etcdserverpb'
@@ -21,11 +21,11 @@ export interface MigrationOptions {
   readonly clock: Clock
   readonly random: Random
   readonly crc32: Crc32
-  /** Only keys that begin with it. Default: all keys. */
+  /** Migrate only keys with this prefix. Default: all keys. */
   readonly prefix?: Uint8Array
-  /** So many revisions of the source may share one of the target. Default 1: their order is kept. */
+  /** How many source revisions may share one target revision. Default 1, which preserves their order. */
   readonly batch?: number
-  /** Also into a target that has keys already: those that the source has not are deleted. */
+  /** Allow a target that already has keys, and delete those that the source lacks. */
   readonly force?: boolean
   /** Do not raise the target's revision to the source's. Safe only if no client remembers a revision. */
   readonly allowLowerRevisions?: boolean
@@ -34,11 +34,11 @@ export interface MigrationOptions {
 
 export interface MigrationProgress {
   readonly phase: 'looking' | 'copying' | 'following' | 'comparing'
-  /** Keys, or revisions when it follows. */
+  /** The number of keys, or of revisions in the `following` phase. */
   readonly done: number
-  /** Null = nobody knows. */
+  /** Null if the total is unknown. */
   readonly total: number | null
-  /** The target has what the source last changed up to this revision. */
+  /** The target is up to date with this source revision. */
   readonly revision: number
 }
 
@@ -48,7 +48,7 @@ export interface Comparison {
   readonly toRevision: number
   readonly fromKeys: number
   readonly toKeys: number
-  /** Over all keys and values in their order. */
+  /** A checksum of all keys and values, in key order. */
   readonly fromHash: number
   readonly toHash: number
   /** The first few keys that differ. */
@@ -56,16 +56,16 @@ export interface Comparison {
 }
 
 const { Txn } = KVService.methods
-/** So many values are asked for together, and so many times ahead. */
+/** The values per read, and the number of reads in flight. */
 const VALUES_TOGETHER = 16
 const READS_AHEAD = 4
 const PAUSE_MS = 300
 const MOST_DIFFERING = 10
 const REPORT_EVERY = 100
-/** Whose history is shorter than a comparison takes would be compared for ever. */
+/** Limits the retries when the source compacts its history faster than a comparison finishes. */
 const MOST_COMPARISONS = 5
 
-/** Errors that end by themselves: whoever follows goes on then. */
+/** Transient errors, after which `follow` retries. */
 const PASSING: ReadonlySet<string> = new Set(['UNAVAILABLE', 'NO_LEADER', 'DEADLINE', 'OVERLOADED', 'OUTCOME_UNKNOWN'])
 
 interface Listed {
@@ -79,7 +79,7 @@ export class Migration {
   readonly #target: Target
   readonly #leases: MappedLeases
   readonly #floor: RevisionFloor | null
-  /** The target may hold keys that the source has not. */
+  /** The target may hold keys that the source lacks. */
   #mayHaveMore: boolean
   copied = 0
   deleted = 0
@@ -98,8 +98,8 @@ export class Migration {
   }
 
   /**
-   * Looks at both sides. INVALID (refused): both are the same cluster, the target has keys and no note of this migration and `force` is not
-   * given, or it has the note of another migration.
+   * Checks both clusters and prepares a migration. Throws INVALID if they are the same cluster. Without `force`, it also throws if the
+   * target holds another migration's progress record, or has keys but no progress record.
    */
   static async open(options: MigrationOptions): Promise<Migration> {
     const { from, to, prefix = new Uint8Array(0), batch = 1, force = false } = options
@@ -129,7 +129,7 @@ export class Migration {
     return new Migration(options, space, writer, found !== null || target.count > 0)
   }
 
-  /** The target has what the source last changed up to this revision. */
+  /** The target is up to date with this source revision. */
   get revision(): number {
     return this.#target.revision
   }
@@ -139,8 +139,8 @@ export class Migration {
   }
 
   /**
-   * Brings the target to what the source is now: what has changed since it was copied last, in the order of changes, and without what the
-   * source has not any more.
+   * Brings the target up to date with the source. Copies the keys that changed since the last copy, in revision order, and deletes keys
+   * that the source no longer has.
    */
   async copy(signal?: AbortSignal): Promise<void> {
     for (;;) {
@@ -148,8 +148,7 @@ export class Migration {
       try {
         return await this.#copyAtOnce(signal)
       } catch (error) {
-        // The source has forgotten the revision that was read, because that took long. What is copied stays, so there is less left to do at
-        // a newer one.
+        // The source compacted the revision during a slow copy. Copied keys stay, so a retry at a newer revision has less to do.
         if (!(error instanceof BalsaError) || error.code !== 'COMPACTED') throw error
         await this.#target.recover()
         if (this.revision === before) throw error
@@ -157,15 +156,15 @@ export class Migration {
     }
   }
 
-  /** All of it as it is at one revision of the source. */
+  /** Copies the key space as of one source revision. */
   async #copyAtOnce(signal?: AbortSignal): Promise<void> {
     const { from } = this.#options
-    // What an interrupted copy has left under way must arrive before the target's keys are listed: it may put one that has to go.
+    // An interrupted copy's writes must finish before the target's keys are listed, because they may add a key that must be deleted.
     await this.#target.recover()
     const { revision } = await lookAt(from, this.#space)
     await this.#floor?.reach(revision, signal)
     const { changed, surplus } = await this.#differences(revision, signal)
-    // From the first write on, wherever this ends.
+    // Set this before the first write, in case the copy is interrupted.
     this.#mayHaveMore = true
     const target = this.#target
     let done = 0
@@ -198,7 +197,7 @@ export class Migration {
       if (signal?.aborted === true) stop(signal)
       if (pair !== null && !isNote(pair.key) && (pair.modRevision > since || (other === null && this.#mayHaveMore)))
         changed.push({ key: pair.key, modRevision: pair.modRevision })
-      // Nothing is put for it, yet its lease has to be kept alive.
+      // The key needs no copy, but its lease must be kept alive.
       else if (pair !== null && other !== null && other.lease !== 0n) await this.#leases.of(pair.lease, other.lease)
       if (pair === null && other !== null && !isNote(other.key)) surplus.push(other.key)
       seen += 1
@@ -208,7 +207,7 @@ export class Migration {
     return { changed, surplus }
   }
 
-  /** Values are asked for ahead, and come in their order. */
+  /** Yields one step per mod revision, in order, and prefetches the values. */
   async *#steps(changed: readonly Listed[], revision: number): AsyncGenerator<Step, void, undefined> {
     const ahead: Promise<readonly KeyValue[]>[] = []
     let asked = 0
@@ -225,7 +224,7 @@ export class Migration {
     }
   }
 
-  /** All of them were there at that revision. */
+  /** Reads the values of keys that were listed at `revision`. */
   #valuesOf(listed: readonly Listed[], revision: number): Promise<readonly KeyValue[]> {
     const success = listed.map(({ key }): RequestOpInit => ({ request: { case: 'requestRange', value: { key, revision } } }))
     const asked = this.#options.from.call(Txn, { success }, { repeatable: true }).then(({ responses }) =>
@@ -236,7 +235,7 @@ export class Migration {
         return pair
       }),
     )
-    // Whoever waits for it hears of its failure.
+    // Avoid an unhandled rejection. The caller sees the error when it awaits this read.
     asked.catch(() => undefined)
     return asked
   }
@@ -245,14 +244,14 @@ export class Migration {
     return { key, put: { value, lease: await this.#leases.of(lease) } }
   }
 
-  /** Takes over what changes, until the signal says that it is enough. Goes on through faults of both sides. */
+  /** Applies the source's changes until the signal fires, and retries transient errors on either side. */
   async follow(signal: AbortSignal): Promise<void> {
-    // What is gone from the history of the source is found by looking at all keys.
+    // If the source has compacted the changes, only a full key scan can find them.
     let isGone = false
     for (let again = false; !signal.aborted; again = true) {
       try {
         if (isGone) await this.copy(signal)
-        // A watch that is refused is just ended. A read logs in anew when the token is void, and says when the right is gone.
+        // A refused watch just ends. A read logs in again if the token has expired, and reports a revoked permission.
         else if (again) await lookAt(this.#options.from, this.#space)
         isGone = false
         await this.#target.write(this.#changes(signal))
@@ -289,7 +288,7 @@ export class Migration {
     return changes
   }
 
-  /** The newest state of the source is copied and compared: again when the source has forgotten it before all of it was compared. */
+  /** Copies and compares the source's latest state. Retries if the source compacts that revision during the comparison. */
   async copyAndCompare(signal?: AbortSignal): Promise<Comparison> {
     for (let left = MOST_COMPARISONS; ; left--) {
       await this.copy(signal)
@@ -301,7 +300,7 @@ export class Migration {
     }
   }
 
-  /** Both sides pair by pair, each at one revision. */
+  /** Compares both sides pair by pair, each at a fixed revision. */
   async compare(signal?: AbortSignal): Promise<Comparison> {
     const { from, to, crc32 } = this.#options
     const sides = await Promise.all([lookAt(from, this.#space), lookAt(to, this.#space)])
@@ -333,8 +332,8 @@ export class Migration {
   }
 
   /**
-   * For the cut-over: not equal either when the source was written after the revision that was compared. Keys that have gone and had a
-   * lease do not count: their owners were stopped.
+   * Confirms a comparison for the cutover: the result is unequal if the source was written after the compared revision. Deleted keys that
+   * had a lease are ignored, because their holders have been stopped.
    */
   async confirm(comparison: Comparison): Promise<Comparison> {
     const { from, to } = this.#options
@@ -350,7 +349,7 @@ export class Migration {
     return { ...comparison, equal: differing.length === 0, differing }
   }
 
-  /** The target is on its own from now on, and its leases have their whole time. */
+  /** Ends the migration: renews the target's leases to their full TTL, and deletes the progress record. */
   async finish(): Promise<void> {
     if (this.#floor !== null) {
       await this.#floor.reach((await lookAt(this.#options.from, this.#space)).revision + 1)
@@ -378,7 +377,7 @@ export class Migration {
     this.compacted = true
   }
 
-  /** Leases of the target are not kept alive any more. */
+  /** Stops renewing the target's leases. */
   close(): void {
     this.#leases.stop()
   }
@@ -392,7 +391,7 @@ const NOTHING: AsyncIterable<KeyValue> = { [Symbol.asyncIterator]: () => ({ next
 
 const isNote = (key: Uint8Array): boolean => bytesEqual(key, NOTE_KEY)
 
-/** Leases have other ids where an id was taken; that a key has one must agree. */
+/** Lease ids may differ between the clusters, so compare only whether the key has a lease. */
 const isSame = (a: KeyValue | null, b: KeyValue | null): boolean =>
   a !== null && b !== null && bytesEqual(a.value, b.value) && (a.lease === 0n) === (b.lease === 0n)
 

@@ -1,22 +1,21 @@
 /**
- * How far a migration is, kept in the target itself: every transaction that copies something also says so there, under the condition that
- * nobody else has said something since. So an interrupted migration goes on where it was, a transaction whose answer was lost is repeated
- * without harm, and two migrations never mix.
+ * A migration's progress record, stored in the target. Every transaction that copies data also updates the record, on the condition that it
+ * is unchanged. So an interrupted migration can resume, a transaction can be retried safely, and two migrations never mix.
  */
 import { keyFromString, keyToString } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 
-/** A key of its own in the target, until the migration is finished. Never copied. */
+/** The key of the progress record. It exists until the migration finishes, and is never copied. */
 export const NOTE_KEY: Uint8Array = keyFromString('__balsa_migration__')
 
 export interface Note {
   /** Cluster id of the source, in hexadecimal. */
   readonly source: string
-  /** What is copied; hexadecimal. */
+  /** The migrated key prefix, in hexadecimal. */
   readonly prefix: string
-  /** The target has everything that the source last changed up to this revision. */
+  /** The target is up to date with this source revision. */
   readonly revision: number
-  /** Drawn by each run, and the number of the transaction: no two notes are equal. */
+  /** A random id for each run. Together with `step`, the transaction number, it makes every record unique. */
   readonly run: number
   readonly step: number
 }
@@ -24,7 +23,7 @@ export interface Note {
 export const encodeNote = ({ source, prefix, revision, run, step }: Note): Uint8Array =>
   keyFromString(JSON.stringify({ source, prefix, revision, run, step }))
 
-/** INVALID (refused) when the bytes are none. */
+/** Throws INVALID if the bytes are not a progress record. */
 export function decodeNote(bytes: Uint8Array): Note {
   try {
     const { source, prefix, revision, run, step } = JSON.parse(keyToString(bytes)) as Partial<Note>

@@ -1,7 +1,6 @@
 /**
- * Writing into the target: transactions of changes and of the note of how far they bring it. Each is on the condition that the note is the
- * one of the transaction before, so many can be under way and still take effect in their order, each once, whatever becomes of their
- * answers.
+ * Writes changes to the target, each batch in one transaction with the progress record. A transaction succeeds only if the record is the
+ * one that its predecessor wrote. So pipelined transactions take effect in order and exactly once, even if responses are lost.
  */
 import { bytesEqual } from '@balsa/kv'
 import { type Compare_CompareResult, KVService, type CompareInit, type PutRequestInit, type RequestOpInit } from '@balsa/proto/etcdserverpb'
@@ -11,27 +10,27 @@ import { decodeNote, encodeNote, type Note, NOTE_KEY } from './note.js'
 
 const { DeleteRange, Put, Range, Txn } = KVService.methods
 
-/** What etcd allows in a transaction, less the note. */
+/** etcd's limit on operations per transaction, minus one for the progress record. */
 const MOST_CHANGES = 127
-/** Of a transaction, unless a single pair has more. Below what servers take, by far more than the rest of the transaction has. */
+/** The size limit of a transaction's changes, unless a single pair is larger. It leaves ample headroom below the servers' limit. */
 const MOST_BYTES = 1024 * 1024
-/** Transactions under way. */
+/** The most transactions in flight. */
 const WINDOW = 32
 const EQUAL: Compare_CompareResult = 0
-/** Of a key that an error is about. */
+/** The most bytes of a key that an error message shows. */
 const SHOWN_KEY_BYTES = 100
 
-/** `put` null: the key is deleted. */
+/** A put, or a deletion if `put` is null. */
 export interface Change {
   readonly key: Uint8Array
   readonly put: Omit<PutRequestInit, 'key'> | null
 }
 
-/** Changes of one revision of the source. */
+/** The changes of one source revision. */
 export interface Step {
   readonly revision: number
   readonly changes: readonly Change[]
-  /** Nothing more is known to come: not to wait for others. */
+  /** No later step is available yet, so write this one without waiting for a full batch. */
   readonly urgent?: boolean
 }
 
@@ -41,7 +40,7 @@ interface Batch {
   readonly changes: readonly Change[]
   readonly note: Note
   readonly value: Uint8Array
-  /** The note that must be there; null = none. */
+  /** The progress record that the transaction expects, or null if it expects none. */
   readonly before: Uint8Array | null
   outcome: Promise<Outcome>
 }
@@ -51,11 +50,11 @@ type Written = (changes: number) => void
 export class Target {
   readonly #client: EtcdClient
   readonly #batch: number
-  /** As it is in the target, as far as is known. */
+  /** The latest progress record known to be in the target. */
   #note: Note
-  /** Its bytes; null = there is none. */
+  /** The stored bytes of the progress record, or null if there is none. */
   #present: Uint8Array | null
-  /** Sent and not known to be done, in their order. */
+  /** The unconfirmed transactions, in the order sent. */
   #sent: Batch[] = []
 
   private constructor(client: EtcdClient, note: Note, present: Uint8Array | null, batch: number) {
@@ -65,7 +64,7 @@ export class Target {
     this.#batch = batch
   }
 
-  /** `batch`: so many revisions of the source may share one of the target. */
+  /** `batch` is how many source revisions may share one target revision. */
   static async open(client: EtcdClient, fresh: Note, batch: number): Promise<{ readonly target: Target; readonly found: Note | null }> {
     const { kvs } = await client.call(Range, { key: NOTE_KEY })
     const [pair] = kvs
@@ -78,14 +77,14 @@ export class Target {
     return this.#note.revision
   }
 
-  /** From the next transaction on. */
+  /** Sets the source revision to resume from. The next transaction stores it. */
   startAt(revision: number): void {
     this.#note = { ...this.#note, revision }
   }
 
   /**
-   * Writes steps in their order, each at a revision of its own unless several may share one. `written` hears of each transaction that is
-   * done. INVALID (refused): somebody else migrates into the target.
+   * Writes the steps in order, each at its own revision unless `batch` allows sharing. Calls `written` for each confirmed transaction.
+   * Throws INVALID if another migration is writing to the target.
    */
   async write(steps: AsyncIterable<Step> | Iterable<Step>, written: Written = () => undefined): Promise<void> {
     await this.recover()
@@ -102,7 +101,7 @@ export class Target {
     for await (const { revision, changes, urgent = false } of steps) {
       for (const change of changes) {
         const size = change.key.length + (change.put?.value?.length ?? 0)
-        // Of a revision that does not fit into one transaction not all is there yet.
+        // A revision that does not fit is split, and the progress record stays at the previous revision until its last part.
         if (waiting.length >= MOST_CHANGES || bytes + size > MOST_BYTES || waiting.some(({ key }) => bytesEqual(key, change.key)))
           await flush()
         waiting.push(change)
@@ -117,20 +116,20 @@ export class Target {
     await this.#settle(0, written)
   }
 
-  /** Says how far it is without a change. */
+  /** Advances the progress record without changing any keys. */
   async say(revision: number): Promise<void> {
     if (revision <= this.#note.revision && this.#present !== null) return
     await this.#send([], revision, () => undefined)
     await this.#settle(0, () => undefined)
   }
 
-  /** The note goes: from now on the target is on its own. */
+  /** Deletes the progress record. */
   async finish(): Promise<void> {
     await this.#client.call(DeleteRange, { key: NOTE_KEY }, { repeatable: true })
     this.#present = null
   }
 
-  /** Behind an error: finds out what became of the last transactions. What was not done is forgotten. */
+  /** After an error, finds out which pending transactions were applied, and discards the rest. */
   async recover(): Promise<void> {
     if (this.#sent.length === 0) return
     await this.#confirm()
@@ -146,7 +145,7 @@ export class Target {
     await this.#settle(WINDOW - 1, written)
   }
 
-  /** Waits until at most so many are under way. */
+  /** Waits until at most `most` transactions are in flight. */
   async #settle(most: number, written: Written): Promise<void> {
     while (this.#sent.length > most) {
       const [oldest] = this.#sent
@@ -164,14 +163,14 @@ export class Target {
     }
   }
 
-  /** One was not done, and so none behind it: from there on, one at a time. */
+  /** Retries after a failed transaction. Its successors have failed too, so send them one at a time. */
   async #again(written: Written): Promise<void> {
     await this.#confirm(written)
     for (let batch = this.#sent[0]; batch !== undefined; batch = this.#sent[0]) {
       let outcome = await this.#try(batch)
       const [only] = batch.changes
       if (outcome instanceof BalsaError && outcome.code === 'TOO_LARGE' && batch.changes.length === 1 && only !== undefined) {
-        // A pair that is as large as a server takes leaves no room for a note.
+        // A pair at the server's size limit leaves no space for the progress record.
         if (only.put !== null) await this.#putAlone(only.key, only.put)
         outcome = await this.#try({ ...batch, changes: [] })
       }
@@ -186,7 +185,7 @@ export class Target {
       await this.#client.call(Put, { ...put, key }, { repeatable: true })
     } catch (error) {
       if (!(error instanceof BalsaError) || error.code !== 'TOO_LARGE') throw error
-      // Whoever has a million keys has to know which one it is.
+      // Name the key, so that the user can find it.
       const name = JSON.stringify(new TextDecoder().decode(key.subarray(0, SHOWN_KEY_BYTES)))
       const pair = `key ${name}${key.length > SHOWN_KEY_BYTES ? '...' : ''} of ${key.length} bytes, with a value of ${put.value?.length ?? 0}`
       throw new BalsaError('TOO_LARGE', `the target rejected the ${pair}: ${error.message}`, {
@@ -196,7 +195,7 @@ export class Target {
     }
   }
 
-  /** Nothing is under way any more: what the note in the target tells is done. */
+  /** Waits for all transactions in flight, then reads the progress record to see which were applied. */
   async #confirm(written: Written = () => undefined): Promise<void> {
     const sent = this.#sent
     await Promise.all(sent.map(({ outcome }) => outcome))
@@ -210,7 +209,7 @@ export class Target {
     this.#done(newest + 1, written)
   }
 
-  /** Never rejects. */
+  /** Sends one transaction. Returns a BalsaError instead of throwing it. */
   async #try({ changes, value, before }: Omit<Batch, 'outcome'>): Promise<Outcome> {
     const note = { key: NOTE_KEY, result: EQUAL } as const
     const condition: CompareInit =
@@ -229,7 +228,7 @@ export class Target {
       )
       const response = responses[0]?.response
       const [present] = response?.case === 'responseRange' ? response.value.kvs : []
-      // An answer that was lost, and this is the one to a repetition.
+      // If the record is already this transaction's, an earlier attempt succeeded and its response was lost.
       return succeeded || isSame(value, present?.value ?? null) ? 'done' : 'notInOrder'
     } catch (error) {
       if (error instanceof BalsaError) return error
