@@ -4,7 +4,7 @@ import { memberOf, ServiceCluster } from './service-cluster.test-support.js'
 
 const PUT = { type: 'put', stamp: null, key: keyFromString('k'), value: keyFromString('v') } as const
 
-it('takes writes and admin calls at every member without client ports, and has applied a write when it resolves', async () => {
+it('accepts writes and admin calls on every member without using client ports, and applies a write locally before it resolves', async () => {
   const cluster = await ServiceCluster.start()
   for (const id of [1, 2, 3]) cluster.streams.silence(`client:${id}`)
   for (const [at, { service, machine }] of cluster.members.entries()) {
@@ -45,7 +45,7 @@ it('serves a native client that can reach only a follower', async () => {
 
 const INCREMENT = { type: 'increment', stamp: null, key: keyFromString('n'), by: 1, ttlMs: 0 } as const
 
-it.each([false, true])('takes a write at a member that does not vote (witness: %s)', async (witness) => {
+it.each([false, true])('accepts a write on a non-voting member (witness: %s)', async (witness) => {
   const cluster = await ServiceCluster.start()
   const { service } = await cluster.open(4, [])
   const changes = [{ type: 'add', member: memberOf(4), promote: false, witness }] as const
@@ -54,7 +54,7 @@ it.each([false, true])('takes a write at a member that does not vote (witness: %
   expect(await cluster.run(service.storeFor(null).execute(INCREMENT, cluster.deadline))).toMatchObject({ value: 1 })
 })
 
-it('stays at version 1 beside an old member, whichever member leads, and raises the version when that member is gone', async () => {
+it('stays at version 1 while an old member remains, whichever member leads, and raises the version after its removal', async () => {
   const cluster = await ServiceCluster.start([1, 2, 2])
   for (const leader of cluster.members) {
     await cluster.lead(leader)

@@ -37,7 +37,7 @@ export class ServiceCluster {
   /** By how much each member's wall clock is wrong. A member without an entry has no wall clock. */
   wallErrorsMs: number[] = []
 
-  /** `versions`: the highest cluster version of each member. */
+  /** Starts three members. `versions` holds the highest cluster version that each supports. */
   static async start(versions = [2, 2, 2], wallErrorsMs: number[] = []): Promise<ServiceCluster> {
     const cluster = new ServiceCluster()
     cluster.wallErrorsMs = wallErrorsMs
@@ -98,7 +98,7 @@ export class ServiceCluster {
     return Client.open({ endpoints: [`client:${replica.id}`], dialer: this.streams.dialer(), clock, random, crc32 })
   }
 
-  /** A store in the member's process, as `openStore` has it. */
+  /** Returns a store in the member's process, as `openStore` does. */
   storeOn({ service }: TestMember): SessionStore {
     const ports = { clock: this.clock, random: this.random.fork() }
     return new SessionStore(new LocalBackend({ connect: () => service.connect(), close: async () => undefined }, ports), ports)

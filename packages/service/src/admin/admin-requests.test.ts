@@ -95,7 +95,7 @@ const codeOf = (promise: Promise<unknown>) =>
   )
 
 describe('AdminRequests', () => {
-  it('list alarms, and clear those that were raised by hand', async () => {
+  it('list alarms, and clear those that an operator raised', async () => {
     const byHand = { kind: 'corrupt', member: 2n ** 64n - 1n, byHand: true } as const
     const full = { kind: 'full', member: 2n, byHand: false } as const
     for (const { kind, member: about } of [byHand, full])
@@ -105,7 +105,7 @@ describe('AdminRequests', () => {
     expect(await requests.handle({ type: 'alarms', disarm: true })).toEqual({ type: 'alarms', alarms: [full], cleared: [] })
   })
 
-  it('are answered by the leader only; the others say who leads', async () => {
+  it('are refused by a follower, which names the leader', async () => {
     role = 'follower'
     leaderId = two
     await expect(requests.handle({ type: 'members' })).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: 2 })
@@ -136,14 +136,14 @@ describe('AdminRequests', () => {
     ])
   })
 
-  it('a member that only the outgoing half of a joint configuration knows is leaving; a witness is one from the start', async () => {
+  it('report an outgoing voter of a joint configuration as leaving, and a witness as a witness', async () => {
     configuration = { ...configuration, voters: [one, two], votersOutgoing: [one, two, three], witnesses: [two] }
     const answer = await requests.handle({ type: 'members' })
     const rows = answer.type === 'members' ? answer.view.members : []
     expect(rows.map(({ role: kind, stage }) => `${kind} ${stage}`)).toEqual(['voter settled', 'witness settled', 'voter leaving'])
   })
 
-  it('give new members ids that nobody has or had, and leave the others alone', async () => {
+  it('assign unused ids to new members, and keep explicit ids', async () => {
     configuration = { ...configuration, removed: [asMemberId(9)] }
     const add = (id: number): MembershipChange => ({ type: 'add', member: member(id), promote: true, witness: false })
     const answer = await requests.handle({
@@ -161,7 +161,7 @@ describe('AdminRequests', () => {
     ])
   })
 
-  it('that take the leader out of office hand leadership over first; the next leader makes the change', async () => {
+  it('transfer leadership before removing or demoting the leader, and leave the change to its successor', async () => {
     for (const type of ['remove', 'demote'] as const) {
       await expect(requests.handle({ type: 'change', changes: [{ type, id: one }], force: false })).rejects.toMatchObject({
         code: 'NOT_LEADER',
@@ -183,7 +183,7 @@ describe('AdminRequests', () => {
     ['not for ever', { type: 'transfer', target: null }, 9, 5000, 'TRANSFER_FAILED', 3],
     ['not beyond the deadline', { type: 'transfer', target: null }, 9, 250, 'TRANSFER_FAILED', 2],
     ['not to one who was named', { type: 'transfer', target: 3 }, 1, 500, 'TRANSFER_FAILED', 1],
-  ])('try a hand-over again that has failed: %s', async (_, request, failures, requestTimeoutMs, code, attempts) => {
+  ])('retry a failed leadership transfer: %s', async (_, request, failures, requestTimeoutMs, code, attempts) => {
     failingTransfers = failures
     const time = new ManualClock()
     const ended = codeOf(new AdminRequests({ ...options, clock: time, requestTimeoutMs }).handle(request))
@@ -192,7 +192,7 @@ describe('AdminRequests', () => {
     expect([await ended, transfers.length]).toEqual([code, attempts])
   })
 
-  it('transfer leadership, and know when there is nothing to do', async () => {
+  it('transfer leadership, unless the target already leads', async () => {
     expect(await requests.handle({ type: 'transfer', target: 3 })).toEqual({ type: 'transferred', leaderId: 3 })
     expect(await requests.handle({ type: 'transfer', target: null })).toEqual({ type: 'transferred', leaderId: 2 })
     expect(await requests.handle({ type: 'transfer', target: 1 })).toEqual({ type: 'transferred', leaderId: 1 })
@@ -201,7 +201,7 @@ describe('AdminRequests', () => {
 })
 
 describe('describeAdmin', () => {
-  it('tells the log what was asked, except for questions', () => {
+  it('returns log fields for changes, and null for reads', () => {
     expect(describeAdmin({ type: 'members' })).toBeNull()
     expect([false, true].map((disarm) => describeAdmin({ type: 'alarms', disarm }))).toEqual([null, { action: 'disarm' }])
     expect(describeAdmin({ type: 'transfer', target: null })).toEqual({ action: 'transfer', target: 'any' })

@@ -95,7 +95,7 @@ export class AdminRouter {
   }
 }
 
-/** Promoting a learner that lags is refused with UNAVAILABLE too. That can last, so the caller is told at once. */
+/** Whether the refusal is transient. A lagging learner's promotion also gets UNAVAILABLE, but the lag can last, so it is not retried. */
 function isWorthRetrying(error: unknown, request: AdminRequest): boolean {
   if (!(error instanceof BalsaError) || !TRANSIENT.has(error.code)) return false
   return !(error.code === 'UNAVAILABLE' && request.type === 'change' && request.changes.some(({ type }) => type === 'promote'))

@@ -6,11 +6,11 @@ const QUIET: AlarmSources = { stats: { noSpace: false, alarms: [] }, divergence:
 const divergence = (suspect: 'this' | 'other' | 'unknown') => ({ suspect, members: [asMemberId(3)], text: '' })
 
 describe('alarms', () => {
-  it('are none while all is well', () => {
+  it('are empty on a healthy cluster', () => {
     expect(allAlarms(QUIET)).toEqual([])
   })
 
-  it('are those of operators, and of members whose quota is used up', () => {
+  it('include those raised by operators and by members over their quota', () => {
     const alarms = [
       { kind: 'noSpace', member: -1n },
       { kind: 'full', member: 3n },
@@ -23,7 +23,7 @@ describe('alarms', () => {
     ])
   })
 
-  it('name whoever differs, as far as that is known', () => {
+  it('name the members suspected of divergence', () => {
     const members = (suspect: 'this' | 'other' | 'unknown') =>
       allAlarms({ ...QUIET, divergence: divergence(suspect) }).map(({ kind, member, byHand }) => [kind, member, byHand])
     expect(members('this')).toEqual([['corrupt', 1n, false]])

@@ -5,7 +5,7 @@ import type { Divergence } from '../background/divergence-watch.js'
 /** This member's view. */
 export interface AlarmSources {
   readonly stats: Pick<KvStats, 'noSpace' | 'alarms'>
-  /** States that differ although the logs are equal; null = none. */
+  /** The known divergence between members' states, or null. */
   readonly divergence: Divergence | null
   readonly memberId: bigint
   /** The leader decides whether the quota is exceeded; 0 = unknown. */

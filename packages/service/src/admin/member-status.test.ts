@@ -61,7 +61,7 @@ const parts = {
 }
 
 describe('memberStatus', () => {
-  it('believes what members say of themselves over what the configuration says of them', () => {
+  it('prefers the client address that a member announces to the configured one', () => {
     const status = memberStatus(parts)
     expect(status.leaderAddress).toBe('said:2')
     expect(status.members.map(({ clientAddress, role }) => [clientAddress, role])).toEqual([
@@ -74,7 +74,7 @@ describe('memberStatus', () => {
 })
 
 describe('statusJson', () => {
-  it('writes ids as everywhere else, and adds what only the member knows', () => {
+  it("formats ids as hexadecimal, and adds the member's local details", () => {
     expect(statusJson(memberStatus(parts), { ready: false, reason: 'why' }, replica, 12.6)).toMatchObject({
       clusterId: '0000000000ff',
       memberId: '000000000001',

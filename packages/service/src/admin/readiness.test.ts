@@ -13,7 +13,7 @@ import { ReadinessTracker } from './readiness.js'
 
 type RoleEvent = EventOf<'role'>
 
-/** A replica whose leader, term and catching up the test decides. */
+/** A replica whose leader, term and catch-up the test controls. */
 class FakeReplica {
   state: ReplicaStatus['state'] = 'running'
   leaderId: MemberId | null = null
@@ -67,7 +67,7 @@ describe('ReadinessTracker', () => {
     expect(tracker.current).toEqual({ ready: true, reason: 'follower in term 3, applied 4' })
   })
 
-  it('is not ready while it is far behind again', async () => {
+  it('is not ready while it has fallen far behind', async () => {
     replica.lead(2, 3)
     replica.waiting.shift()?.resolve()
     await tracker.first
@@ -89,7 +89,7 @@ describe('ReadinessTracker', () => {
     expect(tracker.current.ready).toBe(false)
   })
 
-  it('is ready for the first time when it knows a leader again, if that was lost before it had caught up', async () => {
+  it('resolves `first` only once a leader is known again, if the leader was lost during catch-up', async () => {
     let isTold = false
     void tracker.first.then(() => (isTold = true))
     replica.lead(2, 3)
@@ -102,7 +102,7 @@ describe('ReadinessTracker', () => {
     expect([isTold, tracker.current.ready]).toEqual([true, true])
   })
 
-  it('does not count what was confirmed in a term that is over', async () => {
+  it('ignores a catch-up from an earlier term', async () => {
     replica.lead(2, 3)
     const old = replica.waiting.shift()
     replica.lead(3, 4)
@@ -125,7 +125,7 @@ describe('ReadinessTracker', () => {
     expect(tracker.current).toEqual({ ready: false, reason: 'the member is stopping' })
   })
 
-  it('sees a leader that is known when it begins', () => {
+  it('starts catching up if a leader is already known', () => {
     replica.leaderId = asMemberId(1)
     new ReadinessTracker(replica)
     expect(replica.waiting).toHaveLength(1)

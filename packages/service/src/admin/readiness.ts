@@ -22,7 +22,7 @@ export class ReadinessTracker {
   #caughtUpTerm: Term | null = null
   #stopping = false
   #wasReady = false
-  /** Resolves when the member is ready for the first time; never when it stops before. */
+  /** Resolves when the member first becomes ready. Never settles if it stops before that. */
   readonly first: Promise<void>
   #resolveFirst: () => void = () => undefined
 
@@ -41,7 +41,7 @@ export class ReadinessTracker {
     if (leaderId !== null) void this.#confirm(term)
   }
 
-  /** From now on the member is not ready, so that load balancers leave it. */
+  /** Reports the member as not ready from now on, so that load balancers stop using it. */
   stop(): void {
     this.#stopping = true
   }

@@ -23,8 +23,8 @@ function begin(setting: AutoCompactionSetting) {
   return { clock, state, compaction, pass }
 }
 
-describe('by time', () => {
-  it('compacts to what was the newest revision so long ago, first after one whole retention', async () => {
+describe('periodic compaction', () => {
+  it('compacts to the revision that was current one retention period ago', async () => {
     const { state, pass } = begin({ mode: 'periodic', retentionMs: 10_000 })
     for (let at = 0; at < 10; at++) {
       state.revision += 10
@@ -38,7 +38,7 @@ describe('by time', () => {
     expect(state.asked).toEqual([11, 21])
   })
 
-  it('is done by the leader alone; a new one goes on where the old one was', async () => {
+  it('runs only on the leader, and a new leader uses the samples that it took as a follower', async () => {
     const { state, pass } = begin({ mode: 'periodic', retentionMs: 10_000 })
     state.leads = false
     for (let at = 0; at < 11; at++) await pass(1000)
@@ -49,8 +49,8 @@ describe('by time', () => {
   })
 })
 
-describe('by revisions', () => {
-  it('keeps so many', async () => {
+describe('revision-based compaction', () => {
+  it('keeps the configured number of revisions', async () => {
     const { state, pass } = begin({ mode: 'revision', retention: 100 })
     await pass(300_000)
     expect(state.asked).toEqual([])
@@ -60,7 +60,7 @@ describe('by revisions', () => {
     expect(state.asked).toEqual([150])
   })
 
-  it('tries again after a failure, but not what somebody else has done', async () => {
+  it('retries after a failure, but not if the revision is already compacted', async () => {
     const { state, pass, compaction, clock } = begin({ mode: 'revision', retention: 100 })
     state.revision = 250
     state.failure = new BalsaError('NO_LEADER', 'nobody')

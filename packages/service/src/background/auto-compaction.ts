@@ -20,7 +20,7 @@ const HOUR_MS = 3_600_000
 const REVISION_STEP_MS = 300_000
 const SHORTEST_STEP_MS = 100
 
-/** Compacts what is older than the operator wants to keep, for as long as the member runs. */
+/** Periodically compacts the history that is older than the configured retention. */
 export class AutoCompaction {
   readonly #options: AutoCompactionOptions
   readonly #stepMs: number

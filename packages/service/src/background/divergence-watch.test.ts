@@ -5,7 +5,7 @@ import { DivergenceWatch } from './divergence-watch.js'
 
 const mark = (index: number, hash: string): HashMark => ({ index, hash })
 
-/** Member 1 of `size`; the others answer what stands in `answers`. */
+/** Creates the watch of member 1 in a cluster of `size`. The other members respond with their entry in `answers`. */
 function watch(size: number, marks: readonly HashMark[]) {
   const clock = new ManualClock()
   const answers = new Map<string, readonly HashMark[] | 'silent' | 'another'>()
@@ -36,8 +36,8 @@ function watch(size: number, marks: readonly HashMark[]) {
 
 const GOOD = [mark(1, 'a'), mark(5, 'b')]
 
-describe('the watch over equal states', () => {
-  it('is silent while all agree, are silent, have no place in common, or are somebody else', async () => {
+describe('DivergenceWatch', () => {
+  it('reports nothing for members that agree, are unreachable, share no checkpoint or have the wrong id', async () => {
     const { watched, answers, lines } = watch(5, GOOD)
     answers.set('c:3', 'silent')
     answers.set('c:4', [mark(7, 'z')])
@@ -46,7 +46,7 @@ describe('the watch over equal states', () => {
     expect([watched.current, lines]).toEqual([null, []])
   })
 
-  it('finds who is alone: the others keep their good conscience', async () => {
+  it('blames the member that differs from the majority', async () => {
     const good = watch(3, GOOD)
     good.answers.set('c:3', [mark(1, 'a'), mark(5, 'bad')])
     await good.watched.check()
@@ -78,7 +78,7 @@ describe('the watch over equal states', () => {
     expect(verdicts).toEqual(['unknown'])
   })
 
-  it('does not count for itself who agreed before the difference, and has been silent since', async () => {
+  it('does not count a silent member whose last agreement predates the divergence', async () => {
     const { watched, answers, own } = watch(3, GOOD)
     await watched.check()
     own.marks = [mark(9, 'bad')]
@@ -88,7 +88,7 @@ describe('the watch over equal states', () => {
     expect(watched.current).toMatchObject({ suspect: 'unknown', members: [2] })
   })
 
-  it('believes the newest common place, and forgets what was mended or is gone', async () => {
+  it('uses the newest common checkpoint, and clears members that were repaired or removed', async () => {
     const { watched, answers, lines, members, own } = watch(3, GOOD)
     answers.set('c:2', [mark(1, 'bad'), mark(5, 'b')])
     answers.set('c:3', [mark(5, 'bad')])
@@ -110,7 +110,7 @@ describe('the watch over equal states', () => {
     expect(watched.current).toBeNull()
   })
 
-  it('asks by itself, says it loudly once, again while it lasts, and nothing when it is stopped', async () => {
+  it('checks periodically, logs a divergence once and again after ten minutes, and stops cleanly', async () => {
     const { watched, clock, answers, lines } = watch(3, GOOD)
     answers.set('c:3', [mark(5, 'bad')])
     await clock.advanceAsync(20_000)

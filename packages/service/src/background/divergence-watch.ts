@@ -32,14 +32,14 @@ export interface DivergenceWatchOptions {
   readonly onVerdict: (divergence: Divergence) => void
 }
 
-/** Which one is most likely wrong: the majority of the members decides, when there is one. */
+/** Which member is most likely wrong, as judged by the majority, if there is one. */
 export type Suspect = 'this' | 'other' | 'unknown'
 
 export interface Divergence {
   readonly suspect: Suspect
   /** Members whose state differs from this one's. */
   readonly members: readonly MemberId[]
-  /** For people; one line. */
+  /** A one-line description for operators. */
   readonly text: string
 }
 
@@ -67,7 +67,7 @@ function agreeSince(a: Marks, b: Marks, index: number): boolean {
 interface Difference {
   readonly name: string
   readonly index: number
-  /** Where it was first seen to differ. */
+  /** The index at which the member was first seen to differ. */
   readonly sinceIndex: number
   readonly ours: string
   readonly theirs: string
@@ -100,7 +100,7 @@ export class DivergenceWatch {
     this.#timer?.cancel()
   }
 
-  /** Null while nobody is known to differ. */
+  /** The current divergence, or null if no member is known to differ. */
   get current(): Divergence | null {
     if (this.#differing.size === 0) return null
     const suspect = this.#suspect
@@ -115,7 +115,7 @@ export class DivergenceWatch {
     return this.#options.isMajority(withUs, true) ? 'other' : 'unknown'
   }
 
-  /** Members that were started together must not all ask at the same moment. */
+  /** Schedules the next comparison with jitter, so that members that started together do not compare at the same moment. */
   #schedule(): void {
     const { clock, random, everyMs } = this.#options
     this.#timer?.cancel()

@@ -20,7 +20,7 @@ async function start(versions = [3, 3, 3]) {
 }
 
 describe('downtime', () => {
-  it('has expired a key before the first request at any member, and leaves a lease its time', async () => {
+  it('expires a key before any member serves a request, but does not shorten a lease', async () => {
     const { cluster, client, remainingMs, outage } = await start()
     await cluster.run(client.put('code', '1', { ttlMs: 10_000 }))
     await cluster.run(client.increment('rate', 5, { ttlMs: 10_000 }))
@@ -47,7 +47,7 @@ describe('downtime', () => {
     }
   })
 
-  it('counts only once the clocks agree, and the cluster serves meanwhile', async () => {
+  it('is counted only once the wall clocks agree, and the cluster serves requests meanwhile', async () => {
     const { cluster, client, remainingMs, outage } = await start()
     await cluster.run(client.put('old', 'v', { ttlMs: 15_000 }))
     cluster.wallErrorsMs.splice(0, 2, YEAR_MS, 2 * YEAR_MS)
@@ -60,7 +60,7 @@ describe('downtime', () => {
     expect(await remainingMs('new')).toBeGreaterThan(12_000)
   })
 
-  it('does not include a step of all clocks under a running leader', async () => {
+  it('excludes a jump of all wall clocks while a leader is running', async () => {
     const { cluster, client, remainingMs } = await start()
     await cluster.run(client.put('k', 'v', { ttlMs: 60_000 }))
     cluster.wallErrorsMs.fill(YEAR_MS)
@@ -92,7 +92,7 @@ describe('expiring keys and locks', () => {
     expect(await cluster.run(client.range({ prefix: 'lock/' }))).toMatchObject({ count: 0, revision: revision + 2 })
   })
 
-  it('tell a holder whose key was deleted before its watch began', async () => {
+  it('notify a lock holder whose key was deleted before its watch began', async () => {
     const { cluster, client } = await start()
     const held = await cluster.run(client.lock('lock'))
     await cluster.run(client.delete(held.key))

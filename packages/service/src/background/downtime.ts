@@ -65,8 +65,8 @@ export class DowntimeCounter {
   }
 
   /**
-   * Null unless the request could meet a key that expired while there was no leader. It must then wait for the returned promise. `command`
-   * is null for a read. The wait only keeps keys from expiring late, so it gives up rather than make the cluster depend on wall clocks.
+   * Returns a promise to wait for if the request could see a key that expired while there was no leader, and null otherwise. `command` is
+   * null for a read. The wait only prevents late expiry, so it times out rather than make the cluster depend on wall clocks.
    */
   hold(command: Command | null): Promise<void> | null {
     const { replica } = this.#settings

@@ -9,7 +9,7 @@ import { AutoCompaction } from './auto-compaction.js'
 import { type Divergence, DivergenceWatch } from './divergence-watch.js'
 import { refuseOlderMembers } from './version-gate.js'
 
-/** Everything that a member does without being asked. */
+/** A member's background tasks. */
 export interface Duties {
   divergence(): Divergence | null
   /** Compares the state with the other members now. */
@@ -17,7 +17,7 @@ export interface Duties {
   stop(): void
 }
 
-/** `store` has the member's own rights. */
+/** Starts the background tasks. `store` must have the member's own, unrestricted permissions. */
 export function startDuties(settings: ServiceSettings, store: MemberStore, peers: PeerClient, leader: LeaderDuty): Duties {
   const { clock, machine, replica } = settings
   leader.start(replica)

@@ -35,7 +35,7 @@ export function refuseOlderMembers({ replica, machine, clock }: ServiceSettings,
   enforce()
   const stop = (): void => {
     timer?.cancel()
-    // The minimum also renames the files, which a member that ran for less than one poll would otherwise leave to clean-up jobs.
+    // Raising the minimum also renames the data files, which protects them from log clean-up jobs even after a very short run.
     raise()
   }
   return { stop }

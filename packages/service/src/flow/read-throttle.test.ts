@@ -13,7 +13,7 @@ function connection(): { readonly socket: Socket; readonly throttle: ReadThrottl
   return { socket, throttle: new ReadThrottle(socket, scheduler, () => undefined) }
 }
 
-it('reads one of those who send much in each turn, and everybody else at once', async () => {
+it('resumes one heavy sender per event-loop iteration, and never pauses light senders', async () => {
   const all = [TURN_BYTES, TURN_BYTES / 2, 100].map((bytes) => {
     const { socket, throttle } = connection()
     throttle.receive(new Uint8Array(bytes))
@@ -28,7 +28,7 @@ it('reads one of those who send much in each turn, and everybody else at once', 
   expect(paused()).toEqual([false, false, false])
 })
 
-it('reads on only when its turn has come and its client reads answers, in either order', async () => {
+it("resumes only after both its time slice and the client's drain, in either order", async () => {
   const { socket, throttle } = connection()
   const release = async (): Promise<void> => throttle.release()
   for (const steps of [

@@ -2,7 +2,7 @@ import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { RequestMemory } from './request-memory.js'
 
-it('refuses a newcomer while the others are young; then as many of the oldest give way as it takes', () => {
+it('refuses a new request while the others are recent, then evicts the oldest until it fits', () => {
   const clock = new ManualClock()
   const memory = new RequestMemory(100, clock)
   const evicted: string[] = []
@@ -11,7 +11,7 @@ it('refuses a newcomer while the others are young; then as many of the oldest gi
   expect([a, b, c].map((each) => memory.hold(each, 30))).toEqual([true, true, true])
   clock.advance(4999)
   expect([memory.hold(late, 50), memory.hold(late, 0), memory.bytes]).toEqual([false, true, 90])
-  // A byte now and then does not make it young.
+  // Receiving a few more bytes does not reset a request's age.
   memory.hold(a, 31)
   clock.advance(1)
   expect([memory.hold(late, 50), evicted, memory.bytes]).toEqual([true, ['a', 'b'], 80])

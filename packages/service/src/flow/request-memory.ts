@@ -2,7 +2,7 @@ import type { Clock } from '@balsa/raft'
 
 /** A request that holds memory until it is complete, or until its handler has finished. */
 export interface RequestHolder {
-  /** Its memory was given to another request, and it must fail. */
+  /** Called when the request's memory was given to another request. The request must fail. */
   evict(): void
 }
 

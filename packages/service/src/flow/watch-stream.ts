@@ -6,15 +6,15 @@ import { type Clock, messageOf, type Timer } from '@balsa/raft'
 /** One watch of a stream. */
 export class Watch {
   readonly id: bigint
-  /** A revision that is larger than a message may come in parts. */
+  /** The client accepts a large revision in fragments. */
   readonly fragment: boolean
-  /** Wants to hear how far it is when nothing happens. */
+  /** The client wants periodic progress notifications. */
   readonly progress: boolean
   readonly startRevision: number
   watcher: GuardedWatcher | null = null
   /** The largest revision that was reported; later reports are never below it. */
   reported = 0
-  /** Nothing was sent since the last look. */
+  /** No event was sent since the last progress tick. */
   quiet = true
 
   constructor(id: bigint, fragment: boolean, progress: boolean, startRevision: number) {
@@ -29,7 +29,7 @@ type Delivery = NonNullable<ReturnType<GuardedWatcher['pull']>>
 type Events = WatchDelivery & { readonly type: 'events' }
 
 const PROGRESS_RETRY_MS = 100
-/** Of a revision that is gathered in several turns. Small ones fill a turn before they come to that. */
+/** The chunk size for collecting one revision over several time slices. Small events exhaust a slice before they reach it. */
 const PIECE_BYTES = 2 * TURN_BYTES
 
 /** Why the member ends a watch. */
@@ -62,23 +62,23 @@ export interface WatchOutput {
   failed(error: unknown): void
 }
 
-/** The watches of one client. A client that does not read costs the position of each watch, and what is on its way. */
+/** The watches of one client. A client that stops reading costs only each watch's position and the output already queued. */
 export class WatchStream {
   readonly #host: WatchHost
   readonly #output: WatchOutput
   readonly #watches = new Map<bigint, Watch>()
-  /** Watches that may have something to deliver, in turn. */
+  /** Watches that may have events to deliver, in round-robin order. */
   readonly #ready = new Set<Watch>()
-  /** Has sent parts of a revision whose rest is still to come. */
+  /** The watch that is partway through sending a revision. */
   #divided: Watch | null = null
-  /** The client has to read first. */
+  /** Sending is blocked until the client reads its output. */
   #isStuck = false
-  /** Bytes that may be sent before others have their turn. */
+  /** Bytes that may still be sent in this time slice. */
   #room = 0
-  /** What a request asks for, when it has to wait. */
+  /** The action of a request that is waiting in `inTurn`. */
   #asked: (() => void) | null = null
   #nextId = 0n
-  /** The highest revision from which any of them was to watch. */
+  /** The highest start revision of any watch added so far. */
   #latestStart = 0
   #pumping = false
   #closed = false
@@ -92,11 +92,12 @@ export class WatchStream {
   }
 
   /**
-   * Does what a request asks for; the next request may follow when this resolves. Nothing comes between the parts of a revision: etcd's
-   * clients put together what follows on a part, and lose what belongs to another watch. And who does not read is not answered on and on.
+   * Runs a request's action, and resolves when the next request may follow. The action waits while a revision is partly sent, because
+   * etcd's clients join a fragment with the next response, even one for another watch. It also waits while the client is not reading, so
+   * that responses cannot pile up.
    */
   async inTurn(act: () => void): Promise<void> {
-    // Requests may have been waiting when the stream ended: nobody would close their watchers.
+    // A request that was queued when the stream closed must not open a watcher, which would never be closed.
     if (this.#closed) return
     if (this.#divided === null && !this.#isStuck) return act()
     await new Promise<void>((resolve, reject) => {
@@ -119,7 +120,7 @@ export class WatchStream {
     return this.#nextId++
   }
 
-  /** Its client hears that it was created before it hears of any event. */
+  /** Opens the watch. The client gets the created response before any event. */
   add(watch: Watch, request: WatchRequest): void {
     const { watches } = this.#host.store
     let watcher: GuardedWatcher
@@ -148,7 +149,7 @@ export class WatchStream {
     this.#output.canceled(id)
   }
 
-  /** Answered when all watches are where the store is, once. */
+  /** Sends one progress response, once all watches have caught up with the store. */
   requestProgress(): void {
     this.#progressWanted = true
     void this.#pump()
@@ -176,12 +177,12 @@ export class WatchStream {
     void this.#pump()
   }
 
-  /** One delivery of each in turn, for as long as the client takes them. */
+  /** Delivers one batch per ready watch in round-robin order, while the client keeps reading. */
   async #pump(): Promise<void> {
     if (this.#pumping) return
     this.#pumping = true
     try {
-      // Whatever else this turn brings goes into the same write.
+      // Wait for a microtask, so that the events of this iteration share one write.
       await Promise.resolve()
       this.#room = TURN_BYTES
       for (let watch = this.#next(); watch !== undefined && !this.#closed; watch = this.#next()) {
@@ -201,7 +202,7 @@ export class WatchStream {
     }
   }
 
-  /** Thousands of clients may have much to catch up on at the same moment, above all when they read again: each waits for its turn. */
+  /** Waits for the client to read, then for a time slice, because thousands of clients may be catching up at once. */
   async #nextTurn(): Promise<void> {
     await this.#output.writable()
     await this.#host.turns.next()
@@ -220,7 +221,7 @@ export class WatchStream {
     asked?.()
   }
 
-  /** False = the client must read first. */
+  /** Delivers one batch. Returns false if the client must read before more is sent. */
   #deliver(watch: Watch): boolean | Promise<boolean> {
     const delivery = this.#pull(watch)
     if (delivery === null) return true
@@ -248,8 +249,8 @@ export class WatchStream {
   }
 
   /**
-   * A client that did not ask for parts gets a revision in one message, however large it is: a deletion may be of a million keys. Others
-   * have their turns while it is made.
+   * Sends a whole revision in one message, for a client that does not accept fragments. A deletion can cover a million keys, so the message
+   * is built over several time slices.
    */
   async #sendWhole(watch: Watch, first: Events): Promise<boolean> {
     this.#divided = watch
@@ -260,7 +261,7 @@ export class WatchStream {
       if (this.#closed) return true
       const next = this.#pull(watch)
       if (next === null) continue
-      // It gets nothing of the revision, and knows from where to watch again.
+      // The client gets no part of this revision, so it can resume from there.
       if (next.type !== 'events') return this.#end(watch, next)
       response.add(next.events)
       // The last chunk may bring later revisions along.
@@ -279,7 +280,7 @@ export class WatchStream {
     )
   }
 
-  /** There may be a hundred thousand of them, and clients ask often: mostly nobody has to look at each. */
+  /** Whether all watches are in sync. The fast path avoids a scan, because a stream can have 100,000 watches and clients ask often. */
   #areInSync(): boolean {
     const { revision, areCaughtUp } = this.#host.store.watches
     if (areCaughtUp && this.#latestStart <= revision && this.#divided === null && this.#ready.size === 0) return true
@@ -291,11 +292,11 @@ export class WatchStream {
     if (!this.#progressWanted || this.#closed || this.#watches.size === 0) return
     if (!this.#areInSync()) return this.#retryProgress()
     this.#progressWanted = false
-    // What any of them reports next is newer.
+    // Every later event on this stream has a higher revision.
     this.#output.progress(null, this.#host.store.watches.revision)
   }
 
-  /** A watch that catches up without finding anything tells nobody. */
+  /** Polls, because a watcher that catches up without finding events does not wake the stream. */
   #retryProgress(): void {
     this.#retry ??= this.#host.clock.setTimer(PROGRESS_RETRY_MS, () => {
       this.#retry = null

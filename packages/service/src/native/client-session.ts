@@ -47,7 +47,7 @@ export interface SessionHost {
   /** Unanswered requests on all connections. */
   inFlight: number
   readonly partialFrames: RequestMemory
-  /** New requests are refused. */
+  /** Whether new requests are refused because the member is stopping. */
   readonly draining: boolean
   /** Schedules a call of `session.flush`. */
   needsFlush(session: ClientSession): void
@@ -129,7 +129,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   /** The connection's credentials are no longer valid. */
   #dismissed = false
   #history: HistoryResponder | null = null
-  /** The client offered credentials while authentication was off here. The leader may know better; the client then logs in again. */
+  /** The client sent credentials while authentication was off on this member. If the leader has it on, the client must log in again. */
   #loginWasIgnored = false
   #welcomed = false
   #closed = false
@@ -175,14 +175,14 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     this.#writer.raw(CLIENT_MAGIC)
   }
 
-  /** The client speaks first. */
+  /** Does nothing, because the client sends the first frame. */
   onOpen(): void {}
 
   get cancelled(): object | null {
     return this.#closed ? this : null
   }
 
-  /** Clients resume these watches at another member. */
+  /** Ends all watches with `error`. Clients resume them on another member. */
   endWatches(error: BalsaError): void {
     this.#streams.end(error)
   }
@@ -453,7 +453,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     return nowMs - this.#stuckSinceMs >= this.#host.limits.slowReaderTimeoutMs
   }
 
-  /** The other side sends nothing more; what it asked for is still answered. */
+  /** The client has half-closed the connection. Its pending requests still get responses. */
   onEnd(): void {
     this.#ending = true
     this.#endIfDone()
@@ -463,7 +463,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     if (this.#ending && this.#inFlight === 0 && !this.#throttle.hasBacklog) this.end()
   }
 
-  /** Sends what is left and closes. */
+  /** Flushes the pending output and closes the connection. */
   end(): void {
     if (this.#closed) return
     this.flush()

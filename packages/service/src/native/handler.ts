@@ -9,7 +9,7 @@ export type MemberAnswer = Extract<
 >
 
 export interface MemberWatches extends WatchService, Pick<MemberStore, 'onBehind'> {
-  /** Without a leader the member's state grows stale, and its watchers cannot tell. */
+  /** Whether a leader is known. Without one, the member's state grows stale, and its watchers cannot tell. */
   hasLeader(): boolean
 }
 

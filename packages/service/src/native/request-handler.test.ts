@@ -109,7 +109,7 @@ const get = (consistency: Consistency, maxStaleMs?: number): MemberRequest => ({
 })
 
 describe('MemberRequests', () => {
-  it('answers operators, and logs what they change', async () => {
+  it('serves admin requests, and logs those that change the cluster', async () => {
     const transfer: MemberRequest = { type: 'admin', id: 4, admin: { type: 'transfer', target: null } }
     expect(await ask(transfer)).toEqual({ type: 'admin', id: 4, admin: { type: 'transferred', leaderId: 2 } })
     expect(said).toMatchObject([{ action: 'transfer', message: 'admin request received' }, { message: 'admin request completed' }])
@@ -121,7 +121,7 @@ describe('MemberRequests', () => {
     expect(said.at(-1)).toMatchObject({ code: 'NOT_LEADER', message: 'admin request failed' })
   })
 
-  it('gives every write and read a deadline, and answers of reads their age', async () => {
+  it('gives every request a deadline, and reports the age of each read', async () => {
     expect(await ask(write())).toEqual({ type: 'result', id: 1, result: RESULT })
     expect(await ask(get('linearizable'))).toEqual({ type: 'value', id: 2, revision: 5, ageMs: 0, record: null })
     expect(await ask(get('lease'))).toMatchObject({ type: 'value', ageMs: 0 })
@@ -147,7 +147,7 @@ describe('MemberRequests', () => {
     },
   )
 
-  it('gathers no more of a transaction than fits into an answer', async () => {
+  it("limits a transaction's reads to what fits in one response", async () => {
     const query = { type: 'txn', txn: { compares: [], success: [], failure: [] } } as const
     await ask({ type: 'query', id: 1, query, consistency: 'linearizable' })
     const found = asked?.type === 'txn' ? asked.found : undefined
@@ -155,7 +155,7 @@ describe('MemberRequests', () => {
     expect(() => found?.(1_000_000)).toThrow('cannot be paged')
   })
 
-  it('calls members by name, and tells the client where the leader is or how to find it', async () => {
+  it("replaces member ids with names in errors, and gives the leader's address or a hint", async () => {
     fails = new BalsaError('NOT_LEADER', 'member 1234567 is the leader', { leaderId: 1234567, hint: 'For who has the replica.' })
     expect(await ask(write())).toMatchObject({
       error: { message: 'member n3 is the leader', leaderAddress: '', hint: expect.stringMatching(/all members in the endpoints/) },
@@ -164,7 +164,7 @@ describe('MemberRequests', () => {
     expect(await ask(write())).toMatchObject({ error: { code: 'NOT_LEADER', leaderAddress: '127.0.0.1:9', leaderId: 1234567, hint: '' } })
   })
 
-  it('hands on what a client writes that was told where the leader is and comes back: it cannot reach it', async () => {
+  it('forwards the writes of a client that comes back after a redirect', async () => {
     fails = new BalsaError('NOT_LEADER', 'member 1234567 is the leader', { leaderId: 1234567 })
     status = { ...STATUS, leaderId: 1234567, leaderAddress: '127.0.0.1:9' }
     const [client, other] = [{ cancelled: null }, { cancelled: null }]
@@ -193,7 +193,7 @@ describe('MemberRequests', () => {
     expect(await ask({ type: 'admin', id: 1, admin: { type: 'transfer', target: null } })).toMatchObject({ admin: { leaderId: 9 } })
   })
 
-  it('hands on nothing that a member has handed on', async () => {
+  it('never forwards a request that another member has forwarded', async () => {
     fails = new BalsaError('NOT_LEADER', 'member 1234567 is the leader', { leaderId: 1234567 })
     status = { ...STATUS, leaderId: 1234567, leaderAddress: '127.0.0.1:9' }
     const member = { cancelled: null }
@@ -204,14 +204,14 @@ describe('MemberRequests', () => {
     }
   })
 
-  it('shows no text of errors that are not its own', async () => {
+  it('hides the message of an unexpected error', async () => {
     fails = new TypeError('secret') as unknown as BalsaError
     const answer = await ask(write())
     expect(answer).toMatchObject({ type: 'error', error: { code: 'OUTCOME_UNKNOWN', family: 'unknown' } })
     expect(JSON.stringify(answer)).not.toContain('secret')
   })
 
-  it('greets with who it is and who leads, and answers status', async () => {
+  it("greets with its ids and the leader's address, and serves status requests", async () => {
     expect(requests.greeting()).toEqual({ clusterId: 1, memberId: 2, leaderAddress: '' })
     expect(await ask({ type: 'status', id: 9 })).toEqual({ type: 'status', id: 9, status: STATUS })
   })

@@ -32,7 +32,7 @@ import type { Admission, MemberAnswer, MemberRequest, MemberWatches, RequestHand
 import type { Forwarding, Redirects } from './redirects.js'
 
 export interface MemberRequestsOptions {
-  /** Without authorization. */
+  /** The underlying store, which does not check permissions. */
   readonly store: MemberStore
   readonly guard: Guard
   readonly history?: HistorySource
@@ -57,7 +57,7 @@ export interface HandlerOptions {
   readonly isRelay?: boolean
 }
 
-/** A member knows the leader by itself, and its requests must not travel in a circle. */
+/** The options for requests from another member. They are never forwarded again, which prevents loops. */
 export const RELAY: HandlerOptions = { principal: '', forwarding: 'never', isRelay: true }
 
 type Answer = (answer: MemberAnswer) => void

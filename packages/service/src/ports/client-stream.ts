@@ -8,7 +8,7 @@ export interface ClientStream extends Connection, Pausable {
 }
 
 export interface ClientStreamHandlers extends ConnectionHandlers {
-  /** The buffered output has left. */
+  /** Called when the buffered output has been sent. */
   onDrain(): void
   /** The client has closed its side. Requests that it sent are still answered. */
   onEnd(): void

@@ -1,4 +1,3 @@
-/** Whoever has proved himself, and what ends it. */
 import { type AuthChange, ROOT } from '@balsa/kv'
 import { beforeEach, expect, it } from 'vitest'
 import { DirectStore } from './direct-store.test-support.js'
@@ -34,7 +33,7 @@ it.each([
       { type: 'grantRole', user: 'ann', role: 'keys' },
     ],
   ],
-] as const)('%s ends what was proved before: reads, writes, and watches that are open or are opened', async (_what, changes) => {
+] as const)('%s invalidates an earlier login for reads, writes, and both open and new watches', async (_what, changes) => {
   const guarded = annsStore()
   const put = { type: 'put', stamp: null, key: Buffer.from('k1'), value: NONE } as const
   const watch = watchOf(guarded)
@@ -50,7 +49,7 @@ it.each([
   expect(await annsStore().execute(put, call)).toMatchObject({ type: 'written' })
 })
 
-it('a right that was granted at another member holds here, too, for whoever does not ask for an old state', async () => {
+it('honours a permission granted through another member, except in stale reads', async () => {
   const key = Buffer.from('x')
   const get = (consistency: 'linearizable' | 'stale') => annsStore().readWithAge({ type: 'get', key }, { ...call, consistency })
   const grant = { type: 'grant', role: 'keys', permission: { key, rangeEnd: NONE, access: 'read' } } as const
@@ -61,7 +60,7 @@ it('a right that was granted at another member holds here, too, for whoever does
   await expect(get('linearizable')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
 })
 
-it('what a member asks for somebody has that one’s rights, and only a member says for whom it asks', async () => {
+it("runs a member's command with its named user's permissions, and lets only members name a user", async () => {
   const members = new GuardedStore({ store, guard: store.machine.guard, principal: '' })
   const put = { type: 'put', stamp: null, key: Buffer.from('secret'), value: NONE } as const
   expect(await members.execute({ ...put, user: 'ann' }, call)).toMatchObject({ code: 'PERMISSION_DENIED' })
@@ -69,7 +68,7 @@ it('what a member asks for somebody has that one’s rights, and only a member s
   expect(await members.execute(put, call)).toMatchObject({ type: 'written' })
 })
 
-it('a watch that is refused looks at nothing: its position would tell when keys were written', async () => {
+it("hides a refused watch's position, which would reveal when keys were written", async () => {
   const stranger = new GuardedStore({ store, guard: store.machine.guard, principal: null })
   const [never, noLonger] = [watchOf(stranger), watchOf(annsStore())]
   await change({ type: 'revoke', role: 'keys', range: KEYS })

@@ -4,7 +4,7 @@ import { ServiceCluster } from '../service-cluster.test-support.js'
 import { countedClient, holdSyncs } from '../stalled-disks.test-support.js'
 import { LagWatch } from './lag-watch.js'
 
-/** Watches at a member. `write` puts the key elsewhere, and returns the longest delay of an event. */
+/** Watches a key on a member with this role. `write` puts the key through the leader, and returns the longest event delay. */
 async function watchingAt(role: 'leader' | 'follower') {
   const cluster = await ServiceCluster.start()
   const member = cluster.withRole(role)

@@ -20,7 +20,7 @@ export interface WriteOptions extends RoutedCallOptions {
 export type ClientCommand = Command
 
 export interface ReadOptions extends StoreCallOptions, ReadMode {
-  /** Waits for the next leader during an election, instead of refusing at once. */
+  /** Whether to wait for the next leader during an election, instead of refusing at once. */
   readonly patient?: boolean
 }
 
@@ -47,8 +47,8 @@ export interface MemberStore {
    */
   execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult>
   /**
-   * Null if this member may show its state. After a restart it first catches up with what it may have shown before; only a stale read
-   * of `stats` does not wait for that. Refused: TOO_STALE, STOPPED.
+   * Returns null if this member may serve reads, or else a promise to wait for. After a restart, it must first catch up with any state that
+   * it may have served before. Only a stale read of `stats` does not wait. Refused: TOO_STALE, STOPPED.
    */
   whenRecovered?(options: StoreCallOptions): Promise<void> | null
   readonly watches: Watches

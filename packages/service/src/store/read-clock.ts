@@ -17,7 +17,7 @@ const WRITE_TIMEOUT_MS = 5000
 const STALE_WAIT_MS = 1000
 const EMPTY_COMMAND = { type: 'txn', stamp: null, user: '', txn: { compares: [], success: [], failure: [] } } as const
 
-/** Ends a read before it has looked at anything. Callers never see it. */
+/** Thrown to abandon a read before it has read any key. Callers never see it. */
 const UNDECIDED = new Error('a key of the read may have expired since the last log entry')
 
 function abandonRead(): never {
@@ -56,7 +56,7 @@ export class ReadClock {
     return this.#bound.timeMs + 1 + (localMs - this.#bound.sentMs) * MAX_CLOCK_RATIO
   }
 
-  /** Too low by the time that the last entry took to arrive. */
+  /** Estimates cluster time at `localMs`. The estimate is too low by the last entry's delivery time. */
   #estimateAt(localMs: number): number {
     const { timeMs = 0, timeSeenAtMs = localMs } = this.#machine
     return timeMs + localMs - timeSeenAtMs

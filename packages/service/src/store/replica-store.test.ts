@@ -30,7 +30,7 @@ const range = (changes: Partial<RangeQuery['request']>): RangeQuery => ({
 describe('ReplicaStore over a scripted replica', () => {
   let clock: ManualClock
   let outcomes: (CommandResult | BalsaError)[]
-  /** Of the next reads. */
+  /** Errors for the next reads to throw. */
   let refusals: BalsaError[]
   let asked: string[]
   let leaderId: MemberId
@@ -92,7 +92,7 @@ describe('ReplicaStore over a scripted replica', () => {
     return settled
   }
 
-  it('hands on only so many writes about many keys at a time, and others beside them', async () => {
+  it('limits how many large writes it relays at once, and lets small ones pass', async () => {
     const answers: ((result: CommandResult) => void)[] = []
     const follower = store({ peers: { write: () => new Promise((resolve) => answers.push(resolve)) } })
     const costly = () => follower.execute({ type: 'leaseRevoke', stamp: null, lease: 1n }, { untilMs: 2000 })
@@ -107,7 +107,7 @@ describe('ReplicaStore over a scripted replica', () => {
     expect(answers).toHaveLength(2050)
   })
 
-  it('hands writes to the leader, and tries again whatever passes', async () => {
+  it('relays writes to the leader, and retries transient refusals', async () => {
     outcomes = [new BalsaError('NOT_LEADER', 'x'), new BalsaError('NOT_LEADER', 'x'), new BalsaError('NO_LEADER', 'x'), written]
     expect(await execute()).toEqual(written)
     expect(asked).toEqual(['member 2', 'member 2', 'member 2', 'leader-known', 'member 2'])
@@ -126,7 +126,7 @@ describe('ReplicaStore over a scripted replica', () => {
     expect(asked).toEqual(['member 2', 'stats'])
   })
 
-  it('does not repeat what may have happened, and ends at the deadline', async () => {
+  it('does not retry a write with an unknown outcome, and stops retrying at the deadline', async () => {
     outcomes = [new BalsaError('LEADERSHIP_LOST', 'x')]
     expect(await execute()).toBe('LEADERSHIP_LOST')
     expect(proposed).toEqual(['unknown'])
@@ -156,7 +156,7 @@ describe('ReplicaStore over a scripted replica', () => {
     expect(aged).toMatchObject({ ageMs: 7, answer: { type: 'range' } })
   })
 
-  it('reads again under the next leader for whoever is patient, and refuses others at once', async () => {
+  it('retries a read after an election only if `patient` is set', async () => {
     const options = { consistency: 'linearizable', untilMs: 2000 } as const
     const small = range({ rangeEnd: new Uint8Array(0) })
     refusals = [new BalsaError('NO_LEADER', 'x'), new BalsaError('NO_LEADER', 'x'), new BalsaError('OVERLOADED', 'x')]

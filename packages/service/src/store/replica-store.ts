@@ -146,11 +146,11 @@ export class ReplicaStore implements MemberStore {
     }
   }
 
-  /** This member may not have applied the version raise or the grant that allows the command. */
+  /** Checks a refusal again after catching up. This member may not have applied the version raise or grant that allows the command. */
   async #reconsider(refusal: BalsaError, command: ClientCommand, encoded: Uint8Array, options: WriteOptions): Promise<CommandResult> {
     if (refusal.code === 'INVALID') throw refusal
     const { replica, machine } = this.#options
-    // A witness has no state to judge by. Its attempt reaches the leader's service, which does.
+    // A witness has no state to check against, so it leaves the check to the leader.
     if (!replica.status().configuration.witnesses.includes(replica.id)) {
       await this.readWithAge(
         { type: 'stats' },
@@ -215,7 +215,7 @@ export class ReplicaStore implements MemberStore {
   }
 }
 
-/** A compaction has no revision of its own by which to tell. */
+/** Whether the state at `revision` includes the write. A compaction creates no revision, so it never counts as visible. */
 function isVisibleAt(revision: number, result: CommandResult): boolean {
   if (result.type === 'written') return result.metadata.modRevision <= revision
   return result.type !== 'compacted' && !('revision' in result && result.revision > revision)

@@ -9,8 +9,8 @@ const puts = (count: number): Txn => ({
   failure: [],
 })
 
-describe('what a member takes in one request', () => {
-  it('is what nobody has changed, or what an operator has said', () => {
+describe('request limits', () => {
+  it('apply the defaults unless they are configured', () => {
     const codeOf = (count: number, said = {}) =>
       excessOf({ type: 'txn', stamp: null, txn: puts(count) }, { ...DEFAULT_REQUEST_LIMITS, ...said })?.code
     expect([codeOf(128), codeOf(129)]).toEqual([undefined, 'TOO_MANY_OPERATIONS'])

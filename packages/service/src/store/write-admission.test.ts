@@ -20,7 +20,7 @@ machine.applyAtOnce(
 
 let clock: ManualClock
 let admission: WriteAdmission
-/** What was proposed, and how it is ended. */
+/** The proposed writes by name, each with a function that completes it. */
 let log: Map<string, (error?: BalsaError) => void>
 
 const propose = (command: Uint8Array, { untilMs = Infinity }: CallOptions = {}): Promise<Proposed<CommandResult>> =>
@@ -47,7 +47,7 @@ async function end(name: string, error?: BalsaError): Promise<void> {
   await clock.advanceAsync(0)
 }
 
-it('lets long writes into the log one after the other, and everything else pass them', async () => {
+it('admits large writes one at a time, and lets small ones overtake them', async () => {
   const [first] = ['a', 'b', 'c'].map((name) => write(name, deleting(5000)))
   void write('put', { type: 'put', stamp: null, key: keyOf(0), value: keyOf(0) })
   void write('few', deleting(31))
@@ -57,7 +57,7 @@ it('lets long writes into the log one after the other, and everything else pass 
   expect([...log.keys()]).toEqual(['a', 'put', 'few', 'b'])
 })
 
-it('lets several go together that are about fewer keys', async () => {
+it('admits several medium-sized writes together', async () => {
   for (let at = 0; at < 10; at++) void write(String(at), deleting(4095))
   expect(log.size).toBe(4)
   await end('0')
@@ -70,13 +70,13 @@ it('counts operations as keys', () => {
   expect(log.size).toBe(128)
 })
 
-it('counts the keys that go with a lease', () => {
+it('counts the keys attached to a revoked lease', () => {
   void write('long', deleting(5000))
   for (const lease of [2n, 1n]) void write(`lease ${lease}`, { type: 'leaseRevoke', stamp: null, lease })
   expect([...log.keys()]).toEqual(['long', 'lease 1'])
 })
 
-it('answers with the reason when the store cannot be read', async () => {
+it("rejects with the store's error if the keys cannot be counted", async () => {
   const keysConcerned = (): never => {
     throw new BalsaError('CORRUPT', 'damaged')
   }
@@ -84,14 +84,14 @@ it('answers with the reason when the store cannot be read', async () => {
   expect([await write('a', deleting(1)), log.size, clock.pending]).toEqual(['CORRUPT', 0, 0])
 })
 
-it('does not let in what has hardly any time left', async () => {
+it('rejects a queued write that is close to its deadline', async () => {
   const both = [write('a', deleting(5000)), write('b', deleting(5000))]
   await clock.advanceAsync(900)
   await end('a')
   expect(await Promise.all(both)).toEqual(['applied', 'OVERLOADED'])
 })
 
-it('never proposes what it has refused, and counts what is in the log also when its caller has gone', async () => {
+it('never proposes a rejected write, and counts a proposed one even after its caller times out', async () => {
   const early = [write('a', deleting(5000)), write('b', deleting(5000))]
   void write('c', deleting(5000), 9000)
   await clock.advanceAsync(2000)
@@ -101,7 +101,7 @@ it('never proposes what it has refused, and counts what is in the log also when 
   expect([...log.keys()]).toEqual(['a', 'c'])
 })
 
-it('hands on what the replica says, and leaves no timer', async () => {
+it("passes on the replica's errors, and leaves no timer", async () => {
   const both = [write('a', deleting(5000)), write('b', deleting(5000))]
   await end('a', new BalsaError('LEADERSHIP_LOST', 'lost'))
   await end('b', new BalsaError('NOT_LEADER', 'another one'))
@@ -109,12 +109,12 @@ it('hands on what the replica says, and leaves no timer', async () => {
   expect(clock.pending).toBe(0)
 })
 
-it('does not let its line grow without end', async () => {
+it('limits the number of queued writes', async () => {
   for (let at = 0; at <= 10_000; at++) void write(String(at), deleting(5000))
   expect(await write('too many', deleting(5000))).toBe('OVERLOADED')
 })
 
-it('holds no more than 64 MiB of commands, and has room again when they have left', async () => {
+it('queues at most 64 MiB of commands, and accepts more once they leave the queue', async () => {
   void write('a', deleting(5000))
   const large = admission.propose(new Uint8Array(64 * 1024 * 1024), { untilMs: clock.now() + 1000 }, deleting(5000)).catch(String)
   expect(await write('too much', deleting(5000))).toBe('OVERLOADED')

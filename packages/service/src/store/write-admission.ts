@@ -26,7 +26,7 @@ interface LargeWrite {
   readonly parsed: Command
   readonly untilMs: number
   readonly forward: boolean
-  /** Ends its wait. */
+  /** Rejects the write if it waits too long. */
   readonly timer: Timer
   readonly resolve: (proposed: Proposed<CommandResult>) => void
   readonly reject: (error: unknown) => void
