@@ -18,7 +18,7 @@ export interface KeyVerdict {
   readonly verdict: Verdict
   /** The number of operations on the key. */
   readonly operations: number
-  /** What happened and why it is impossible, in lines; empty when it is linearizable. */
+  /** A multi-line explanation of the failure. Empty if the key is linearizable. */
   readonly explanation: string
 }
 
@@ -77,7 +77,7 @@ function checkKey<State, Input, Output>(
   return { key, verdict: result.verdict, operations: operations.length, explanation }
 }
 
-/** Operations of the longest order that are shown: the end of it is where the trouble is. */
+/** How many operations from the end of the longest valid order an explanation shows. */
 const SHOWN = 12
 
 function explain<State, Input, Output>(key: string, stuck: Stuck<State, Input, Output>, model: Model<State, Input, Output>): string {

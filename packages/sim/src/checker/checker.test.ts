@@ -19,7 +19,7 @@ function operation(
   return { process, key: 'k', input, output, calledAt, returnedAt, calledMs: calledAt, returnedMs: returnedAt }
 }
 
-/** Every order, tried by hand: the definition itself, for histories of a few operations. */
+/** A reference checker that tries every order. Feasible only for a few operations. */
 function bruteForce<State, Input, Output>(operations: readonly Operation<Input, Output>[], model: Model<State, Input, Output>): boolean {
   const tryNext = (left: readonly Operation<Input, Output>[], state: State): boolean => {
     if (left.every(({ returnedAt }) => returnedAt === Infinity)) return true
@@ -57,8 +57,8 @@ function randomHistory(random: SeededRandom): RegisterOperation[] {
   })
 }
 
-describe('the search', () => {
-  it('agrees with trying every order, on random small histories', () => {
+describe('the linearizability search', () => {
+  it('agrees with brute force on small random histories', () => {
     const verdicts = { linearizable: 0, 'not linearizable': 0, undecided: 0 }
     for (let seed = 1; seed <= 3000; seed++) {
       const history = randomHistory(new SeededRandom(seed))
@@ -67,12 +67,12 @@ describe('the search', () => {
       const expected = bruteForce(history, registerModel) ? 'linearizable' : 'not linearizable'
       expect(verdict, `seed ${seed} of randomHistory: ${JSON.stringify(history)}`).toBe(expected)
     }
-    // Both kinds were there.
+    // The histories must cover both verdicts.
     expect(verdicts.linearizable).toBeGreaterThan(300)
     expect(verdicts['not linearizable']).toBeGreaterThan(300)
   })
 
-  it('finds a stale read, and says what is impossible', () => {
+  it('finds a stale read and explains it', () => {
     const history = [operation(1, 1, 2, { f: 'put', value: 'a' }, 'done'), operation(2, 3, 4, { f: 'get' }, { value: null })]
     const result = checkHistory(history, registerModel)
     expect(result.verdict).toBe('not linearizable')
@@ -80,7 +80,7 @@ describe('the search', () => {
     expect(result.failures[0]?.explanation).toContain('get -> absent')
   })
 
-  it('lets an operation of unknown outcome take effect long after, or never', () => {
+  it('lets an operation with an unknown outcome take effect much later, or never', () => {
     const lost = operation(1, 1, Infinity, { f: 'put', value: 'a' }, null)
     const read = (at: number, value: string | null): RegisterOperation => operation(2, at, at + 1, { f: 'get' }, { value })
     expect(checkHistory([lost, read(3, null), read(5, 'a')], registerModel).verdict).toBe('linearizable')
@@ -88,7 +88,7 @@ describe('the search', () => {
     expect(checkHistory([lost, read(3, 'a'), read(5, null)], registerModel).verdict).toBe('not linearizable')
   })
 
-  it('names the longest order that works and what was under way', () => {
+  it('reports the longest valid order and the operations that cannot follow it', () => {
     const history = [
       operation(1, 1, 2, { f: 'put', value: 'a' }, 'done'),
       operation(2, 3, 6, { f: 'get' }, { value: 'b' }),
@@ -134,7 +134,7 @@ describe('the versioned register', () => {
     output: { value, version },
   })
 
-  it('knows versions, missing keys and puts that may have happened', () => {
+  it('accepts version conflicts, missing keys and puts with an unknown outcome', () => {
     expect(checkHistory([put(1, 1, 'noKey'), put(3, 0, 'ok'), put(5, 0, 'version'), get(7, 'v3', 1)], versionedModel).verdict).toBe(
       'linearizable',
     )
@@ -152,7 +152,7 @@ describe('the versioned register', () => {
 describe('JSON lines', () => {
   const lines = (...events: readonly object[]): string => events.map((event) => JSON.stringify(event)).join('\n')
 
-  it('reads every function and drops what surely did not happen', () => {
+  it('parses every operation type, and drops failed operations', () => {
     const text = lines(
       { process: 0, type: 'invoke', f: 'put', key: 'k', value: 'a', time: 1 },
       { process: 1, type: 'invoke', f: 'append', key: 'k', value: 'b', time: 2 },
@@ -170,7 +170,7 @@ describe('JSON lines', () => {
     expect(checkJsonLines(text.replace('"value":"c","time":8', '"value":"ab","time":8')).verdict).toBe('not linearizable')
   })
 
-  it('counts the order of the lines, not the time', () => {
+  it('orders events by line, not by timestamp', () => {
     const text = lines(
       { process: 0, type: 'invoke', f: 'put', key: 'k', value: 'a', time: 5 },
       { process: 0, type: 'ok', f: 'put', key: 'k', value: 'a', time: 5 },

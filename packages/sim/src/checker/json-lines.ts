@@ -4,14 +4,14 @@ import type { Operation } from './model.js'
 import { type RegisterInput, registerModel, type RegisterOutput } from './register.js'
 
 /**
- * Histories as JSON lines, one event per line, in the order in which the events happened:
+ * Parses histories in JSON Lines format, with one event per line in the order that they happened:
  *
  *     {"process":0,"type":"invoke","f":"put","key":"k","value":"v","time":123}
  *     {"process":0,"type":"ok","f":"put","key":"k","value":"v","time":130}
  *
- * `type`: `ok` = it happened and this is the answer; `fail` = it surely did not happen; `info`, or no second line at all = not known. The
- * value of an `ok` get is what was read, null for an absent key. The value of a cas is `[expected, new]` (null = absent); a cas that found
- * another value is an `ok` with `"swapped":false`, or a `fail`. `time` is for people; the order of the lines is what counts.
+ * The `type` is `ok` if the operation took effect, and `fail` if it certainly did not. `info`, or no second line, means an unknown outcome.
+ * An `ok` get carries the value read, or null for an absent key. The value of a cas is `[expected, new]`, with null for absent. A cas that
+ * found another value is an `ok` with `"swapped":false`, or a `fail`. `time` is only displayed; line order decides.
  */
 interface Event {
   readonly process: number

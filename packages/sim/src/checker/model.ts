@@ -11,7 +11,7 @@ export interface Model<State, Input, Output> {
    * Returns the state after the operation, or `undefined` if it cannot have had this output. A null `output` is unknown, and matches any.
    */
   step(state: State, input: Input, output: Output | null): State | undefined
-  /** Equal for equal states. May differ for equal states at the price of more search, never be equal for different ones. */
+  /** Identifies a state. Different states must have different fingerprints. Equal states may differ too, at the cost of more search. */
   fingerprint(state: State): string | number
   /** Describes a state, for explanations. */
   describeState(state: State): string

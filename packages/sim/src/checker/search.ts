@@ -1,11 +1,11 @@
 import type { Model, Operation } from './model.js'
 
-/** One order that was tried and got furthest, and why it could not go on. */
+/** The longest valid order that the search found, and why it cannot be extended. */
 export interface Stuck<State, Input, Output> {
-  /** The operations that could be put in an order, in that order. */
+  /** The operations that were linearized, in order. */
   readonly order: readonly Operation<Input, Output>[]
   readonly state: State
-  /** Under way at that point; none of them can come next. */
+  /** The operations pending at that point. None of them can come next. */
   readonly impossible: readonly Operation<Input, Output>[]
 }
 
@@ -19,20 +19,20 @@ interface Entry {
   readonly isCall: boolean
   previous: Entry | null
   next: Entry | null
-  /** Of a call: where it returns; null when it never did. */
+  /** A call's return entry, or null if the call never returned. */
   match: Entry | null
 }
 
 /**
- * Wing and Gong's search with Lowe's memory (Testing for linearizability, 2017): never looks twice at the same set of linearized operations
- * with the same state. `maxSteps` bounds the work: beyond it the answer is `undecided`, which is no pass.
+ * Wing and Gong's search with Lowe's memoization (Testing for linearizability, 2017). It never revisits the same set of linearized
+ * operations with the same state. After `maxSteps` steps the verdict is `undecided`, which is not a pass.
  */
 export function search<State, Input, Output>(
   operations: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,
   maxSteps: number,
 ): SearchResult<State, Input, Output> {
-  // Open operations come last: the finished ones before a point then form a prefix, which the memory stores in one number.
+  // Sort unfinished operations last, so that the linearized ones form a prefix that the memo key stores as one number.
   const ordered = [...operations].sort((a, b) => Number(isOpen(a)) - Number(isOpen(b)) || a.calledAt - b.calledAt)
   const finished = ordered.filter((operation) => !isOpen(operation)).length
   return new Search(ordered, finished, model, maxSteps).run()
@@ -78,7 +78,7 @@ class Search<State, Input, Output> {
         }
         continue
       }
-      // An operation had to come before this return, and none could.
+      // No pending operation can be linearized before this return, so backtrack.
       this.#remember(taken, state)
       const last = taken.pop()
       if (last === undefined) return this.#failure()
@@ -89,7 +89,7 @@ class Search<State, Input, Output> {
     return { verdict: 'linearizable' }
   }
 
-  /** The state after taking this operation next; undefined when it is impossible, or leads to where the search has been. */
+  /** Returns the state after this operation, or undefined if it is impossible here or leads to a visited state. */
   #tryNext(entry: Entry, state: State): State | undefined {
     const operation = this.#operations[entry.id] as Operation<Input, Output>
     const next = this.#model.step(state, operation.input, operation.output)
@@ -142,7 +142,7 @@ class Search<State, Input, Output> {
   }
 }
 
-/** Calls and returns in the order in which they happened, behind an empty head. */
+/** Builds a linked list of the calls and returns in order, and returns its sentinel head. */
 function linked(operations: readonly Operation<unknown, unknown>[]): Entry {
   const points: { readonly at: number; readonly entry: Entry }[] = []
   for (const [id, operation] of operations.entries()) {
@@ -152,7 +152,7 @@ function linked(operations: readonly Operation<unknown, unknown>[]): Entry {
     call.match = { id, isCall: false, previous: null, next: null, match: null }
     points.push({ at: operation.returnedAt, entry: call.match })
   }
-  // At equal positions a call comes first: both then count as concurrent.
+  // At equal positions a call sorts before a return, so the two operations count as concurrent.
   points.sort((a, b) => a.at - b.at || Number(b.entry.isCall) - Number(a.entry.isCall))
   const head: Entry = { id: -1, isCall: false, previous: null, next: null, match: null }
   let last = head
@@ -164,7 +164,7 @@ function linked(operations: readonly Operation<unknown, unknown>[]): Entry {
   return head
 }
 
-/** Takes it out; it keeps its neighbours, so that `relink` in reverse order puts it back. */
+/** Removes the entry but keeps its pointers, so that `relink` calls in reverse order restore the list. */
 function unlink(entry: Entry): void {
   if (entry.previous !== null) entry.previous.next = entry.next
   if (entry.next !== null) entry.next.previous = entry.previous
@@ -177,7 +177,7 @@ function relink(entry: Entry): void {
 
 const FULL = 0xffff_ffff
 
-/** A set of operations as bits. Its key leaves out the full words in front, so a long history of few clients has short keys. */
+/** A bit set of operations. Its key omits the leading full words, so keys stay short in a long history with few clients. */
 class LinearizedSet {
   readonly #words: Uint32Array
   #firstNotFull = 0

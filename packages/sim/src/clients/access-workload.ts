@@ -39,7 +39,9 @@ const CHANGES: readonly AuthChange[] = [
   { type: 'deleteUser', user: GUEST },
 ]
 
-/** An operator enables authentication and keeps changing a guest's rights, while the guest and an anonymous client try everything. */
+/**
+ * An operator enables authentication and keeps changing a guest's permissions. The guest and an anonymous client try every kind of call.
+ */
 export class AccessWorkload {
   readonly #world: World
   readonly #members: KvMembers
@@ -91,7 +93,7 @@ export class AccessWorkload {
     await put(root, 'root')
   }
 
-  /** One call, through `direct` or else through the actor's native client. */
+  /** Makes one call, through `direct` if it is given, and otherwise through the actor's native client. */
   async #try(actor: Actor, direct: DirectClient | null): Promise<void> {
     const client = this.#clients[actor]
     const options = { deadlineMs: DEADLINE_MS }

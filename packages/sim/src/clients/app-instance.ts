@@ -10,7 +10,7 @@ import type { World } from '../world/world.js'
 export interface AppInstanceOptions {
   /** Names the instance's connections in the simulated network. */
   readonly number: number
-  /** What its wall clock shows at virtual time 0. */
+  /** The instance's wall time at virtual time 0. */
   readonly wallStartMs: number
   readonly jobs: JobPorts
 }

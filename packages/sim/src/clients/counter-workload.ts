@@ -10,7 +10,7 @@ export class CounterWorkload {
   readonly #world: World
   readonly #results = new Set<number>()
   #highest = 0
-  /** Calls that were not refused. */
+  /** The number of increments that were not refused. */
   #possible = 0
 
   constructor(world: World) {

@@ -16,8 +16,8 @@ export const textOf = (bytes: Uint8Array): string => decoder.decode(bytes)
 const GRACE_MS = 600
 
 /**
- * Calls the service of a random member the way the gRPC and JSON adapters do: once, without a session and without looking for the leader.
- * Nothing hides a command that is forwarded twice, or refused and applied all the same.
+ * Calls a random member's service as the gRPC and JSON adapters do: once, with no session and no search for the leader. So no deduplication
+ * hides a command that is forwarded twice, or refused but still applied.
  */
 export class DirectClient {
   readonly #world: World
@@ -32,11 +32,11 @@ export class DirectClient {
     this.#principal = principal
   }
 
-  /** A refusal by the state machine rejects too. */
+  /** Executes a command. A refusal by the state machine also rejects. */
   execute(command: Command, deadlineMs: number): Promise<CommandResult> {
     return this.#call(deadlineMs, async (member, options) => {
       const role = roleOf(member)
-      // Through the client port of an old leader, catching up is only attempted.
+      // A member that relays to an old leader's client port only tries to catch up before it responds.
       const appliesFirst = hasRule(member.machine.clusterVersion, 'peerCalls') && role !== 'witness'
       const result = await member.service.storeFor(this.#principal).execute(command, options)
       if (result.type === 'refused') throw refusalError(result.code)

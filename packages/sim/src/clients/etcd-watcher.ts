@@ -24,7 +24,7 @@ class CheckedStream implements WatchOutput {
   progressResponses = 0
   readonly #world: World
   readonly #random: SeededRandom
-  /** By watch: the last revision that arrived whole. */
+  /** The last revision that each watch received completely. */
   readonly #positions = new Map<bigint, number>()
   /** The events of revisions that only one watch has received yet. */
   readonly #unmatched = new Map<number, string>()
@@ -77,7 +77,7 @@ class CheckedStream implements WatchOutput {
     return true
   }
 
-  /** An injected disk error. */
+  /** Called after an injected disk error. */
   failed(): void {
     this.hasEnded = true
   }

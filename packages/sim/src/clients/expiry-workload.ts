@@ -5,7 +5,7 @@ import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 
 const ROOT = 'e/'
-/** More than two commands delete, so that reads meet a backlog. */
+/** More keys than two commands delete, so that reads encounter a backlog of expired keys. */
 const KEYS = 40
 const TTL_MS = 1000
 const READS = 5
@@ -39,17 +39,17 @@ const READ_SHAPES: Readonly<Record<string, Read>> = {
 }
 
 /**
- * Keys that expire together, read in every shape around their deadline:
+ * Puts keys that expire together, and reads them in every way around their deadline. It checks:
  *
- * - expiry-together: a read finds all of them or none, however many are deleted already. That holds for stale reads too.
- * - expiry-final: once a read has found none, no later one finds any.
- * - expiry-late: no read that starts after the TTL finds any. An election may shift the deadline, and suspends this check.
+ * - expiry-together: a read, even a stale one, finds all of the keys or none, however many are already deleted.
+ * - expiry-final: once a read has found none, no later read finds any.
+ * - expiry-late: no read that starts after the TTL finds any. An election may shift the deadline, so it suspends this check.
  */
 export class ExpiryWorkload {
   readonly #world: World
   readonly #random: SeededRandom
   readonly #clients: readonly Client[]
-  /** The clocks of members are at most so much slower than world time. */
+  /** The largest factor by which a member's clock can run slower than world time. */
   readonly #maxDrift: number
   #groups = 0
 

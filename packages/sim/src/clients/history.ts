@@ -11,7 +11,7 @@ interface Open {
 
 export type Outcome = 'ok' | 'fail' | 'unknown'
 
-/** What clients asked and were told, in the order in which it happened. */
+/** The clients' calls and their outcomes, in the order that they happened. */
 export class History {
   readonly operations: Operation<RegisterInput, RegisterOutput>[] = []
   readonly counts = { ok: 0, fail: 0, unknown: 0 }
@@ -28,19 +28,19 @@ export class History {
     return open
   }
 
-  /** `output` null: not known. What surely did not happen leaves no trace. */
+  /** Records a call's outcome. `output` is null if it is unknown. Failed calls are left out of the history. */
   complete(open: Open, outcome: Outcome, output: RegisterOutput | null, nowMs: number): void {
     this.#open.delete(open)
     this.counts[outcome]++
     if (outcome === 'fail') return
-    // A read of unknown result says nothing.
+    // A read with an unknown result constrains nothing.
     if (outcome === 'unknown' && open.input.f === 'get') return
     const returnedAt = outcome === 'ok' ? this.#position++ : Infinity
     const { process, key, input, calledAt, calledMs } = open
     this.operations.push({ process, key, input, calledAt, calledMs, output, returnedAt, returnedMs: outcome === 'ok' ? nowMs : Infinity })
   }
 
-  /** Operations that nobody ever answered. */
+  /** Records all pending calls as having an unknown outcome. */
   abandon(): void {
     for (const open of [...this.#open]) this.complete(open, 'unknown', null, 0)
   }

@@ -63,7 +63,7 @@ export class JobWorkload {
   readonly #streams: SimStreams
   readonly #random: SeededRandom
   readonly #limit: number
-  /** With a fast clock, no instance dies: alone, it would be the majority. */
+  /** If one clock is fast, no instance is killed, because the fast instance would be a majority on its own. */
   readonly #hasFastClock: boolean
   readonly #instances: AppInstance[] = []
   readonly #schedules = new Map<AppInstance, Worker>()
@@ -252,7 +252,10 @@ export class JobWorkload {
     }
   }
 
-  /** Takes some time. A run counts as live until its signal aborts, or its instance dies or freezes. Some runs ignore their signal. */
+  /**
+   * Simulates a job's work and checks its exclusivity. A run is live until its signal aborts, or its instance dies or freezes. Some runs
+   * ignore their signal.
+   */
   async #exclusively(run: Running): Promise<void> {
     const isLive = ({ instance, freezes, signal }: Running): boolean => instance.alive && instance.freezes === freezes && !signal.aborted
     const others = isLive(run) ? [...this.#running].filter(isLive) : []

@@ -4,12 +4,12 @@ import type { AnyReplica, Life } from '../world/sim-member.js'
 import { Violation } from '../world/violation.js'
 import type { World } from '../world/world.js'
 
-/** Of readings of a clock. */
+/** The tolerance for rounding in clock readings. */
 const ROUNDING_MS = 0.001
 
 /**
- * Callers inside each member's process who read there and nowhere else, whoever leads: also of a leader that is cut off, that was just
- * paused, or that hands over. Clients hardly ever stay with such a member.
+ * Reads inside each member's process, whoever the leader is. This reaches leaders that are partitioned, just resumed or transferring
+ * leadership, which network clients usually leave.
  */
 export class LocalReaders {
   readonly #world: World
@@ -19,7 +19,7 @@ export class LocalReaders {
   readonly #leases: boolean
   #running = true
 
-  /** Infinity: nobody reads. */
+  /** An `intervalMs` of Infinity disables the reads. */
   constructor(world: World, ledger: Ledger, intervalMs: number, leases: boolean) {
     this.#leases = leases
     this.#world = world
@@ -30,7 +30,7 @@ export class LocalReaders {
 
   opened(life: Life, replica: AnyReplica): void {
     if (this.#intervalMs === Infinity || !this.#running) return
-    // The life's own event: after a pause it is due at once, among the messages that waited.
+    // The event belongs to the member's process, so after a pause it fires at once, among the queued messages.
     this.#world.scheduler.after(this.#random.next() * 2 * this.#intervalMs, life, () => {
       this.#read(life, replica)
       this.opened(life, replica)
@@ -49,7 +49,7 @@ export class LocalReaders {
     else this.#readFresh(life, replica.readIndex({ timeoutMs: 1000 }), 'index')
   }
 
-  /** An answer is never older than it says, nor than was asked for. */
+  /** Checks that a stale read is no older than its reported age or the requested bound. */
   #readStale(life: Life, replica: AnyReplica): void {
     const world = this.#world
     const maxStaleMs = this.#random.pick([1, 20, 200, 2000])

@@ -7,7 +7,7 @@ import { holdsWithin, sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 
 const LOCK = 'lock'
-/** What the lock protects: each holder adds its tokens. */
+/** The key that the lock protects. Each holder appends its fencing token. */
 const LOG = 'locked'
 /** A holder writes for up to this long. */
 const HOLD_MS = 4000
@@ -17,13 +17,12 @@ const MIN_TTL_MS = 1000
 const FINAL_DEADLINE_MS = 60_000
 
 /**
- * Clients that compete for one lock, with what must hold of it:
+ * Clients that compete for one lock. It checks:
  *
- * - lock-exclusive: at most one of them believes at any moment that it holds the lock, and every holder has a greater fencing token than
- *   those before it.
- * - lock-fence: nobody writes under the fence once a later holder has. Some never look whether they still hold the lock: these only the
- *   fence stops.
- * - lock-progress: in the healed cluster every waiting client gets the lock.
+ * - lock-exclusive: at most one client at a time believes that it holds the lock, and fencing tokens increase.
+ * - lock-fence: a holder's fenced write fails once a later holder has written. Some clients never check whether they still hold the lock,
+ *   so only the fence stops them.
+ * - lock-progress: in the healed cluster, every waiting client gets the lock.
  */
 export class LockWorkload {
   readonly #world: World
@@ -50,13 +49,13 @@ export class LockWorkload {
     this.#running = false
   }
 
-  /** After healing and `stop`. Advances the world. */
+  /** Checks lock-progress. Call it after healing and `stop`. Advances the world. */
   async checkProgress(): Promise<void> {
     if (await holdsWithin(this.#world, FINAL_DEADLINE_MS, () => this.#contenders === 0)) return
     violate(this.#world, 'lock-progress', `${this.#contenders} clients still wait for the lock in the healed cluster`)
   }
 
-  /** After healing. */
+  /** Checks lock-fence. Call it after healing. */
   async finish(): Promise<void> {
     const log = await this.#clients[0]?.get(LOG, { deadlineMs: FINAL_DEADLINE_MS })
     const tokens = (log?.text() ?? '').trim().split(' ').map(Number)
@@ -68,7 +67,7 @@ export class LockWorkload {
     this.#contenders++
     while (this.#running) {
       const held = await client.lock(LOCK, { ttlMs: MIN_TTL_MS + this.#random.int(2000) }).catch((error: unknown) => {
-        // The only refusal that `lock` reports under these faults instead of waiting on.
+        // Under these faults, `lock` retries every other refusal itself.
         if (error instanceof BalsaError && error.code === 'NO_SPACE') return null
         throw error
       })
@@ -90,7 +89,7 @@ export class LockWorkload {
       this.#held.delete(held)
       await held.release()
       if (!isCareless) continue
-      // Like a holder that was paused: it writes once more, when its successor is already at work.
+      // Act like a holder that was paused: write once more after the successor has started.
       await sleep(this.#world, this.#thinkMs)
       await this.#write(client, held.fence)
     }
@@ -107,7 +106,7 @@ export class LockWorkload {
     this.#world.coverage.hit('lock acquired')
   }
 
-  /** False = somebody else has the lock. */
+  /** Writes under the fence. Returns false if the lock is lost or the client is closed. */
   async #write(client: Client, fence: Fence): Promise<boolean> {
     try {
       await client.append(LOG, `${fence.createRevision} `, { fence, deadlineMs: DEADLINE_MS })

@@ -31,7 +31,7 @@ interface Observed {
   readonly client: Client
   readonly mirror: Mirror
   readonly maxStaleMs: number
-  /** What the listener was told: the `modRevision` of each key. */
+  /** The `modRevision` of each key, as reported to the listener. */
   readonly told: Map<string, number>
   /** When each expiring key was first shown, by its lease. */
   readonly shownAtMs: Map<bigint, number>
@@ -166,7 +166,7 @@ export class MirrorWorkload {
     }
     if (ageMs > maxStaleMs) this.#violate('mirror-age', `a mirror served a read at an age of ${ageMs} ms`)
     this.#require(observed, 'mirror-own-writes', (write) => write.client === client)
-    // A client's clock has an offset, which rounds.
+    // Allow for rounding, because a client's clock has an offset.
     this.#require(observed, 'mirror-age', ({ atMs }) => atMs < nowMs - ageMs - 0.001)
     return true
   }
@@ -187,7 +187,7 @@ export class MirrorWorkload {
     }
   }
 
-  /** Cluster time can stand still, so a key may outlive its TTL for as long as the cluster keeps saying so. */
+  /** Records lease lookups. Cluster time can stand still, so a mirror may show a key past its TTL while lookups report it alive. */
   #recordLookups(client: Client): void {
     const [leaseInfo, times] = [client.leaseInfo.bind(client), new Map<bigint, number>()]
     this.#lookedUpAtMs.set(client, times)

@@ -20,8 +20,8 @@ const canonical = (root: unknown): string =>
   })
 
 /**
- * Sends random commands to random members, and replays the committed log in the reference model. After every entry, each member must have
- * the model's result and answer a random range request like the model, whichever restarts and snapshots led it there.
+ * Sends random commands to random members, and replays the committed log in the reference model. After every entry, each member's result
+ * and its response to a random range request must match the model's, whatever restarts and snapshots it went through.
  */
 export class ModelWorkload implements ExclusiveWorkload {
   readonly name = 'data-model'

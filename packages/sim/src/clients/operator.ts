@@ -43,14 +43,14 @@ export class Operator {
     this.#loops.stop()
   }
 
-  /** On the converged cluster. */
+  /** The final checks, on the converged cluster. */
   async finish(): Promise<void> {
     const { world } = this.#arena
     await this.#loops.drain()
     if (this.#arena.plan.service?.upgrade !== true || this.#old().length > 0) return
     const hasRisen = (): boolean => this.#members.serving.every(({ machine }) => machine.clusterVersion === MAX_CLUSTER_VERSION)
     if (await holdsWithin(world, VERSION_RISE_MS, hasRisen)) return world.coverage.hit('upgrade completed')
-    // A member that is down announces nothing, and rightly holds the version back.
+    // A member that is down announces no version, so the cluster version must not rise.
     if (running(this.#arena).length === world.members.length)
       violate(world, 'version-rises', `all members are upgraded, but the cluster version has not risen within ${VERSION_RISE_MS} ms`)
   }
@@ -65,7 +65,7 @@ export class Operator {
     return this.#arena.world.members.filter(({ id }) => this.#members.maxVersionOf(id) < MAX_CLUSTER_VERSION)
   }
 
-  /** Once no old member is left, the version may rise at any moment and a rollback is no longer supported. */
+  /** Upgrades or rolls back one member. Stops once no old member is left, because the version may then rise and rollback is unsupported. */
   #switchRelease(): void {
     const { world, random } = this.#arena
     const { upgraded } = this.#members

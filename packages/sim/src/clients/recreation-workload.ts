@@ -1,4 +1,4 @@
-/** "Cluster re-created under live clients": the last act of a run, after the first history has been judged. */
+/** The last phase of a run, after its history is checked: the cluster is re-created while clients are still running. */
 import type { Client } from '@balsa/client'
 import { CLIENT_NONCE_BYTES } from '@balsa/kv'
 import { BalsaError, invariant } from '@balsa/raft'
@@ -11,7 +11,7 @@ import { outcomeWithin, sleep, Tracked } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { bytesOf, DirectClient } from './direct-client.js'
 
-/** From the moment the new cluster serves. Includes a half-open connection and the client's longest backoff. */
+/** How long clients have to notice, once the new cluster serves. It covers a half-open connection and the longest backoff. */
 const NOTICE_MS = 10_000
 /** Long enough that no lease or session ends by itself. */
 const TTL_MS = 120_000
@@ -39,7 +39,7 @@ async function consume(events: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of events);
 }
 
-/** Everything that waits without a deadline. Each gets a client of its own, so that no other call notices the change for it. */
+/** Calls that wait without a deadline. Each gets its own client, so that it must detect the change by itself. */
 const WAITERS: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   watch: (client) => consume(client.watch({ prefix: 'r/' })),
   observe: (client) => consume(client.election('r-election').observe()),
@@ -66,7 +66,7 @@ class RecreationWorkload {
   async play(kind: Recreation): Promise<void> {
     const world = this.#world
     const image = await takeImage(world, this.#members, kind)
-    // Two histories from one image run in step, so that anything derived from a log index repeats.
+    // Two histories from one image advance in lockstep, so any value derived from a log index repeats.
     const isTwice = world.random.bool(0.7)
     if (isTwice) await recreate(world, image)
     const oldSessions = await this.#openSessions()
@@ -110,7 +110,7 @@ class RecreationWorkload {
     return waiters
   }
 
-  /** An acknowledged write is in the store. If not, its writer was given the result of another. */
+  /** Writes a key and checks that it is stored. If it is missing, the writer received another write's result. */
   async #write(write: SessionWriter): Promise<void> {
     const key = `r/${++this.#writes}`
     await write(key)

@@ -51,7 +51,7 @@ class TokenList implements StateMachine<number, null, null> {
 export class SessionWorkload implements ExclusiveWorkload {
   readonly name = 'session-once'
   readonly #running = new Map<Life, { readonly list: TokenList; readonly proposer: SessionProposer<number> }>()
-  /** -1 for a refused token. Tokens of unknown outcome are absent. */
+  /** The position that each token's call returned, or -1 if it was refused. Tokens with an unknown outcome are absent. */
   readonly #positions = new Map<string, number>()
   #calls = 0
 
@@ -86,7 +86,7 @@ export class SessionWorkload implements ExclusiveWorkload {
       if (awake.length === 0) return
       const [, { proposer }] = random.pick(awake)
       const timeoutMs = 50 + random.next() * MAX_TIMEOUT_MS
-      // The call of a member that has crashed never ends.
+      // A call on a crashed member never settles.
       await Promise.race([this.#propose(proposer, timeoutMs), sleep(world, timeoutMs)])
     }
   }

@@ -13,26 +13,26 @@ import { ExpiryWorkload } from './expiry-workload.js'
 import { LockWorkload } from './lock-workload.js'
 import { OrderWorkload } from './order-workload.js'
 
-/** Keys of this workload. */
+/** The prefix of this workload's keys. */
 const ROOT = 's/'
 const END = `${ROOT}end`
-/** Keys that are always written together, in one transaction each time. */
+/** The number of key groups. A group's keys are always written together, in one transaction. */
 const GROUPS = 3
 const PARTS = ['a', 'b', 'c'] as const
 const DEADLINE_MS = 6000
 const MIN_TTL_MS = 1000
 /** Longer than any run. */
 const LONG_TTL_MS = 86_400_000
-/** For each step of the final checks. A client takes 35 s to give up on a silent watch. */
+/** The time limit for each final check. A client takes 35 s to give up on a silent watch. */
 const FINISH_MS = 60_000
 
 interface Leased {
   readonly key: string
   readonly lease: bigint
   readonly ttlMs: number
-  /** World time until which the key must be there: the lease was renewed by a call that was sent so long before. */
+  /** The world time until which the key must exist: one TTL after its last successful grant or renewal was sent. */
   sureUntilMs: number
-  /** The put was answered. */
+  /** The put was acknowledged. */
   present: boolean
   gone: boolean
 }
@@ -43,27 +43,25 @@ type Change = Exclude<WatchEvent, { readonly type: 'progress' }>
 class Seen {
   readonly values = new Map<string, { readonly value: string; readonly version: number }>()
   revision = 1
-  /** Of the revision that has not come whole. */
+  /** The events received so far of an incomplete revision. */
   parts: Change[] = []
   ended = false
 }
 
 /**
- * Transactions, ranges, leases and watches at once, and the workloads for locks, order and expiry, with what must hold of them:
+ * Runs transactions, ranges, leases and watches together with the lock, order and expiry workloads. It checks:
  *
- * - txn-atomic: keys that are only ever written together are only ever seen together, in ranges and in watches.
- * - lease-early: no key of a lease vanishes before its time to live has passed since the grant or the renewal was sent, not even on the
- *   fastest clock.
- * - lease-expires: in the healed cluster, the key of a lease that is not renewed vanishes without any further request.
- * - watch-order, watch-complete: every watcher gets every change once, in one order that is the same for all, over reconnects and restarts
- *   of its own.
+ * - txn-atomic: keys that are always written together are always seen together, in ranges and in watches.
+ * - lease-early: a leased key lives for its TTL after the grant or renewal was sent, even on the fastest clock.
+ * - lease-expires: in the healed cluster, a key whose lease is not renewed disappears without further requests.
+ * - watch-order, watch-complete: all watchers get every change once and in the same order, across reconnections and restarts.
  */
 export class StoreWorkload {
   readonly #world: World
   readonly #random: SeededRandom
   readonly #clients: readonly Client[]
   readonly #locks: LockWorkload
-  /** Clocks of members are at most so much faster than those of clients. */
+  /** The largest factor by which a member's clock can run faster than a client's. */
   readonly #maxDrift: number
   readonly #leased: Leased[] = []
   readonly #seen: Seen[] = []
@@ -132,7 +130,7 @@ export class StoreWorkload {
     for (const each of this.#clients) void each.close()
   }
 
-  /** Older clusters promise neither the order of writes nor the rule of expiry. */
+  /** Runs `work` only from cluster version 4, which introduces the write order and expiry guarantees. */
   async #ifUpgraded(client: Client, work: () => Promise<void>): Promise<void> {
     if (!this.#upgraded.has(client)) {
       const { clusterVersion = 1 } = await client.status({ deadlineMs: DEADLINE_MS })
@@ -155,7 +153,7 @@ export class StoreWorkload {
     this.#violate('lease-expires', `a leased key still exists ${FINISH_MS} ms after the last renewal`)
   }
 
-  /** Every watcher has rebuilt exactly the state of the store. */
+  /** Checks that every watcher has rebuilt exactly the state of the store. */
   async #compare(client: Client): Promise<void> {
     const options = { deadlineMs: FINISH_MS }
     const state: string[] = []
@@ -173,7 +171,7 @@ export class StoreWorkload {
     this.#world.coverage.hit('store workload finished')
   }
 
-  /** Its session may have ended while it waited: what became of a write is not known then, also in a healed cluster. */
+  /** Writes the end marker. Retries an unknown outcome, which an expired session can cause even in a healed cluster. */
   async #end(client: Client, options: { readonly deadlineMs: number }): Promise<void> {
     for (let tries = 1; ; tries++) {
       try {
@@ -215,7 +213,7 @@ export class StoreWorkload {
     this.#world.coverage.hit(entries.length > 0 ? 'range of a group' : 'range of nothing')
   }
 
-  /** Grants a lease, renews it a few times, and looks all the while whether its key is there. */
+  /** Grants a lease, renews it a few times, and checks between renewals that its key exists. */
   async #lease(client: Client): Promise<void> {
     const random = this.#random
     const options = { deadlineMs: DEADLINE_MS }
@@ -270,7 +268,7 @@ export class StoreWorkload {
   async #watch(client: Client, seen: Seen): Promise<void> {
     while (!seen.ended) {
       try {
-        // Sometimes it begins anew, as a process does that was restarted.
+        // Restart the watch now and then, as a restarted process would.
         let left = 20 + this.#random.int(200)
         for await (const event of client.watch({ prefix: ROOT }, { fromRevision: seen.revision + 1 })) {
           if (event.type === 'progress') continue
@@ -314,7 +312,7 @@ export class StoreWorkload {
     seen.revision = event.revision
   }
 
-  /** All events of one revision. */
+  /** Checks and applies the events of one complete revision. */
   #whole(seen: Seen, events: readonly Change[]): void {
     const text = events
       .map((event) => `${event.type} ${textOf(event.key)}${event.type === 'put' ? ` ${event.entry.text()}` : ''}`)
@@ -342,7 +340,7 @@ export class StoreWorkload {
       if (key === END) seen.ended = true
       return
     }
-    // A list leaves out an expired key whose deletion is still to come.
+    // A range read omits an expired key before its deletion event arrives.
     if (before === undefined && !key.startsWith(`${ROOT}l/ttl`))
       this.#violate('watch-complete', `${key} was deleted at revision ${event.revision}, but never put`)
     seen.values.delete(key)

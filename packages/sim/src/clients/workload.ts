@@ -12,7 +12,7 @@ import { History } from './history.js'
 
 export interface WorkloadPlan {
   readonly clients: number
-  /** Calls of one client under way at the same time. */
+  /** The number of concurrent calls per client. */
   readonly parallel: number
   readonly keys: number
   readonly thinkMs: number
@@ -21,17 +21,15 @@ export interface WorkloadPlan {
   readonly attemptTimeoutMs: number
   readonly sessionTtlMs: number
   readonly valueBytes: number
-  /** Share of calls that are aborted by their caller after a while. */
+  /** The share of calls that their caller aborts after a random delay. */
   readonly abortRate: number
-  /** Calls on one key before another takes its place: keeps the search for an order small. */
+  /** The calls on one key before it is replaced. This keeps the linearizability search small. */
   readonly callsPerKey: number
   readonly staleReadRate: number
   readonly readRate: number
 }
 
-/**
- * Calls under way and of unknown outcome on one key before another takes its place: the search for an order grows exponentially with them.
- */
+/** A key is replaced at this many pending or unknown calls, because the linearizability search is exponential in their number. */
 const MAX_UNDECIDED_PER_KEY = 5
 
 interface Key {
@@ -39,20 +37,20 @@ interface Key {
   readonly list: boolean
   generation: number
   calls: number
-  /** Under way, or of unknown outcome. */
+  /** The number of calls that are pending or have an unknown outcome. */
   undecided: number
-  /** What a client last saw there, to compare with. */
+  /** The last value read, used as the expected value of a cas. */
   seen: string | null
 }
 
-/** A process that never dies and never pauses: clients. */
+/** The event owner for clients, which never crash or pause. */
 class ClientProcess implements EventOwner {
   readonly alive = true
   readonly paused = false
   hold(_event: ScheduledEvent): void {}
 }
 
-/** The part of AbortSignal that stores listen to; aborted by virtual time. */
+/** A minimal AbortSignal that the simulator can abort in virtual time. */
 class SimAbort {
   aborted = false
   reason: unknown = undefined
@@ -82,10 +80,10 @@ export interface Routes {
   readonly directShare: number
 }
 
-/** Clients that work as the plan says: production client code, simulated connections. */
+/** Runs the plan's clients, which use the production client code over simulated connections. */
 export class Workload {
   readonly history = new History()
-  /** Tokens that were appended: what came of each. */
+  /** The key and outcome of each token written. */
   readonly tokens = new Map<string, { readonly key: string; outcome: 'open' | 'ok' | 'fail' | 'unknown' }>()
   readonly everyKey: string[] = []
   readonly #world: World
@@ -96,7 +94,7 @@ export class Workload {
   readonly #keys: Key[] = []
   #running = true
   #nextToken = 1
-  /** Revisions that writes took: never twice. */
+  /** The value written at each revision, to check that no revision is assigned twice. */
   readonly #revisions = new Map<number, string>()
 
   constructor(world: World, routes: Routes, plan: WorkloadPlan) {
@@ -111,7 +109,7 @@ export class Workload {
     }
   }
 
-  /** Like a user who configured some of the members; the audit asks all, or it could know only members that were removed. */
+  /** Opens a client with a random subset of the endpoints. The audit needs all of them, because a subset might all have been removed. */
   openClient(number: number, endpoints = 3, user = this.#routes.user): Client {
     const { scheduler, members } = this.#world
     const random = this.#random.fork()
@@ -140,7 +138,7 @@ export class Workload {
     }
   }
 
-  /** No more calls; those under way go on to their end. */
+  /** Stops making calls. Pending calls run to completion. */
   stop(): void {
     this.#running = false
   }
@@ -301,7 +299,7 @@ export class Workload {
     this.#revisions.set(revision, value)
   }
 
-  /** A stale read may be old, but it is something that was once written to that key. */
+  /** Checks that a stale read returns only values that were written to that key. */
   #staleRead(key: string, found: KeyValue | null): void {
     this.#world.coverage.hit('stale read')
     if (found === null) return
@@ -310,7 +308,7 @@ export class Workload {
     if (!made) this.#world.fail(new Violation('stale-reads', `a stale read saw ${found.text()}, which nobody wrote to ${key}`))
   }
 
-  /** One linearizable read per key, by a new client, into the history. Resolves to the values. */
+  /** Reads every key linearizably, records the reads in the history, and returns the values. */
   async audit(client: Client, deadlineMs: number): Promise<Map<string, string | null>> {
     const values = new Map<string, string | null>()
     await Promise.all(

@@ -1,6 +1,6 @@
 /**
- * Locks of embedded stores in whole simulated clusters: every member's process also competes for one lock, and is paused, crashed and cut
- * off.
+ * Tests locks of embedded stores in a simulated cluster. Every member's process competes for one lock while it is paused, crashed and
+ * partitioned.
  */
 import { type EmbeddedReplica, EmbeddedStore, type Held, KvStateMachine, Upkeep } from '@balsa/kv'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
@@ -18,10 +18,7 @@ interface Tally {
   written: number
 }
 
-/**
- * In every life of a member: takes the lock again and again, and appends its token under the fence while it believes that it holds the
- * lock.
- */
+/** Runs in each incarnation of a member. It takes the lock repeatedly, and appends its fencing token while it believes that it holds it. */
 class Contender implements Service {
   readonly machine: KvStateMachine
   readonly fingerprint: () => string
@@ -54,7 +51,7 @@ class Contender implements Service {
       const held = await store.lock('jobs', { ttlMs: 1000 + this.#random.int(2000) })
       this.held = held
       this.#tally.acquired += 1
-      // The careless ones never look: the fence alone stops them.
+      // A careless holder never checks `isHeld`, so only the fence stops it.
       const careless = this.#random.int(2) === 0
       let writes = 1 + this.#random.int(40)
       while (writes > 0 && (careless || held.isHeld)) {
@@ -86,7 +83,7 @@ function tokensOf({ machine }: Contender): number[] {
 }
 
 describe('a lock in a simulated cluster', () => {
-  it('has one holder at a time through pauses, crashes, cuts and changes of leader, and its tokens only grow in what is fenced', async () => {
+  it('has one holder at a time and increasing fenced tokens, through pauses, crashes, partitions and leader changes', async () => {
     const tally: Tally = { acquired: 0, lost: 0, fenced: 0, written: 0 }
     for (let seed = 1; seed <= 3; seed++) {
       const contenders = new Map<number, Contender>()
@@ -106,7 +103,7 @@ describe('a lock in a simulated cluster', () => {
         expect(tokens, replay).toEqual([...tokens].sort((a, b) => a - b))
       }
     }
-    // What is disturbed must go on, and the disturbances must bite.
+    // The cluster must make progress, and the faults must cause some lost locks.
     expect(tally.acquired).toBeGreaterThan(10)
     expect(tally.written).toBeGreaterThan(100)
     expect(tally.lost + tally.fenced).toBeGreaterThan(1)

@@ -1,4 +1,4 @@
-/** A delete of many keys that takes every member of a cluster many times its election time-out. */
+/** Tests a range deletion that takes each member many election timeouts to apply. */
 import { type EmbeddedReplica, EmbeddedStore, KvStateMachine } from '@balsa/kv'
 import type { Clock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
@@ -7,7 +7,7 @@ import type { World } from '../world/world.js'
 import { openWorld, passTime } from './world.test-support.js'
 
 const KEYS = 400
-/** With one key in each turn: 4 s, ten election time-outs. */
+/** At one key per time slice, the deletion takes 4 s, or ten election timeouts. */
 const TURN_MS = 10
 
 class SlowMember implements Service {
@@ -63,7 +63,7 @@ class Cluster {
     return this.members.get(id)?.machine.query({ type: 'stats' }).keys ?? -1
   }
 
-  /** Time goes on until it is answered. */
+  /** Advances time until `work` settles. */
   async answered<T>(work: Promise<T>, check: () => void = () => undefined): Promise<T> {
     let isOver = false
     const ended = work.finally(() => (isOver = true))
@@ -83,14 +83,14 @@ class Cluster {
   }
 }
 
-describe('a command that takes every member seconds', () => {
-  it('leaves heart-beats, the term and stale reads as they are; linearizable reads and writes wait for its end', async () => {
+describe('a command that takes seconds to apply', () => {
+  it('does not disturb heartbeats, the term or stale reads, while linearizable reads and writes wait for it', async () => {
     const cluster = new Cluster(1)
     const leader = await cluster.fill()
     const [follower = 0] = [...cluster.members.keys()].filter((id) => id !== leader)
     const term = cluster.leader.core?.term
     const startMs = cluster.world.nowMs
-    // Turns are timed by the leader's clock, which drifts.
+    // Time slices follow the leader's clock, which drifts.
     const leaderStartMs = cluster.leader.clock.now()
     const finished: string[] = []
     const deleting = cluster.storeOf(leader).delete({ prefix: 'k' }, { deadlineMs: 60_000 })
@@ -118,7 +118,7 @@ describe('a command that takes every member seconds', () => {
     expect(finished.sort()).toEqual(['put', 'read 0'])
   })
 
-  it('is done again, from its beginning, by a member that crashed in the middle of it; and others go on without it', async () => {
+  it('is reapplied by a member that crashed partway through, while the others continue', async () => {
     const cluster = new Cluster(2)
     const leader = await cluster.fill()
     const deleting = cluster.storeOf(leader).delete({ prefix: 'k' }, { deadlineMs: 60_000 })

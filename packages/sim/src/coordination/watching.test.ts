@@ -1,6 +1,6 @@
 /**
- * Watches of everything, on every member of simulated clusters, through crashes, pauses, cuts, changes of leader and snapshots from one
- * member to another.
+ * Tests a watch of all keys on every member of a simulated cluster, through crashes, pauses, partitions, leader changes and snapshot
+ * transfers.
  */
 import { type EmbeddedReplica, EmbeddedStore, KvStateMachine, Upkeep } from '@balsa/kv'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
@@ -12,12 +12,12 @@ const DISTURBED_MS = 20_000
 const QUIET_MS = 12_000
 const SEEDS = 3
 
-/** What one member's watcher has seen in all lives of the member, and behind which revision it goes on. */
+/** What one member's watcher has seen across all restarts, and the revision after which it resumes. */
 interface Seen {
   readonly events: string[]
   position: number
   lives: number
-  /** Times that a running member was given the state of another one. */
+  /** How often the running member installed a snapshot. */
   restores: number
 }
 
@@ -66,7 +66,7 @@ class WatchingMember implements Service {
       const value = event.type === 'put' ? `=${text(event.entry.value)}` : ''
       whole.push(`${event.revision} ${event.type} ${text(event.key)}${value}(${event.previous === null ? '' : text(event.previous.value)})`)
       if (event.more) continue
-      // A life that ends in the middle of a revision is given it again.
+      // Record only complete revisions, because a restart in the middle of one receives it again.
       this.#seen.events.push(...whole)
       this.#seen.position = event.revision
       whole = []
@@ -106,7 +106,7 @@ class WatchingMember implements Service {
 }
 
 describe('watches in a simulated cluster', () => {
-  it('show every member the same events, each once, in one order, over all its lives', async () => {
+  it('deliver the same events to every member, once and in order, across restarts', async () => {
     let lives = 0
     let restores = 0
     for (let seed = 1; seed <= SEEDS; seed++) {
@@ -118,7 +118,7 @@ describe('watches in a simulated cluster', () => {
       })
       disturb(world, world.random.fork(), () => undefined)
       await passTime(world, DISTURBED_MS, 100)
-      // The disturbances go on, but nobody writes any more: sooner or later everybody is up to date.
+      // The faults continue but the writes have stopped, so every watcher eventually catches up.
       const lengths = (): number[] => [...seen.values()].map(({ events }) => events.length)
       const newest = Math.max(...lengths())
       for (let round = 0; round < 10 && Math.min(...lengths()) < Math.max(newest, ...lengths()); round++)
@@ -133,7 +133,7 @@ describe('watches in a simulated cluster', () => {
         restores += each.restores
       }
     }
-    // Members must have come back, and have been given the state of another one while they ran.
+    // The runs must include restarts and snapshot installations.
     expect(lives).toBeGreaterThan(3 * SEEDS)
     expect(restores).toBeGreaterThan(0)
   })

@@ -5,10 +5,7 @@ import { World } from '../world/world.js'
 
 const UNBOUNDED = { maxPendingProposals: Infinity, maxPendingReads: Infinity, maxUncommittedBytes: Infinity, maxCommandBytes: Infinity }
 
-/**
- * Three members with clocks that began at different times and run at different speeds: the cluster's time moves on from one leader's to the
- * next one's.
- */
+/** Starts three members whose clocks have different offsets and rates, so that cluster time must carry over between leaders. */
 export function openWorld(seed: number, maxLogBytes: number, service: (life: Life) => Service): World {
   const world = new World({
     seed,
@@ -32,7 +29,7 @@ export function openWorld(seed: number, maxLogBytes: number, service: (life: Lif
 
 const ALWAYS = { alive: true, paused: false, hold: () => undefined }
 
-/** One member after the other is crashed, paused or cut off, for a while: any of them, the leader, or a favourite. */
+/** Repeatedly crashes, pauses or partitions one member for a while: the leader, the one that `favourite` returns, or a random one. */
 export function disturb(world: World, random: SeededRandom, favourite: () => SimMember | undefined): void {
   const leader = world.members.find(({ life }) => life?.core?.role === 'leader')
   const member = [leader, favourite(), undefined][random.int(3)] ?? world.members[random.int(world.members.length)]
@@ -57,7 +54,7 @@ function cut(world: World, from: number, to: number): void {
   world.network.link(to, from).cuts.add('test')
 }
 
-/** Time goes on; `check` looks every few ms. */
+/** Advances time to `untilMs`, and calls `check` every `everyMs`. */
 export async function passTime(world: World, untilMs: number, everyMs: number, check: () => void = () => undefined): Promise<void> {
   while (world.nowMs < untilMs) {
     world.scheduler.unsettled = true

@@ -22,33 +22,33 @@ export type DiskOperation =
   | 'truncate'
   | 'close'
 
-/** What a disk does to the calls of its member, drawn by the world and changed by faults as time goes by. */
+/** The latencies and error rates of one member's disk. The world draws them, and faults change them during the run. */
 export interface DiskConditions {
-  /** A sync takes this plus an exponential tail of the next, in ms. */
+  /** An fsync takes `syncMinMs` plus an exponential delay with mean `syncTailMs`. */
   syncMinMs: number
   syncTailMs: number
-  /** Share of the syncs of files that are over at once: the member has waited for a quick disk. */
+  /** The share of file fsyncs that complete synchronously, as when the member blocks on a fast disk. */
   syncAtOnceRate: number
-  /** Share of the other calls that take time, and how long. */
+  /** The share of other calls that are delayed, each by up to `slowCallMs`. */
   slowCallRate: number
   slowCallMs: number
-  /** To begin the file of a snapshot that is being received takes this long. */
+  /** The delay for opening the file of an incoming snapshot. */
   slowReceiptMs: number
-  /** To end it, rather. */
+  /** Apply `slowReceiptMs` to closing that file instead. */
   slowAtEnd: boolean
   /** Each read takes this long. */
   slowReadMs: number
-  /** To put a snapshot of the own state in its place takes this long. */
+  /** The delay for renaming a local snapshot into place. */
   slowSnapshotMs: number
-  /** Per call. */
+  /** Error probabilities, per call. */
   readErrorRate: number
   writeErrorRate: number
   syncErrorRate: number
-  /** These fail without any effect, with an error that passes. */
+  /** Operations that fail with a transient error and have no effect. */
   refused: readonly DiskOperation[]
   /** Every write fails with ENOSPC. */
   full: boolean
-  /** The next write of the log says it is done and never reaches the platter, or lands elsewhere; see damage.ts. */
+  /** The next log write reports success, but is lost or lands at the wrong offset. */
   nextWriteLost: boolean
   nextWriteMisdirected: boolean
 }
@@ -56,13 +56,13 @@ export interface DiskConditions {
 export interface DiskHooks {
   readonly random: SeededRandom
   readonly conditions: DiskConditions
-  /** Before (0), during (1) or after (2) a call: true = the process dies here. */
+  /** Returns true if the process crashes before (0), during (1) or after (2) this call. */
   crashHere(operation: DiskOperation, moment: 0 | 1 | 2): boolean
-  /** A call failed because a fault was drawn. */
+  /** Called when an injected fault fails a call. */
   injected(operation: DiskOperation, code: 'EIO' | 'ENOSPC'): void
-  /** A call went on after it had been refused. */
+  /** Called when a refused call succeeds on a retry. */
   outlasted(operation: DiskOperation): void
-  /** Something became durable. */
+  /** Called when an fsync completes. */
   synced(): void
   damaged(kind: 'lostWrite' | 'misdirectedWrite', path: string, position: number): void
 }
@@ -71,7 +71,7 @@ const SLAB_BYTES = 64 * 1024
 let slab = new Uint8Array(SLAB_BYTES)
 let slabUsed = 0
 
-/** A copy. Small ones share memory: asking for new memory costs more than copying a sector. */
+/** Copies the data. Small copies share a slab, because an allocation costs more than copying a sector. */
 function keep(data: Uint8Array): Uint8Array {
   const { length } = data
   if (length >= 4096) {
@@ -89,18 +89,18 @@ function keep(data: Uint8Array): Uint8Array {
   return copy
 }
 
-/** Of what a reader may stop at with a promise or two. */
+/** The smallest record size, for estimating how many microtasks a reader of some bytes may need. */
 const SMALLEST_RECORD_BYTES = 12
 
-/** What a sync does to the disk. */
+/** The effect of an fsync on the disk. */
 interface Syncing {
-  /** What is there now is what it makes durable: up to this. */
+  /** Returns a marker for the writes so far, which this fsync will make durable. */
   begin(): number
   done(upTo: number): void
   failed(upTo: number): void
 }
 
-/** A sync under way. */
+/** An fsync in flight. */
 interface Sync {
   readonly operation: 'datasync' | 'syncDirectory'
   readonly path: string
@@ -114,18 +114,18 @@ const nothing = (): void => undefined
 
 const never = <T>(): Promise<T> => new Promise<T>(() => undefined)
 
-/** The FileSystem port of one life. Once that life is over, no call of it settles and no write of it arrives. */
+/** The FileSystem port of one incarnation. After that has ended, its calls never settle and its writes are dropped. */
 export class DiskPort implements FileSystem {
   readonly scheduler: Scheduler
   readonly owner: EventOwner
   readonly disk: SimDisk
   readonly hooks: DiskHooks
   readonly refusals: Refusals
-  /** Syncs and slow calls under way. */
+  /** The number of fsyncs and slow calls in flight. */
   busy = 0
-  /** Of them, on the file of a snapshot that is being received. */
+  /** The number of slow calls in flight on an incoming snapshot's file. */
   receiving = 0
-  /** Reads of a slow disk under way. */
+  /** The number of slow reads in flight. */
   reading = 0
 
   constructor(scheduler: Scheduler, owner: EventOwner, disk: SimDisk, hooks: DiskHooks) {
@@ -171,7 +171,7 @@ export class DiskPort implements FileSystem {
     })
   }
 
-  /** A call that is over at once, or after a while when the disk is slow. Its effect comes first, its answer later. */
+  /** Runs a call. It takes effect at once, but a slow disk delays its result. */
   call<T>(operation: DiskOperation, path: string, effect: () => T): Promise<T> {
     const { hooks, scheduler, owner } = this
     if (!owner.alive || hooks.crashHere(operation, 0)) return never()
@@ -190,7 +190,7 @@ export class DiskPort implements FileSystem {
     }
     if (hooks.crashHere(operation, 2)) return never()
     const { slowCallRate, slowCallMs, slowReceiptMs, slowAtEnd, slowReadMs, slowSnapshotMs } = hooks.conditions
-    // One call of a piece, or behind the last one: all of them together would take longer than anything that goes on meanwhile.
+    // Delay only one call per chunk, or the final close. Delaying all of them would outlast every concurrent event.
     const isSlow = slowAtEnd ? operation === 'close' : operation === 'open' || operation === 'create'
     if (slowReceiptMs > 0 && isSlow && path.endsWith('.part')) {
       this.receiving++
@@ -218,7 +218,7 @@ export class DiskPort implements FileSystem {
     })
   }
 
-  /** Whoever gets bytes may walk through them record by record, a promise or two for each. */
+  /** Allows more microtasks before time advances, because the caller may await once or twice for each record in the bytes. */
   #expectReader(result: unknown): void {
     if (!(result instanceof Uint8Array)) return
     const { scheduler } = this
@@ -236,7 +236,7 @@ export class DiskPort implements FileSystem {
         this.scheduler.unsettled = true
         try {
           const result = effect()
-          // The process may have died with the last of it.
+          // The process may have crashed during the effect.
           if (this.owner.alive) resolve(result)
         } catch (error) {
           reject(asError(error))
@@ -276,7 +276,7 @@ export class DiskPort implements FileSystem {
     try {
       this.#complete(operation, path, syncing, upTo)
       hooks.crashHere(operation, 2)
-      // The process may have died with the last of it.
+      // The process may have crashed as the fsync completed.
       if (owner.alive) resolve()
     } catch (error) {
       reject(asError(error))
@@ -295,7 +295,7 @@ export class DiskPort implements FileSystem {
     hooks.synced()
   }
 
-  /** The member waits for the disk. Null when it is done; whoever died of it hears nothing any more. */
+  /** Performs a blocking fsync. Returns null on success, or a promise that never settles if the process crashes. */
   syncAtOnce(path: string, syncing: Syncing): Promise<void> | null {
     const { hooks, scheduler, owner } = this
     if (!owner.alive || hooks.crashHere('datasync', 0)) return never()
@@ -384,7 +384,7 @@ class DiskHandle implements FileHandle {
     return conditions.writeErrorRate > 0 && random.bool(conditions.writeErrorRate) ? 'EIO' : null
   }
 
-  /** Where the bytes really land on the platter: null = where they should, -1 = nowhere. */
+  /** Returns the offset where the write really lands: null for the intended one, or NOWHERE if it is lost. */
   #misdirection(conditions: DiskConditions, position: number, length: number): number | null {
     const { hooks } = this.#port
     if (conditions.nextWriteLost) {
@@ -406,7 +406,7 @@ class DiskHandle implements FileHandle {
     return this.#port.sync('datasync', this.path, this.#syncing)
   }
 
-  /** One for all syncs of the file. */
+  /** Shared by all fsyncs of this handle. */
   readonly #syncing: Syncing = {
     begin: () => this.#open().writeCount,
     done: (upTo) => this.#file.sync(upTo),

@@ -15,8 +15,8 @@ function entries(...pairs: readonly (readonly [number, number])[]): WalRecord[] 
   return pairs.map(([index, term]) => ({ type: 'entry', index, term }))
 }
 
-describe('the log on a platter', () => {
-  it('tells of entries that later ones made void', () => {
+describe('DurableLog', () => {
+  it('reports entries that later ones overwrote', () => {
     const file = new SimFile()
     const log = new DurableLog()
     const names = new Map([['wal-0000000000000001.log', file]])
@@ -31,7 +31,7 @@ describe('the log on a platter', () => {
     expect([log.holds(1, 1), log.holds(2, 2), log.holds(3, 1)]).toEqual([true, true, false])
   })
 
-  it('does not tell of them again when the whole log is read anew, as after a crash: entries cut as uncommitted may be committed elsewhere since', () => {
+  it('does not report them again after a full rescan, because their indexes may have been committed since', () => {
     const file = new SimFile()
     const log = new DurableLog()
     const names = new Map([['wal-0000000000000001.log', file]])
@@ -43,7 +43,7 @@ describe('the log on a platter', () => {
     expect(log.cut).toEqual([])
   })
 
-  it('tells of entries that are gone when the whole log is read anew', () => {
+  it('reports entries that are missing after a full rescan', () => {
     const file = new SimFile()
     const log = new DurableLog()
     const names = new Map([['wal-0000000000000001.log', file]])
@@ -56,7 +56,7 @@ describe('the log on a platter', () => {
   })
 
   it.each(['before the next segment', 'with the next segment'])(
-    'leaves out a batch that failed and was begun anew in the next segment, also when it cut the log; read %s',
+    'ignores a failed batch that was retried in the next segment, even if it truncated the log; read %s',
     (when) => {
       const [first, second] = [new SimFile(), new SimFile()]
       const log = new DurableLog()

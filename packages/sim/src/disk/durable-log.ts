@@ -3,14 +3,14 @@ import type { SimFile } from './sim-file.js'
 
 const CONTINUED = 2
 
-/** What the platter of one member holds, folded from its segments in order. Cheap while the log only grows. */
+/** One member's durable log, rebuilt from its segments in order. Updates are incremental while the log only grows. */
 export class DurableLog {
   hardState: HardState = { term: ZERO_TERM, votedFor: null }
   lastIndex = 0
   /** Index and term of the newest durable snapshot; 0 when there is none. */
   snapshotIndex = 0
   snapshotTerm = 0
-  /** The highest index that the newest head says lies below the log, with its term. */
+  /** The index and term just before the log's first entry, from the head record that started it. */
   baseIndex = 0
   baseTerm = 0
   /** Term of each entry by its index. */
@@ -20,10 +20,10 @@ export class DurableLog {
   #folded: number[] = []
   #names = -1
 
-  /** Entries that the platter held and holds no more since somebody last looked: later ones made them void, or they are gone. */
+  /** Entries that were durable, but have been overwritten or lost since a check last emptied this list. */
   readonly cut: { readonly index: number; readonly term: number }[] = []
 
-  /** Reads what is new. `durable` are the names on the platter. */
+  /** Reads the changes since the last call. `durable` holds the files with durable directory entries. */
   refresh(durable: ReadonlyMap<string, SimFile>, namesGeneration: number): void {
     if (namesGeneration !== this.#names) this.#rename(durable, namesGeneration)
     for (let i = 0; i < this.#files.length; i++) {
@@ -42,7 +42,9 @@ export class DurableLog {
     }
   }
 
-  /** A batch whose writing failed is written again as the first of the next segment, whatever of it reached the platter in the old one. */
+  /**
+   * Whether a batch already read was superseded. A failed batch is rewritten at the start of the next segment, which voids the old copy.
+   */
   #hasReadTooMuch(position: number): boolean {
     const first = this.#files[position + 1]?.batches[0]
     const last = this.#files[position]?.batches[(this.#folded[position] ?? 0) - 1]
@@ -92,7 +94,7 @@ export class DurableLog {
     this.#generations = this.#files.map((file) => file.generation)
     this.#folded = this.#files.map(() => 0)
     for (let i = 0; i < this.#files.length; i++) this.#fold(i)
-    // What was cut long ago passes by again: only what stood there just now can have been lost.
+    // A full rescan replays old truncations too, so report only entries that were present just before it.
     for (const [index, term] of before) if (this.#entries.get(index) !== term) cut.push({ index, term })
     this.cut.splice(0, Infinity, ...cut)
   }
@@ -104,7 +106,7 @@ export class DurableLog {
     const behind = this.#files[position + 1]?.batches[0]?.number ?? Infinity
     for (let i = from; i < file.batches.length; i++) {
       const batch = file.batches[i]
-      // A mark is written over by the next batch: it does not count as read. Where the next segment begins, what stands here is void.
+      // Stop at a sync marker, which the next batch overwrites, and at batches that the next segment supersedes.
       if (batch === undefined || batch.kind !== 1 || batch.number >= behind) return
       this.#folded[position] = i + 1
       for (const record of batch.records) {
@@ -138,7 +140,7 @@ export class DurableLog {
     this.lastIndex = newIndex
   }
 
-  /** Does the platter hold this entry, as a record or inside a snapshot? */
+  /** Whether this entry is durable, in the log or in a snapshot. */
   holds(index: number, term: number): boolean {
     if (index <= this.snapshotIndex || (index === this.baseIndex && term === this.baseTerm && index > 0)) return true
     return this.#entries.get(index) === term && index <= this.lastIndex
@@ -148,13 +150,13 @@ export class DurableLog {
     return this.#entries.get(index) ?? (index === this.baseIndex ? this.baseTerm : null)
   }
 
-  /** Forgets what nobody asks for any more. */
+  /** Drops the entries below `below`, once many are held. */
   trim(below: number): void {
     if (this.#entries.size < 4096) return
     for (const index of this.#entries.keys()) if (index < below) this.#entries.delete(index)
   }
 
-  /** Bookkeeping for people. */
+  /** Summarizes the log for failure messages. */
   describe(): string {
     return `term ${this.hardState.term} vote ${this.hardState.votedFor ?? '-'} last ${this.lastIndex} snapshot ${this.snapshotIndex}`
   }

@@ -9,7 +9,7 @@ const POLICIES: Partial<Record<DiskOperation, RetryPolicy>> = {
   read: FAILED_READ,
 }
 
-/** Operations that the system refuses for a while. They go through the production retries, as in the adapter for Node.js. */
+/** Operations that the OS refuses temporarily. They go through the production retry logic, as in the Node.js adapter. */
 export class Refusals {
   /** The operations that are being retried. */
   pending = 0

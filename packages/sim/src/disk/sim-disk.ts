@@ -3,7 +3,7 @@ import { type HeldFile, MemoryVolume } from '@balsa/raft/internal'
 import { DurableLog } from './durable-log.js'
 import { type DiskVersion, SimFile } from './sim-file.js'
 
-/** How a crash treats what was not synced: shares of the ways, each file and each directory choosing for itself. */
+/** The weights of the ways in which a crash treats unsynced data. Each file and directory draws one independently. */
 export interface CrashStyle {
   readonly lost: number
   readonly prefix: number
@@ -11,15 +11,15 @@ export interface CrashStyle {
   readonly torn: number
 }
 
-/** The disk of one member: survives its lives. Directories themselves are durable at once, names and bytes only after a sync. */
+/** One member's disk, which survives restarts. Directories are durable at once, but file names and contents only after an fsync. */
 export class SimDisk extends MemoryVolume<SimFile> {
   readonly log = new DurableLog()
   readonly #version: DiskVersion
-  /** What `log` was read from. */
+  /** The content and name versions at which `log` was last refreshed. */
   #readVersion = -1
   #readNames = -1
 
-  /** Where the log and the snapshots are. */
+  /** The directory of the log and the snapshots. */
   readonly home: string
 
   constructor(home: string) {
@@ -29,7 +29,7 @@ export class SimDisk extends MemoryVolume<SimFile> {
     this.home = home
   }
 
-  /** The log as it stands on the platter now. */
+  /** Returns the current durable log. */
   durableLog(): DurableLog {
     if (this.#version.value === this.#readVersion && this.namesVersion === this.#readNames) return this.log
     const home = this.directories.get(this.home)
@@ -65,12 +65,12 @@ export class SimDisk extends MemoryVolume<SimFile> {
     }
   }
 
-  /** The power goes: what was not synced is lost as `style` says. Returns how many files lost something. */
+  /** Simulates a power failure: unsynced data is lost according to `style`. Returns how many files lost data. */
   crash(style: CrashStyle, random: SeededRandom): number {
     return this.losePower(() => drawLoss(style, random), random)
   }
 
-  /** Only the process dies: the page cache lives on and reaches the platter in its own time. */
+  /** Simulates a process crash. The page cache survives, so all written data becomes durable. */
   kill(): void {
     for (const [path, { live }] of this.directories) {
       for (const file of live.values()) file.sync(Infinity)
@@ -78,7 +78,7 @@ export class SimDisk extends MemoryVolume<SimFile> {
     }
   }
 
-  /** Takes everything away. */
+  /** Erases the disk. */
   wipe(): void {
     this.directories.clear()
     this.namesVersion++
@@ -101,7 +101,7 @@ export class SimDisk extends MemoryVolume<SimFile> {
     }
   }
 
-  /** Takes a file away, as nobody should. */
+  /** Deletes a file without the member's knowledge. */
   loseFile(name: string, directory: string = this.home): void {
     const home = this.directory(directory)
     home.live.delete(name)

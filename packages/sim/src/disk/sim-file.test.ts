@@ -10,14 +10,14 @@ function platter(file: SimFile, position: number): number {
 }
 
 describe('SimFile', () => {
-  it('gives back a lost write that nothing durable stands behind: no log could notice', () => {
+  it('restores a lost write that no durable batch follows, because no log could detect that loss', () => {
     const file = new SimFile()
     file.write(1024, bytes(1), NOWHERE)
     file.sync(file.writeCount)
     expect(platter(file, 1024)).toBe(1)
   })
 
-  it('never gives back what was written over since: the file may belong to a newer segment by then', () => {
+  it('does not restore a lost write that was overwritten since', () => {
     const file = new SimFile()
     file.write(1024, bytes(1), NOWHERE)
     file.sync(file.writeCount)

@@ -10,7 +10,7 @@ function isWrittenOver(piece: FileWrite, next: FileWrite | undefined): boolean {
 /** The `misdirectedTo` of a write that never arrives. */
 export const NOWHERE = -1
 
-/** Grows whenever anything that invariants read has become durable on one disk, or is there no longer. */
+/** Incremented whenever the durable contents of a disk's files change. */
 export interface DiskVersion {
   value: number
 }
@@ -19,11 +19,11 @@ export interface DiskVersion {
 export class SimFile extends MemoryFile {
   readonly #version: DiskVersion
   #misplaced: { readonly position: number; readonly data: Uint8Array }[] = []
-  /** Number of the segment that the file holds durably; null when it is no segment. */
+  /** The number of the log segment that the file durably holds, or null if it is not a segment. */
   segment: number | null = null
-  /** Durable batches in the order of their place. */
+  /** The durable batches, by offset. */
   batches: WalBatch[] = []
-  /** Grows whenever what is durable changed in another way than by more batches at the end. */
+  /** Incremented whenever the durable contents change other than by appending batches. */
   generation = 0
 
   constructor(version: DiskVersion = { value: 0 }) {
@@ -35,7 +35,7 @@ export class SimFile extends MemoryFile {
     const pieces = this.take(upTo)
     for (let at = 0; at < pieces.length; at++) {
       const piece = pieces[at]
-      // A mark is most often written over before anybody has synced it: then it is as if it had never been.
+      // Skip a write that the next one overwrites completely, as usually happens to a sync marker.
       if (piece !== undefined && !isWrittenOver(piece, pieces[at + 1])) this.#settle(piece)
     }
   }
@@ -45,7 +45,7 @@ export class SimFile extends MemoryFile {
       this.durable.resize(piece.size)
       return
     }
-    // What stood there is replaced: nothing of it is ever to be given back.
+    // This write replaces earlier lost writes in its range, so they must never be restored.
     const end = piece.position + piece.data.length
     if (this.#misplaced.length > 0)
       this.#misplaced = this.#misplaced.filter(({ position, data }) => position >= end || position + data.length <= piece.position)
@@ -55,8 +55,8 @@ export class SimFile extends MemoryFile {
   }
 
   /**
-   * A write that the disk lost or put elsewhere can be found only by what stands behind it. Where nothing durable does, it is given
-   * back: losing an acknowledged last write without a trace is outside of what any log can notice.
+   * Restores each lost or misdirected write that no durable batch follows. A log can detect such a write only through later data, so losing
+   * the last acknowledged write without a trace is outside the fault model.
    */
   #giveBack(): void {
     for (const { position, data } of this.#misplaced) {
@@ -65,7 +65,7 @@ export class SimFile extends MemoryFile {
     this.#misplaced = []
   }
 
-  /** What the member believes to have made durable here. Damage shows only to those who read the bytes. */
+  /** Records what the member believes it has made durable. Corruption is visible only to code that reads the bytes. */
   #note(position: number, data: Uint8Array): void {
     this.#version.value++
     if (position === 0) {
@@ -75,7 +75,7 @@ export class SimFile extends MemoryFile {
       if (segment !== null || this.segment !== null) {
         this.segment = segment
         this.batches = []
-        // A file that begins anew as another segment: no write that went astray before belongs to it.
+        // The file now holds another segment, so earlier misplaced writes no longer apply.
         this.#misplaced = []
         this.generation++
       }
@@ -88,7 +88,7 @@ export class SimFile extends MemoryFile {
     if (last !== undefined && last.offset >= position) {
       let kept = this.batches.length
       while (kept > 0 && (this.batches[kept - 1]?.offset ?? 0) >= position) kept--
-      // A mark may be written over at any time; a batch of records never after it was durable.
+      // Overwriting a final sync marker is normal. Overwriting a durable data batch forces a full rescan of the log.
       if (kept !== this.batches.length - 1 || last.kind === 1) this.generation++
       this.batches.length = kept
     }

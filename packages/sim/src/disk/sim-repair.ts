@@ -3,21 +3,21 @@ import type { MemberPorts } from '@balsa/raft/internal'
 import type { Life, SimMember } from '../world/sim-member.js'
 import { Violation } from '../world/violation.js'
 
-/** The repair stage in the identity file, and its value while the log is being replaced. */
+/** The offset of the repair stage in the identity file, and its value while the log is being replaced. */
 const STAGE_AT = 40
 const RESET_STAGE = 2
 
-/** Connects one member's simulated tables to self-repair, and judges how its lives end. */
+/** Connects one member's simulated tables to self-repair, and checks the errors with which the member stops. */
 export class SimRepair {
-  /** Grows whenever the log is reset or rolled back: what the member recorded before is no longer on its disk. */
+  /** Incremented whenever the log is reset or rolled back, so that the member's earlier records are no longer on its disk. */
   generation = 0
   /** The generation in which the member applied a wrong command. */
   divergedGeneration = -1
-  /** The directory was rolled back, every peer can know, and the log has not been reset yet. */
+  /** The directory was rolled back to a point that every peer can detect, and the log has not been reset yet. */
   isRolledBack = false
-  /** Of the newest life that opened the log. */
+  /** The storage of the latest incarnation that opened the log. */
   storage: DurableStorage | null = null
-  /** The life that is ending now is followed by another one in the same process. */
+  /** The current incarnation is ending, and another will follow in the same process. */
   isReopening = false
   /** The current process has found damage, and has not repaired it yet. */
   isRepairing = false
@@ -38,14 +38,14 @@ export class SimRepair {
     return this.#member.disk.durableFile('identity')?.read(STAGE_AT, 1)[0] === RESET_STAGE
   }
 
-  /** A life has ended with `error`. Returns whether the next one will attempt a repair. */
+  /** Called when an incarnation ends with `error`. Returns whether the next one will attempt a repair. */
   willRepair(error: BalsaError | null): boolean {
     const { world, id } = this.#member
     if (error?.code === 'DISK_FULL' && this.#life()?.replica) {
       world.fail(new Violation('survives-full-disk', `member ${id} stopped: ${error.message}`))
     }
     if (!isDamage(error)) return false
-    // Faults come far more often than a process tolerates, so one that gives up for that reason is restarted.
+    // Simulated faults recur more often than a process tolerates, so restart one that gives up for that reason.
     if (this.isReopening || error.message.includes('the damage came back')) return true
     // A repair needs the identity file, which may be missing only before the first complete start.
     const excuse = this.storage === null || this.#member.wiped ? /identity file is (damaged|missing)/ : /identity file is damaged/
@@ -54,7 +54,7 @@ export class SimRepair {
     return false
   }
 
-  /** For a new process. `life` returns its current life. */
+  /** Returns the repair options for a new process. `life` returns its current incarnation. */
   options(life: () => Life): MemberPorts['repair'] {
     const { tables } = this.#member
     const { maxClusterVersion } = life()

@@ -7,7 +7,7 @@ import type { Life, SimMember } from '../world/sim-member.js'
 const SCRUB_MS = 500
 const MAINTENANCE_MS = 20_000
 
-/** So small that a few dozen keys make deep trees, many files, cache misses and reclamation. */
+/** Draws limits so small that a few dozen keys cause deep trees, many files, cache misses and space reclamation. */
 function drawLimits(random: SeededRandom): Partial<EngineLimits> {
   const segmentBytes = random.pick([4096, 8192, 32_768])
   return {
@@ -25,7 +25,7 @@ function drawLimits(random: SeededRandom): Partial<EngineLimits> {
   }
 }
 
-/** The production storage engine on the disk of one member, over all its lives. */
+/** The production storage engine on one member's disk, across its restarts. */
 export class DurableTables {
   readonly #member: SimMember
   #engine: Engine | null = null
@@ -40,12 +40,12 @@ export class DurableTables {
     return `${this.#member.disk.home}/state`
   }
 
-  /** What the engine that was opened last has reported as durable. */
+  /** The index that the most recently opened engine has reported as durable. */
   get appliedIndex(): number {
     return this.#engine?.durableIndex ?? 0
   }
 
-  /** Null if the state of this world ends with the process. */
+  /** Opens the engine. Returns null if this world keeps its state only in memory. */
   async open(life: Life, fileSystem: FileSystem): Promise<Engine | null> {
     const member = this.#member
     const { world } = member
@@ -89,7 +89,7 @@ export class DurableTables {
     this.wipe()
   }
 
-  /** Called when the files have been taken away. */
+  /** Called when the engine's files have been removed. */
   wipe(): void {
     this.#engine = null
     this.#isDamaged = false

@@ -1,11 +1,11 @@
 import { crc32, type HardState, asMemberId, asTerm } from '@balsa/raft'
 
 /**
- * An independent reader of the log's format on disk (the layout stands in record.ts and segment.ts of the engine). Invariants read the
- * simulated disks through it, never the memory of a member.
+ * An independent parser of the log's disk format, which the engine's record.ts and segment.ts define. Invariants use it to read the
+ * simulated disks instead of trusting a member's memory.
  */
 export type WalRecord =
-  /** Without its bytes: they would be kept for as long as the file. */
+  /** Omits the payload, which would otherwise be retained as long as the file. */
   | { readonly type: 'entry'; readonly index: number; readonly term: number }
   | { readonly type: 'hardState'; readonly hardState: HardState }
   | { readonly type: 'head'; readonly origin: number; readonly lastIndex: number; readonly lastTerm: number; readonly hardState: HardState }
@@ -13,7 +13,7 @@ export type WalRecord =
 export interface WalBatch {
   readonly offset: number
   readonly sizeBytes: number
-  /** Position in the file where its header says that it stands. */
+  /** The batch's sequence number in the log. */
   readonly number: number
   readonly segment: number
   /** 1 data, 2 synced, 3 closed. */
@@ -31,13 +31,13 @@ const u64 = (view: DataView, at: number): number => view.getUint32(at + 4, true)
 
 let newestView: DataView = new DataView(new ArrayBuffer(0))
 
-/** Over everything that the memory of these bytes holds: most writes share it with the one before. */
+/** Returns a view of the whole underlying buffer. It is cached, because consecutive writes usually share a buffer. */
 function wholeView({ buffer }: Uint8Array): DataView {
   if (newestView.buffer !== buffer) newestView = new DataView(buffer)
   return newestView
 }
 
-/** Number of the segment whose header these bytes are, or null. */
+/** Returns the segment number if these bytes are a valid segment header, and null otherwise. */
 export function segmentOf(bytes: Uint8Array): number | null {
   if (bytes.length < 64) return null
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -45,7 +45,7 @@ export function segmentOf(bytes: Uint8Array): number | null {
   return u64(view, 32)
 }
 
-/** The whole valid batch at `at`, or null. */
+/** Returns the batch at `at`, or null if it is incomplete or invalid. */
 export function readBatch(bytes: Uint8Array, at: number, fileOffset: number): WalBatch | null {
   if (at + BATCH_HEADER_BYTES > bytes.length) return null
   const view = wholeView(bytes)
@@ -72,7 +72,7 @@ const NONE: readonly WalRecord[] = []
 
 function readRecords(view: DataView, from: number, to: number): readonly WalRecord[] {
   if (from >= to) return NONE
-  // Most batches hold one, and all are kept: an array that is made with it is a tenth of one that grows by `push`.
+  // Most batches have one record, and all are retained. An array literal takes a tenth of the memory of an array grown by `push`.
   const records = [recordAt(view, from)]
   for (let at = nextRecord(view, from); at < to; at = nextRecord(view, at)) records.push(recordAt(view, at))
   return records

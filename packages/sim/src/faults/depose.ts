@@ -3,15 +3,16 @@ import { type Arena, leaderOf, running } from './fault.js'
 import { change } from './membership.js'
 import { takeSnapshot } from './process-faults.js'
 
-/** How often the leader's peers are asked whether another leads, and how many times. */
+/** The interval at which the fault polls for a new leader, and the most polls. */
 const ASK_EVERY_MS = 2
 const ASK_TIMES = 400
 
 /**
- * The leader is cut off, perhaps with one follower, while clients still reach it; as soon as another leads, that one dies and the old one
- * is back. So long tails of an old term meet short logs of a new one, again and again (paper, figure 8). Sometimes the old one is not cut
- * off but stands still; sometimes its tail holds a change of the configuration; sometimes it leads again soon, while answers to its earlier
- * term are still on the way.
+ * Partitions the leader, possibly with one follower, while clients still reach it. As soon as a new leader is elected, that one crashes and
+ * the old one returns. So long tails of an old term meet short logs of a new one (Raft paper, figure 8).
+ *
+ * In some variants the old leader is paused instead, its tail holds a configuration change, or it is re-elected while responses from its
+ * earlier term are still in flight.
  */
 export function depose(arena: Arena): void {
   const { world, random, plan } = arena
@@ -44,7 +45,7 @@ export function depose(arena: Arena): void {
       else arena.later(ASK_EVERY_MS, () => watch(times - 1))
       return
     }
-    // Time for the new leader to write, and to drop what it wrote from its log.
+    // Give the new leader time to write entries and compact them.
     const longer = changes && random.bool()
     if (longer) for (let times = 1; times <= 3; times++) arena.later(30 * times, () => takeSnapshot(arena))
     arena.later(random.next() * random.next() * 30 + (longer ? 150 : 0), () => {

@@ -6,7 +6,7 @@ import { GOOD_DISK } from '../world/world.js'
 import { type Arena, duration, type Fault } from './fault.js'
 import { damageEveryLog, damageState, rollBack } from './repair-faults.js'
 
-/** Changes what the disk of one member does, for a while. */
+/** Changes one member's disk conditions for `forMs`. */
 function forAWhile(arena: Arena, name: string, victim: SimMember, change: Partial<DiskConditions>, forMs: number): void {
   const { world } = arena
   const usual: DiskConditions = { ...GOOD_DISK, ...arena.plan.disk }
@@ -50,7 +50,7 @@ export const writeErrors: Fault = (arena) => {
   )
 }
 
-/** After a failed sync the pages are gone, and the next sync says that all is well (Linux). */
+/** Fails fsyncs as Linux does: the dirty pages are dropped, and the next fsync succeeds. */
 export const syncErrors: Fault = (arena) => {
   forAWhile(
     arena,
@@ -81,8 +81,8 @@ export const misdirectedWrite: Fault = (arena) => {
 }
 
 /**
- * One bit at rest: in the log (with a durable batch behind it, so that it cannot be taken for a torn write; a mark that is not there yet
- * makes the last batch the documented exception), in a header, or in a snapshot.
+ * Flips one bit at rest, in the log, a header or a snapshot. In the log it picks a batch that a durable one follows, because corruption of
+ * the last batch cannot be told from a torn write until its sync marker is durable.
  */
 export const bitFlip: Fault = (arena) => {
   const { world, random } = arena
@@ -120,7 +120,7 @@ function placeOfFlip(arena: Arena, name: string, file: SimFile): number | null {
   return batch.offset + random.int(Math.min(batch.sizeBytes, SECTOR_BYTES))
 }
 
-/** A file is gone when the member comes back. */
+/** Crashes a member and deletes one of its files before it restarts. */
 export const lostFile: Fault = (arena) => {
   const { world, random } = arena
   const victim = drawSpare(arena)
@@ -130,7 +130,7 @@ export const lostFile: Fault = (arena) => {
   const names = victim.disk.durableNames().filter((name) => isNoticed(victim, name))
   arena.restartLater(victim, random.next() * 1000)
   if (names.length === 0) return
-  // Of snapshots there are few beside all the segments.
+  // Favour snapshots, which are far fewer than segments.
   const snapshots = names.filter((each) => kindOf(each) === 'snap')
   const name = random.pick(snapshots.length > 0 && random.bool() ? snapshots : names)
   victim.damaged = true
@@ -139,7 +139,7 @@ export const lostFile: Fault = (arena) => {
   world.trace.add(world.nowMs, victim.id, 'fault lostFile', 0, 0, 0, name)
 }
 
-/** The newest segment is missed only once the one before it was closed. */
+/** Whether the member can detect this file's loss. It misses the newest segment only if the previous one was closed. */
 function isNoticed(victim: SimMember, name: string): boolean {
   if (kindOf(name) === 'snap') return true
   if (kindOf(name) !== 'log') return false

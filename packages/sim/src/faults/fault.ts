@@ -5,27 +5,27 @@ import type { SimMember } from '../world/sim-member.js'
 import type { World } from '../world/world.js'
 import type { Survival } from './survival.js'
 
-/** What faults work with. */
+/** The context in which faults run. */
 export interface Arena {
   readonly world: World
   readonly streams: SimStreams
   readonly plan: Plan
   readonly random: SeededRandom
-  /** Who may be damaged or stay down for ever: never so many that no quorum is left. */
+  /** Decides which members may be corrupted or lost permanently, so that a quorum always remains. */
   readonly survival: Survival
-  /** Grows when everything is healed: what a fault meant to end later has ended already. */
+  /** Incremented by each healing, which cancels the steps that faults have scheduled. */
   healed: number
-  /** Runs later, unless everything was healed meanwhile. */
+  /** Schedules `run`, unless the cluster is healed first. */
   later(delayMs: number, run: () => void): void
-  /** Starts the member again after a while. */
+  /** Restarts the member after `delayMs`. */
   restartLater(member: SimMember, delayMs: number): void
 }
 
-/** Begins one fault; its end is planned with it. */
+/** Starts one fault and schedules its end. */
 export type Fault = (arena: Arena) => void
 export type FaultTable = Readonly<Record<FaultName, Fault>>
 
-/** From half an election time-out to twenty. */
+/** Draws a fault's duration, between half an election timeout and twenty. */
 export function duration(arena: Arena): number {
   const { electionTimeoutMs } = arena.plan.core
   return electionTimeoutMs * 0.5 * 40 ** arena.random.next()

@@ -4,8 +4,8 @@ const ASK_EVERY_MS = 0.5
 const ASK_TIMES = 400
 
 /**
- * Leadership is handed over, and as soon as the target campaigns the old leader hears nobody any more, or stands still: what it goes on to
- * answer, it answers as if it led. A transfer is the one election that does not wait for an election time-out (thesis, section 3.10).
+ * Transfers leadership, and partitions or pauses the old leader as soon as the target campaigns, so that it still believes it leads. A
+ * transfer is the only election that does not wait for an election timeout (thesis, section 3.10).
  */
 export const handover: Fault = (arena) => {
   const { world, random, plan } = arena
@@ -40,7 +40,7 @@ export const handover: Fault = (arena) => {
       return
     }
     left()
-    // Whoever asks it now must not be told what was true before.
+    // Reads on the old leader must not return stale state.
     for (let read = 1; read <= 10; read++) {
       arena.later((read / 10) * plan.core.electionTimeoutMs, () => {
         if (old.life !== life || life.replica === null) return

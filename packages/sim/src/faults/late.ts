@@ -4,11 +4,11 @@ import type { SimMember } from '../world/sim-member.js'
 import { memberOf } from '../world/world.js'
 import { type Arena, type Fault, leaderOf, running } from './fault.js'
 
-/** What somebody was asked for long ago comes when he is somebody else. */
+/** Faults that delay a message or a disk operation until its receiver has changed role. */
 
 const ASK_EVERY_MS = 5
 
-/** Looks every few ms whether `ready` holds, `times` at most; then goes on. */
+/** Polls `ready` up to `times` times, and calls `then` once it holds. */
 function when(arena: Arena, ready: () => boolean, times: number, then: () => void): void {
   if (ready()) then()
   else if (times > 0) arena.later(ASK_EVERY_MS, () => when(arena, ready, times - 1, then))
@@ -30,7 +30,7 @@ function askFor(arena: Arena, target: SimMember['id']): void {
     .catch(() => undefined)
 }
 
-/** A TimeoutNow that comes when its receiver campaigns by itself: it hears nothing else of the leader. */
+/** Delays a TimeoutNow until its target, which hears nothing else from the leader, may already be campaigning. */
 export const lateHandover: Fault = (arena) => {
   const { world, random, plan } = arena
   const leader = leaderOf(arena)
@@ -51,7 +51,7 @@ export const lateHandover: Fault = (arena) => {
   const silent = [filter('heartbeat', {}), filter('appendEntries', {}), filter('installSnapshot', {})]
   world.network.filters = [...world.network.filters, late]
   askFor(arena, target.id)
-  // The leader must hear of the target until it has sent the TimeoutNow; the target must not hear of the leader after that.
+  // The target must stay reachable until the leader has sent the TimeoutNow, and hear nothing from the leader afterwards.
   arena.later(random.next() * 0.5 * electionTimeoutMs, () => {
     world.network.filters = [...world.network.filters, ...silent]
   })
@@ -60,17 +60,17 @@ export const lateHandover: Fault = (arena) => {
   })
 }
 
-/** Compaction leaves snapshots that only refer to the state: what a peer needs is written when it needs it. */
+/** Whether compaction leaves snapshots that only refer to the durable state, so that a peer's snapshot is written on demand. */
 const refersToState = ({ plan }: Arena): boolean => plan.durableState && plan.snapshots.maxLogBytes >= 0
 
 /**
- * A member is given nothing until the leader has nothing but a snapshot for it; `then` runs when it is given that. It hears the leader all
- * the time.
+ * Withholds entries from `victim`, but not heartbeats, until the leader has compacted what it needs. Then lifts the filter and calls
+ * `then`.
  */
 function fallBehind(arena: Arena, leader: SimMember, victim: SimMember, then: () => void): void {
   const { random } = arena
   const { network } = arena.world
-  // Then it compacts by itself, and a snapshot that is asked for would be one that can be sent at once.
+  // In that case let the leader compact by itself. A requested snapshot could be sent at once, without being written on demand.
   const refers = refersToState(arena)
   const nothing = (['appendEntries', 'installSnapshot'] as const).map((type) => ({ from: 0, to: victim.id, type, rate: 1 }))
   network.filters = [...network.filters, ...nothing]
@@ -81,7 +81,7 @@ function fallBehind(arena: Arena, leader: SimMember, victim: SimMember, then: ()
     const now = leader.life?.core
     if (victim.life === null || now?.role !== 'leader') return true
     const last = victim.life.core?.lastIndex ?? 0
-    // Others keep their logs: one of them may lead next, and need no snapshot.
+    // Only the leader compacts, so that a later leader can still send entries instead of a snapshot.
     if (!refers && now.commitIndex > last + 1 && random.bool(0.2)) snapshotNow(arena, leader)
     return now.firstIndex > last + 1
   }
@@ -96,7 +96,7 @@ function snapshotNow(arena: Arena, member: SimMember): void {
   member.life?.replica?.takeSnapshot().catch(() => undefined)
 }
 
-/** Filters messages of these kinds for a while: lost, or `lateMs` late. */
+/** Applies the filters for `forMs`. Matching messages are dropped, or delayed by `lateMs`. */
 function filtered(arena: Arena, forMs: number, filters: readonly MessageFilter[]): void {
   const { network } = arena.world
   network.filters = [...network.filters, ...filters]
@@ -105,7 +105,7 @@ function filtered(arena: Arena, forMs: number, filters: readonly MessageFilter[]
   })
 }
 
-/** It hears of no leader and of no follower; perhaps nobody answers when it campaigns, so that it goes on campaigning. */
+/** Returns filters that drop replication messages to a member. Sometimes they drop votes too, so that it keeps campaigning. */
 function silence({ random }: Arena, to: number): MessageFilter[] {
   const types: MessageType[] = ['heartbeat', 'heartbeatResponse', 'appendEntries', 'appendEntriesResponse']
   if (random.bool()) types.push('requestVoteResponse')
@@ -113,8 +113,8 @@ function silence({ random }: Arena, to: number): MessageFilter[] {
 }
 
 /**
- * A member falls behind until it needs a snapshot, and takes very long to store it. Meanwhile it is cut off again and campaigns; or another
- * leads that still has the log, brings it up to date with appends and hands over to it.
+ * A member falls behind until it needs a snapshot, and stores that very slowly. Meanwhile it is either partitioned and campaigns, or a new
+ * leader that still has the entries catches it up and transfers leadership to it.
  */
 export const lateChunk: Fault = (arena) => {
   const { world, random, plan } = arena
@@ -141,7 +141,7 @@ export const lateChunk: Fault = (arena) => {
   })
 }
 
-/** First `helper` leads, who still has the log that `victim` lacks; then `victim`. */
+/** Transfers leadership to `helper`, which has the entries that `victim` lacks, and then to `victim`. */
 function handOverTo(arena: Arena, helper: SimMember, victim: SimMember): void {
   askFor(arena, helper.id)
   const caughtUp = (): boolean => {
@@ -151,7 +151,7 @@ function handOverTo(arena: Arena, helper: SimMember, victim: SimMember): void {
   when(arena, caughtUp, Math.ceil((6 * arena.plan.core.electionTimeoutMs) / ASK_EVERY_MS), () => askFor(arena, victim.id))
 }
 
-/** Pieces of a snapshot, or what is answered to them, come when their receiver does not follow any more, or does not lead any more. */
+/** Delays snapshot chunks until their receiver is no longer a follower, or their responses until the sender no longer leads. */
 export const lateSnapshot: Fault = (arena) => {
   const { world, random, plan } = arena
   const leader = leaderOf(arena)
@@ -160,7 +160,7 @@ export const lateSnapshot: Fault = (arena) => {
   if (leader === undefined || victim === undefined) return
   const { electionTimeoutMs } = plan.core
   const pieces = random.bool()
-  // A leader that hears nobody leads for one more time-out, follows for up to two, and campaigns only then.
+  // An isolated leader leads for one more timeout, follows for up to two, and only then campaigns.
   const lateMs = electionTimeoutMs * (pieces ? 1 + 2.5 * random.next() : 1.5 + 3 * random.next())
   world.coverage.hit('fault lateSnapshot')
   world.trace.add(world.nowMs, victim.id, 'fault lateSnapshot', leader.id, Math.round(lateMs))
@@ -183,8 +183,8 @@ export const lateSnapshot: Fault = (arena) => {
 }
 
 /**
- * A leader that sends a snapshot gets slow and loses its leadership, while newer snapshots take the place of the one it sends; or it is its
- * disk that is slow, and what was read for others comes when it does not lead any more.
+ * Slows a leader that is sending a snapshot, so that it loses leadership while newer snapshots replace that one. Alternatively slows its
+ * disk, so that reads for its followers complete after it has stepped down.
  */
 export const slowSender: Fault = (arena) => {
   const { world, random, plan } = arena
@@ -201,7 +201,7 @@ export const slowSender: Fault = (arena) => {
   const slowDisk = refersToState(arena) || random.bool()
   const sends = (): boolean => leader.life?.core?.inner.peers().some(({ state }) => state === 'snapshot') ?? true
   fallBehind(arena, leader, victim, () => {
-    // A log that is short is not compacted.
+    // A short log is not compacted, so the reads must stay slow for longer.
     if (slowDisk) readSlowly(arena, leader, refersToState(arena) ? 6 : 0)
     when(arena, sends, 100, () => {
       if (slowDisk) {
@@ -219,9 +219,8 @@ export const slowSender: Fault = (arena) => {
 }
 
 /**
- * The leader hears nobody from now on, while its disk works on what it was asked for. Or only when its log has gone past what it shares. It
- * keeps that log as long as it leads, and compacts it afterwards: then there is nothing to send any more, which it finds out when it
- * campaigns.
+ * Silences the leader while its disk is still serving a follower's read, either at once or after its log has passed the shared state. The
+ * leader keeps that log while it leads and compacts it afterwards, so it has nothing left to send when it campaigns.
  */
 function silenceLater(arena: Arena, leader: SimMember): void {
   const { random, plan } = arena
@@ -230,7 +229,7 @@ function silenceLater(arena: Arena, leader: SimMember): void {
     arena.later(random.next() * 10, silenced)
     return
   }
-  // What it writes itself is not slow: the log must go on.
+  // Keep the leader's own snapshots fast, so that its log advances.
   leader.diskConditions.slowSnapshotMs = 0
   const isDeposed = (): boolean => leader.life?.core?.role !== 'leader'
   const untilCampaignMs = plan.core.electionTimeoutMs * (2 + 2 * random.next())
@@ -240,18 +239,18 @@ function silenceLater(arena: Arena, leader: SimMember): void {
   })
 }
 
-/** `longer`: by so many election time-outs. */
+/** Slows the member's disk reads. `longer` adds that many election timeouts to each. */
 function readSlowly(arena: Arena, member: SimMember, longer = 0): void {
   const { electionTimeoutMs } = arena.plan.core
   member.diskConditions.slowReadMs = electionTimeoutMs * (3 + 5 * arena.random.next() + longer)
-  // Long enough that it leads no more when what it writes for others is there; what it is by then depends on how long that took.
+  // Long enough for the leader to step down before the snapshot is written. The delay decides which role it has by then.
   member.diskConditions.slowSnapshotMs = electionTimeoutMs * (1 + 5 * arena.random.next())
   arena.later(10 * electionTimeoutMs, () => {
     Object.assign(member.diskConditions, { slowReadMs: 0, slowSnapshotMs: 0 })
   })
 }
 
-/** A follower lacks some entries; the leader reads them, slowly, and hears nobody meanwhile. */
+/** Makes a follower lag, then silences the leader while it slowly reads the missing entries. */
 function slowLoader(arena: Arena, leader: SimMember, victim: SimMember): void {
   const { electionTimeoutMs } = arena.plan.core
   const mend = cutOff(arena, victim, `lacks entries ${arena.world.trace.count}`)
@@ -263,7 +262,7 @@ function slowLoader(arena: Arena, leader: SimMember, victim: SimMember): void {
   })
 }
 
-/** Somebody who campaigns just now is asked for what only a leader can do. */
+/** Sends leader-only requests to a member that is campaigning. */
 export const askCandidate: Fault = (arena) => {
   const { world, random } = arena
   const roles = random.bool() ? ['candidate'] : ['preCandidate', 'candidate']

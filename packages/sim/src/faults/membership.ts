@@ -5,21 +5,19 @@ import { type Arena, type Fault, leaderOf, running } from './fault.js'
 import { partition } from './network-faults.js'
 import { crash, pause } from './process-faults.js'
 
-/** Members that ever exist in one run, the removed ones included. */
+/** The most members in one run, including removed ones. */
 const MOST_MEMBERS = 14
 const MOST_AT_ONCE = 7
 
-/**
- * What an operator does: any mixture of additions, promotions, demotions, removals, replacements and new addresses, with or without force.
- */
+/** Requests a random mix of additions, promotions, demotions, removals, replacements and address updates, with or without force. */
 export const change: Fault = (arena) => {
   const { world, random } = arena
-  // Sometimes a member is asked that does not lead.
+  // Sometimes ask a member that may not be the leader.
   const asked = random.bool(0.1) ? running(arena)[0] : leaderOf(arena)
   const core = asked?.life?.core
   const replica = asked?.life?.replica
   if (asked === undefined || core === undefined || core === null || replica === undefined || replica === null) return
-  // A newcomer knows of nobody yet.
+  // A joining member has no configuration yet.
   if (core.configuration.members.length === 0) return
   const drawn = draw(arena, core.configuration)
   if (drawn === null) return
@@ -40,12 +38,12 @@ export const change: Fault = (arena) => {
     () => ended('change done'),
     (error: unknown) => ended(`change ${error instanceof BalsaError ? error.code : 'failed'}`),
   )
-  // Another one before the first can be committed: it must be refused.
+  // Request a second change before the first can commit. It must be refused.
   if (random.bool(0.2)) arena.later(random.next() * 3, () => change(arena))
   disturb(arena)
 }
 
-/** A change is only dangerous while something else goes wrong. */
+/** Adds a concurrent fault, because a membership change is only dangerous during one. */
 function disturb(arena: Arena): void {
   const trouble = arena.random.pick([null, partition, partition, crash, pause])
   if (trouble !== null)
@@ -60,7 +58,7 @@ function textOf(change: MembershipChange): string {
 
 interface Drawn {
   readonly changes: readonly MembershipChange[]
-  /** What they make of the configuration, as far as quorums go. */
+  /** The configuration after the changes, as far as it affects quorums. */
   readonly after: Configuration
 }
 
@@ -85,7 +83,7 @@ function one(arena: Arena, now: Configuration, taken: Set<number>): MembershipCh
   if (kind < 4) return addition(arena, now, taken)
   if (kind < 7) return replacement(arena, now, taken, pick(now.voters))
   if (kind === 7) return { type: 'update', member: { ...memberOf(random.pick(now.members).id), name: `renamed${random.int(1000)}` } }
-  // Somebody who was removed, or never was there: it must be refused.
+  // An invalid change, such as one for a removed or unknown member. It must be refused.
   if (kind === 8 && random.bool(0.6)) return refusable(arena, now)
   const from = kind <= 9 ? now.learners : kind <= 11 || now.learners.length === 0 ? now.voters : now.learners
   const id = pick(from)
@@ -113,7 +111,7 @@ function replacement(arena: Arena, now: Configuration, taken: Set<number>, repla
   if (member === null) return null
   taken.add(replaced)
   const { address, clientAddress, name }: Member = memberOf(arena.random.bool(0.3) ? replaced : member.id)
-  // It may take the name and the address of whom it replaces; clients find it by its own.
+  // The replacement may take over the old member's name and peer address, but not its client address.
   return {
     type: 'replace',
     id: replaced,
@@ -121,7 +119,7 @@ function replacement(arena: Arena, now: Configuration, taken: Set<number>, repla
   }
 }
 
-/** Somebody of this kind who waits to be admitted, or a new one: with an empty disk, and knowing nothing of the cluster. */
+/** Returns an unused joining member of this kind, or creates one with an empty disk and no configuration. */
 function spare({ world }: Arena, now: Configuration, taken: Set<number>, witness: boolean): SimMember | null {
   const used = (id: number): boolean =>
     taken.has(id) || now.removed.includes(asMemberId(id)) || now.members.some((member) => member.id === id)
@@ -137,12 +135,12 @@ function ensureStarted(arena: Arena, id: MemberId): void {
   const { random } = arena
   const member = arena.world.member(id)
   if (member.life !== null || member.lives > 0) return
-  // Operators start it before or after they add it.
+  // An operator may start a member before or after adding it.
   if (random.bool(0.7)) member.start()
   else arena.later(random.next() * 1000, () => member.start())
 }
 
-/** Voters and learners only: what quorums are made of. Refused changes are taken as if they were made. */
+/** Applies a change to the parts of a configuration that affect quorums, assuming that it is accepted. */
 function outcome(now: Configuration, change: MembershipChange): Configuration {
   const without = (ids: readonly MemberId[], id: MemberId): MemberId[] => ids.filter((other) => other !== id)
   switch (change.type) {
@@ -170,8 +168,8 @@ function outcome(now: Configuration, change: MembershipChange): Configuration {
 }
 
 /**
- * A member loses its disk and comes back with an empty one under its old id: whoever met it before must refuse it, and it must stop. Only
- * where everybody has met it: a stranger cannot know.
+ * Restarts a member with an empty disk under its old id. Its peers must refuse it, and it must stop. The victim must have connected to
+ * every peer before, because only then can they all detect it.
  */
 export const wipe: Fault = (arena) => {
   const { world, random } = arena

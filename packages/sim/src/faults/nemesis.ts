@@ -18,10 +18,10 @@ import { usurp } from './usurp.js'
 
 const TABLE: FaultTable = { ...networkFaults, ...processes, ...disk, ...late, ...membership, handover, usurp }
 
-/** A quarter of the slices of time is quiet: what broke must also mend (Jepsen). */
+/** The share of time slices without faults, so that the cluster also recovers during a run, as in Jepsen. */
 const QUIET_SHARE = 0.25
 
-/** Breaks things as the plan says, in slices of a few seconds with a new mix each; mends everything at the end. */
+/** Injects the plan's faults in slices of a few seconds, each with a new mix, and heals everything at the end. */
 export class Nemesis implements Arena {
   readonly world: World
   readonly streams: SimStreams
@@ -91,7 +91,7 @@ export class Nemesis implements Arena {
     })
   }
 
-  /** What a supervisor does: starts again what stopped, but not after damage that cannot be repaired. */
+  /** Restarts a stopped member as a supervisor would, except after corruption that cannot be repaired. */
   #ended(member: SimMember, code: string | null): void {
     if (code === 'CORRUPT' || code === 'MISSING_SEGMENT' || code === 'IDENTITY_MISMATCH') {
       member.out = true
@@ -104,7 +104,7 @@ export class Nemesis implements Arena {
     else this.restartLater(member, 50 + this.random.next() * 2000)
   }
 
-  /** After a log reset: the member takes part in elections for a while before it hears from any leader. */
+  /** Restarts a member after a log reset, so that it takes part in elections for a while before it hears from a leader. */
   #restartUnfed(member: SimMember): void {
     const { network } = this.world
     const types = ['appendEntries', 'heartbeat', 'installSnapshot'] as const
@@ -116,7 +116,7 @@ export class Nemesis implements Arena {
     })
   }
 
-  /** Everything works again, and everybody who may runs. */
+  /** Ends all faults, and starts every member that is not permanently down. */
   heal(): void {
     const { world } = this
     this.healed++

@@ -1,7 +1,7 @@
 import { MESSAGE_TYPES } from '../network/sim-network.js'
 import { type Arena, duration, type Fault, leaderOf } from './fault.js'
 
-/** Cuts each of these directions for a while. */
+/** Cuts each directed link in `pairs` for `forMs`. */
 function cut(arena: Arena, reason: string, pairs: readonly (readonly [number, number])[], forMs: number): void {
   const { world } = arena
   const id = `${reason} ${world.trace.count}`
@@ -33,7 +33,7 @@ function acrossGroups(left: readonly number[], right: readonly number[]): [numbe
   )
 }
 
-/** One member, a minority or a half against the rest; often the leader is on the smaller side. */
+/** Partitions one member, a minority or half of the cluster from the rest. The leader is often on the smaller side. */
 export const partition: Fault = (arena) => {
   const ids = arena.random.shuffle(idsOf(arena))
   if (ids.length < 2) return
@@ -43,7 +43,7 @@ export const partition: Fault = (arena) => {
   cut(arena, 'partition', acrossGroups(ids.slice(0, size), ids.slice(size)), duration(arena))
 }
 
-/** A member that can send but not hear, or hear but not send. */
+/** Lets a member send but not receive, or receive but not send. */
 export const oneWay: Fault = (arena) => {
   const ids = idsOf(arena)
   if (ids.length < 2) return
@@ -58,7 +58,7 @@ export const oneWay: Fault = (arena) => {
   )
 }
 
-/** Two groups that only one member sees both of. */
+/** Splits the cluster into two groups, with one member that reaches both. */
 export const bridge: Fault = (arena) => {
   const ids = arena.random.shuffle(idsOf(arena))
   if (ids.length < 3) return
@@ -66,7 +66,7 @@ export const bridge: Fault = (arena) => {
   cut(arena, 'bridge', acrossGroups(ids.slice(1, half), ids.slice(half)), duration(arena))
 }
 
-/** Everybody sees a majority, and no two see the same one. */
+/** Connects the members in a ring, so that each reaches a different majority. */
 export const ring: Fault = (arena) => {
   const ids = arena.random.shuffle(idsOf(arena))
   if (ids.length < 4) return
@@ -80,7 +80,7 @@ export const ring: Fault = (arena) => {
   cut(arena, 'ring', pairs, duration(arena))
 }
 
-/** Nothing passes for a while, then everything arrives. */
+/** Holds a link's messages for a while, then delivers them all. */
 export const clog: Fault = (arena) => {
   const ids = idsOf(arena)
   if (ids.length < 2) return
@@ -96,7 +96,7 @@ function clogLink(arena: Arena, from: number, to: number, forMs: number): void {
   world.trace.add(world.nowMs, from, 'fault clog', to, Math.round(forMs))
 }
 
-/** FoundationDB's: links of a random subset stop one by one and come back in another order. */
+/** Isolates random members one by one, and reconnects them in another order, like FoundationDB's swizzle. */
 export const swizzle: Fault = (arena) => {
   const victims = arena.random.shuffle(idsOf(arena).filter(() => arena.random.bool(0.6)))
   const everybody = idsOf(arena)
@@ -120,7 +120,7 @@ export const swizzle: Fault = (arena) => {
   })
 }
 
-/** A link that goes up and down. */
+/** Cuts and restores a link repeatedly. */
 export const flap: Fault = (arena) => {
   const ids = arena.random.shuffle(idsOf(arena))
   const [one, other] = ids
@@ -159,7 +159,7 @@ export const slowLink: Fault = (arena) => {
   })
 }
 
-/** One kind of message is lost, or comes very late, from somebody or everybody. */
+/** Drops or delays one message type, from one member or from all. */
 export const filter: Fault = (arena) => {
   const { world, random } = arena
   const type = random.pick(MESSAGE_TYPES.slice(1))
@@ -180,7 +180,7 @@ export const filter: Fault = (arena) => {
   })
 }
 
-/** A client and a member do not reach each other; nobody tells them. */
+/** Silently drops the traffic between one member and some clients. */
 export const clientCut: Fault = (arena) => {
   const { world, random, streams } = arena
   const member = random.pick(world.members)
@@ -195,8 +195,8 @@ export const clientCut: Fault = (arena) => {
 }
 
 /**
- * A client hears no answers any more, then reaches nobody until its session has expired, then everybody again: what it repeats then may
- * have been done long ago.
+ * Drops a client's responses, then isolates it until its session has expired, then reconnects it. Its retries may then repeat writes that
+ * were applied long ago.
  */
 export const maroon: Fault = (arena) => {
   const { world, random, streams, plan } = arena

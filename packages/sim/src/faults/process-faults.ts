@@ -3,7 +3,7 @@ import { type Arena, duration, type Fault, leaderOf, running } from './fault.js'
 
 const alive = (arena: Arena): SimMember[] => arena.world.members.filter(({ life }) => life !== null)
 
-/** Ten times likelier while a write is under way or a promise has just left: the moments that matter (TigerBeetle, FoundationDB). */
+/** Crashes a member, preferring one that is writing or has just sent a vote or acknowledgement (TigerBeetle, FoundationDB). */
 export const crash: Fault = (arena) => {
   const { random, world } = arena
   const candidates = alive(arena)
@@ -13,7 +13,7 @@ export const crash: Fault = (arena) => {
   const victim =
     busy.length > 0 && random.bool(0.7) ? random.pick(busy) : leader !== undefined && random.bool(0.4) ? leader : random.pick(candidates)
   if (!busy.includes(victim) && busy.length === 0 && random.bool(0.5)) {
-    // Wait for a write and strike then.
+    // Wait for a write, and crash during it.
     strikeWhenBusy(arena, victim, 40)
     return
   }
@@ -39,7 +39,7 @@ function strikeWhenBusy(arena: Arena, victim: SimMember, attempts: number): void
   else arena.later(1, () => strikeWhenBusy(arena, victim, attempts - 1))
 }
 
-/** The power fails for everybody, within 50 ms; all lose what was not synced. */
+/** Crashes all members within 50 ms, as in a power failure. */
 export const clusterCrash: Fault = (arena) => {
   const { random, world } = arena
   world.coverage.hit('fault clusterCrash')
@@ -56,7 +56,7 @@ export const clusterCrash: Fault = (arena) => {
   }
 }
 
-/** A member goes and does not come back. */
+/** Crashes a member permanently. */
 export const stayDown: Fault = (arena) => {
   const candidates = alive(arena).filter((member) => arena.survival.mayLose(member))
   if (candidates.length === 0) return
@@ -66,7 +66,7 @@ export const stayDown: Fault = (arena) => {
   arena.world.crash(victim, 'for ever')
 }
 
-/** SIGSTOP, a frozen machine, a long collection: time passes, no code runs; then everything that was due happens at once. */
+/** Pauses a member, like SIGSTOP or a long garbage collection. When it resumes, everything that was due runs at once. */
 export const pause: Fault = (arena) => {
   const { random, world } = arena
   const candidates = running(arena)
@@ -82,7 +82,7 @@ export const pause: Fault = (arena) => {
   })
 }
 
-/** Each turn of its event loop takes long. */
+/** Slows every event-loop iteration of one member. */
 export const slowNode: Fault = (arena) => {
   const { random, world } = arena
   const victim = random.pick(world.members)
@@ -96,7 +96,7 @@ export const slowNode: Fault = (arena) => {
 
 export const transfer: Fault = (arena) => {
   const { random, world } = arena
-  // Sometimes a member is asked that does not lead.
+  // Sometimes ask a member that may not be the leader.
   const leader = random.bool(0.15) ? running(arena)[0] : leaderOf(arena)
   const replica = leader?.life?.replica
   if (leader === undefined || replica === undefined || replica === null) return

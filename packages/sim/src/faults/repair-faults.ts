@@ -6,9 +6,9 @@ import type { Arena } from './fault.js'
 import { damageSectors, damageValues } from './state-damage.js'
 
 const BATCH_HEADER_BYTES = 56
-/** Of an entry's record, without the payload. */
+/** The size of an entry's record, without the payload. */
 const RECORD_BYTES = 41
-/** Records that a start may add by itself. */
+/** The most records that a member may write by itself at startup. */
 const STARTUP_RECORDS = 3
 
 function note({ world }: Arena, victim: SimMember, fault: string): void {
@@ -49,7 +49,7 @@ const isPlainCluster = ({ world, plan }: Arena): boolean =>
   plan.size >= 3 &&
   world.members.every(({ lost }) => !lost)
 
-/** Entries that begin a batch, extend the log, and have a durable batch behind them. */
+/** Yields the entries that start a batch, extend the log, and are followed by a durable batch. */
 function* entrySites({ disk }: SimMember): Generator<{ file: SimFile; offset: number; index: number; term: number }> {
   for (const name of disk.durableNames().filter((each) => /\.(?:log|wal)$/.test(each))) {
     const file = disk.durableFile(name)
@@ -99,7 +99,7 @@ function rememberedSequence(peer: SimMember, victim: SimMember): number {
   return 0
 }
 
-/** Copies a directory now, and puts the copy back once every peer has seen the member get further. */
+/** Copies the victim's directory now, and restores the copy once every peer has seen the victim advance past it. */
 export function rollBack(arena: Arena, victim: SimMember): boolean {
   const { world, random, plan } = arena
   const { storage } = victim.repair

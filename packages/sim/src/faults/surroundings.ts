@@ -1,4 +1,4 @@
-/** What a member's machine does to it: wrong wall clocks, other programs that hold its files, and restarts in the middle of a repair. */
+/** Faults of a member's environment: wrong wall clocks, other programs that hold its files, and restarts during a repair. */
 import { SeededRandom } from '@balsa/raft'
 import type { DiskOperation } from '../disk/disk-port.js'
 import type { Plan } from '../swarm/plan.js'
@@ -15,7 +15,7 @@ const STREAM = 0x5a5a_0000
 const MIN_CLOCK_ERROR_MS = 20_000
 /** About fifty years. */
 const MAX_CLOCK_ERROR_MS = 1.6e12
-/** Below the retry limit of each kind. */
+/** How long transient errors last. Each is below its operation's retry limit. */
 const READS_FAIL_MS = 1500
 const CHANGES_FAIL_MS = 5000
 
@@ -23,7 +23,7 @@ export function drawSurroundings({ seed, calm, size, rates, profile, service }: 
   const random = new SeededRandom(seed + STREAM)
   const draws = (share: number): boolean => random.bool(share) && !calm
   return {
-    // The wrong clocks must stay a minority, and cluster version 1 has no use for them.
+    // Wrong clocks must stay a minority, and cluster version 1 does not read wall clocks.
     hasWrongClocks: draws(0.4) && size >= 3 && rates.change === 0 && service?.upgrade === false,
     hasPassingErrors: draws(profile === 'disk' ? 0.7 : 0.2),
     crashPerRepairCall: draws(profile === 'repair' ? 0.7 : 0.4) ? random.pick([0.01, 0.03]) : 0,
@@ -49,14 +49,14 @@ export function disturbSurroundings(arena: Arena): void {
     victim.clockShape.wallErrorMs = errorMs
     world.coverage.hit('wall clock set')
     world.trace.add(world.nowMs, victim.id, 'wall clock set', 0, 0, 0, `${errorMs} ms ahead`)
-    // Only a new leader's clock can count as downtime.
+    // Transfer leadership, because only a new leader's clock can be mistaken for downtime.
     world.scheduler.unsettled = true
     const leader = leaderOf(arena)?.life?.replica
     if (random.bool()) leader?.transferLeadership(victim.id, { timeoutMs: 5000 }).catch(() => undefined)
   })
 }
 
-/** Gives the member no excuse to stop. */
+/** Fails some file operations with transient errors, which the member must survive. */
 function refuseForAWhile(arena: Arena, random: SeededRandom): void {
   const { world } = arena
   const { id, diskConditions, life } = random.pick(world.members)

@@ -13,8 +13,8 @@ function survival(lost: readonly number[], ...possible: Configuration[]): (id: n
   return (id) => all.mayLose(find(id))
 }
 
-describe('what may be lost', () => {
-  it('leaves a majority of every configuration that may come', () => {
+describe('Survival.mayLose', () => {
+  it('preserves a majority in every possible configuration', () => {
     expect(survival([], founding(3))(1)).toBe(true)
     expect(survival([1], founding(3))(2)).toBe(false)
     expect(survival([1], founding(5))(2)).toBe(true)
@@ -28,21 +28,21 @@ describe('what may be lost', () => {
     expect(survival([], joint)(5)).toBe(true)
   })
 
-  it('counts members that are about to vote, and whom they replace', () => {
+  it('counts joining members and the voters that they replace', () => {
     const joins = {
       ...founding(4),
       voters: founding(3).voters,
       learners: [asMemberId(4)],
       joining: [{ id: asMemberId(4), replaces: null }],
     }
-    // Of 1, 2, 3 and 4 three must be left.
+    // Three of the four members must remain.
     expect(survival([4], joins)(1)).toBe(false)
     const replaces = { ...joins, joining: [{ id: asMemberId(4), replaces: asMemberId(1) }] }
     expect(survival([1], replaces)(4)).toBe(true)
     expect(survival([4], replaces)(2)).toBe(false)
   })
 
-  it('does not count on witnesses for what only a lost member held', () => {
+  it('does not rely on witnesses for data that only a lost member held', () => {
     const witnesses = (size: number, ids: readonly number[]): Configuration => ({
       ...founding(size),
       witnesses: ids.map((id) => asMemberId(id)),

@@ -3,14 +3,14 @@ import type { SimMember } from '../world/sim-member.js'
 import type { World } from '../world/world.js'
 
 /**
- * Which members may be lost for ever, and which configurations may come, so that the cluster can always recover: in every configuration
- * that may still be in force one day, the voters that are left must be able to elect one of them, and must hold everything committed.
+ * Decides which members may be lost permanently and which configurations may be requested, so that the cluster can always recover. In every
+ * configuration that could still take effect, the remaining voters must be able to elect a leader and must hold all committed data.
  */
 export class Survival {
   readonly #world: World
-  /** The newest committed configuration, and all that stand above it in any log. */
+  /** Returns the latest committed configuration, and all later ones in any log. */
   readonly #possible: () => readonly Configuration[]
-  /** Asked for, and perhaps in no log yet. */
+  /** Configurations that were requested, and may not be in any log yet. */
   readonly planned = new Set<Configuration>()
   /** A fault has used up all redundancy: no more damage or permanent loss in this run. */
   isExhausted = false
@@ -20,7 +20,7 @@ export class Survival {
     this.#possible = possible
   }
 
-  /** May this one be damaged, or never come back? */
+  /** Whether this member may be corrupted or lost permanently. */
   mayLose(victim: SimMember): boolean {
     if (this.isExhausted) return false
     if (victim.lost) return true
@@ -28,7 +28,7 @@ export class Survival {
     return [...this.#possible(), ...this.planned].every((configuration) => survives(configuration, isLost))
   }
 
-  /** May this configuration come, with those that are lost already? */
+  /** Whether this configuration survives the members that are already lost. */
   allows(configuration: Configuration): boolean {
     return survives(configuration, (id) => this.#isLost(id))
   }
@@ -43,7 +43,7 @@ function survives(configuration: Configuration, isLost: (id: MemberId) => boolea
   return voterSets(configuration).every((voters) => setSurvives(voters, isLost, isWitness))
 }
 
-/** Both halves, and what the members that are joining may make of them: whoever keeps up comes in, and whom it replaces goes out. */
+/** Returns both halves of a joint configuration, and every voter set that promoting the joining members could produce. */
 function voterSets({ voters, votersOutgoing, joining }: Configuration): (readonly MemberId[])[] {
   let sets: (readonly MemberId[])[] = [voters]
   for (const { id, replaces } of joining) sets = [...sets, ...sets.map((set) => [...set.filter((other) => other !== replaces), id])]
@@ -55,6 +55,6 @@ function setSurvives(voters: readonly MemberId[], isLost: (id: MemberId) => bool
   if (voters.length > 0 && lost.length * 2 >= voters.length) return false
   const lostData = lost.filter((id) => !isWitness(id)).length
   const data = voters.filter((id) => !isWitness(id)).length
-  // What only a lost member and witnesses hold is gone, and witnesses that have heard of it vote for nobody who lacks it.
+  // An entry held only by a lost member and witnesses is gone, and those witnesses vote for no candidate that lacks it.
   return data === voters.length || lostData === 0 || (data - lostData) * 2 > voters.length
 }

@@ -5,7 +5,7 @@ import { type Arena, type Fault, leaderOf, running } from './fault.js'
 const ASK_EVERY_MS = 0.5
 const READS = 20
 
-/** The leader, who will take its place, and the others. */
+/** The current leader, its successor and the other members. */
 interface Scene {
   readonly old: SimMember
   readonly life: Life
@@ -15,10 +15,9 @@ interface Scene {
 }
 
 /**
- * Elections at the earliest moment at which there may be one, or a little before, while the old leader still answers (thesis, section
- * 6.4.1): a follower has heard nothing for so long that it is about to campaign, and changes places with the leader. Perhaps all others
- * have just been started again and remember nothing; or their last answers reach the leader very late; or a transfer of leadership has
- * failed and takes effect all the same.
+ * Forces an election at the earliest possible moment, or just before, while the old leader still serves reads (thesis, section 6.4.1). A
+ * follower is isolated until it is about to campaign, and then the leader is isolated instead. In some variants the other members have just
+ * restarted, their last responses reach the leader very late, or a failed leadership transfer still takes effect.
  */
 export const usurp: Fault = (arena) => {
   const { world, random } = arena
@@ -47,13 +46,13 @@ const mend = (links: readonly Link[], name: string): void => {
   for (const { cuts } of links) cuts.delete(name)
 }
 
-/** How the change of places goes. */
+/** The variant of the takeover. */
 interface Manner {
-  /** All others are started again with it. */
+  /** Restart all other members at the takeover. */
   readonly restarts: boolean
-  /** The others' answers of one heart-beat before it take this much longer. */
+  /** The delay of the other members' responses to the last heartbeat before the takeover. */
   readonly lateMs: number
-  /** So long before the follower's election time-out ends. */
+  /** How long before the follower's election timeout the takeover starts. */
   readonly aheadMs: number
 }
 
@@ -67,7 +66,7 @@ function drawManner({ random, plan }: Arena): Manner {
   return { restarts: false, lateMs: 0, aheadMs: random.bool() ? 1 + random.next() * 4 : electionTimeoutMs * (0.8 + 0.3 * random.next()) }
 }
 
-/** The follower hears nobody, until its election time-out is near. */
+/** Isolates the follower until its election timeout is near. */
 function silence(arena: Arena, scene: Scene): void {
   const { plan } = arena
   const { life, next, others, old, name } = scene
@@ -98,13 +97,13 @@ function take(arena: Arena, scene: Scene, { restarts, lateMs }: Manner, links: r
       world.crash(member, 'usurp')
       arena.restartLater(member, random.next())
     }
-    // Answers that are late already still arrive.
+    // Responses that are already delayed still arrive.
     const away = between(arena, [old], [next, ...others]).filter(({ from, to }) => lateMs === 0 || from === old.id || to !== old.id)
     replace(arena, scene, away)
   })
 }
 
-/** The leader's request to take over arrives when the leader has just given up on it. */
+/** Delays the leader's TimeoutNow until just after the leader has abandoned the transfer. */
 function failedTransfer(arena: Arena, scene: Scene): void {
   const { world, random, plan } = arena
   const { old, life, next, others, name } = scene
@@ -122,7 +121,7 @@ function failedTransfer(arena: Arena, scene: Scene): void {
   })
 }
 
-/** From here on nobody hears the old leader, and it is asked again and again. */
+/** Isolates the old leader, and sends it repeated reads. */
 function replace(arena: Arena, { old, life, name }: Scene, links: readonly Link[]): void {
   const { world, plan, random } = arena
   const { electionTimeoutMs } = plan.core

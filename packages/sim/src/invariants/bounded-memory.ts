@@ -6,11 +6,11 @@ export interface MemoryBounds {
   readonly maxPendingProposals: number
   readonly maxPendingReads: number
   readonly maxUncommittedBytes: number
-  /** Largest command: one may be taken when nothing else waits. */
+  /** The largest command. An idle leader accepts one even if it exceeds the limit. */
   readonly maxCommandBytes: number
 }
 
-/** Every queue stays below its limit, whatever happens. Looked at every now and then. */
+/** Checks periodically that every queue stays within its limit. */
 export class BoundedMemory implements Observer {
   readonly name = 'bounded-memory'
   readonly #bounds: MemoryBounds

@@ -4,8 +4,8 @@ import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
 /**
- * A leader goes on from the cluster time of the entry before its first one. So no more cluster time lies between two entries of a log than
- * has really passed between them, and that is why leases and sessions never end early.
+ * Checks that a new leader continues from the cluster time of the preceding entry. Cluster time between two entries therefore never exceeds
+ * real time, so leases and sessions never expire early.
  */
 export class ClusterTime implements Observer {
   readonly name = 'cluster-time'

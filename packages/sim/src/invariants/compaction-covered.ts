@@ -4,12 +4,12 @@ import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
 /**
- * The log is cut at its beginning only below a snapshot that the disk holds, name and bytes; and a snapshot is of the state at its index,
- * not of a later one (Raft paper, section 7).
+ * Checks that the log is compacted only below a fully durable snapshot, and that a snapshot holds the state at its own index, not a later
+ * one (Raft paper, section 7).
  */
 export class CompactionCovered implements Observer {
   readonly name = 'compaction-covered'
-  /** Per life: index of the newest command in each state that is being written, one after the other. */
+  /** For each incarnation, the last applied index of each state being snapshotted, in order. */
   readonly #cuts = new WeakMap<Life, number[]>()
 
   snapshotBegun(life: Life, index: number, fingerprint: string | null): void {

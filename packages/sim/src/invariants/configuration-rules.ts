@@ -14,27 +14,27 @@ import type { Life, SimMember } from '../world/sim-member.js'
 import type { Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
-/** A change that somebody once wrote. */
+/** A configuration entry that some member has written. */
 interface Change {
   readonly index: number
   readonly term: number
   readonly bytes: Uint8Array
 }
 
-/** What every leader of that term and of later ones knows. */
+/** A committed fact, which every leader from term `committedIn` on knows. */
 type Known<Fact> = Fact & { readonly committedIn: number }
 
 /**
- * A leader appends no change before the one before it is committed, nor before an entry of its own term is; the configuration in force is
- * the newest in the log, or the one in the snapshot below it, and a snapshot carries the one at its index (thesis, section 4.1; the
- * single-server bug of 2015). What stands where is known from all that was ever written, never from the member that is asked.
+ * Checks the rules for configuration changes (thesis, section 4.1, and the single-server bug of 2015). A leader appends a change only after
+ * the previous change and an entry of its own term are committed. A member uses the newest configuration in its log or snapshot, and a
+ * snapshot carries the configuration at its index. Expected values come from the record of all writes, not from the member under test.
  */
 export class ConfigurationRules implements Observer {
   readonly name = 'configuration-rules'
   readonly #ledger: Ledger
   readonly #changes: Change[] = []
   readonly #founding = new Map<Configuration, Uint8Array>()
-  /** Of members of committed configurations. */
+  /** Whether each member of a committed configuration is a witness. */
   readonly #kinds = new Map<MemberId, Known<{ readonly isWitness: boolean }>>()
   readonly #removed = new Map<MemberId, Known<object>>()
   #settledUpTo = 0
@@ -111,8 +111,8 @@ export class ConfigurationRules implements Observer {
   }
 
   /**
-   * Quorums of the one and the next must meet; nobody comes back; nobody turns from or into a witness (thesis, section 4.1; paper, section
-   * 6).
+   * Checks that consecutive configurations have overlapping quorums, that no removed member returns, and that no member changes to or from
+   * a witness (thesis, section 4.1; paper, section 6).
    */
   #mayFollow({ member }: Life, core: RaftCore, index: number, next: Configuration): void {
     this.#settle()
@@ -124,7 +124,7 @@ export class ConfigurationRules implements Observer {
         : sameIds(next.votersOutgoing.length > 0 ? next.votersOutgoing : next.voters, active.voters)
     if (!meets)
       violate(world, this.name, `leader ${id} changes the configuration at ${index}: voters ${active.voters} become ${next.voters} at once`)
-    // A leader of an earlier term cannot know it: what that one appends is never committed.
+    // A leader of an earlier term may not know the fact, but its entries can never commit.
     const knows = <Fact>(known: Known<Fact> | undefined): known is Known<Fact> => known !== undefined && known.committedIn <= core.term
     for (const { id: each } of next.members) {
       if (knows(this.#removed.get(each))) violate(world, this.name, `leader ${id} admits member ${each} at ${index}, which was removed`)
@@ -134,7 +134,7 @@ export class ConfigurationRules implements Observer {
     }
   }
 
-  /** Takes in what was committed since. */
+  /** Records the configurations committed since the last call. */
   #settle(): void {
     const { committed, committedIn, committedIndex } = this.#ledger
     for (const { index, term, bytes } of this.#changes) {
@@ -147,7 +147,7 @@ export class ConfigurationRules implements Observer {
     this.#settledUpTo = committedIndex
   }
 
-  /** The newest committed configuration, and every one that stands above it in some log. */
+  /** Returns the latest committed configuration, and all later ones in any log. */
   possible(founding: Configuration): Configuration[] {
     const { committed, committedIndex } = this.#ledger
     let newest: Change | null = null
@@ -159,7 +159,7 @@ export class ConfigurationRules implements Observer {
     return [newest === null ? founding : decodeConfiguration(newest.bytes), ...open.map(({ bytes }) => decodeConfiguration(bytes))]
   }
 
-  /** The newest change up to `index` in the log of this member; what it no longer holds is committed. */
+  /** Returns the newest change up to `index` in this member's log. Compacted entries are taken from the committed log. */
   #newest(core: RaftCore, index: number): Change | null {
     let newest: Change | null = null
     for (const change of this.#changes) {
@@ -173,7 +173,7 @@ export class ConfigurationRules implements Observer {
   #truth(member: SimMember, core: RaftCore, index: number): Uint8Array {
     const newest = this.#newest(core, index)
     if (newest !== null) return newest.bytes
-    // A member that came later knows nothing of the founding, but a snapshot may tell it; one of another newcomer tells it nothing.
+    // A member that joined later learns the bootstrap configuration only from a snapshot, and another joiner's snapshot has none.
     const ofSnapshot = core.snapshotMeta?.configuration.members.length ?? 0
     return this.#foundingOf(ofSnapshot > 0 ? member.world.founding : member.initialConfiguration)
   }

@@ -6,14 +6,14 @@ import type { Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
 /**
- * A commit index rises only over entries that stand on the disks of a quorum of the configuration in force, both halves of a joint one
- * (Raft paper, section 5.3 and 6), by an entry of the leader's own term (section 5.4.2). Afterwards a quorum of disks always holds them.
- * Reads the platters, never what members believe; crashed members count. Followers commit only what a leader has.
+ * Checks that the commit index advances only to an entry of the leader's own term (Raft paper, section 5.4.2) that is durable on a quorum,
+ * in both halves of a joint configuration (sections 5.3 and 6). Committed entries must stay on a quorum of disks, and followers commit only
+ * what a leader has. The check reads the disks, including those of crashed members, not the members' memory.
  */
 export class DurableCommit implements Observer {
   readonly name = 'durable-commit'
   readonly #ledger: Ledger
-  /** In force when something was last committed. */
+  /** The configuration at the latest commit. */
   #configuration: Configuration | null = null
 
   constructor(ledger: Ledger) {
@@ -64,10 +64,10 @@ export class DurableCommit implements Observer {
       if (voters.length === 0) continue
       const holders = voters.filter((voter) => {
         const member = world.member(voter)
-        // What was damaged after it was acknowledged still counted when it was.
+        // A member that was corrupted after it acknowledged the entry still counts.
         return member.damaged || member.disk.durableLog().holds(index, term)
       })
-      // Witnesses hold no bytes: without somebody who does, what is committed could be lost with one disk.
+      // Witnesses store no payloads, so at least one holder must be a data member.
       const data = holders.some((voter) => !configuration.witnesses.includes(voter))
       if (holders.length * 2 > voters.length && data) continue
       const disks = world.members.map((member) => `m${member.id}: ${member.disk.durableLog().describe()}`).join('; ')
@@ -78,10 +78,10 @@ export class DurableCommit implements Observer {
   synced(member: SimMember): void {
     const log = member.disk.durableLog()
     for (const { index, term } of log.cut.splice(0)) {
-      // What was cut and written again in one go was never gone.
+      // An entry that was truncated and rewritten in one step was never lost.
       if (this.#ledger.committed[index] !== term || member.damaged || log.holds(index, term)) continue
       const what = `the disk of member ${member.id} lost the committed entry ${index} of term ${term}: it was cut off`
-      // By a leader that came before the one that committed it, whom this member hears late: it had the entry, but nobody has counted it.
+      // A delayed append from an earlier leader may truncate the entry on a member that was not counted towards its commit.
       const isLate = (log.termAt(index) ?? Infinity) < (this.#ledger.committedIn[index] ?? 0)
       if (!isLate || this.#configuration === null) violate(member.world, this.name, what)
       this.#requireQuorum(member.world, this.#configuration, index, term, what)

@@ -3,12 +3,12 @@ import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
-/** How long after a promise a crash is likelier: the moments that matter. */
+/** For this long after a vote or acknowledgement, the member is a preferred crash victim. */
 const FRESH_MS = 50
 
 /**
- * Nothing leaves a member that its disk does not hold: the term of every message, a granted vote, and the entries that an answer says it
- * has (Raft paper, figure 2: "updated on stable storage before responding"); and those entries are the leader's.
+ * Checks that a member sends nothing that its disk does not hold: a message's term, a granted vote, or acknowledged entries (Raft paper,
+ * figure 2: "updated on stable storage before responding"). Acknowledged entries must also match the leader's.
  */
 export class DurablePromises implements Observer {
   readonly name = 'durable-promises'
@@ -20,7 +20,7 @@ export class DurablePromises implements Observer {
     }
   }
 
-  /** An acknowledgement says that the logs agree up to there, not only that something is on the disk. */
+  /** Checks that the follower's log matches the leader's at the acknowledged index. */
   #agrees({ member }: Life, core: RaftCore, { to, term, matchIndex }: Extract<Message, { type: 'appendEntriesResponse' }>): void {
     const leader = member.world.member(to).life?.core?.inner
     if (leader === undefined || leader.role !== 'leader' || leader.term !== term || core.term !== term) return
@@ -37,7 +37,7 @@ export class DurablePromises implements Observer {
   #check(life: Life, message: Message): void {
     const { member } = life
     const { world } = member
-    // Each asked for once: every kind of message has a shape of its own, which makes a look at one dear.
+    // Read each field once. Message types have different shapes, so property access is slow.
     const { type, term } = message
     if (type === 'requestVote' && message.preVote) return
     if (type === 'requestVoteResponse' && message.preVote && message.granted) return

@@ -4,21 +4,20 @@ import type { Life } from '../world/sim-member.js'
 import { isSame, type Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
-/** What a member has let others rely on. */
+/** The state that a member has promised to its peers. */
 interface Promised {
   term: number
   vote: { readonly term: number; readonly candidate: number } | null
-  /** Its log up to here was durable. */
+  /** The member's log was durable up to this index. */
   stableIndex: number
   stableTerm: number | null
-  /** A snapshot is replacing the log until this write is done: what stands where meanwhile is not known here. */
+  /** The sequence number of a pending write that installs a snapshot, or null. The log is not checked until it completes. */
   installing: number | null
 }
 
 /**
- * A member never starts with less than others rely on: the terms and votes that left it, the entries that its disk had completed, each as
- * it was written. Damage is no excuse: it may refuse to start, but it must not start with a part (Raft paper, figure 2; Alagappan and
- * others, FAST 2018).
+ * Checks that a member restarts with everything that others rely on: the terms and votes that it sent, and its durable entries, unchanged.
+ * A corrupted member may refuse to start, but must not start with partial state (Raft paper, figure 2; Alagappan and others, FAST 2018).
  */
 export class DurableStart implements Observer {
   readonly name = 'durable-start'
@@ -59,7 +58,7 @@ export class DurableStart implements Observer {
 
   started(life: Life, core: RaftCore): void {
     const { world, id, wiped } = life.member
-    // A disk that was taken away keeps nothing; what comes of it is that nobody may listen (see election-safety and durable-commit).
+    // A wiped disk keeps no promises. Its peers must ignore it, which election-safety and durable-commit check.
     if (wiped) this.#promised.delete(id)
     // After a reset or a rollback, durable-repair.ts checks what is left of its promises.
     const { generation } = life.member.repair
@@ -85,7 +84,7 @@ export class DurableStart implements Observer {
     this.#promised.set(id, { term, vote, stableIndex: core.stableIndex, stableTerm: core.termAt(core.stableIndex), installing: null })
   }
 
-  /** Of the entries that are in memory, newest first. */
+  /** Checks the entries in memory against the ledger, newest first. */
   #sameBytes({ member: { world, id } }: Life, core: RaftCore): void {
     for (let index = core.lastIndex; index >= core.firstIndex; index = asIndex(index - 1)) {
       const entry = core.entries(index, index, Infinity)?.[0]
@@ -97,7 +96,7 @@ export class DurableStart implements Observer {
   }
 }
 
-/** What its disk has completed by now. */
+/** Records how far the member's log is durable. */
 function note(promised: Promised, core: RaftCore): void {
   const { stableIndex } = core
   promised.stableIndex = promised.installing === null ? stableIndex : 0

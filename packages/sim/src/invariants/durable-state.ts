@@ -2,8 +2,8 @@ import type { SimMember } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
 /**
- * A state on a disk of its own never runs ahead of the log on that disk: one that does could not be told from one whose log was exchanged
- * (see DurableState of the engine). Asked at each commit of the state.
+ * Checks at each state commit that the durable state is not ahead of the durable log. Such a state would be indistinguishable from one
+ * whose log was replaced (see the engine's DurableState).
  */
 export function checkBehindLog(member: SimMember, appliedIndex: number): void {
   const { lastIndex, snapshotIndex } = member.disk.durableLog()

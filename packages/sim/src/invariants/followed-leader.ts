@@ -4,7 +4,7 @@ import type { Life } from '../world/sim-member.js'
 import type { ElectionSafety } from './election-safety.js'
 import { violate } from './violate.js'
 
-/** Whom a member takes for the leader was elected in the member's own term (Raft paper, section 5.1): never one of an older term. */
+/** Checks that the leader a member follows was elected in that member's current term (Raft paper, section 5.1). */
 export class FollowedLeader implements Observer {
   readonly name = 'followed-leader'
   readonly #elections: ElectionSafety

@@ -22,7 +22,7 @@ import { StateMachineSafety } from './state-machine-safety.js'
 import { TermMonotonic } from './term-monotonic.js'
 import { TransferQuiet } from './transfer-quiet.js'
 
-/** What holds of every run, whatever fails. */
+/** The invariants that every run must satisfy, under any faults. */
 export interface Invariants {
   readonly ledger: Ledger
   readonly elections: ElectionSafety

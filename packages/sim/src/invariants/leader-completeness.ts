@@ -5,8 +5,8 @@ import type { Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
 /**
- * A new leader holds everything that leaders of earlier terms have committed, and a leader never cuts its log (Raft paper, figure 3: Leader
- * Completeness, Leader Append-Only).
+ * Checks that a new leader holds every entry committed in earlier terms, and that a leader never truncates its log (Raft paper, figure 3:
+ * Leader Completeness, Leader Append-Only).
  */
 export class LeaderCompleteness implements Observer {
   readonly name = 'leader-completeness'

@@ -1,18 +1,18 @@
 import { EntryType } from '@balsa/raft'
 
-/** What the whole cluster has ever agreed on: every entry ever written by its place, and the one sequence that was committed. */
+/** An entry that some member has written. The ledger records all of them by index, and the one sequence that was committed. */
 export interface KnownEntry {
   readonly term: number
-  /** Of the bytes; null while only witnesses have written it, without them. */
+  /** The payload's hash. Null while only witnesses, which store no payloads, have written the entry. */
   hash: number | null
-  /** Of everything but the bytes. */
+  /** The hash of the entry's type and time. */
   readonly headHash: number
-  /** Term of the entry before it; null when the member that wrote it did not know. */
+  /** The previous entry's term, or null if the member that wrote this one did not know it. */
   previousTerm: number | null
 }
 
 export class Ledger {
-  /** All different entries ever seen at an index, by term. */
+  /** Every distinct entry seen at each index, one per term. */
   readonly #entries: KnownEntry[][] = []
   /** Term of the committed entry at each index; index 0 is "before the log". */
   readonly committed: number[] = [0]
@@ -25,7 +25,7 @@ export class Ledger {
     return this.committed.length - 1
   }
 
-  /** The highest index that was committed at a moment. */
+  /** Returns the highest index that was committed by `timeMs`. */
   committedBy(timeMs: number): number {
     let low = 0
     let high = this.committedIndex
@@ -68,16 +68,16 @@ interface EntryLike {
   readonly payload: Uint8Array
 }
 
-/** Is this the entry that was written under the same index and term? A witness holds commands without their bytes. */
+/** Whether `entry` equals the known entry with the same index and term. A witness stores commands without their payloads. */
 export function isSame(known: KnownEntry, entry: EntryLike): boolean {
   if (known.headHash !== hashHead(entry)) return false
   return entry.type === EntryType.stripped || known.hash === null || known.hash === hashBytes(entry)
 }
 
-/** Null for an entry without its bytes. */
+/** Returns the payload's hash, or null for an entry without a payload. */
 export const bytesOf = (entry: EntryLike): number | null => (entry.type === EntryType.stripped ? null : hashBytes(entry))
 
-/** FNV-1a over what an index and term must determine, bytes apart. */
+/** Hashes an entry's type and time with FNV-1a. */
 export function hashHead({ type, timeMs }: EntryLike): number {
   const hash = Math.imul(0x811c9dc5 ^ (type === EntryType.stripped ? EntryType.command : type), 0x01000193)
   return Math.imul(Math.imul(hash ^ (timeMs | 0), 0x01000193) ^ Math.floor(timeMs / 0x1_0000_0000), 0x01000193) >>> 0

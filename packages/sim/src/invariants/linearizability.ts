@@ -11,9 +11,8 @@ const MAX_STEPS = 3_000_000
 const TOKEN = /\.*\d+;/g
 
 /**
- * Every history of clients is linearizable, key by key (Herlihy and Wing, 1990). Keys that hold anything go through the search, and a
- * search that was cut off is no pass. Lists (append and get only, unique tokens, read at the end) show their own order, which is checked
- * exactly.
+ * Checks that the clients' history is linearizable, key by key (Herlihy and Wing, 1990). Register keys go through the search, and an
+ * undecided search fails. List keys see only appends of unique tokens and gets, so their final value gives the exact order to check.
  */
 export function checkLinearizability(world: World, history: History, finalValues: ReadonlyMap<string, string | null>): void {
   const lists = new Map<string, Each[]>()
@@ -35,8 +34,8 @@ export function checkLinearizability(world: World, history: History, finalValues
 }
 
 /**
- * The list at the end is the order of all appends. A read stands behind the last token that it saw; whatever ended before another began
- * must not stand behind it.
+ * Checks a list key. Its final value orders all appends, and each read goes after the last token that it saw. An operation that returned
+ * before another was called must not come later in that order.
  */
 function checkList(world: World, key: string, operations: readonly Each[], finalValue: string | null): void {
   const name = 'linearizability'
@@ -54,7 +53,7 @@ function checkList(world: World, key: string, operations: readonly Each[], final
       placed.push({ operation, place: (seen.match(TOKEN) ?? []).length + 0.5 })
     }
   }
-  // By the end of each: the furthest place that must lie before whatever begins later.
+  // Sweep the calls in order, tracking the furthest position of any operation that has already returned.
   const byCall = [...placed].sort((a, b) => a.operation.calledAt - b.operation.calledAt)
   const byReturn = placed
     .filter(({ operation }) => operation.returnedAt !== Infinity)

@@ -21,7 +21,7 @@ const STEP_DOWN_TIMEOUTS = 6
 const FAILOVER_TIMEOUTS = 40
 /** Long enough for an isolated follower to campaign. */
 const ISOLATION_TIMEOUTS = 10
-/** Generous for a few round trips and fsyncs on the healed network and disks. */
+/** An ample bound for a few round trips and fsyncs on the healed network and disks. */
 const IO_MS = 40
 /** Longer than the longest request timeout of a plan. */
 const DRAIN_MS = 15_000
@@ -70,7 +70,7 @@ class Drill {
     }
   }
 
-  /** Without faults, nothing leaks, and neither a write nor a read waits for the next heartbeat. */
+  /** Checks that, without faults, the queues drain and neither a write nor a read waits for the next heartbeat. */
   async healthy(): Promise<void> {
     const all = [this.#leader, ...this.#followers]
     const isIdle = (): boolean => all.every(({ replica }) => replica.pendingProposals + replica.pendingReads === 0)
@@ -94,7 +94,7 @@ class Drill {
     return this.#require('converges-after-healing', 'equal logs', DRAIN_MS, () => converged(this.#world))
   }
 
-  /** The leader stays cut off for good. It must give up, release its callers, and be replaced. */
+  /** Isolates the leader permanently. It must step down, fail its pending calls, and be replaced. */
   async failover(direction: 'both' | 'inbound'): Promise<void> {
     const { replica } = this.#leader
     const { lastIndex } = replica.status()
@@ -108,7 +108,7 @@ class Drill {
     await this.#require('failover-in-time', 'a new leader', FAILOVER_TIMEOUTS * this.#timeoutMs, () => this.#followers.some(commits))
   }
 
-  /** A follower is cut off and returns. The majority keeps writing, and pre-vote keeps the leader in office. */
+  /** Isolates a follower, then reconnects it. The majority must keep writing, and pre-vote must prevent a leader change. */
   async rejoin(follower: Running): Promise<void> {
     const world = this.#world
     const { replica } = this.#leader

@@ -5,8 +5,8 @@ import { bytesOf, hashHead, isSame, type Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
 /**
- * Two entries with the same index and term are the same bytes and follow the same entry, hence whole logs up to there are equal (Raft
- * paper, figure 3: Log Matching). Bytes, not only terms: a leader whose term changes while it writes makes two entries of one name.
+ * Checks that entries with the same index and term have the same bytes and the same predecessor, so their logs are equal up to there (Raft
+ * paper, figure 3: Log Matching). Comparing bytes catches a leader that writes two different entries under one index and term.
  */
 export class LogMatching implements Observer {
   readonly name = 'log-matching'

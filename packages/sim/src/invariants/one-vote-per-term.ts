@@ -4,12 +4,12 @@ import type { Life, SimMember } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
 /**
- * A member votes for one candidate in a term, across restarts; and the vote is on its disk before anybody hears of it (Raft paper, figure 2
- * and section 5.2). Reads the platter, and the votes that leave.
+ * Checks that a member votes for at most one candidate per term, across restarts (Raft paper, figure 2 and section 5.2). It observes both
+ * durable votes and sent ones.
  */
 export class OneVotePerTerm implements Observer {
   readonly name = 'one-vote-per-term'
-  /** Per member: whom it voted for in each term, as anybody could have learned. */
+  /** For each member, the candidate that it voted for in each term, on disk or in a message. */
   readonly #votes = new Map<number, Map<number, number>>()
 
   sends(life: Life, core: RaftCore, messages: readonly Message[]): void {
@@ -28,9 +28,9 @@ export class OneVotePerTerm implements Observer {
   }
 
   #vote(member: SimMember, term: number, candidate: number): void {
-    // It has forgotten its votes, and nobody may count new ones.
+    // A wiped member has forgotten its votes, and its peers must ignore its new ones.
     if (member.wiped) return
-    // Votes from before a log reset can no longer elect anybody; election-safety checks that.
+    // Votes from before a log reset can no longer elect a leader; election-safety checks that.
     const key = member.id * 1024 + member.repair.generation
     let votes = this.#votes.get(key)
     if (votes === undefined) {

@@ -5,13 +5,13 @@ import type { Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
 /**
- * A read is given an index that covers everything committed anywhere when it was asked (thesis, section 6.4: "the read index"). Stricter
- * and cheaper than the histories of clients: no write of the same key has to fall into the gap for a stale index to show.
+ * Checks that a read index covers everything committed when the read was requested (thesis, section 6.4). This is stricter and cheaper than
+ * checking client histories, which show a stale index only if the same key was written in the gap.
  */
 export class ReadFreshness implements Observer {
   readonly name = 'read-freshness'
   readonly #ledger: Ledger
-  /** Per life and read: what was committed when it was asked. */
+  /** For each incarnation and read, the committed index when the read was requested. */
   readonly #asked = new WeakMap<Life, Map<number, number>>()
 
   constructor(ledger: Ledger) {

@@ -60,7 +60,7 @@ export async function checkStateLoss(world: World, members: KvMembers, random: S
   await holdsWithin(world, RECOVERY_MS, () => isHealthy(world, members))
   const { member: good } = random.pick(members.serving.filter(({ replica }) => replica.role !== 'leader')).life
   const others = world.members.filter((member) => member !== good)
-  // Lets its last log write finish.
+  // Let its last log write finish.
   await world.run(world.nowMs + 100)
   world.crash(good, 'keeps the only good state')
   await write(world, members)

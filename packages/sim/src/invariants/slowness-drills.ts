@@ -23,7 +23,10 @@ const pass = (world: World, ms: number): Promise<unknown> => holdsWithin(world, 
 const execute = ({ service, life }: KvMember, command: WriteCommand, timeoutMs: number): Tracked<unknown> =>
   new Tracked(service.store.execute(command, { untilMs: life.clock.now() + timeoutMs }))
 
-/** One disk hangs. Its member gives up leadership, readiness and its waiting clients, and the leader knows why. */
+/**
+ * Hangs one member's disk. The member must step down, report not ready and release its waiting clients, and the leader must list it as
+ * stalled.
+ */
 export async function hungDiskDrill(world: World, plan: Plan, victim: KvMember, others: readonly KvMember[]): Promise<void> {
   const { replica, service, life } = victim
   const expect = async (what: string, ms: number, condition: () => boolean): Promise<void> => {

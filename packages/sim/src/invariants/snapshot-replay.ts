@@ -3,16 +3,16 @@ import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
 /**
- * A state from a snapshot equals the state from replaying the log up to its index: data, sessions and all (paper, section 7; thesis,
- * section 6.3).
+ * Checks that a state restored from a snapshot, including its sessions, equals the state from replaying the log up to that index (paper,
+ * section 7; thesis, section 6.3).
  */
 export class SnapshotReplay implements Observer {
   readonly name = 'snapshot-replay'
-  /** Fingerprints of states that were cut, by the index at which they were. */
+  /** The fingerprint of each snapshot's state, by index. */
   readonly #cuts = new Map<number, string>()
   readonly #states = new Set<string>()
 
-  /** `index` 0: the machine was restored and has applied nothing since, so where it stands is not known here. */
+  /** An `index` of 0 means that the state machine has applied nothing since it was restored, so its index is unknown. */
   snapshotBegun(life: Life, index: number, fingerprint: string | null): void {
     // No other member may restore a diverged state.
     if (fingerprint === null || life.member.repair.isDiverged) return
@@ -40,7 +40,7 @@ export class SnapshotReplay implements Observer {
     // A witness holds no state.
     if (life.member.isWitness) return
     if (this.#states.size === 0 || this.#states.has(fingerprint)) return
-    // The empty state, at the very beginning.
+    // A member that starts without a snapshot restores the empty state.
     if (life.core === null && life.member.disk.durableLog().snapshotIndex === 0) return
     violate(life.member.world, this.name, `member ${life.member.id} restored a state that nobody ever cut: ${fingerprint}`)
   }

@@ -3,12 +3,12 @@ import type { SimMember } from '../world/sim-member.js'
 import type { Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
-/** Rounding between clocks. */
+/** The tolerance for rounding between clocks. */
 const EPSILON_MS = 0.001
 
 /**
- * What a member says of the age of its state is true: it has applied everything that was committed anywhere at the moment that it names
- * (the argument of ReadIndex, thesis, section 6.4, with a time in place of an index). Looked at every now and then, on every member.
+ * Checks periodically that each member's reported staleness is true: it has applied everything that was committed at the time that it
+ * claims. This is the ReadIndex argument (thesis, section 6.4) with a time in place of an index.
  */
 export class StaleBound implements Observer {
   readonly name = 'stale-bound'

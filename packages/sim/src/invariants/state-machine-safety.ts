@@ -21,7 +21,7 @@ export class StateMachineSafety implements Observer {
     return this.#fingerprints.size
   }
 
-  /** The state that every member must have right after the command at `index`, once one had it. */
+  /** Returns the state's fingerprint after the command at `index`, once some member has applied it. */
   fingerprintAt(index: number): string | undefined {
     return this.#fingerprints.get(index)
   }

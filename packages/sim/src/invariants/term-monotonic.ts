@@ -4,8 +4,8 @@ import type { Life, SimMember } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
 /**
- * Terms never go back, neither in memory nor on the platter nor across restarts, and no entry is newer than the term (Raft paper, figure
- * 2).
+ * Checks that terms never decrease, in memory, on disk or across restarts, and that no entry has a term above the current one (Raft paper,
+ * figure 2).
  */
 export class TermMonotonic implements Observer {
   readonly name = 'term-monotonic'

@@ -1,6 +1,6 @@
 /**
- * A drill in which another program removes, replaces or cuts the same kind of file on every running member, as a clean-up job does. No
- * peer has a good copy on its disk, so each member must write its own again. It runs last, because the other invariants read the disks.
+ * A drill in which another program removes, replaces or truncates the same kind of file on every running member, as a clean-up job would.
+ * No peer has a good copy on disk, so each member must rewrite its own. It runs last, because the other invariants read the disks.
  */
 import { encodeCommand } from '@balsa/kv'
 import type { SeededRandom } from '@balsa/raft'
@@ -32,7 +32,7 @@ function touch({ disk, tables, world }: SimMember, pattern: RegExp, how: Touch):
   for (const directory of [disk.home, tables.directory].filter((each) => disk.exists(each))) {
     for (const name of disk.list(directory).filter((each) => pattern.test(each))) {
       const path = `${directory}/${name}`
-      // The engine's segments are the only copy of its state, so cutting all of them everywhere does lose data.
+      // The engine's segments are the only copy of its state, so truncating them on every member would really lose data.
       if (how === 'cut' && name.endsWith('.seg')) continue
       world.coverage.hit(`file in use ${how}`)
       if (how === 'cut') disk.file(path)?.resize(0)
@@ -60,7 +60,7 @@ export async function checkTouchedFiles(world: World, members: KvMembers, random
   await writeFor(500)
   await world.run(world.nowMs + 1000)
   for (const member of world.members) touch(member, pattern, how)
-  // A cut log can be replaced only up to its last committed entry. Entries in flight would need a majority with an intact one.
+  // A truncated log can be rewritten only up to its last committed entry. Later entries would need a majority with intact logs.
   await (how === 'cut' ? world.run(world.nowMs + NOTICE_MS) : writeFor(NOTICE_MS))
   await writeFor(1000)
   for (const member of world.members) world.crash(member, 'after its files were touched', 'power')

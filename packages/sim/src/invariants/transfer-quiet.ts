@@ -3,15 +3,15 @@ import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
-/** A leader that hands over takes no proposals until the transfer has ended: its target could never catch up (thesis, section 3.10). */
+/** Checks that a leader accepts no proposals during a leadership transfer, or its target might never catch up (thesis, section 3.10). */
 export class TransferQuiet implements Observer {
   readonly name = 'transfer-quiet'
-  /** The transfer under way in each life, and proposals that came meanwhile. */
+  /** Each incarnation's pending transfer, and the proposals that arrived during it. */
   readonly #running = new WeakMap<Life, { readonly ref: number; readonly mustRefuse: Set<number> }>()
 
   stepped(life: Life, core: RaftCore, input: Exclude<Input, { type: 'message' }>): void {
     if (input.type === 'transfer') {
-      // A transfer that is asked for makes nobody a leader.
+      // A transfer request never makes a member leader, so the role after this step is the role before it.
       if (core.role === 'leader' && !this.#running.has(life)) this.#running.set(life, { ref: input.ref, mustRefuse: new Set() })
     } else if (input.type === 'propose') {
       const running = this.#running.get(life)
@@ -26,7 +26,7 @@ export class TransferQuiet implements Observer {
   effects(life: Life, _core: RaftCore, { proposals, transfers }: Effects): void {
     const running = this.#running.get(life)
     if (running === undefined) return
-    // Whether it ended before or after a proposal of the same turn can not be told.
+    // The effects do not show whether the transfer ended before or after a proposal in the same batch.
     if (transfers.some(({ ref }) => ref === running.ref)) {
       this.#running.delete(life)
       return

@@ -1,7 +1,7 @@
 import { Violation } from '../world/violation.js'
 import type { World } from '../world/world.js'
 
-/** Stops the run. The world remembers it, also when the code under test catches what is thrown here. */
+/** Fails the run. The world records the violation, even if the code under test catches the thrown error. */
 export function violate(world: World, invariant: string, message: string): never {
   const violation = new Violation(invariant, message)
   world.fail(violation)

@@ -19,21 +19,21 @@ async function withClerks(test: (first: VersionedClerk, second: VersionedClerk) 
   expect(result.failure).toBe('')
 }
 
-it('puts over exactly the named version', () =>
+it('puts only if the given version matches', () =>
   withClerks(async (first, second) => {
     expect(await first.put('k', 'a', 1)).toBe('noKey')
     expect(await first.put('k', 'a', 0)).toBe('ok')
     expect(await first.put('k', 'b', 0)).toBe('version')
-    // The second clerk has never seen the key: it has to ask which revision version 1 is.
+    // The second clerk has never seen the key, so it must look up the revision of version 1.
     expect(await second.put('k', 'b', 1)).toBe('ok')
-    // The first one still believes in version 1.
+    // The first clerk still has version 1 cached.
     expect(await first.put('k', 'c', 1)).toBe('version')
     expect(await first.put('k', 'c', 3)).toBe('version')
     expect(await first.get('k')).toEqual({ value: 'b', version: 2 })
     expect(await first.get('absent')).toEqual({ value: '', version: 0 })
   }))
 
-it('goes on to the next version until a put is through', () =>
+it('retries with the next version until a put succeeds', () =>
   withClerks(async (first, second) => {
     await first.put('k', 'a', 0)
     await first.put('k', 'b', 1)

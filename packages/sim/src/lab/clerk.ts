@@ -7,7 +7,7 @@ import type { Lab } from './scenario.js'
 
 const options = { deadlineMs: Number.POSITIVE_INFINITY }
 
-/** The classic clerk: Put, Append and Get, each retried for ever and executed exactly once. */
+/** The classic clerk: Put, Append and Get, each retried forever and executed exactly once. */
 export class ClassicClerk {
   readonly #lab: Lab
   readonly #store: SessionStore
@@ -40,7 +40,7 @@ export class ClassicClerk {
   async append(key: string, value: string): Promise<void> {
     this.#lab.operations++
     const done = this.#history.invoke(this.#process, key, { f: 'append', value })
-    // Values are ASCII: bytes are characters.
+    // Values are ASCII, so the byte length is the character count.
     const { valueBytes } = await this.#store.append(key, value, options)
     done({ becameLength: valueBytes })
   }
@@ -48,23 +48,23 @@ export class ClassicClerk {
 
 export interface Versioned {
   readonly value: string
-  /** 0: absent. */
+  /** 0 if the key is absent. */
   readonly version: number
 }
 
 export type PutAnswer = 'ok' | 'version' | 'noKey' | 'maybe'
 
 /**
- * The clerk of 2025: a put names the version that it replaces. Balsa compares store revisions, so the clerk remembers which revision a key
- * had at the version that it saw last, and asks first when it does not know. A put is repeated in a session and executed exactly once,
- * so what the course's clerk must answer with ErrMaybe is known here.
+ * The 2025 course's clerk, whose put names the version that it replaces. Balsa compares revisions, so the clerk caches each key's revision
+ * and reads the key if the cached version differs. Sessions make a retried put execute exactly once, so this clerk knows the outcome where
+ * the course's clerk must return ErrMaybe.
  */
 export class VersionedClerk {
   readonly #lab: Lab
   readonly #store: SessionStore
   readonly #process: number
   readonly #history: History<VersionedInput, VersionedOutput>
-  /** What this clerk saw last of a key; null = absent. */
+  /** The last metadata that this clerk saw for each key, or null if the key was absent. */
   readonly #seen = new Map<string, KeyMetadata | null>()
 
   constructor(lab: Lab, store: SessionStore, process: number, history: History<VersionedInput, VersionedOutput>) {
@@ -112,7 +112,7 @@ export class VersionedClerk {
     }
   }
 
-  /** PUT1: goes on to the next version until the put is through; answers the new version. */
+  /** Retries with the next version until the put succeeds, and returns the new version. */
   async putAtLeastOnce(key: string, value: string, version: number): Promise<number> {
     for (let next = version; ; next++) {
       const answer = await this.put(key, value, next)

@@ -1,9 +1,8 @@
 import type { Model } from '../checker/index.js'
 
 /**
- * The course's register of strings, for long histories of appends: the state is the length of the value and two hashes of it, so that a
- * history of thousands of reads of long values fits into memory. Different values of equal digest are not to be expected in the
- * lifetime of the universe.
+ * The state of the course's string register, as the value's length and two hashes. This lets a history with thousands of reads of long
+ * values fit in memory. Collisions are negligible.
  */
 export interface Digest {
   readonly length: number
@@ -11,7 +10,7 @@ export interface Digest {
   readonly low: number
 }
 
-/** A get answers the value, an append how long the value became, a put nothing worth comparing. */
+/** A get returns the value's digest, and an append its new length. A put's result is not compared. */
 export type DigestOutput = Digest | { readonly becameLength: number } | 'done'
 
 export type DigestInput = { readonly f: 'get' } | { readonly f: 'put' | 'append'; readonly value: string }

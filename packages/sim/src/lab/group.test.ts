@@ -18,7 +18,7 @@ async function withGroup(test: (group: Group<null, never, never>) => Promise<voi
 
 const reaches = (from: RaftServer, to: RaftServer): boolean => from.links.get(to.id)?.enabled === true
 
-it('connects a server only to those that are connected themselves', () =>
+it('links a server only to other connected servers', () =>
   withGroup(async (group) => {
     const [a, b, c] = [group.at(0), group.at(1), group.at(2)]
     group.disconnect(a)
@@ -30,7 +30,7 @@ it('connects a server only to those that are connected themselves', () =>
     expect([reaches(a, b), reaches(b, a)]).toEqual([true, true])
   }))
 
-it('partitions into sides that hear only themselves', () =>
+it('partitions the servers so that only those on the same side communicate', () =>
   withGroup(async (group) => {
     const [a, b, c] = [group.at(0), group.at(1), group.at(2)]
     group.partition([[a, b], [c]])
@@ -39,7 +39,7 @@ it('partitions into sides that hear only themselves', () =>
     expect([reaches(a, c), reaches(c, b)]).toEqual([true, true])
   }))
 
-it('gives a restarted server new links and what it had saved', () =>
+it('gives a restarted server new links and a copy of its persisted state', () =>
   withGroup(async (group) => {
     const server = group.at(0)
     const { links, persister } = server

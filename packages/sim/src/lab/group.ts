@@ -15,10 +15,10 @@ import { LabTransport } from './peer-transport.js'
 import { LabStorage, Persister } from './persister.js'
 import { LabFailure } from './virtual-time.js'
 
-/** What runs on top of consensus in one life of a server. */
+/** The service that runs on top of Raft in one incarnation of a server. */
 export interface Service<Result, Query, Answer> {
   readonly machine: StateMachine<Result, Query, Answer>
-  /** Handles what clients send; consensus traffic never comes here. */
+  /** Creates the handler for client requests. It never receives Raft messages. */
   readonly clientServer?: (replica: Replica<Result, Query, Answer>) => RpcServer
 }
 
@@ -27,20 +27,20 @@ export interface GroupOptions<Result, Query, Answer> {
   readonly core: Omit<CoreOptions, 'id' | 'random'>
   readonly snapshots: Partial<SnapshotPolicy>
   readonly limits: Partial<ReplicaLimits>
-  /** A new life begins. */
+  /** Creates the service for each new incarnation of a server. */
   readonly service: (server: GroupServer<Result, Query, Answer>) => Service<Result, Query, Answer>
 }
 
-/** Callers with these numbers are members; everybody above is a client. */
+/** Callers with this id or a higher one are clients. Lower ids are members. */
 export const FIRST_CLIENT = 1000
 
-/** One server over all its lives. */
+/** One server, across its restarts. */
 export interface GroupServer<Result, Query, Answer> {
   readonly index: number
   /** Network name and member id. */
   readonly id: number
   life: number
-  /** False while it is cut off by the tester. */
+  /** False while the test has disconnected the server. */
   connected: boolean
   /** Null while it is down. */
   replica: Replica<Result, Query, Answer> | null
@@ -48,14 +48,14 @@ export interface GroupServer<Result, Query, Answer> {
   links: Map<number, Link>
 }
 
-/** The servers of one test and their connections, by the course's rules. */
+/** The servers of one test and their links, following the course's rules. */
 export class Group<Result, Query, Answer> {
   readonly servers: readonly GroupServer<Result, Query, Answer>[]
   readonly #clock: ManualClock
   readonly #random: SeededRandom
   readonly #network: LabNetwork
   readonly #options: GroupOptions<Result, Query, Answer>
-  /** What ended a replica on its own: always a fault. */
+  /** The first error with which a replica stopped by itself. It always fails the test. */
   failure: BalsaError | null = null
 
   constructor(clock: ManualClock, random: SeededRandom, network: LabNetwork, options: GroupOptions<Result, Query, Answer>) {
@@ -80,7 +80,7 @@ export class Group<Result, Query, Answer> {
     return this.servers.length
   }
 
-  /** The server at this position; positions go round. */
+  /** Returns the server at `index`, modulo the group's size. */
   at(index: number): GroupServer<Result, Query, Answer> {
     const server = this.servers[index % this.size]
     if (server === undefined) throw new LabFailure(`no server ${index}`)
@@ -92,7 +92,7 @@ export class Group<Result, Query, Answer> {
     for (const server of this.servers) this.connect(server)
   }
 
-  /** A new life with fresh links, all disabled. */
+  /** Starts a new incarnation with fresh links, all disabled. */
   async start(server: GroupServer<Result, Query, Answer>): Promise<void> {
     if (server.replica !== null) throw new LabFailure(`server ${server.index} runs already`)
     server.life++
@@ -124,7 +124,7 @@ export class Group<Result, Query, Answer> {
     })
   }
 
-  /** Nothing that it did can be seen by anybody from here on, and nothing that it wrote before is lost. */
+  /** Crashes the server. Its persisted state is kept, and nothing that the old incarnation does afterwards is visible. */
   crash(server: GroupServer<Result, Query, Answer>): void {
     const { replica } = server
     if (replica === null) return
@@ -157,7 +157,7 @@ export class Group<Result, Query, Answer> {
     this.connect(server)
   }
 
-  /** Each side hears only itself. Who is connected to whom otherwise, and clients, are not touched. */
+  /** Links each listed server only to those on its own side. Other servers' links and client links are unchanged. */
   partition(sides: readonly (readonly GroupServer<Result, Query, Answer>[])[]): void {
     for (const side of sides) {
       for (const server of side) {
@@ -171,7 +171,7 @@ export class Group<Result, Query, Answer> {
     this.partition([this.servers])
   }
 
-  /** Largest encoded consensus state of all servers, also of those that are down. */
+  /** The size of the largest encoded Raft state, including servers that are down. */
   get logBytes(): number {
     return Math.max(...this.servers.map(({ persister }) => persister.raftStateBytes))
   }

@@ -8,7 +8,7 @@ const digest = (text: string) => extendDigest(EMPTY_DIGEST, text)
 describe('a history of digests', () => {
   const empty = () => new History<DigestInput, DigestOutput>(new ManualClock())
 
-  it('is linearizable when what was read is what was written', () => {
+  it('is linearizable when reads return what was written', () => {
     const history = empty()
     history.invoke(1, 'k', { f: 'put', value: 'ab' })('done')
     history.invoke(1, 'k', { f: 'append', value: 'cd' })({ becameLength: 4 })
@@ -16,7 +16,7 @@ describe('a history of digests', () => {
     expect(() => history.verify(digestModel)).not.toThrow()
   })
 
-  it('tells a wrong read, a wrong length and a lost write', () => {
+  it('detects a wrong read, a wrong length and a lost write', () => {
     const wrongRead = empty()
     wrongRead.invoke(1, 'k', { f: 'put', value: 'ab' })('done')
     wrongRead.invoke(2, 'k', { f: 'get' })(digest('ba'))
@@ -30,7 +30,7 @@ describe('a history of digests', () => {
     expect(() => lost.verify(digestModel)).toThrow('put "ab"')
   })
 
-  it('leaves a call without an answer open', () => {
+  it('lets a call without a response take effect later', () => {
     const history = empty()
     history.invoke(1, 'k', { f: 'put', value: 'ab' })
     history.invoke(2, 'k', { f: 'get' })(EMPTY_DIGEST)
@@ -38,7 +38,7 @@ describe('a history of digests', () => {
     expect(() => history.verify(digestModel)).not.toThrow()
   })
 
-  it('digests a value the same in one piece and in many', () => {
+  it('gives a value the same digest however it is chunked', () => {
     expect(extendDigest(digest('abc'), 'def')).toEqual(digest('abcdef'))
     expect(digest('abcdef')).not.toEqual(digest('abcdfe'))
   })

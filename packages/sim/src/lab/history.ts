@@ -2,7 +2,7 @@ import type { ManualClock } from '@balsa/raft'
 import { checkHistory, type Model, type Operation } from '../checker/index.js'
 import { check } from './scenario.js'
 
-/** What all clients of one test asked and were told. */
+/** The calls and responses of all clients in one test. */
 export class History<Input, Output> {
   readonly #clock: ManualClock
   readonly #operations: Operation<Input, Output>[] = []
@@ -16,7 +16,7 @@ export class History<Input, Output> {
     return this.#operations.length
   }
 
-  /** Call the result with the answer; with null, or never, when it is not known. */
+  /** Records a call, and returns a function that records its output. Pass it null, or never call it, if the outcome is unknown. */
   invoke(process: number, key: string, input: Input): (output: Output | null) => void {
     const at = this.#operations.length
     const called = { process, key, input, calledAt: this.#position++, calledMs: this.#clock.now() }

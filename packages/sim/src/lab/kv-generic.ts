@@ -5,7 +5,7 @@ import { KvTest } from './kv-test.js'
 import { E } from './raft-test.js'
 import { check, type Lab, type Scenario } from './scenario.js'
 
-/** The generic scenario of the key/value suites, in both forms, and its table of parameters. */
+/** The generic key/value scenario, in its 2025 and classic forms, and its table of parameters. */
 
 interface Parameters {
   readonly clients: number
@@ -19,14 +19,14 @@ interface Parameters {
 
 const ITERATIONS = 3
 
-// ---- the form of 2025 ----
+// ---- the 2025 form ----
 
 interface Tally {
   ok: number
   maybe: number
 }
 
-/** One put that ends with OK or ErrMaybe, and the get that checks it. Returns the version that was seen last. */
+/** Retries a put until it returns OK or ErrMaybe, and checks each attempt with a get. Updates `known` with the version read. */
 async function onePut(
   lab: Lab,
   clerk: VersionedClerk,
@@ -95,7 +95,7 @@ async function generic2025(
 
 const SECONDS_OF_CLIENTS = 5
 
-/** Returns how many appends to its own key it made. */
+/** Runs one client until it is stopped, and returns the number of its writes. */
 async function classicClient(
   lab: Lab,
   clerk: ClassicClerk,

@@ -4,16 +4,16 @@ import { MemberService, type RequestHandler, type ServiceOptions } from '@balsa/
 import type { RpcServer } from './network.js'
 
 /**
- * A server is one thread: it takes this long for a client's request, one after the other. Without it a network without latency would give
- * endless throughput, and tests that run "for a second" would never end.
+ * A server handles client requests one at a time, each for this long. Otherwise a network without latency would have unlimited throughput,
+ * and tests that run for one virtual second would never end.
  */
 const SERVICE_MS = 0.5
 
 const writer = new ByteWriter(1024)
-/** Nothing is ever damaged here, so nothing has to be noticed. */
+/** The lab network never corrupts data, so frames need no checksum. */
 const noChecksum = (): number => 0
 
-/** A request or response as the client protocol has it, without the frame around it. */
+/** Encodes a request in the native protocol, without the frame header. */
 export function encodeClientRequest(request: ClientRequest): Uint8Array {
   writer.reset()
   writeRequest(writer, request, noChecksum)

@@ -5,9 +5,9 @@ import { type KvServer, KvTest } from './kv-test.js'
 import { E } from './raft-test.js'
 import { check, type Lab, type Scenario } from './scenario.js'
 
-/** The special tests of the form of 2025. */
+/** The 2025 key/value tests that the generic scenario does not cover. */
 
-/** The average that a sequential operation may take: three per 100 ms. */
+/** The highest allowed mean latency of sequential operations: three per 100 ms. */
 const MS_PER_OPERATION = 100 / 3
 
 async function speed(lab: Lab, maxLogBytes: number): Promise<void> {
@@ -39,7 +39,7 @@ async function checkValue(clerk: VersionedClerk, key: string, value: string, ver
   )
 }
 
-/** What a background call of a clerk without a majority came to. */
+/** Tracks whether a background call has settled. */
 interface Watched {
   done: boolean
 }
@@ -88,7 +88,7 @@ async function onePartition(lab: Lab): Promise<void> {
   putter.connect()
   getter.connect()
   await lab.sleep(E)
-  // The course's own check of the get can not fail; this one can.
+  // The course's own check of the get cannot fail, but this one can.
   await lab.sleep(put.done && get.done ? 0 : 3000)
   check(put.done, 'the put did not complete after the heal')
   check(get.done, 'the get did not complete after the heal')
@@ -120,10 +120,10 @@ async function snapshotRpc(lab: Lab): Promise<void> {
   for (let i = 0; i < 50; i++) await put(first, String(i), String(i))
   await lab.sleep(E)
   await put(first, 'b', 'B')
-  // While server 2 is away.
+  // The logs must be compacted even while server 2 is partitioned.
   test.checkSizes()
 
-  // Server 2 is needed now, and what it lacks is in no log any more.
+  // Server 2 is now needed for a majority, and the entries that it lacks are compacted.
   test.group.partition([[s0, s2], [s1]])
   const second = test.restricted([s0, s2]).clerk
   await put(second, 'c', 'C')
