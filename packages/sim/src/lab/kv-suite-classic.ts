@@ -5,7 +5,7 @@ import { type KvServer, KvTest } from './kv-test.js'
 import { E } from './raft-test.js'
 import { check, type Lab, type Scenario } from './scenario.js'
 
-/** The special tests of the classic form: Put, Append and Get without versions. */
+/** The classic key/value tests (Put, Append and Get without versions) that the generic scenario does not cover. */
 
 async function speed(lab: Lab, maxLogBytes: number): Promise<void> {
   const test = await KvTest.open(lab, { servers: 3, reliable: true, maxLogBytes })

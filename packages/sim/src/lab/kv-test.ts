@@ -17,7 +17,7 @@ export type KvServer = GroupServer<CommandResult, KvQuery, KvAnswer>
 export interface KvTestOptions {
   readonly servers: number
   readonly reliable: boolean
-  /** The course's maxraftstate: bytes of log above which a snapshot is taken; -1 = never. */
+  /** The course's maxraftstate: the log size in bytes above which a snapshot is taken, or -1 for never. */
   readonly maxLogBytes: number
 }
 
@@ -42,7 +42,7 @@ export class KvTest {
       snapshots: { maxLogBytes: options.maxLogBytes, trailingEntries: 0 },
       limits: {},
       service: () => {
-        // The course measures the living keys: a snapshot of one key has a few hundred bytes, whatever was written before.
+        // Keep no history, because the course limits a snapshot of one key to a few hundred bytes, however often it was written.
         const machine = new KvStateMachine({ maxHistoryRevisions: 0 })
         return { machine, clientServer: (replica) => kvServer({ replica, machine, clock: lab.clock, random: lab.random }) }
       },
@@ -76,7 +76,7 @@ export class KvTest {
     return { clerk: new VersionedClerk(this.lab, store, process, this.versionedHistory), connect: () => enable(links) }
   }
 
-  /** The same for a classic clerk. */
+  /** Like `restricted`, for a classic clerk. */
   restrictedClassic(servers: readonly KvServer[]): { readonly clerk: ClassicClerk; readonly connect: () => void } {
     const { store, process, links } = this.#client(servers)
     return { clerk: new ClassicClerk(this.lab, store, process, this.classicHistory), connect: () => enable(links) }
@@ -102,14 +102,14 @@ export class KvTest {
     return { store, process, links }
   }
 
-  /** All servers down at once, one election time-out of the course in darkness, and up again from what they had saved. */
+  /** Crashes all servers, waits `pauseMs`, and restarts them from their persisted state. */
   async restartAll(pauseMs: number): Promise<void> {
     for (const server of this.group.servers) this.group.crash(server)
     await this.lab.sleep(pauseMs)
     await this.group.startAll()
   }
 
-  /** Splits at random until told to stop; resolves after its last pause. */
+  /** Partitions the servers at random until `isStopped` returns true. Resolves after its last pause. */
   async partitionUntil(isStopped: () => boolean): Promise<void> {
     while (!isStopped()) {
       const sides: [KvServer[], KvServer[]] = [[], []]
@@ -119,12 +119,12 @@ export class KvTest {
     }
   }
 
-  /** Position of the server that claims to lead, asked in order; the first one when nobody does. */
+  /** Returns the first server that claims to lead, or server 0 if none does. */
   leader(): KvServer {
     return this.group.servers.find(({ replica }) => replica?.status().role === 'leader') ?? this.group.at(0)
   }
 
-  /** The log at most eight times what was asked for, no snapshot where none was asked for, and no server stopped on its own. */
+  /** Checks that logs are at most eight times the limit, that no snapshot exists without a limit, and that no server has stopped. */
   checkSizes(): void {
     this.verify()
     const { logBytes, snapshotBytes } = this.group

@@ -33,7 +33,7 @@ function lab(servers: readonly (RpcServer | null)[]) {
   return { clock, network, attempt }
 }
 
-/** A server whose every key is absent at the revision that `read` resolves to. */
+/** Returns a server that reports every key as absent, at the revision that `read` resolves to. */
 function server(clock: ManualClock, read: () => Promise<number>): RpcServer {
   return rpcServer(clock, {
     handle: ({ id }, answer) =>
@@ -46,12 +46,12 @@ function server(clock: ManualClock, read: () => Promise<number>): RpcServer {
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-describe('the clerk of the lab', () => {
-  it('says the same in its requests as the client protocol', () => {
+describe('LabBackend', () => {
+  it('encodes requests in the native protocol', () => {
     expect(decodeRequest(encodeClientRequest({ ...get, id: 7 }))).toMatchObject({ type: 'get', id: 7, consistency: 'linearizable' })
   })
 
-  it('follows the hint of a member that does not lead', async () => {
+  it("follows a follower's leader hint", async () => {
     const { clock, network, attempt } = lab([null, null, null])
     const asked: number[] = []
     const follower = async () => {
@@ -73,14 +73,14 @@ describe('the clerk of the lab', () => {
     expect(asked).toEqual([1, 3])
   })
 
-  it('does not know what came of a lost request, and goes to another member', () => {
+  it('reports an unknown outcome for a lost request, and moves to another member', () => {
     const { clock, attempt } = lab([null, null])
     const outcome = attempt()
     clock.advance(100)
     expect([outcome.error?.family, outcome.retryAfterMs]).toEqual(['unknown', 0])
   })
 
-  it('is served one request after the other', async () => {
+  it('gets its requests served one at a time', async () => {
     const { clock, network, attempt } = lab([null])
     network.setServer(
       1,

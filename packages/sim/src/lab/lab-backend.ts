@@ -13,14 +13,13 @@ import {
 import { encodeClientRequest } from './kv-server.js'
 import type { LabNetwork, Link } from './network.js'
 
-/** A lost request to a member that answered this recently is repeated there; the loss says nothing about the member. */
+/** A lost request is retried on the same member if that member has responded within this time. */
 const STILL_THERE_MS = 100
 const BACK_OFF = { initialMs: 160, maxMs: 400 }
 
 /**
- * Attempts of the production client's calls over the lab's network: one attempt is one RPC. (The production client speaks over a byte
- * stream, which cannot lose single requests, so the stream is what is left out; sessions, retries, deadlines and the search for the leader
- * are the production code.)
+ * Carries the production client's calls over the lab network, with one RPC per attempt. It replaces only the byte stream, which cannot lose
+ * single requests. Sessions, retries, deadlines and the leader search are production code.
  */
 export class LabBackend implements StoreBackend {
   readonly #clock: ManualClock
@@ -30,7 +29,7 @@ export class LabBackend implements StoreBackend {
   readonly #answeredMs = new Map<string, number>()
   #nextId = 1
 
-  /** Links by endpoint; an endpoint is a member id in digits. */
+  /** `links` is keyed by endpoint, which is a member id in decimal. */
   constructor(clock: ManualClock, random: SeededRandom, network: LabNetwork, links: ReadonlyMap<string, Link>) {
     this.#clock = clock
     this.#network = network
@@ -86,13 +85,13 @@ export class LabBackend implements StoreBackend {
     handlers.onAnswer(answerOf(response))
   }
 
-  /** A clerk that the tester lets speak to some servers only does not follow a hint to the others. */
+  /** Returns the leader hint, if this clerk has a link to that server. */
   #hint({ leaderAddress }: BalsaError): string | undefined {
     return leaderAddress !== undefined && this.#links.has(leaderAddress) ? leaderAddress : undefined
   }
 
   async close(): Promise<void> {
-    // Nothing is held.
+    // There is nothing to release.
   }
 }
 

@@ -9,7 +9,7 @@ describe('the lab network', () => {
     for (const seed of [1, 2, 3]) expect(await runScenario(scenario, { seed })).toMatchObject({ failure: '' })
   })
 
-  it('counts requests into nothing, and tells those who ask', () => {
+  it('counts requests to a missing server, and reports their failure to callers that wait', () => {
     const clock = new ManualClock()
     const network = new LabNetwork(clock, new SeededRandom(1))
     const link = network.link(2, 1)

@@ -1,7 +1,7 @@
 import type { Link, Reply, RpcServer } from './network.js'
 import { check, type Lab, type Scenario } from './scenario.js'
 
-/** The network's own tests: what every other test relies on. */
+/** Tests of the lab network itself, on which all other suites rely. */
 
 const SERVER = 1
 const CALLER = 2
@@ -71,7 +71,7 @@ async function unreliable(lab: Lab): Promise<void> {
   const replies = await Promise.all(Array.from({ length: 300 }, (_, i) => lab.network.call(linked(lab, CALLER + i), bytesOf('call'))))
   const answered = replies.filter((reply) => reply !== null).length
   check(answered > 0 && answered < 300, `${answered} of 300 calls on an unreliable network were answered`)
-  // Expected are 81 of 100; five standard deviations on either side.
+  // 81% should get a reply. Allow five standard deviations on either side.
   check(answered > 209 && answered < 277, `${answered} of 300 answered is not what losing one in ten requests and replies gives`)
 }
 

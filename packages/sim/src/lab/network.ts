@@ -1,35 +1,34 @@
 import type { ManualClock, SeededRandom } from '@balsa/raft'
 
 /**
- * The course's network (labrpc), number by number. An RPC is a request and a reply over a link that belongs to one caller and is bound to
- * the name of one server for life. The caller learns of every loss: it is told so at once, or late where the link is disabled. Nothing
- * is ever delivered twice.
+ * The course's network (labrpc), with the same delays and loss rates. An RPC is a request and a reply over a link from one caller to one
+ * server name. The caller is told of every loss: at once, or late if the link is disabled. Nothing is delivered twice.
  */
 
-/** A reply, or null when there will be none. */
+/** A reply, or null if the call failed. */
 export type Reply = Uint8Array | null
 
-/** One running server. A restarted one is another object under the same name: what the old one still answers is lost. */
+/** One running server. A restart registers a new object under the same name, and the old one's replies are lost. */
 export interface RpcServer {
-  /** Calls `reply` at most once, now or later; null is a reply too (an error that carries nothing). */
+  /** Handles a request, and calls `reply` at most once, now or later. */
   handle(caller: number, request: Uint8Array, reply: (bytes: Uint8Array) => void): void
 }
 
 export interface Link {
-  /** Number of the caller, as the handler sees it. */
+  /** The caller's id, as the handler sees it. */
   readonly caller: number
   readonly server: number
   enabled: boolean
 }
 
 export interface NetworkSettings {
-  /** Delays and loses requests and replies when off. */
+  /** If false, requests are delayed, and requests and replies may be lost. */
   reliable: boolean
-  /** Two of three replies come 0.2 to 2.2 seconds late. */
+  /** Delays two of three replies by 0.2 to 2.2 seconds. */
   longReordering: boolean
-  /** Calls into nothing fail within 7 seconds instead of within 100 ms. */
+  /** Calls to an unreachable server fail within 7 seconds instead of 100 ms. */
   longDelays: boolean
-  /** Constant time of one way. The course's network has none of its own, but the machines that run it have. */
+  /** A constant one-way latency. It stands in for the machine that runs the course's network, which adds none itself. */
   hopMs: number
 }
 
@@ -51,7 +50,7 @@ export class LabNetwork {
     this.#random = random
   }
 
-  /** All requests sent, also those into disabled links. */
+  /** The number of requests sent, including those on disabled links. */
   get total(): number {
     return this.#total
   }
@@ -61,7 +60,7 @@ export class LabNetwork {
     return this.#bytes
   }
 
-  /** Requests that the handler of this server got, over all its lives. */
+  /** The number of requests that this server has received, across restarts. */
   handled(server: number): number {
     return this.#handled.get(server) ?? 0
   }
@@ -74,7 +73,7 @@ export class LabNetwork {
     this.#servers.delete(name)
   }
 
-  /** Disabled at first. */
+  /** Creates a link, initially disabled. */
   link(caller: number, server: number): Link {
     return { caller, server, enabled: false }
   }
@@ -85,7 +84,7 @@ export class LabNetwork {
     })
   }
 
-  /** `done` null: the caller does not care to learn of a loss, and takes replies in `onReply` only. */
+  /** Sends a request. If `done` is null, losses are not reported, and a reply goes only to `onReply`. */
   send(link: Link, request: Uint8Array, done: ((reply: Reply) => void) | null, onReply: ((bytes: Uint8Array) => void) | null = null): void {
     this.#total++
     this.#bytes += request.length
@@ -108,7 +107,7 @@ export class LabNetwork {
 
   #handle(call: Call, request: Uint8Array): void {
     this.#handled.set(call.link.server, this.handled(call.link.server) + 1)
-    // Only a caller who waits for an end can notice that there will be none.
+    // Poll for a dead server only if the caller wants losses reported.
     if (call.done !== null) this.#watch(call)
     call.server.handle(call.link.caller, request, (bytes) => this.#replied(call, bytes))
   }

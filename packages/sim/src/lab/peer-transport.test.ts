@@ -50,7 +50,7 @@ describe('messages as RPCs', () => {
   const ask = (message: Message): void => transports[0].send(two, 'control', encodeMessage(message))
   const answer = (message: Message): void => transports[1].send(one, 'control', encodeMessage(message))
 
-  it('counts a request and its answer once, however late the answer is', () => {
+  it('counts a request and its response as one RPC, however late the response is', () => {
     ask(append())
     clock.advance(5000)
     answer(appendResponse())
@@ -60,7 +60,7 @@ describe('messages as RPCs', () => {
     expect([network.handled(1), network.handled(2)]).toEqual([0, 1])
   })
 
-  it('finds the request of each answer by kind', () => {
+  it('matches each response to a request by message type', () => {
     ask(append())
     ask(heartbeat())
     clock.advance(1)
@@ -71,7 +71,7 @@ describe('messages as RPCs', () => {
     expect(network.total).toBe(2)
   })
 
-  it('takes the answer to a leader of an old term for the answer to what it sent', () => {
+  it("accepts a heartbeat response as the reply to a stale leader's append", () => {
     ask(append())
     clock.advance(1)
     answer(heartbeatResponse())
@@ -79,7 +79,7 @@ describe('messages as RPCs', () => {
     expect(network.total).toBe(1)
   })
 
-  it('counts an answer that nobody asked for as a request of its own', () => {
+  it('counts an unsolicited response as a separate RPC', () => {
     answer(heartbeatResponse())
     clock.advance(1)
     expect(heard).toHaveLength(1)

@@ -10,12 +10,11 @@ import {
 import type { LabNetwork, Link, RpcServer } from './network.js'
 
 /**
- * Balsa's members send one-way messages; the course counts RPCs. So each message that asks for something is a request, and the answering
- * message travels back as its reply, whenever it is due. Answers find their request by kind, oldest first. An answer without a request
- * (there should be none) would be a request of its own, so that nothing is ever sent uncounted.
+ * Maps Balsa's one-way messages to the RPCs that the course counts. A response travels as the reply to the oldest pending request of a
+ * matching type. A response without a request, which should not occur, is sent as its own RPC, so that every message is counted.
  */
 
-/** What a response may answer, best match first. A leader of an old term is answered by a heart-beat response, whatever it sent. */
+/** The request types that each response can reply to, best match first. A stale leader gets a heartbeat response to any request. */
 const ANSWERS: ReadonlyMap<number, readonly number[]> = new Map<number, readonly number[]>([
   [Kind.requestVoteResponse, [Kind.requestVote]],
   [Kind.appendEntriesResponse, [Kind.appendEntries]],
@@ -25,7 +24,7 @@ const ANSWERS: ReadonlyMap<number, readonly number[]> = new Map<number, readonly
 ])
 
 const NOTHING = new Uint8Array(0)
-/** Unanswered requests that are remembered per peer; some are never answered (a vote request to somebody who hears a leader). */
+/** The most pending requests kept per peer. Some never get a response, such as a vote request to a member that has a leader. */
 const MAX_UNANSWERED = 256
 
 interface Unanswered {
@@ -52,7 +51,7 @@ export class LabTransport implements Transport, RpcServer {
   }
 
   setPeers(_members: readonly Member[]): void {
-    // The tester decides who reaches whom.
+    // The test controls the links.
   }
 
   send(to: MemberId, _lane: Lane, message: Uint8Array): void {
@@ -78,7 +77,7 @@ export class LabTransport implements Transport, RpcServer {
     if (bytes.length > 0) this.#handlers?.onMessage(from, bytes)
   }
 
-  /** A peer's request arrives. */
+  /** Handles a peer's request. */
   handle(caller: number, request: Uint8Array, reply: (bytes: Uint8Array) => void): void {
     const from = caller as MemberId
     const kind = request[0] ?? 0

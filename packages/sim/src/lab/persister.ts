@@ -16,14 +16,13 @@ import {
   ZERO_TERM,
 } from '@balsa/raft'
 
-/** Header and fixed fields of an entry's record in the production log; a hard state's record is 32 bytes. */
+/** The size of an entry's record in the production log, without its payload. */
 const ENTRY_RECORD_BYTES = 41
 const HARD_STATE_RECORD_BYTES = 32
 
 /**
- * What the course calls a persister: everything durable of one member, saved as a whole. The production log fills whole disk sectors and
- * segments, so the course's limits on the size of the log (2,000 bytes for about 25 entries) can not be held against its files; what
- * is measured here is the same content, byte for byte the size of its records.
+ * The course's persister: all durable state of one member, saved atomically. The production log pads to sectors and segments, so its files
+ * cannot meet the course's size limits (2,000 bytes for about 25 entries). The persister counts the exact size of the same records.
  */
 export class Persister {
   readonly founding: Configuration
@@ -42,7 +41,7 @@ export class Persister {
     this.previousTerm = ZERO_TERM
   }
 
-  /** For the next life: what the old one still writes goes to the original, which nobody reads any more. */
+  /** Copies the state for the next incarnation, so that the crashed one's later writes go to the unused original. */
   copy(): Persister {
     const copy = new Persister(this.founding)
     copy.hardState = this.hardState
@@ -52,7 +51,7 @@ export class Persister {
     return copy
   }
 
-  /** Encoded hard state and log suffix; the snapshot is not counted. */
+  /** The encoded size of the hard state and the log, without the snapshot. */
   get raftStateBytes(): number {
     let bytes = HARD_STATE_RECORD_BYTES
     for (const entry of this.entries) bytes += ENTRY_RECORD_BYTES + entry.payload.length
@@ -120,9 +119,7 @@ interface StoredSnapshot {
   readonly bytes: Uint8Array
 }
 
-/**
- * Storage over a persister. A save is durable at once, as the course has it; disks with a time and with faults are the simulator's part.
- */
+/** Storage over a persister. Writes are durable at once, as in the course. The simulator covers disk latency and faults. */
 export class LabStorage implements Storage {
   readonly recovered: Storage['recovered']
   readonly snapshots: LabSnapshots
@@ -156,13 +153,13 @@ export class LabStorage implements Storage {
   }
 
   async close(): Promise<void> {
-    // Nothing is held.
+    // There is nothing to release.
   }
 }
 
 class LabSnapshots implements SnapshotStore {
   readonly #persister: Persister
-  /** Pieces of a transfer under way. */
+  /** The bytes received so far of the current transfer. */
   #receiving: { readonly meta: SnapshotMeta; bytes: Uint8Array } | null = null
   #received: StoredSnapshot | null = null
 
@@ -231,7 +228,7 @@ function joined(first: Uint8Array, second: Uint8Array): Uint8Array<ArrayBuffer> 
   return bytes
 }
 
-/** FNV-1a: enough to tell two snapshots apart where no byte is ever damaged. */
+/** FNV-1a, which is enough to tell snapshots apart because the lab never corrupts data. */
 function checksum(bytes: Uint8Array): number {
   let hash = 0x811c9dc5
   for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193)

@@ -1,16 +1,16 @@
 import type { CoreOptions } from '@balsa/raft'
 
 /**
- * Settings for the course's suites. Its network is the machine itself (no latency), heart-beats should be at most ten per second, a new
- * leader is due within five seconds, every RPC is counted, and a lost one is lost for good: so heart-beats are rarer than Balsa's defaults,
- * lost requests are repeated, and appends wait a little for each other. How the values were found stands in docs/lab.md.
+ * Settings for the course's Raft suites. The course allows at most ten heartbeats per second, expects a new leader within five seconds,
+ * counts every RPC and loses some. So heartbeats are less frequent than by default, lost requests are retried, and appends are batched. See
+ * docs/lab.md for how the values were chosen.
  */
 export const RAFT_PROFILE: Partial<CoreOptions> = {
   heartbeatIntervalMs: 200,
   electionTimeoutMs: 400,
-  // The tests count indexes from 1 and know of no blank entries.
+  // The tests expect the first command at index 1, so a leader must not append a no-op.
   noop: false,
-  // Just below the 20 ms after which the tester looks again.
+  // Just below the tester's polling interval of 20 ms.
   commitNotifyMs: 17,
   appendIntervalMs: 15,
   // Above the longest round trip of the unreliable network, which is 27 ms.
@@ -19,8 +19,8 @@ export const RAFT_PROFILE: Partial<CoreOptions> = {
 }
 
 /**
- * The key/value suites count what clients get done, not RPCs: defaults where possible. The blank entry is back (reads wait for an entry of
- * the leader's own term), and appends neither wait nor stop for one that is lost.
+ * Settings for the key/value suites, which measure client throughput and so use the defaults where possible. The no-op is enabled, because
+ * reads need an entry of the leader's term. Appends are not delayed, and a lost one does not block the next.
  */
 export const KV_PROFILE: Partial<CoreOptions> = {
   heartbeatIntervalMs: 125,

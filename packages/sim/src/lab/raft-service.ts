@@ -21,16 +21,16 @@ export function decodeValue(bytes: Uint8Array): Value {
 
 export interface AppliedValue {
   readonly value: Value
-  /** Together with the index it is the entry's identity; equal values are not (the tests repeat some). */
+  /** The index and term identify the entry. Its value does not, because the tests repeat values. */
   readonly term: number
 }
 
 /**
- * The service of the Raft tests: remembers what was applied, and tells the tester, who compares it with all other servers. With `snapshots`
- * it asks for one after every entry 9, 19, 29 ..., and a snapshot holds everything up to there.
+ * The state machine of the Raft tests. It reports each applied value to the tester, which compares the servers. With `snapshots`, it
+ * requests a snapshot after entries 9, 19, 29 and so on.
  */
 export class RaftService implements StateMachine<null, never, never> {
-  /** By index, from 1. */
+  /** The applied values. Element 0 is log index 1. */
   applied: AppliedValue[] = []
   readonly #snapshots: boolean
   readonly #report: (index: number, applied: AppliedValue) => void

@@ -10,7 +10,7 @@ async function initialElection(lab: Lab): Promise<void> {
   const before = t.term()
   check(before >= 1, 'the term is 0, though there is a leader')
   await lab.sleep(2 * E)
-  // The course only warns about this; without any fault there is no excuse for it.
+  // The course only warns about this, but without faults the term must not change.
   check(t.term() === before, 'the term changed without any fault')
   await t.leader()
 }
@@ -35,7 +35,7 @@ async function manyElections(lab: Lab): Promise<void> {
   const t = await RaftTest.open(lab, { servers: 7 })
   await t.leader()
   for (let round = 0; round < 9; round++) {
-    // They may coincide.
+    // The same server may be drawn more than once.
     const cut = [lab.int(7), lab.int(7), lab.int(7)]
     t.disconnect(...cut)
     await t.leader()

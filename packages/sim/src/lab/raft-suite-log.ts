@@ -160,7 +160,7 @@ async function count(lab: Lab): Promise<void> {
   check(idle <= 60, `${idle} RPCs in one second of idleness, allowed are 60`)
 }
 
-/** Returns the count at its end. */
+/** Checks the RPC cost of ten agreements, and returns the total RPC count afterwards. */
 async function countAgreement(t: RaftTest, lab: Lab): Promise<number> {
   const iterations = 10
   for (let attempt = 0; attempt < TRIES; attempt++) {

@@ -61,7 +61,7 @@ async function persist3(lab: Lab): Promise<void> {
 /** The pause between two rounds of Figure 8. */
 const figure8Pause = (lab: Lab): number => (lab.int(1000) < 100 ? lab.int(500) : lab.int(13))
 
-/** Start on everybody; the last one that accepts and fulfils the condition. */
+/** Calls Start on every server, and returns the last one that accepts and satisfies `suits`. */
 async function lastLeader(t: RaftTest, lab: Lab, limit: number | null, suits: (server: number) => boolean): Promise<number | null> {
   const accepted = await Promise.all(t.all.map((server) => t.start(server, limit === null ? lab.unique() : lab.int(limit))))
   let leader: number | null = null
@@ -105,7 +105,7 @@ async function unreliableAgree(lab: Lab): Promise<void> {
   await t.agree(100, 5, true)
 }
 
-/** Whoever awaits it later learns of its failure; until then it must not count as unhandled. */
+/** Marks the promise as handled, so that it can reject before it is awaited. */
 function observed<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined)
   return promise
@@ -133,7 +133,7 @@ async function figure8Unreliable(lab: Lab): Promise<void> {
     t.verify()
   }
   t.connect(...t.all)
-  // With all faults still on.
+  // The network is still unreliable.
   await t.agree(lab.int(10_000), 5, true)
 }
 

@@ -56,7 +56,7 @@ async function init(lab: Lab, reliable: boolean): Promise<void> {
   for (let i = 0; i < 11; i++) await t.agree(lab.unique(), 3, true)
   t.crash(...t.all)
   await t.restart(...t.all)
-  // Makes the servers write their state, without a new snapshot: the old one must survive that.
+  // Persist more state without a new snapshot. The old snapshot must survive that.
   await t.agree(lab.unique(), 3, true)
   t.crash(...t.all)
   await t.restart(...t.all)
@@ -75,7 +75,7 @@ export const SNAPSHOT_SCENARIOS: readonly Scenario[] = [
   { name: 'SnapshotInit3D', suite: 'raft', servers: 3, run: (lab) => init(lab, false) },
 ]
 
-/** Up to 2024 these two ran on a reliable network; the harder form counts in the totals. */
+/** Until 2024 the course ran these two tests on a reliable network. Only the unreliable versions count in the totals. */
 export const SNAPSHOT_VARIANTS: readonly Scenario[] = [
   { name: 'SnapshotAllCrash2D', suite: 'variants', servers: 3, run: (lab) => allCrash(lab, true) },
   { name: 'SnapshotInit2D', suite: 'variants', servers: 3, run: (lab) => init(lab, true) },

@@ -40,14 +40,14 @@ describe('the Raft suites', () => {
     }
   })
 
-  // Drops and late replies kept the last leader from gathering votes and a quorum for ten seconds, until lost requests were repeated.
+  // With these seeds, agreement within ten seconds depends on retrying lost requests.
   it.each([13, 19, 31, 32, 42, 52])('Figure8Unreliable3C agrees in the end with seed %i', async (seed) => {
     expect(await run('Figure8Unreliable3C', seed)).toMatchObject({ failure: '' })
   })
 })
 
 describe('the tester', () => {
-  it('notices an engine that numbers more than the commands', async () => {
+  it('detects a log that has entries other than the commands', async () => {
     const result = await custom(async (lab) => {
       const t = await RaftTest.open(lab, { servers: 3, core: { noop: true } })
       if ((await t.agree(100, 3, false)) !== 1) throw new Error('not index 1')
@@ -70,7 +70,7 @@ describe('the tester', () => {
     expect(agreement.failure).toContain('within 10 s')
   })
 
-  it('finds no agreement of more servers than are connected', async () => {
+  it('fails an agreement that needs more servers than are connected', async () => {
     const result = await custom(async (lab) => {
       const t = await RaftTest.open(lab, { servers: 3 })
       const leader = await t.leader()
@@ -80,7 +80,7 @@ describe('the tester', () => {
     expect(result.failure).toContain('failed to reach agreement at index 1')
   })
 
-  it('stops a service that would apply with a gap, and tells of every applied value', () => {
+  it('rejects a gap in the applied indexes, and reports every applied value', () => {
     const told: number[] = []
     const service = new RaftService(true, (index) => told.push(index))
     const command = Uint8Array.of(1, ...new Uint8Array(8))

@@ -5,7 +5,7 @@ import { type AppliedValue, encodeValue, RaftService, type Value } from './raft-
 import { check, type Lab } from './scenario.js'
 import { LabFailure } from './virtual-time.js'
 
-/** The course's election time-out, as used in its sleeps. */
+/** The course's election timeout, which its tests sleep for. */
 export const E = 1000
 
 export type RaftServer = GroupServer<null, never, never>
@@ -23,15 +23,15 @@ export interface Accepted {
   readonly term: number
 }
 
-/** The tester of the Raft suites: every primitive as the course has it. */
+/** The tester for the Raft suites, with the course's test primitives. */
 export class RaftTest {
   readonly lab: Lab
   readonly group: Group<null, never, never>
   readonly #services: RaftService[] = []
-  /** What any server has ever applied, by index. */
+  /** The first value that any server applied at each index. */
   readonly #agreed: AppliedValue[] = []
   #applyError: string | null = null
-  /** Where AGREE goes on looking for a leader. */
+  /** The server that `agree` tried last. */
   #next = 0
 
   private constructor(lab: Lab, options: RaftTestOptions) {
@@ -42,7 +42,7 @@ export class RaftTest {
       size: options.servers,
       core: { ...RAFT_PROFILE, ...options.core },
       snapshots: { maxLogBytes: -1, trailingEntries: 0 },
-      // One by one, so that the service is asked at every index whether it wants a snapshot.
+      // Apply one entry at a time, so that the service can request a snapshot at any index.
       limits: options.snapshots === true ? { maxApplyEntries: 1 } : {},
       service: (server) => {
         const service = new RaftService(options.snapshots ?? false, (index, applied) => this.#applied(server.index, index, applied))
@@ -69,7 +69,7 @@ export class RaftTest {
     this.lab.operations = Math.max(this.lab.operations, index)
   }
 
-  /** Faults that a server or its service has found on its own. */
+  /** Throws if the servers have applied different values, or one has stopped by itself. */
   verify(): void {
     check(this.#applyError === null, () => this.#applyError ?? '')
     const { failure } = this.group
@@ -102,13 +102,13 @@ export class RaftTest {
     return this.group.servers.map(({ index }) => index)
   }
 
-  /** Start: what the server says about the command at once; null when it does not lead or is down. */
+  /** The course's Start. Returns the command's index and term at once, or null if the server is down or not the leader. */
   async start(server: number, value: Value): Promise<Accepted | null> {
     const [accepted] = await this.startMany(server, [value])
     return accepted ?? null
   }
 
-  /** Several commands one right behind the other, as the course's tester gives them: without a pause in between. */
+  /** Starts several commands back to back, as the course's tester does. */
   async startMany(server: number, values: readonly Value[]): Promise<readonly (Accepted | null)[]> {
     const { replica } = this.at(server)
     if (replica === null) return values.map(() => null)
@@ -120,7 +120,7 @@ export class RaftTest {
     )
   }
 
-  /** (term, isLeader) of every connected server. */
+  /** Returns the term and leadership of every connected server. */
   #states(): readonly { readonly index: number; readonly term: number; readonly leads: boolean }[] {
     return this.group.servers
       .filter(({ connected, replica }) => connected && replica !== null)
@@ -160,14 +160,14 @@ export class RaftTest {
     return this.at(server).replica?.status().term ?? 0
   }
 
-  /** How many servers have entry `index`, and what it is. */
+  /** Returns how many servers have applied entry `index`, and its value. */
   committed(index: number): { readonly count: number; readonly value: Value | undefined } {
     this.verify()
     const holding = this.#services.filter((service) => service.lastApplied >= index)
     return { count: holding.length, value: this.#agreed[index - 1]?.value }
   }
 
-  /** AGREE: returns the index. */
+  /** Submits a value, waits until `expected` servers have applied it, and returns its index. */
   async agree(value: Value, expected: number, retry: boolean): Promise<number> {
     const { lab } = this
     const limitMs = lab.clock.now() + 10_000
@@ -199,7 +199,7 @@ export class RaftTest {
     return null
   }
 
-  /** WAIT: false when some server has moved on to a later term than `term`. */
+  /** Waits until `expected` servers have applied `index`. Returns false if any server advances beyond `term` first. */
   async wait(index: number, expected: number, term: number | null): Promise<boolean> {
     let pauseMs = 10
     for (let poll = 0; poll < 30; poll++) {
@@ -217,7 +217,7 @@ export class RaftTest {
     return this.#agreed[index - 1]?.value
   }
 
-  /** Requests that servers got from each other. */
+  /** The total number of requests that the servers have received. */
   handled(): number {
     return this.group.servers.reduce((sum, { id }) => sum + this.lab.network.handled(id), 0)
   }

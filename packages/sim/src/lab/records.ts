@@ -1,10 +1,10 @@
-/** Published figures of the course's tests: the best of each kind known of anybody, and the run to beat. */
+/** Published results for one of the course's tests: the best known figure of each kind, and the reference run. */
 export interface LabRecord {
   readonly seconds: number
   readonly rpcs: number
-  /** Most calls of clients in the fixed time; null where the number is given or unknown. */
+  /** The most client operations in the test's fixed time. Null if the count is fixed or unknown. */
   readonly operations: number | null
-  /** Seconds and RPCs of the reference run; null where it has none. */
+  /** The seconds and RPCs of the reference run, or null if it did not include this test. */
   readonly reference: readonly [number, number] | null
 }
 
@@ -15,7 +15,7 @@ const record = (seconds: number, rpcs: number, reference: readonly [number, numb
   reference,
 })
 
-/** The reference run ended with the Raft part. */
+/** A record for a service test. The reference run covers only the Raft tests. */
 const service = (seconds: number, rpcs: number, operations: number | null = null): LabRecord => ({
   seconds,
   rpcs,

@@ -4,7 +4,7 @@ import { KV_PROFILE } from './profile.js'
 import { check, type Lab, type Scenario } from './scenario.js'
 import { LabFailure } from './virtual-time.js'
 
-/** The layer between consensus and the service (4A): a counter, and a call that returns when its operation was executed. */
+/** Part 4A, the replicated state machine layer: a counter, and a call that returns once its operation is applied. */
 
 const Operation = { increment: 1, nothing: 2, decrement: 3 } as const
 
@@ -14,7 +14,7 @@ class Counter implements StateMachine<number, never, never> {
   apply(batch: readonly AppliedCommand[]): readonly number[] {
     return batch.map(({ command }) => {
       if (command[0] === Operation.increment) this.value++
-      // Only ever submitted where it must not be executed.
+      // A decrement is submitted only to an isolated leader, so it must never be applied.
       if (command[0] === Operation.decrement) throw new Error('a decrement was executed')
       return this.value
     })
@@ -74,7 +74,7 @@ class RsmTest {
     return this.group.at(this.#leader)
   }
 
-  /** Submit on one server: the result, or null when it was not, or not surely, executed. */
+  /** Submits to one server. Returns the result, or null if the operation failed or its outcome is unknown. */
   async submit(replica: Replica<number, never, never>, operation: number): Promise<number | null> {
     return replica.propose(Uint8Array.of(operation)).then(
       ({ result }) => result,
@@ -82,7 +82,7 @@ class RsmTest {
     )
   }
 
-  /** SUBMIT: for up to ten seconds, on whoever leads among `servers`. */
+  /** Submits to the leader among `servers`, retrying for up to ten seconds. */
   async submitAnywhere(operation: number, servers: readonly Server[] = this.group.servers): Promise<number | null> {
     const limitMs = this.lab.clock.now() + 10_000
     while (this.lab.clock.now() < limitMs) {
@@ -106,7 +106,7 @@ class RsmTest {
     return result
   }
 
-  /** COUNTER: until this many servers hold exactly this value. */
+  /** Waits until `servers` servers have exactly this value. */
   async counter(value: number, servers: number): Promise<void> {
     let pauseMs = 10
     for (let poll = 0; poll < 30; poll++) {
@@ -166,7 +166,7 @@ async function leaderPartition(lab: Lab): Promise<void> {
   let returned = 0
   const submits = Array.from({ length: 100 }, async () => {
     const result = leader.replica === null ? null : await t.submit(leader.replica, Operation.decrement)
-    // Whether some still wait is not asserted: a leader that steps down and says so is right to do so.
+    // The submits need not stay pending, because a leader may correctly step down and fail them.
     check(result === null, 'a leader without a majority executed an operation')
     returned++
   })
@@ -204,7 +204,7 @@ async function restartReplay(lab: Lab): Promise<void> {
   await t.counter(101, 3)
 }
 
-/** A hundred parallel submits into a cluster that is shut down: all come back. */
+/** Checks that a hundred concurrent submits all return when the cluster shuts down. */
 async function submitIntoShutdown(t: RsmTest, lab: Lab): Promise<void> {
   let returned = 0
   for (let i = 0; i < 100; i++) {

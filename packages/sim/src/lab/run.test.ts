@@ -8,9 +8,9 @@ import { LabFailure } from './virtual-time.js'
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 const scenario = (run: Scenario['run']): Scenario => ({ name: 'custom', suite: 'network', servers: 1, run })
 
-describe('a run of the lab', () => {
+describe('a lab run', () => {
   it.each(['ManyElections3A', 'UnreliableAgree3C', 'SnapshotInstallUnCrash3D', 'Unreliable4B', 'SnapshotRPC3B'])(
-    'is the same twice with the same seed, and another one with another: %s',
+    'is identical for the same seed, and differs for another: %s',
     async (name) => {
       const one = ALL_SCENARIOS.find((candidate) => candidate.name === name)
       if (one === undefined) throw new Error(`no scenario ${name}`)
@@ -21,7 +21,7 @@ describe('a run of the lab', () => {
     },
   )
 
-  it('does not depend on how promises are let go on', async () => {
+  it('does not depend on the `settle` implementation', async () => {
     const one = ALL_SCENARIOS.find(({ name }) => name === 'Persist13C')
     if (one === undefined) throw new Error('no scenario')
     expect(await runScenario(one, { seed: 3 })).toEqual(await runScenario(one, { seed: 3, settle }))
@@ -46,7 +46,7 @@ describe('a run of the lab', () => {
     expect(result.failure).toContain('allowed are 120')
   })
 
-  it('has every name once, and records only for tests that exist', () => {
+  it('has unique scenario names, and records only for scenarios that exist', () => {
     const names = ALL_SCENARIOS.map(({ name, suite }) => `${suite} ${name}`)
     expect(new Set(names).size).toBe(names.length)
     for (const name of Object.keys(RECORDS)) expect(ALL_SCENARIOS.map((one) => one.name)).toContain(name)

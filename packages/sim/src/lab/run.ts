@@ -11,22 +11,22 @@ export interface ScenarioResult {
   readonly suite: SuiteName
   readonly seed: number
   readonly pass: boolean
-  /** Why it did not pass; empty when it did. */
+  /** The reason for the failure. Empty if the test passed. */
   readonly failure: string
-  /** Virtual time. */
+  /** The duration in virtual time. */
   readonly seconds: number
   readonly servers: number
-  /** Requests sent, each counted once with its reply, also those into nothing. */
+  /** The RPCs sent, including those to unreachable servers. A request and its reply count once. */
   readonly rpcs: number
   readonly bytes: number
-  /** Entries agreed on, or calls of clients. */
+  /** The number of committed entries, or of client calls. */
   readonly operations: number
   readonly notes: readonly string[]
 }
 
 export interface RunOptions {
   readonly seed: number
-  /** How the host lets promises go on; see {@link Settle}. */
+  /** Drains pending promises; see {@link Settle}. */
   readonly settle?: Settle
 }
 
@@ -62,7 +62,7 @@ function describe(error: unknown): string {
   return error instanceof Error ? (error.stack ?? error.message) : String(error)
 }
 
-/** Every test has numbers of its own, so that none depends on which others ran. */
+/** Derives a separate seed for each test, so that its result does not depend on which others ran. */
 function mixed(seed: number, name: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193)

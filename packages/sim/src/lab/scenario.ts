@@ -4,7 +4,7 @@ import { LabFailure, sleep } from './virtual-time.js'
 
 export type SuiteName = 'network' | 'raft' | 'rsm' | 'kv-2025' | 'kv-classic' | 'variants'
 
-/** One test of the course, by its own name. */
+/** One of the course's tests, under its original name. */
 export interface Scenario {
   readonly name: string
   readonly suite: SuiteName
@@ -12,14 +12,14 @@ export interface Scenario {
   run(lab: Lab): Promise<void>
 }
 
-/** What one run of one test has at hand. Everything in it follows from the seed. */
+/** The environment of one test run. The seed determines everything in it. */
 export class Lab {
   readonly clock: ManualClock
   readonly random: SeededRandom
   readonly network: LabNetwork
-  /** Commands agreed on, or calls of clients. */
+  /** The number of committed commands, or of client calls. */
   operations = 0
-  /** Where several figures are reported for parts of one test. */
+  /** Additional figures, for tests with several phases. */
   readonly notes: string[] = []
   readonly #cleanUp: (() => Promise<void>)[] = []
   #base = { timeMs: 0, rpcs: 0, bytes: 0 }
@@ -30,7 +30,7 @@ export class Lab {
     this.network = network
   }
 
-  /** The figures count from here: servers are up. */
+  /** Starts measuring. Call it once the servers are up. */
   begin(): void {
     this.#base = { timeMs: this.clock.now(), rpcs: this.network.total, bytes: this.network.bytes }
   }
@@ -52,7 +52,7 @@ export class Lab {
     return this.random.int(limit)
   }
 
-  /** A number that is as good as unique: 53 bits. */
+  /** Returns a random 53-bit number, which is unique in practice. */
   unique(): number {
     return this.random.int(2 ** 21) * 2 ** 32 + this.random.int(2 ** 32)
   }

@@ -44,10 +44,10 @@ describe('the service suites', () => {
     for (const seed of [1, 2]) await expectPass(name, seed)
   })
 
-  // A follower that waited for a read index ticked for ever at one moment: a rounded difference never reached the time-out.
+  // Regression: a rounding error kept a follower's ReadIndex timeout from expiring, so it ticked forever at one instant.
   it('OnePartition4B ends with seed 1', () => expectPass('OnePartition4B', 1))
 
-  // A leader kept its log for a peer that was being sent a snapshot, and went on keeping it when it led no more.
+  // Regression: a leader retained its log for a follower that was receiving a snapshot, even after it had stepped down.
   it('the log of a former leader is trimmed with seed 1', () => expectPass('SnapshotUnreliableRecoverConcurrentPartitionLinearizable4C', 1))
 
   it.each(['Speed4B', 'Speed4C', 'Speed3A', 'Speed3B'])('%s needs three RPCs per operation', async (name) => {
@@ -57,7 +57,7 @@ describe('the service suites', () => {
     expect(Number(/in ([\d.]+) s/.exec(notes[0] ?? '')?.[1])).toBeLessThanOrEqual(1.1)
   })
 
-  it('notice a service that forgets, and a history that no order explains', async () => {
+  it('detect a service that loses a write', async () => {
     const forgetful: Scenario = {
       name: 'forgetful',
       suite: 'kv-classic',

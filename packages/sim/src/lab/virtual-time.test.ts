@@ -15,12 +15,12 @@ describe('virtual time', () => {
     expect(times).toEqual([5000, 1_000_000])
   })
 
-  it('says so when a test waits for what can never happen', async () => {
+  it('fails a test that waits for something that can never happen', async () => {
     const clock = new ManualClock()
     await expect(runInVirtualTime(clock, settlePromises, () => new Promise(() => undefined))).rejects.toThrow('never happen')
   })
 
-  it('hands out what the test throws', async () => {
+  it("rethrows the test's error", async () => {
     const clock = new ManualClock()
     const failing = runInVirtualTime(clock, settlePromises, async () => {
       await sleep(clock, 1)

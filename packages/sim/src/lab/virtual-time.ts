@@ -1,14 +1,14 @@
 import type { ManualClock } from '@balsa/raft'
 
-/** Lets every promise that can go on go on. What can do that exactly is the host's affair: one turn of its event loop. */
+/** Resolves once all pending promise callbacks have run. One event-loop iteration does that exactly, but only the host can provide it. */
 export type Settle = () => Promise<void>
 
-/** For hosts without anything better: enough for chains of about two hundred promises. */
+/** The portable fallback, which is enough for chains of about two hundred promises. */
 export const settlePromises: Settle = async () => {
   for (let turn = 0; turn < 200; turn++) await Promise.resolve()
 }
 
-/** Something that the test found wrong. */
+/** A failed check in a lab test. */
 export class LabFailure extends Error {
   constructor(message: string) {
     super(message)
@@ -16,13 +16,13 @@ export class LabFailure extends Error {
   }
 }
 
-/** Runs `script` in virtual time: whenever nothing can go on, the clock jumps to the next event. */
+/** Runs `script` in virtual time. Whenever no promise can proceed, the clock jumps to the next event. */
 export async function runInVirtualTime<T>(clock: ManualClock, settle: Settle, script: () => Promise<T>): Promise<T> {
   let ended = false
   const result = script().finally(() => {
     ended = true
   })
-  // Observed below; until then a failure must not count as unhandled.
+  // The caller gets the rejection below. Until then it must not count as unhandled.
   result.catch(() => undefined)
   await settle()
   while (!ended) {

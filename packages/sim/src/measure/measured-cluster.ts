@@ -12,11 +12,11 @@ export interface MeasureOptions {
   readonly size: number
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
   readonly network?: Partial<NetworkConditions>
-  /** How the host lets promises go on exactly; see World. */
+  /** Drains pending promises; see World. */
   readonly settle?: Settle | undefined
 }
 
-/** A process that never dies and never pauses: clients. */
+/** The event owner for clients, which never crash or pause. */
 class ClientProcess implements EventOwner {
   readonly alive = true
   readonly paused = false
@@ -26,15 +26,12 @@ class ClientProcess implements EventOwner {
 const REQUEST_TIMEOUT_MS = 5000
 const LIMIT_MS = 60_000
 
-/**
- * Members with production's default settings on a good network and good disks, and writers that never rest: for measuring, without
- * invariants.
- */
+/** A cluster for measurements, with default settings, a good network, good disks and closed-loop writers. It checks no invariants. */
 export class MeasuredCluster {
   readonly world: World
   readonly #streams: SimStreams
   readonly #clients: Client[] = []
-  /** When each write was answered, by virtual time. */
+  /** The virtual time at which each write was acknowledged. */
   readonly answeredMs: number[] = []
   #writing = true
 
@@ -69,7 +66,7 @@ export class MeasuredCluster {
     return newest !== undefined && followers.length * 2 > members.length ? newest : null
   }
 
-  /** Runs until there is a leader that a majority follows, and answers it. */
+  /** Runs until a majority follows one leader, and returns that leader. */
   async elected(): Promise<SimMember> {
     await this.world.run(this.world.nowMs + LIMIT_MS, () => this.leader !== null)
     const { leader } = this
@@ -77,7 +74,7 @@ export class MeasuredCluster {
     return leader
   }
 
-  /** Production clients, each of which writes again as soon as it was answered. */
+  /** Starts production clients, each of which writes again as soon as its previous write ends. */
   startWriters(count: number): void {
     const { world } = this
     for (let number = 1; number <= count; number++) {
@@ -114,7 +111,7 @@ export class MeasuredCluster {
     )
   }
 
-  /** The longest time between two answers of which the later one came after `fromMs`; Infinity when none came. */
+  /** Returns the longest gap between acknowledgements that ends after `fromMs`, or Infinity if none came after it. */
   longestGapMs(fromMs: number): number {
     let longest = this.answeredMs.some((atMs) => atMs > fromMs) ? 0 : Infinity
     for (const [position, atMs] of this.answeredMs.entries()) {

@@ -6,8 +6,8 @@ import { measureGap, measureIdle } from './measures.js'
 const settle = exactSettle(globalThis)
 const HEARTBEAT_MS = 50
 
-describe('measures of leadership', () => {
-  it.each(['transfer', 'stop'] as const)('%s: writers wait for less than two heart-beats, in the middle', async (how) => {
+describe('leadership measurements', () => {
+  it.each(['transfer', 'stop'] as const)('%s: the median write gap is at most two heartbeats', async (how) => {
     const gaps: number[] = []
     for (let seed = 1; seed <= 9; seed++) {
       const { gapMs, moved } = await measureGap(seed, how, { settle })
@@ -18,21 +18,21 @@ describe('measures of leadership', () => {
     expect(gaps[4]).toBeLessThanOrEqual(2 * HEARTBEAT_MS)
   })
 
-  it('kill: the survivors learn it from the closed connections', async () => {
+  it('kill: closed connections keep the median write gap within three heartbeats', async () => {
     const gaps: number[] = []
     for (let seed = 1; seed <= 9; seed++) gaps.push((await measureGap(seed, 'kill', { settle })).gapMs)
     gaps.sort((a, b) => a - b)
     expect(gaps[4]).toBeLessThanOrEqual(3 * HEARTBEAT_MS)
   })
 
-  it('idle: in an hour on a bad network nobody is elected', async () => {
+  it('idle: an hour on a lossy network causes no election', async () => {
     for (const seed of [1, 2]) {
       const { elections } = await measureIdle(seed, 60, { settle })
       expect(elections, `seed ${seed}: npm run sim -- --measure idle --from ${seed} --seeds 1`).toBe(0)
     }
   })
 
-  it('counts the gap from the last answer before', async () => {
+  it('measures a gap from the last acknowledgement before it', async () => {
     const cluster = new MeasuredCluster(1, { size: 3, settle })
     await cluster.elected()
     expect(cluster.longestGapMs(0)).toBe(Infinity)

@@ -3,24 +3,24 @@ import { type MeasureOptions, MeasuredCluster } from './measured-cluster.js'
 
 const WRITERS = 2
 const WARM_UP_MS = 200
-/** Longer than any gap that is worth a figure. */
+/** How long to keep measuring, which exceeds any expected gap. */
 const AFTERWARDS_MS = 1500
 
 type Settle = Pick<MeasureOptions, 'settle'>
 
-/** What a graceful end of leadership, or a sudden one, costs those who write. */
+/** The effect of a leader change on writers. */
 export interface GapReport {
-  /** Longest time without the answer to a write, over all clients together. */
+  /** The longest time in which no client's write was acknowledged. */
   readonly gapMs: number
-  /** The members have another leader now. */
+  /** Whether another member is now the leader. */
   readonly moved: boolean
 }
 
 export type LeadershipEnd = 'transfer' | 'stop' | 'kill'
 
 /**
- * The time without writes when leadership goes from one member to another: by command, because the leader stops gracefully, or because it
- * is killed. Three or five members, by seed.
+ * Measures the write gap when leadership is transferred, or the leader stops gracefully or is killed. The seed chooses three or five
+ * members.
  */
 export async function measureGap(
   seed: number,
@@ -45,18 +45,18 @@ export async function measureGap(
   return { gapMs, moved }
 }
 
-/** What happened in a while without any client. */
+/** The election activity of an idle cluster. */
 export interface IdleReport {
-  /** Leaders that were elected after the first one. */
+  /** The number of leaders elected after the first. */
   readonly elections: number
-  /** Times that a member asked whether it could win an election. */
+  /** The number of pre-vote campaigns. */
   readonly preVotes: number
 }
 
 /** A bad network: 5 % of all messages lost, and a delay with an exponential tail of 20 ms on average. No connection breaks. */
 const LOSSY_NETWORK = { delayMs: 1, tailMs: 20, lossRate: 0.05, closeHints: false } as const
 
-/** Virtual idle time of three or five members, by seed: every election in it is one that nobody needed. */
+/** Runs an idle cluster on a lossy network, where every election is unnecessary. The seed chooses three or five members. */
 export async function measureIdle(
   seed: number,
   minutes: number,

@@ -1,20 +1,18 @@
 import type { IncarnationTable } from '@balsa/raft'
 
-/** Why a member is not listened to: it was removed for good, or it has another disk than the one it was met with. */
+/** Why a peer refuses a member: it was removed, or its disk has changed since the peer first connected to it. */
 export type Refusal = 'REMOVED' | 'DISK_REPLACED'
 
-/**
- * What one life of a member brings to the handshakes of its connections (see the host package's peer-acceptor.ts, which does it over TCP).
- */
+/** One incarnation's side of the simulated peer handshake. The host package's peer-acceptor.ts is the TCP equivalent. */
 export interface Admission {
   readonly incarnation: number
   /** Messages between different clusters are refused. */
   readonly clusterId?: number
-  /** This life has refused a member of another cluster. */
+  /** Called when this member refuses a member of another cluster. */
   foreign?(from: number, clusterId: number): void
   readonly meetings: IncarnationTable
-  /** This life listens to a member with this disk from now on. */
+  /** Called when this member accepts a peer with this disk incarnation. */
   accepted(from: number, incarnation: number): void
-  /** Somebody has refused this life. */
+  /** Called when a peer refuses this member. */
   refused(why: Refusal): void
 }

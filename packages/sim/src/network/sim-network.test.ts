@@ -26,7 +26,7 @@ async function strangers(): Promise<{ scheduler: Scheduler; network: SimNetwork;
   return { scheduler, network, heard }
 }
 
-it('a stranger is met also where nothing else happens: promises must go on for that, and time waits for them', async () => {
+it('makes the scheduler drain promises during a first handshake, even if nothing else is pending', async () => {
   const { scheduler, network, heard } = await strangers()
   scheduler.unsettled = false
   network.send(1, 2, 'control', Uint8Array.of(0), 11)

@@ -16,22 +16,20 @@ import type { Coverage } from '../world/coverage.js'
 import type { Admission, Refusal } from './admission.js'
 import { cancel, type EventOwner, type Scheduler } from '../world/scheduler.js'
 
-/** What happens to messages between members; holds for messages that are sent from now on. */
+/** The conditions of the peer network. A change affects only messages sent afterwards. */
 export interface NetworkConditions {
-  /** Every message takes this long, plus an exponential tail with this mean. */
+  /** Each message takes `delayMs`, plus an exponential delay with mean `tailMs`. */
   delayMs: number
   tailMs: number
   lossRate: number
   duplicateRate: number
-  /** The second copy comes up to this much later: across terms and restarts. */
+  /** A duplicate arrives up to this much later, possibly after elections or restarts. */
   lateCopyMs: number
   /** Share of messages that are held for up to `lateCopyMs`. */
   holdRate: number
-  /** A lane keeps its order, as one TCP connection does. */
+  /** Each lane delivers in order, like a TCP connection. */
   ordered: boolean
-  /**
-   * Members learn when the process of a peer is gone, as by its closed connections; and sometimes, where messages are lost, when it is not.
-   */
+  /** Members see a closed connection when a peer's process ends. Message loss also causes occasional false reports. */
   closeHints: boolean
 }
 
@@ -46,7 +44,7 @@ export const CALM_NETWORK: NetworkConditions = {
   closeHints: true,
 }
 
-/** By the first byte of an encoded message: see message-codec.ts of the engine (a test compares them). */
+/** Message types by their first encoded byte, as in the Raft package's message-codec.ts. A test compares the two. */
 export const MESSAGE_TYPES: readonly (MessageType | null)[] = [
   null,
   'requestVote',
@@ -68,59 +66,56 @@ export interface Link {
   readonly to: number
   /** The cluster of the process that last sent on it. */
   clusterId?: number | undefined
-  /** Why it is cut; open when empty. */
+  /** The faults that currently cut this link. It is open when the set is empty. */
   readonly cuts: Set<string>
   /** Added to the delay of every message. */
   extraDelayMs: number
-  /** Nothing arrives before this time; then everything does. */
+  /** Messages are held until this time. */
   cloggedUntilMs: number
-  /** Infinity: as fast as it likes. */
+  /** The bandwidth. Infinity means unlimited. */
   bytesPerSecond: number
   freeAtMs: number
   queued: number
   lost: number
   /** Limits the bandwidth of the append lane alone, without loss, as TCP does. `sizes` records its messages. */
   appendLane?: { readonly bytesPerSecond: number; freeAtMs: number; readonly sizes: number[] } | undefined
-  /** The newest arrival on each lane: numbers in memory of their own, as they change with every message. */
+  /** The latest arrival time on each lane. A typed array, because the values change with every message. */
   readonly lastArrivalMs: Float64Array
 }
 
 export interface MessageFilter {
-  /** 0: anybody. */
+  /** The sender, or 0 for any. */
   readonly from: number
   readonly to: number
   readonly type: MessageType
   readonly rate: number
-  /** They are not lost: they arrive this much later. */
+  /** If set, matching messages are delayed by this much instead of dropped. */
   readonly lateMs?: number
 }
 
 const MAX_QUEUED_ON_SLOW_LINK = 16
 
-/** A message on its way. */
+/** A message in flight. */
 interface Parcel {
   readonly link: Link
   readonly message: Uint8Array
-  /** The disk that the sender had when it sent this. */
+  /** The sender's disk incarnation when it sent the message. */
   readonly incarnation: number
 }
 
-/** The network between members: every pair, each direction and each lane on its own. */
+/** The peer network, with independent state for each pair of members, direction and lane. */
 export class SimNetwork {
   conditions: NetworkConditions = { ...CALM_NETWORK }
   filters: MessageFilter[] = []
   delivered = 0
-  /** Nothing that was sent so far arrives after this. */
+  /** The latest arrival time of any message sent so far. */
   latestArrivalMs = 0
   readonly #scheduler: Scheduler
   readonly #random: SeededRandom
   readonly #coverage: Coverage
   readonly #links = new Map<number, Link>()
   readonly #stations = new Map<number, SimTransport>()
-  /**
-   * Does a member that was removed hear of it from whom it calls, and is not listened to any more? Otherwise only consensus protects the
-   * others.
-   */
+  /** Whether peers refuse a removed member and tell it so. If false, only the Raft protocol protects them from it. */
   tellsRemoved = true
 
   /** Sees each message before any fault does. */
@@ -172,7 +167,7 @@ export class SimNetwork {
     }
   }
 
-  /** Without `admission` everybody is listened to. */
+  /** Creates a member's transport. Without `admission`, it skips the disk and cluster checks. */
   transport(id: number, owner: EventOwner, admission: Admission | null = null): Transport {
     return new SimTransport(this, id, owner, admission)
   }
@@ -195,7 +190,7 @@ export class SimNetwork {
     if (this.conditions.closeHints) for (const other of this.#stations.keys()) this.#hint(id, other)
   }
 
-  /** `to` hears that its connections with `from` are closed. */
+  /** Tells `to` that its connections with `from` have closed. */
   #hint(from: number, to: number): void {
     const station = this.#stations.get(to)
     if (station === undefined) return
@@ -204,7 +199,7 @@ export class SimNetwork {
       if (station.owner.paused) this.#scheduler.hold(station.owner, arrive)
       else station.handlers?.onPeerState?.(from as MemberId, false)
     }
-    // The end of a stream comes behind all that it carried.
+    // The close arrives after all messages already sent on the link.
     this.#scheduler.at(Math.max(this.#scheduler.nowMs + this.conditions.delayMs, ...this.link(from, to).lastArrivalMs), null, arrive)
   }
 
@@ -223,7 +218,7 @@ export class SimNetwork {
     }
     if (lossRate > 0 && random.bool(lossRate)) {
       this.#coverage.hit('network loss')
-      // Every tenth breaks a connection as well, and nobody has died.
+      // Every tenth loss also breaks the connection, although the peer is alive.
       if (this.conditions.closeHints && link.lost++ % 10 === 9) this.#hint(from, to)
       return
     }
@@ -305,7 +300,7 @@ export class SimNetwork {
     const { clusterId = link.clusterId } = station.admission ?? {}
     if (link.clusterId !== undefined && link.clusterId !== clusterId) return station.admission?.foreign?.(link.from, link.clusterId)
     if (!station.admits(link.from, incarnation, parcel)) return
-    // The caller judges whom it has reached, too.
+    // The sender also checks the receiver, as both sides of a handshake do.
     const caller = this.#stations.get(link.from)
     if (
       caller !== undefined &&
@@ -319,7 +314,7 @@ export class SimNetwork {
   }
 }
 
-/** The Transport port of one life. */
+/** The Transport port of one incarnation. */
 class SimTransport implements Transport {
   readonly id: number
   readonly owner: EventOwner
@@ -328,10 +323,10 @@ class SimTransport implements Transport {
   versions: VersionRange = PEER_PROTOCOL
   readonly #network: SimNetwork
   #peers: readonly number[] = []
-  /** Who has called: answered although the own log does not know it, unless it was removed for good. */
+  /** Peers that have connected. They get responses even if this member's configuration lacks them, unless they were removed. */
   readonly #callers = new Set<number>()
   #removed: ReadonlySet<number> = new Set()
-  /** With which disk each other member is listened to. */
+  /** The disk incarnation with which each peer was accepted. */
   #admitted: number[] = []
   /** By peer: the messages, in either direction, that wait until this member has recorded the peer on its disk. */
   readonly #handshakes = new Map<number, Parcel[]>()
@@ -374,8 +369,8 @@ class SimTransport implements Transport {
   }
 
   /**
-   * What the handshake of a connection decides, at each message: is this the member with the disk that it was first met with? The answer to
-   * a stranger waits for the disk; messages queue meanwhile, as they do in the TCP transport.
+   * Makes the handshake's decision for each message: whether the peer still has the disk that it first connected with. A new peer must be
+   * recorded on disk first, and its messages queue meanwhile, as in the TCP transport.
    */
   admits(from: number, incarnation: number, parcel: Parcel): boolean {
     if (this.#admitted[from] === incarnation) return true
@@ -389,7 +384,7 @@ class SimTransport implements Transport {
     const known = admission === null ? incarnation : admission.meetings.meet(from as MemberId, incarnation)
     if (typeof known !== 'number') {
       this.#awaitHandshake(from, known, [parcel])
-      // It may get to the disk by promises alone, which go on only when somebody says so.
+      // The disk write may start only after some microtasks, so the scheduler must drain them.
       this.#network.letPromisesGoOn()
       return false
     }
@@ -410,12 +405,12 @@ class SimTransport implements Transport {
     recorded.then(() => this.#network.redeliver(end), end)
   }
 
-  /** Has it met this member with this disk, and durably so? */
+  /** Whether this member has durably recorded the peer with this disk incarnation. */
   hasMet(from: number, incarnation: number): boolean {
     return this.#admitted[from] === incarnation
   }
 
-  /** The other side hears of it when this side can reach it. */
+  /** Refuses the peer, and tells it why if the link to it is open. */
   #refuse(from: number, incarnation: number, why: Refusal): false {
     const other = this.#network.station(from)
     const reachable = this.#network.link(this.id, from).cuts.size === 0

@@ -2,15 +2,15 @@ import type { Connection, ConnectionHandlers, Dialer, SeededRandom } from '@bals
 import type { Coverage } from '../world/coverage.js'
 import type { EventOwner, Scheduler } from '../world/scheduler.js'
 
-/** What happens to byte streams between clients and members. */
+/** The conditions of the byte streams between clients and members. */
 export interface StreamConditions {
   delayMs: number
   tailMs: number
-  /** Per piece: the connection breaks. One or both sides may learn of it much later. */
+  /** The probability per chunk that the connection breaks. The other side may notice much later. */
   resetRate: number
   /** A write arrives in a few chunks, some of them at most this large. */
   maxPieceBytes: number
-  /** Per piece: one bit is wrong. The frame's checksum must find it. */
+  /** The probability per chunk of a flipped bit, which the frame's checksum must detect. */
   corruptionRate: number
 }
 
@@ -25,21 +25,21 @@ interface Listener {
   readonly ends: Set<StreamEnd>
 }
 
-/** How long after a broken connection the other side may still believe in it. */
+/** How long a broken connection can stay half-open. */
 const HALF_OPEN_MS = 3000
 /** Chunks per write: two short ones (inside the frame header), one of any length, and the rest. More would reach no other decoder state. */
 const MAX_CHUNKS = 4
 
-/** Connections from clients to members: ordered, but cut up, slow, broken at any byte, silent or half-open. */
+/** Connections from clients to members. They are ordered, but may be fragmented, slow, reset at any byte, silent or half-open. */
 export class SimStreams {
   conditions: StreamConditions = { ...CALM_STREAMS }
   readonly scheduler: Scheduler
   readonly random: SeededRandom
   readonly coverage: Coverage
   readonly #listeners = new Map<string, Listener>()
-  /** "client endpoint": nothing passes. */
+  /** Routes, as "client endpoint", that drop all traffic. */
   readonly silenced = new Set<string>()
-  /** "client endpoint": what the member answers does not pass. */
+  /** Routes, as "client endpoint", that drop the member's responses. */
   readonly deafened = new Set<string>()
 
   constructor(scheduler: Scheduler, random: SeededRandom, coverage: Coverage) {
@@ -58,7 +58,7 @@ export class SimStreams {
     this.#listeners.set(endpoint, { owner, acceptor, ends: new Set() })
   }
 
-  /** The process behind the endpoint is gone. `silently`: the other sides hear of it late, as when a machine dies. */
+  /** Closes an endpoint whose process has ended. With `silently`, clients notice late, as when a machine dies. */
   close(endpoint: string, owner: EventOwner, silently: boolean): void {
     const listener = this.#listeners.get(endpoint)
     if (listener === undefined || listener.owner !== owner) return
@@ -99,7 +99,7 @@ class StreamEnd implements Connection {
   readonly #streams: SimStreams
   readonly #owner: EventOwner
   readonly #route: string
-  /** The member's end. */
+  /** Whether this is the member's end. */
   readonly #answers: boolean
   handlers: ConnectionHandlers | null
   other: StreamEnd | null = null
@@ -176,14 +176,14 @@ class StreamEnd implements Connection {
     if (piece !== undefined && !this.closed) this.handlers?.onData(piece)
   }
 
-  /** Both sides lose it; one of them may take long to notice. */
+  /** Resets the connection. The other side may notice much later. */
   #reset(): void {
     const { random } = this.#streams
     this.end('connection reset')
     this.other?.die(random.bool() ? 0 : random.next() * HALF_OPEN_MS)
   }
 
-  /** The other side is gone and this one will learn of it later. */
+  /** Breaks the connection. The surviving side notices after `afterMs`. */
   die(afterMs: number): void {
     const { other } = this
     const { scheduler } = this.#streams
@@ -204,7 +204,7 @@ class StreamEnd implements Connection {
     this.closed = true
     this.onEnd()
     const { scheduler } = this.#streams
-    // Never from inside the caller's own close, as with a real socket.
+    // As with a real socket, `onClose` is never called synchronously.
     scheduler.after(0, this.#owner, () => {
       scheduler.unsettled = true
       this.handlers?.onClose(reason)

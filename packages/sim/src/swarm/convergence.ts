@@ -2,7 +2,7 @@ import { violate } from '../invariants/violate.js'
 import type { SimMember } from '../world/sim-member.js'
 import type { World } from '../world/world.js'
 
-/** Members that may be expected to come along: they run, and the leader's configuration has them. */
+/** Returns the leader, and the members that must converge: those in its configuration that are not permanently down. */
 function expected(world: World): { readonly leader: SimMember | null; readonly members: readonly SimMember[] } {
   let leader: SimMember | null = null
   for (const member of world.members) {
@@ -14,15 +14,15 @@ function expected(world: World): { readonly leader: SimMember | null; readonly m
   return { leader, members: world.members.filter(({ id, out }) => listed.has(id) && !out) }
 }
 
-/** One leader that everybody follows, equal logs, everything committed and applied. */
+/** Whether all members follow one leader, and have equal logs that are fully committed and applied. */
 export function converged(world: World, ofRunning = false): boolean {
   const { leader, members } = expected(world)
   const core = leader?.life?.core
   if (leader === null || core === undefined || core === null || core.configuration.votersOutgoing.length > 0) return false
-  // One that was removed leads until a successor is found.
+  // A removed leader still leads until it has a successor.
   if (!core.configuration.voters.includes(leader.id)) return false
-  // Whoever is joining comes in by itself, and may replace the leader. A witness never does, and may have to wait for another member with
-  // data.
+  // A joining member is promoted automatically and may replace the leader. A witness never does, and its promotion may have to wait for
+  // another data member.
   const { joining, witnesses } = core.configuration
   if (joining.some(({ id }) => !witnesses.includes(id) && world.find(id)?.lost === false)) return false
   const { term, lastIndex } = core
@@ -41,7 +41,7 @@ export function converged(world: World, ofRunning = false): boolean {
   })
 }
 
-/** How every member stands, for people. */
+/** Summarizes every member's state for failure messages. */
 export function describeMembers(world: World): string {
   const lines = world.members.map((member) => {
     const { life, id, out, lastError } = member

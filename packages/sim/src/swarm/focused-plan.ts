@@ -26,7 +26,7 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     rates: { ...noFaults, crash: 0.3, transfer: 0.3 },
     workload: { ...plan.workload, clients: 3, parallel: 1, thinkMs: 100, valueBytes: 20 },
   }
-  // Until it finds out, a diverged leader would send its state to a follower that needs a snapshot.
+  // Keep a long log, or a diverged leader could send its state to a follower before the divergence is detected.
   if (profile === 'diverged') return { ...drill, snapshots: { ...plan.snapshots, trailingEntries: 50 } }
   if (profile === 'touched') {
     const snapshots = { maxLogBytes: 2000, trailingEntries: 5 }
@@ -42,8 +42,8 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
 }
 
 /**
- * No member may be lost for good before the cluster is re-created. Then each surviving client checks the history with a linearizable read,
- * all at once, so the read limits must have room for them.
+ * Adjusts a plan that ends by re-creating the cluster. No member may be lost before that. Afterwards all clients check the history with a
+ * linearizable read at once, so the read limits must allow for them.
  */
 export function recreated(plan: Plan, noFaults: FaultRates): Plan {
   const core = { ...plan.core, maxPendingReads: Math.max(100, plan.core.maxPendingReads ?? 0) }

@@ -44,7 +44,7 @@ export class GrowthRun {
   readonly world: World
   readonly counts = { ok: 0, fail: 0, unknown: 0 }
   readonly #random: SeededRandom
-  /** By cluster id: the highest count that it has acknowledged since the map was cleared. */
+  /** The highest count that each cluster id has acknowledged since the map was last cleared. */
   readonly #acknowledged = new Map<number, number>()
 
   constructor({ seed, crashStyle, killShare }: Plan, settle: Settle | undefined) {
@@ -63,7 +63,7 @@ export class GrowthRun {
       crashStyle,
       killShare,
       probeLoss: 0,
-      // As `openStore` and as `replicate`.
+      // The settings of `openStore` and of `replicate`, respectively.
       discovery: { waitForAllMs: WAIT_FOR_ALL_MS, aloneAfterMs: random.pick([Infinity, 1000]) },
       clock: () => ({ offsetMs: 0, rate: 1, turnMs: 0 }),
       service: () => ({ machine: new Counter(), fingerprint: null }),
@@ -121,7 +121,7 @@ export class GrowthRun {
     this.#startAfter(member, this.#random.next() * 1000)
   }
 
-  /** The opening outlasts the wait of the others. */
+  /** Slows the member's disk, so that it takes longer to open than the others wait. */
   #openSlowly({ diskConditions }: SimMember): void {
     Object.assign(diskConditions, { slowCallRate: 1, slowCallMs: 2000 })
     this.#later(4 * WAIT_FOR_ALL_MS, () => (diskConditions.slowCallRate = 0))
@@ -150,7 +150,7 @@ export class GrowthRun {
     this.#later(WRITE_EVERY_MS, () => this.#write())
   }
 
-  /** The clusters that acknowledge a write within `ms`. */
+  /** Returns how many clusters acknowledge a write within `ms`. */
   async #serving(ms: number): Promise<number> {
     this.#acknowledged.clear()
     await this.world.run(this.world.nowMs + ms)

@@ -4,7 +4,7 @@ import { FAULTS } from './plan.js'
 
 const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']
 
-/** As a record, so that a new input does not compile until it stands here. (`snapshotOffered` shows as 'state shared'.) */
+/** The input types, as a record so that a missing one fails to compile. `snapshotOffered` is counted as 'state shared'. */
 const INPUTS = Object.keys({
   tick: true,
   propose: true,
@@ -22,7 +22,7 @@ const INPUTS = Object.keys({
   peerLost: true,
 } satisfies Record<Exclude<InputType, 'message' | 'snapshotOffered' | 'commitHint'>, true>)
 
-/** Rare states and moments that a batch of seeds should reach: the reachable part of the list that the simulator is specified by. */
+/** Rare states and events that a batch of seeds should reach. */
 const STATES: readonly string[] = [
   'job commit fenced',
   'job instance killed',

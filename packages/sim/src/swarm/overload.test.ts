@@ -7,7 +7,7 @@ import { World } from '../world/world.js'
 import { converged } from './convergence.js'
 import { drawPlan } from './plan.js'
 
-/** A follower with room for one read and one proposal, whose messages no longer reach the leader. */
+/** Returns a follower that allows one pending read and one proposal, and whose messages no longer reach the leader. */
 async function mutedFollower(): Promise<{ world: World; replica: AnyReplica }> {
   const world = new World({
     ...drawPlan(1, 'drills'),

@@ -39,7 +39,7 @@ export const PROFILES = [
 ] as const
 export type Profile = (typeof PROFILES)[number]
 
-/** Every kind of fault, with how often it begins, per second of virtual time. */
+/** The names of all faults. A plan gives each a rate per second of virtual time. */
 export const FAULTS = [
   'partition',
   'oneWay',
@@ -81,11 +81,11 @@ export const FAULTS = [
 export type FaultName = (typeof FAULTS)[number]
 export type FaultRates = Readonly<Record<FaultName, number>>
 
-/** What one seed does: everything that is drawn before the run begins. */
+/** Everything that a seed determines before its run begins. */
 export interface Plan {
   readonly seed: number
   readonly profile: Profile
-  /** Nothing fails: the run must be perfect. */
+  /** No faults are injected, so every call must succeed. */
   readonly calm: boolean
   readonly size: number
   readonly chaosMs: number
@@ -97,9 +97,9 @@ export interface Plan {
     readonly maxPendingReads: number
     readonly maxCommandBytes: number
   }
-  /** The state is in tables on the disk of its member, which become durable behind the log; otherwise it ends with the process. */
+  /** Whether the state is in on-disk tables, which become durable after the log. Otherwise it is only in memory. */
   readonly durableState: boolean
-  /** How long commands wait for each other. */
+  /** The group commit delay. */
   readonly gatherMs: number
   readonly storage: { readonly segmentBytes: number; readonly cacheBytes: number }
   readonly network: NetworkConditions
@@ -109,12 +109,12 @@ export interface Plan {
   readonly killShare: number
   readonly crashPerCall: number
   readonly turnMs: number
-  /** Clocks run this much faster or slower at most, as a factor above 1. */
+  /** The largest factor by which a clock runs fast or slow. */
   readonly maxDrift: number
   readonly requestTimeoutMs: number
   /** Share of new members that are witnesses. */
   readonly witnessShare: number
-  /** Members that were removed are told so by whom they call, and stop. */
+  /** Whether peers tell a removed member of its removal, so that it stops. */
   readonly tellsRemoved: boolean
   readonly rates: FaultRates
   readonly workload: WorkloadPlan
@@ -124,7 +124,7 @@ export interface Plan {
   readonly service?: ServicePlan
 }
 
-/** Rates when a fault is on: from a tenth of this up to this. */
+/** The highest rate of each fault. An enabled fault gets between a tenth of it and all of it. */
 const FULL_RATES: FaultRates = {
   partition: 0.4,
   oneWay: 0.3,
@@ -207,7 +207,7 @@ const ALWAYS: Readonly<Partial<Record<Profile, readonly FaultName[]>>> = {
   upgrade: ['partition', 'transfer', 'takeSnapshot'],
 }
 
-/** So many seeds of each profile in the swarm, out of the sum of all. */
+/** The weight of each profile in the swarm. */
 const SHARES: Readonly<Partial<Record<Profile, number>>> = {
   calm: 2,
   default: 5,
@@ -232,12 +232,12 @@ const SHARES: Readonly<Partial<Record<Profile, number>>> = {
   recreated: 2,
 }
 
-/** Virtual time stands still between the turns of a member whose turns cost nothing. */
+/** The group commit delay in event-loop iterations. It must be 0 where an iteration takes no virtual time. */
 const GATHER_TURNS = 4
 
 const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profile>(SHARES[profile] ?? 0).fill(profile))
 
-/** Each takes about one seed in twenty instead of a share, so that other seeds stay what they were. Re-creations are too rare to yield. */
+/** Profiles chosen by the seed modulo 20 instead of by weight, so that other seeds keep their plans. They never displace `recreated`. */
 const BY_REMAINDER: Readonly<Record<number, Profile>> = { 3: 'jobs', 13: 'growth', 18: 'touched' }
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
@@ -249,7 +249,7 @@ export function drawPlan(seed: number, wanted: Profile): Plan {
 
 function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan {
   const usual = withLeases(drawUsual(random, seed, profile), random)
-  // Not drawn, so that seeds stay what they were.
+  // Derive these from the seed without drawing, so that existing seeds keep their plans.
   const plan = {
     ...usual,
     core: { ...usual.core, absenceMs: profile === 'default' && seed % 2 === 0 ? 4 * usual.core.electionTimeoutMs : 0 },
@@ -273,13 +273,13 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   return profile === 'deposed' ? deposed(plan, random) : plan
 }
 
-/** In two seeds of three slow leaders leave within a few election time-outs, or no run would be long enough to see it. */
+/** In two of three seeds, makes a slow leader step down within a few election timeouts. Runs are too short for the defaults. */
 function slownessOf({ core: { electionTimeoutMs }, calm }: Plan, seed: number): Partial<SlownessPolicy> {
   if (calm || seed % 3 === 0) return {}
   return { windowMs: electionTimeoutMs / 2, windows: 2, slowDiskMs: 10, slowTimerMs: 5, coolDownMs: 4 * electionTimeoutMs }
 }
 
-/** Per second, in the profile of that name. */
+/** The faults per second in the `churn` profile. */
 const CHURN_RATES = {
   partition: 1,
   oneWay: 0.3,
@@ -295,8 +295,8 @@ const CHURN_RATES = {
 }
 
 /**
- * Fast elections and many short faults: more changes of leaders, logs and configurations per second of computing than anything else. What
- * needs several of them in a row (paper, figure 8; a quorum of the wrong configuration) hardly ever comes about otherwise.
+ * Fast elections and many short faults, for the most leader, log and configuration changes per CPU second. Other profiles rarely reach bugs
+ * that need several in a row, such as figure 8 of the Raft paper or a quorum of the wrong configuration.
  */
 function churned(plan: Plan, random: SeededRandom): Plan {
   const heartbeatIntervalMs = random.pick([10, 20, 30])
@@ -311,7 +311,7 @@ function churned(plan: Plan, random: SeededRandom): Plan {
       ...plan.core,
       heartbeatIntervalMs,
       electionTimeoutMs: heartbeatIntervalMs * random.pick([3, 4, 5]),
-      // Without it, members that were cut off come back in later terms.
+      // Without pre-vote, partitioned members return with higher terms.
       preVote: random.bool(0.7),
     },
     network: { ...plan.network, delayMs: 0.2 * 10 ** random.next(), tailMs: random.pick([0, 0.5, 3]), lossRate: plan.network.lossRate / 2 },
@@ -321,7 +321,7 @@ function churned(plan: Plan, random: SeededRandom): Plan {
   }
 }
 
-/** Leaders are cut off and come back while their successors die (see depose.ts); a few clients write a lot. */
+/** Leaders are partitioned and return as their successors crash (see depose.ts), under a heavy write load. */
 function deposed(plan: Plan, random: SeededRandom): Plan {
   const { rates: _churn, ...quick } = churned(plan, random)
   return {
@@ -334,7 +334,7 @@ function deposed(plan: Plan, random: SeededRandom): Plan {
   }
 }
 
-/** Reads that ask nobody, with clocks that differ by what the leases allow for. */
+/** Sometimes enables lease reads, with a drift bound that just covers the plan's clocks. */
 function withLeases(plan: Plan, random: SeededRandom): Plan {
   if (plan.profile !== 'leases' && !random.bool(0.25)) return plan
   return { ...plan, core: { ...plan.core, leaseReads: { maxClockDrift: plan.maxDrift ** 2 - 1 } } }
@@ -344,10 +344,7 @@ function withLeases(plan: Plan, random: SeededRandom): Plan {
 const QUICK_NETWORK: NetworkConditions = { ...CALM_NETWORK, delayMs: 0.2, tailMs: 0.3 }
 const QUICK_DISK: Partial<DiskConditions> = { syncMinMs: 0.1, syncTailMs: 0.2, slowCallRate: 0, slowCallMs: 0 }
 
-/**
- * A new leader is elected as soon as it may be, again and again, while the old one still answers; now and then hardly anything else
- * happens.
- */
+/** Repeatedly elects a new leader as early as possible, while the old one still serves reads. Most runs have few other faults. */
 function leased(plan: Plan, random: SeededRandom): Plan {
   const quick = churned({ ...plan, maxDrift: random.pick([1, 1.1]) }, random)
   const heartbeatIntervalMs = random.pick([20, 50])
@@ -366,7 +363,7 @@ function leased(plan: Plan, random: SeededRandom): Plan {
   return withLeases({ ...quick, core, rates, workload, ...conditions }, random)
 }
 
-/** Three members, one kind of disk trouble, and elections while it is being repaired. */
+/** Three members, one kind of disk fault, and elections during the repair. */
 function repairing(plan: Plan, random: SeededRandom): Plan {
   const trouble = random.pick([{ bitFlip: 2 }, { bitFlip: 2 }, { lostFile: 1 }, { lostFile: 1 }, { wipe: 1, diskFull: 0.5 }])
   const core = { ...plan.core, heartbeatIntervalMs: 30, electionTimeoutMs: 120 }
@@ -374,7 +371,7 @@ function repairing(plan: Plan, random: SeededRandom): Plan {
   return { ...plan, size: 3, chaosMs: 8000, core, crashPerCall: 0, disk: QUICK_DISK, rates }
 }
 
-/** One member, started again and again while many ask it: it has nobody to ask what it has forgotten. */
+/** A single member that restarts repeatedly under load, with no peer to recover lost data from. */
 function lone(plan: Plan, random: SeededRandom): Plan {
   const disk = { syncMinMs: 1, syncTailMs: random.pick([1, 10]), slowCallRate: 0, slowCallMs: 0 }
   const core = { ...plan.core, heartbeatIntervalMs: 30, electionTimeoutMs: 100 }
@@ -384,7 +381,7 @@ function lone(plan: Plan, random: SeededRandom): Plan {
   return { ...plan, size: 1, chaosMs: 6000 + random.next() * 6000, core, disk, workload, rates, maxDrift: 1 }
 }
 
-/** What was asked for long ago, again and again, with little else that goes wrong: other faults would keep it from coming about. */
+/** Repeats the faults that delay messages and disk operations (see late.ts), with few others that could pre-empt them. */
 function late(plan: Plan, random: SeededRandom): Plan {
   const often = {
     lateHandover: 0.15,
@@ -418,7 +415,7 @@ function late(plan: Plan, random: SeededRandom): Plan {
   }
 }
 
-/** Clients whose sessions end while they wait for answers: what they repeat must not be done again. */
+/** Sessions that expire while their clients wait for responses. The retries must not be applied twice. */
 function shortSessions(plan: Plan, random: SeededRandom): Plan {
   const rates = { ...plan.rates, maroon: random.pick([0.5, 1, 2]) }
   const deadlines = { deadlineMinMs: 2500, deadlineMaxMs: 6000, attemptTimeoutMs: random.pick([50, 200]) }
@@ -428,7 +425,7 @@ function shortSessions(plan: Plan, random: SeededRandom): Plan {
 
 function drawUsual(random: SeededRandom, seed: number, profile: Profile): Plan {
   const between = (low: number, high: number): number => low + random.next() * (high - low)
-  // Small numbers are as likely as large ones.
+  // Log-uniform, so that each order of magnitude is equally likely.
   const scaled = (low: number, high: number): number => low * (high / low) ** random.next()
   const calm = profile === 'calm' || profile === 'drills' || profile === 'load'
   const size = profile === 'load' ? 5 : drawSize(random, profile)
@@ -446,7 +443,7 @@ function drawUsual(random: SeededRandom, seed: number, profile: Profile): Plan {
       heartbeatIntervalMs,
       electionTimeoutMs: calm ? Math.max(electionTimeoutMs, 4 * heartbeatIntervalMs) : electionTimeoutMs,
       ...cores,
-      // Without it a member that is cut off becomes a candidate, whatever it is doing.
+      // Without pre-vote, a partitioned member becomes a candidate even in the middle of a snapshot transfer.
       preVote: cores.preVote === true && (profile !== 'snapshots' || random.bool(0.6)),
     },
     snapshots: smallSnapshots
@@ -461,7 +458,7 @@ function drawUsual(random: SeededRandom, seed: number, profile: Profile): Plan {
       maxPendingReads: calm ? 10_000 : random.pick([4, 50, 10_000]),
       maxApplyEntries: random.pick([1, 3, 100, 1024]),
       maxApplyBytes: random.pick([100, 4096, 1_000_000]),
-      // Two members that need all of a state with its history must get it before a healed cluster is given up.
+      // Fast enough for two members to receive the whole state and history within the recovery time limit.
       snapshotBytesPerSecond: random.pick([100_000, 1_000_000, Infinity]),
     },
     storage: { segmentBytes: random.pick([4096, 4096, 8192, 16_384, 65_536]), cacheBytes: random.pick([0, 512, 8192, 1_000_000]) },
@@ -494,13 +491,13 @@ function drawCore(random: SeededRandom, scaled: (low: number, high: number) => n
     appendIntervalMs: random.pick([0, 0, 0, 2, 20]),
     preVote: calm || random.bool(0.9),
   }
-  // Drawn from what is drawn already, so that seeds keep their meaning.
+  // Derive these from earlier draws, so that existing seeds keep their plans.
   const { snapshotChunkBytes, maxInflightMessages, commitNotifyMs } = drawn
   const spareDelayMs = maxInflightMessages > 2 ? 4 * commitNotifyMs : 0
   return { ...drawn, snapshotWindowBytes: snapshotChunkBytes * maxInflightMessages, spareDelayMs }
 }
 
-/** Reads of snapshots that take as long as an election let roles change under a transfer. */
+/** In the `snapshots` profile, makes disk calls as slow as an election, so that roles change during a transfer. */
 function forProfile(conditions: Conditions, profile: Profile, random: SeededRandom): Conditions {
   if (profile !== 'snapshots' || random.bool(0.3)) return conditions
   return { ...conditions, disk: { ...conditions.disk, slowCallRate: random.pick([0.2, 0.5]), slowCallMs: random.pick([100, 400]) } }

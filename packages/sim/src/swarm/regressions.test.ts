@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest'
 import { REGRESSIONS } from './regressions.js'
 import { runSeed } from './run-seed.js'
 
-/** Other changes move what a seed comes to: so many more are tried until what mattered has come about. */
+/** Code changes alter what a seed does, so up to this many seeds are tried until the regression's coverage points are reached. */
 const SEEDS = 12
 
-describe('what once failed', () => {
+describe('simulator regressions', () => {
   it.each(REGRESSIONS.map((regression) => [regression.name, regression] as const))('%s', async (_name, regression) => {
     const { profile, adjust, reaches, what } = regression
     const options = adjust === undefined ? { profile } : { profile, adjust }

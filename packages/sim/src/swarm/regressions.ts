@@ -1,15 +1,15 @@
 import type { Plan, Profile } from './plan.js'
 
-/** A run that once showed a fault of production code. */
+/** A run that once exposed a bug. */
 export interface Regression {
   readonly name: string
-  /** What went wrong, and what the run did to show it. */
+  /** The bug, and how the run exposed it. */
   readonly what: string
   readonly profile: Profile
   readonly seed: number
-  /** What mattered is set, not left to the seed: other changes move what a seed draws. */
+  /** Fixes the settings that matter, because code changes alter what a seed draws. */
   readonly adjust?: (plan: Plan) => Plan
-  /** Marks without which the run shows nothing: the seeds behind it are tried, too, until all are reached. */
+  /** Coverage points that the run must reach to be meaningful. The following seeds are tried until all are reached. */
   readonly reaches: readonly string[]
 }
 

@@ -34,7 +34,7 @@ describe('a simulated run', () => {
     }
   })
 
-  it('lets every promise go on as far as it can before time moves: a host that does it exactly gives the same trace', async () => {
+  it('produces the same trace when promises are drained with setImmediate', async () => {
     const settle = (then: () => void): void => void setImmediate(then)
     for (const seed of [2, 12, 23]) {
       const own = await traced(seed, {})
@@ -44,13 +44,13 @@ describe('a simulated run', () => {
     }
   })
 
-  it('refuses a host that answers with a promise instead of calling: it would wait for ever', async () => {
+  it('rejects a `settle` that returns a promise instead of calling back', async () => {
     const promising = (() => Promise.resolve()) as unknown as () => void
     const { violation } = await runSeed(2, { settle: promising })
     expect(violation?.message).toContain('settle calls what it is given; it returns no promise')
   })
 
-  it('differs when commands wait for each other, in fewer rounds, and finds nothing', async () => {
+  it('needs fewer proposal batches with a group commit delay, and finds no violation', async () => {
     // Without faults, because they would come at other moments in the two runs and decide the comparison.
     const roundsPerCall = async (seed: number, gatherMs: number): Promise<number> => {
       const load = { clients: 10, callsPerSecond: 2000, seconds: 2 }
@@ -67,7 +67,7 @@ describe('a simulated run', () => {
   })
 
   it.each<Profile>(['default', 'elections', 'disk', 'snapshots', 'network', 'membership', 'store', 'calm'])(
-    'finds nothing with the profile %s',
+    'finds no violation with the profile %s',
     async (profile) => {
       for (const seed of [900, 901]) {
         const { violation, operations } = await runSeed(seed, { profile, globals: globalThis })
@@ -77,7 +77,7 @@ describe('a simulated run', () => {
     },
   )
 
-  it('notices real time and real chance', async () => {
+  it('detects the use of real time or real randomness', async () => {
     const cheats: (() => unknown)[] = [
       () => Date.now(),
       () => Math.random(),
@@ -109,7 +109,7 @@ describe('a simulated run', () => {
     expect(next.violation).toBeNull()
   })
 
-  it('says what was violated, what happened before, and where', async () => {
+  it("reports a violation's message with the end of the trace", async () => {
     const { violation } = await runSeed(4, {
       onTrace: (line) => {
         if (line.includes('leader')) throw new BalsaError('INVARIANT', 'planted')
@@ -121,7 +121,7 @@ describe('a simulated run', () => {
 })
 
 describe('message filters', () => {
-  it('know the type of a message by its first byte', () => {
+  it("identify a message's type by its first byte", () => {
     const envelope = { from: asMemberId(1), to: asMemberId(2), term: asTerm(1) }
     const log = { lastLogIndex: ZERO_INDEX, lastLogTerm: ZERO_TERM }
     const append = {

@@ -45,13 +45,13 @@ import { unhandledRejectionOf } from './unhandled-rejections.js'
 
 export interface RunOptions {
   readonly profile?: Profile
-  /** Gets every line of the trace. */
+  /** Receives every line of the trace. */
   readonly onTrace?: (line: string) => void
-  /** How the host lets promises go on exactly; see World. Default: derived from `globals`. */
+  /** Drains pending promises; see World. Default: derived from `globals`. */
   readonly settle?: Settle
   /** The host's global object. With it, real time, real randomness and unhandled rejections are violations. One such run at a time. */
   readonly globals?: Globals
-  /** Changes what was drawn: for tests of the simulator itself. */
+  /** Modifies the drawn plan, for tests of the simulator itself. */
   readonly adjust?: (plan: Plan) => Plan
 }
 
@@ -60,7 +60,7 @@ export interface SeedReport {
   readonly profile: Profile
   readonly size: number
   readonly calm: boolean
-  /** Null when everything held. */
+  /** Null if every invariant held. */
   readonly violation: {
     readonly invariant: string
     readonly message: string
@@ -74,23 +74,23 @@ export interface SeedReport {
   readonly coverage: Readonly<Record<string, number>>
 }
 
-/** Lines of the trace that a failure shows. */
+/** The number of trace lines in a failure report. */
 const TAIL = 60
-/** Of a turn that comes late, at most. */
+/** The longest delay of a long command's time slice. */
 const LATE_TURN_MS = 40
-/** Keep the seeds of lives apart. */
+/** Multipliers that give each member's incarnations distinct seeds. */
 const FEW_LIVES = 1000
 const LIVES = 100_000
 const CLUSTER_ID = 0xba15a
-/** In these many ms of virtual time a healed cluster must serve, whatever happened before. */
+/** The virtual time within which a healed cluster must recover from any faults. */
 const RECOVERY_MS = 60_000
-/** Far above the replay of a whole log, one entry per turn. */
+/** Far more events than replaying a whole log takes, at one entry per iteration. */
 const MAX_INSTANT_EVENTS = 50_000
 const SURVEY_MS = 250
-/** Election time-outs after which the cluster has come to rest from whatever made it hold an election. */
+/** The election timeouts that a cluster gets to settle after a disturbance. */
 const SETTLING_TIMEOUTS = 5
 
-/** About as often as elections can happen: that is when reads go wrong. */
+/** The interval of local reads: about as often as elections can happen, because that is when reads go wrong. */
 function localReadMs({ calm, seed, core }: Plan): number {
   return calm ? Infinity : Math.max(50, core.electionTimeoutMs) * (seed % 2 === 0 ? 1 : 4)
 }
@@ -149,7 +149,7 @@ class Run {
       killShare: plan.killShare,
       clock: (_id, random) => ({
         offsetMs: random.int(1_000_000_000),
-        // Leases must hold also between the slowest clock and the fastest.
+        // Leases must hold even between the slowest and the fastest clock.
         rate: plan.maxDrift ** (plan.profile === 'leases' ? random.pick([-1, 1]) : 2 * random.next() - 1),
         turnMs: plan.turnMs,
       }),
@@ -208,13 +208,13 @@ class Run {
   }
 
   /**
-   * In the profile of the store every command about a range takes many turns, and some of these come late: others read, crash and take over
-   * in the middle of it.
+   * In the `store` profile, splits every range command into many time slices and delays some, so that reads, crashes and elections happen
+   * in the middle of one.
    */
   #longCommands(life: Life): Pick<KvStateMachineOptions, 'clock' | 'longCommands'> {
     if (this.plan.profile !== 'store') return {}
     const { clock } = life
-    // Draws of its own: without such commands the run is what it was.
+    // Use a separate random stream, so that runs without such commands are unchanged.
     const random = new SeededRandom(this.plan.seed * LIVES + life.member.id * FEW_LIVES + life.number)
     const isTurnOver = (): boolean => {
       this.world.coverage.hit('command takes turns')
@@ -311,7 +311,7 @@ class Run {
     })
   }
 
-  /** Every call of a client ends by its deadline, whatever became of the cluster. */
+  /** Checks that every client call ends by its deadline. */
   async #callsEnd(): Promise<void> {
     const { world, workload, plan } = this
     const { history } = workload
@@ -328,7 +328,7 @@ class Run {
     checkConverged(world)
   }
 
-  /** Reads and writes are served again, and everything acknowledged is there. */
+  /** Checks that the healed cluster serves reads and writes, and has every acknowledged write. */
   async #audit(): Promise<ReadonlyMap<string, string | null>> {
     const { world, workload } = this
     const client = workload.openClient(9, Infinity)
@@ -343,15 +343,14 @@ class Run {
     return outcome.value
   }
 
-  /** Nothing is left that would disturb a healthy leader (thesis, section 9.6). */
+  /** Checks that a healthy cluster holds no further election (thesis, section 9.6). */
   async #staysQuiet(): Promise<void> {
     const { world, plan, invariants } = this
     const latestMs = world.network.latestArrivalMs
-    // Until a leader that was slow has found itself well again, it may still leave.
+    // A leader that was slow may still step down until its slowness windows have passed.
     const { windows = 5, windowMs = 1000 } = plan.slowness
     if (!plan.calm) await world.run(Math.max(world.nowMs, plan.chaosMs + (windows + 2) * windowMs))
-    // Nor does it count what the network has kept since before it was healed: the answer to it may tell of the terms of a member that was
-    // removed.
+    // Also wait for messages delayed from before the healing, whose responses may carry a removed member's higher term.
     if (latestMs > world.nowMs - SETTLING_TIMEOUTS * plan.core.electionTimeoutMs)
       await world.run(Math.max(world.nowMs, latestMs) + SETTLING_TIMEOUTS * plan.core.electionTimeoutMs)
     const before = invariants.elections.terms
@@ -389,7 +388,7 @@ async function violationOf(run: Run | GrowthRun, globals: Globals | undefined): 
   }
 }
 
-/** Runs one seed from beginning to end. Never throws for what the run finds: the report says it. */
+/** Runs one seed to its end. Violations are returned in the report, never thrown. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const drawn = drawPlan(seed, options.profile ?? 'swarm')
   const plan = options.adjust?.(drawn) ?? drawn

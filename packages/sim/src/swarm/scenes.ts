@@ -4,11 +4,11 @@ import type { Ledger } from '../invariants/ledger.js'
 import type { Before, Observer } from '../world/observer.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 
-/** What is remembered of one life. */
+/** What this observer tracks for one incarnation. */
 interface Memory {
-  /** Highest round that it sent as a leader. */
+  /** The highest read round that it has sent as leader. */
   round: number
-  /** Snapshot that is being received. */
+  /** The index of the snapshot being received, or 0. */
   receiving: number
   /** Revision of the store when a snapshot replaced it. */
   restoredRevision: number
@@ -16,7 +16,7 @@ interface Memory {
 
 const revisionOf = (life: Life): number => (life.service?.machine as { readonly revision?: number } | undefined)?.revision ?? 0
 
-/** Recognises rare moments and counts them: whether a run reached them, nothing more. */
+/** Counts rare situations as coverage points. It checks nothing. */
 export class Scenes implements Observer {
   readonly name = 'scenes'
   readonly #ledger: Ledger

@@ -23,10 +23,10 @@ export interface ServicePlan {
 const TUNED: readonly Profile[] = ['churn', 'deposed', 'leases', 'lone', 'late', 'repair']
 /** Their clients live for the whole run and know only the initial members, so these must stay. */
 const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade', 'jobs']
-/** Register calls per run, roughly. Beyond this a run mostly repeats the fault-free path, and another seed is worth more. */
+/** The approximate limit on register calls per run. More would mostly repeat the fault-free path, and another seed is worth more. */
 const MAX_CALLS = 600
 
-/** Adds what a run does above consensus. */
+/** Adds the service-level workloads and settings to a plan. */
 export function withServiceLoad(drawn: Plan, random: SeededRandom): Plan {
   const { profile, workload, chaosMs } = drawn
   if (profile === 'load') return drawn

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { runSeed } from './run-seed.js'
 import { steadyLoad } from './steady-load.js'
 
-it('is steady: about as many calls as asked for, one election, nothing fails', async () => {
+it('makes about the requested number of calls, and none fails', async () => {
   const load = { clients: 5, callsPerSecond: 50, seconds: 10 }
   const report = await runSeed(1, { profile: 'load', adjust: (plan) => steadyLoad(plan, load) })
   expect(report.violation).toBeNull()

@@ -1,10 +1,10 @@
 import type { Plan } from './plan.js'
 import { CALM_STREAMS } from '../network/sim-streams.js'
 
-/** What the speed of the simulator is measured with. */
+/** The load with which the simulator's speed is measured. */
 export interface SteadyLoad {
   readonly clients: number
-  /** Calls of all clients together per second of virtual time; half of them read, linearizably. */
+  /** The total calls per second of virtual time. Half of them are linearizable reads. */
   readonly callsPerSecond: number
   readonly seconds: number
 }
@@ -12,9 +12,8 @@ export interface SteadyLoad {
 export const USUAL_LOAD: SteadyLoad = { clients: 5, callsPerSecond: 50, seconds: 120 }
 
 /**
- * Five members with the settings that production has by default, on a good network (1 ms and an exponential tail of 0.5 ms; what clients
- * send arrives in one piece) and good disks (0.3 ms and a tail of 0.3 ms for each sync), under a steady load. Nothing fails; every
- * invariant looks on. For measuring.
+ * Returns a plan for measurements: five members with default settings, a steady load, no faults and all invariants. The network takes 1 ms
+ * plus an exponential tail of 0.5 ms, and does not fragment client requests. An fsync takes 0.3 ms plus a tail of 0.3 ms.
  */
 export function steadyLoad(plan: Plan, { clients, callsPerSecond, seconds }: SteadyLoad): Plan {
   return {

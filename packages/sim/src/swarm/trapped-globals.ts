@@ -3,7 +3,7 @@ import { Violation } from '../world/violation.js'
 /** The host's global object. */
 export type Globals = object
 
-/** What would make a run depend on the machine or on the moment. */
+/** The globals that would make a run nondeterministic. */
 const TRAPPED = [
   'Date',
   'setTimeout',
@@ -21,8 +21,8 @@ const TRAPPED = [
 ] as const
 
 /**
- * Makes every use of real time, real chance and of the collector throw, until the returned function is called. `found` hears of each use,
- * also when the code under test catches the error.
+ * Makes every use of real time, real randomness or garbage collection hooks throw, until the returned function is called. `found` is called
+ * for each use, even if the code under test catches the error.
  */
 export function trapGlobals(globals: Globals, found: (violation: Violation) => void): () => void {
   const restores: (() => void)[] = []

@@ -3,7 +3,7 @@ import { violate } from '../invariants/violate.js'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 
-/** Every member answers a command alike: whichever of them leads gives its answer to the caller. */
+/** Checks that all members return the same result for each command, since any of them could be the one that responds. */
 export class SameAnswers implements Observer {
   readonly name = 'state-machine-safety'
   readonly #answers = new Map<number, string>()
@@ -17,7 +17,7 @@ export class SameAnswers implements Observer {
   }
 }
 
-/** Not JSON, to which all maps and all sets look alike. `within`: what holds the value, which may hold itself. */
+/** Serializes a value, including maps and sets, which JSON cannot tell apart. `within` holds the enclosing objects, to detect cycles. */
 function textOf(value: unknown, within: readonly object[]): string {
   if (typeof value === 'string') return JSON.stringify(value)
   if (typeof value !== 'object' || value === null) return String(value)

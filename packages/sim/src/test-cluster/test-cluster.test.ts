@@ -40,7 +40,7 @@ describe('testCluster', () => {
     expect(cluster.query(old, 'value')).toBe(5)
   })
 
-  it('shows that a minority can not answer, and that it catches up', async () => {
+  it('commits nothing in a minority partition, which catches up after healing', async () => {
     const cluster = await testCluster({ size: 5, seed: 11, machine: () => new Counter() })
     const leader = await cluster.leader()
     const [other = 0] = cluster.members.filter((id) => id !== leader)
@@ -122,13 +122,13 @@ describe('testCluster', () => {
     expect(traces[0]).toBe(traces[1])
   })
 
-  it('refuses a fingerprint that is no text', async () => {
+  it('rejects a fingerprint that is not a string', async () => {
     await expect(testCluster({ machine: () => new Counter(), fingerprint: () => undefined as never })).rejects.toThrow(
       'fingerprint must return a string',
     )
   })
 
-  it('does not call a command refused whose member crashed: it may have taken effect', async () => {
+  it('reports OUTCOME_UNKNOWN for a command whose member crashes', async () => {
     const cluster = await testCluster({ machine: () => new Counter() })
     const leader = await cluster.leader()
     await cluster.converge()
@@ -144,7 +144,7 @@ describe('testCluster', () => {
     expect(await cluster.read('value')).toBe(1)
   })
 
-  it('keeps to the time of a call at a member that is paused', async () => {
+  it("enforces a call's timeout on a paused member", async () => {
     const cluster = await testCluster({ machine: () => new Counter() })
     const member = await cluster.leader()
     cluster.pause(member)

@@ -59,9 +59,9 @@ const OPTIONS: OptionKinds<TestClusterOptions<unknown, unknown, unknown>> = {
   network: 'object',
 }
 
-/** Longest that a call of the cluster waits when its caller says nothing else, in virtual ms. */
+/** The default time limit for waiting, in virtual ms. */
 const DEFAULT_LIMIT_MS = 60_000
-/** A member that runs says itself that the time of a call is up, and knows better what became of it. */
+/** Extra time for a running member to report a call's timeout itself, because its error is more precise. */
 const LATE_ANSWER_MS = 100
 const CLUSTER_ID = 1
 const SURVEY_EVERY_MS = 1000
@@ -72,7 +72,7 @@ const traces = new WeakMap<object, Trace>()
 /** The whole trace of a test cluster. Not a method, because the class is public. */
 export const traceOf = (cluster: TestCluster<unknown, unknown, unknown>): Trace => traces.get(cluster) as Trace
 
-/** A function that forgets its `return` would make all states equal. */
+/** Rejects other types, because a function that forgets its `return` would make all states look equal. */
 function demandText(fingerprint: unknown): string {
   if (typeof fingerprint === 'string') return fingerprint
   throw new BalsaError('INVALID', `testCluster: fingerprint must return a string, not ${typeof fingerprint}`)
@@ -95,7 +95,7 @@ export class TestCluster<Result, Query, Answer> {
     traces.set(this, world.trace)
   }
 
-  /** Starts all members and waits until they have a leader. INVALID (refused) for an impossible size. */
+  /** Starts all members and waits until they have a leader. Throws INVALID for bad options. */
   static async open<Result, Query, Answer>(
     options: TestClusterOptions<Result, Query, Answer>,
   ): Promise<TestCluster<Result, Query, Answer>> {
@@ -126,7 +126,7 @@ export class TestCluster<Result, Query, Answer> {
           fingerprint: fingerprint === undefined ? null : () => demandText(fingerprint(own)),
           opened: (replica) => {
             options.opened?.(replica, { clock: life.clock, random: life.member.random.fork() })
-            // As every member of a store: leases end also while nobody writes.
+            // Run the store's maintenance, so that leases expire even without writes.
             if (own instanceof KvStateMachine) Upkeep.begin(life.clock, own, replica)
           },
         }
@@ -182,7 +182,7 @@ export class TestCluster<Result, Query, Answer> {
     return this.#replica(member).status()
   }
 
-  /** The member that leads and that a majority follows, as soon as there is one. */
+  /** Advances time until a majority follows one leader, and returns its id. */
   async leader(limitMs: number = DEFAULT_LIMIT_MS): Promise<number> {
     await this.until(() => this.#currentLeader() !== null, limitMs, 'a leader that a majority follows')
     return this.#currentLeader()?.id ?? 0
@@ -200,9 +200,9 @@ export class TestCluster<Result, Query, Answer> {
   }
 
   /**
-   * Proposes a command to the leader (or to `member`) and lets time pass until it is answered. Rejects as `Replica.propose` does: the
-   * error's family says whether the command may still take effect. OUTCOME_UNKNOWN (unknown) when that member crashes, or is paused for
-   * longer than the call waits.
+   * Proposes a command to the leader (or to `member`), and advances time until it completes. Rejects as `Replica.propose` does: the error's
+   * family says whether the command may still take effect. Rejects with OUTCOME_UNKNOWN if that member crashes, or is paused beyond the
+   * timeout.
    */
   async propose(command: Uint8Array, options: ProposeOptions & { readonly member?: number } = {}): Promise<Result> {
     const { result } = await this.call(options, 'OUTCOME_UNKNOWN', (replica, call) => replica.propose(command, call))
@@ -210,8 +210,8 @@ export class TestCluster<Result, Query, Answer> {
   }
 
   /**
-   * A linearizable query at the leader (or at `member`), which lets time pass until it is answered. Rejects as `Replica.read` does, and
-   * with UNAVAILABLE (refused) when that member crashes, or is paused for longer than the call waits.
+   * Runs a linearizable query on the leader (or on `member`), and advances time until it completes. Rejects as `Replica.read` does, and
+   * with UNAVAILABLE if that member crashes, or is paused beyond the timeout.
    */
   async read(query: Query, options: CallOptions & { readonly member?: number } = {}): Promise<Answer> {
     return (await this.call(options, 'UNAVAILABLE', (replica, call) => replica.read(query, call))) as Answer
@@ -291,7 +291,7 @@ export class TestCluster<Result, Query, Answer> {
   }
 
   /**
-   * Begins any call on the replica of the leader (or of `member`), and lets time pass until it ends. Throws the code `unanswered` when that
+   * Starts any call on the replica of the leader (or of `member`), and advances time until it ends. Throws the code `unanswered` if that
    * member crashes, or is paused beyond the timeout.
    */
   async call<T>(

@@ -1,4 +1,4 @@
-/** How often each named thing was reached. */
+/** Counts how often each coverage point was reached. */
 export class Coverage {
   readonly #counts = new Map<string, number>()
 

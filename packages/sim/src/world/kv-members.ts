@@ -24,7 +24,7 @@ export interface KvMember {
   readonly service: MemberService
 }
 
-/** Keeps the routes of members apart from those of clients. */
+/** The offset of members' caller numbers, which keeps their routes distinct from clients' routes. */
 const FIRST_MEMBER_CALLER = 1000
 
 /** Runs the production state machine and service in every member process, as `balsad` does. */

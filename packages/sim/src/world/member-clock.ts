@@ -1,13 +1,13 @@
 import type { Clock, Timer } from '@balsa/raft'
 import { cancel, type EventOwner, type ScheduledEvent, type Scheduler } from './scheduler.js'
 
-/** How a member's monotonic clock stands to virtual time. */
+/** How a member's clock relates to virtual time. */
 export interface ClockShape {
-  /** Reading at the start. */
+  /** The clock's reading at the start. */
   readonly offsetMs: number
   /** Ms of this clock per ms of virtual time. */
   readonly rate: number
-  /** What a turn of the event loop costs, in virtual ms: grows while the member is slow. */
+  /** The virtual time that one event-loop iteration takes. It grows while the member is slow. */
   turnMs: number
   /** How far the wall clock is ahead. Default 0. */
   wallErrorMs?: number
@@ -15,13 +15,13 @@ export interface ClockShape {
 
 const WALL_START_MS = 1_800_000_000_000
 
-/** The Clock port of one life: monotonic, with a rate of its own. Nothing that a dead life asks for ever happens. */
+/** The Clock port of one incarnation: monotonic, with its own rate. Its timers never fire after the incarnation has ended. */
 export class MemberClock implements Clock {
   readonly #scheduler: Scheduler
   readonly #owner: EventOwner
   readonly #shape: ClockShape
   readonly #startMs: number
-  /** A timer has fired for this reading: rounding must not show an earlier one afterwards. */
+  /** The due time of the last timer that fired. Rounding must not make `now` return an earlier time. */
   #floorMs = -Infinity
 
   constructor(scheduler: Scheduler, owner: EventOwner, shape: ClockShape) {

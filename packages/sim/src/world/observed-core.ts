@@ -19,7 +19,7 @@ import type { Before } from './observer.js'
 import type { Life } from './sim-member.js'
 import type { Rows } from './tables.js'
 
-/** What observers of `moved` look at. */
+/** The core's fields whose changes trigger the `moved` hook. */
 type Place = {
   -readonly [Key in
     | 'role'
@@ -70,13 +70,13 @@ function hasMoved(place: Place, core: RaftCore): boolean {
   return true
 }
 
-/** The production core, with the world looking on: nothing is added to its steps and nothing taken away. */
+/** Wraps the production core to notify the world's observers, without changing its behaviour. */
 export class ObservedCore implements ConsensusCore {
   readonly inner: RaftCore
   readonly #life: Life
   readonly #before: Before = { role: 'follower', term: 0, commitIndex: 0, lastIndex: 0 }
   readonly #place: Place
-  /** Of the role in `before`. */
+  /** The coverage counters for the role in `#before`. */
   #rows: Rows
   #wasForwarding = false
 
@@ -124,7 +124,7 @@ export class ObservedCore implements ConsensusCore {
     const { world } = this.#life.member
     let first = 0
     let second = 0
-    // Each asked for once: every kind of message has a shape of its own, which makes a look at one dear.
+    // Read each field once. Message types have different shapes, so property access is slow.
     const { type, from, term } = message
     this.#rows.messages.add(type)
     if (type === 'heartbeat') first = message.commit
@@ -148,7 +148,7 @@ export class ObservedCore implements ConsensusCore {
       effects.persist !== null ||
       effects.proposals.length + effects.reads.length + effects.transfers.length + effects.loads.length > 0 ||
       effects.snapshotReads.length + effects.snapshotChunks.length + effects.events.length > 0
-    // A commit alone settles no promise: what the state machine applies by it does, and says so.
+    // A commit alone settles no promise. Applying the entries does, and ObservedMachine reports that.
     if (settles) {
       world.scheduler.activity++
       world.scheduler.unsettled = true
@@ -159,10 +159,10 @@ export class ObservedCore implements ConsensusCore {
     return effects
   }
 
-  /** Asked for by turns, and by the one timer of consensus, which settles no promise either. */
+  /** The replica calls this from its processing loop and its Raft timer, so it marks the current event as one that settles no promise. */
   deadlineMs(): number {
     const { replica, member } = this.#life
-    // A turn may end forwarded proposals, of which the core knows nothing.
+    // The replica may settle forwarded proposals, which the core's effects do not show.
     const isForwarding = this.inner.role !== 'leader' && (replica?.pendingProposals ?? 0) > 0
     if (isForwarding || this.#wasForwarding) member.world.scheduler.unsettled = true
     this.#wasForwarding = isForwarding

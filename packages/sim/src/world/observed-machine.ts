@@ -7,10 +7,10 @@ interface Moment {
   readonly fingerprint: string
 }
 
-/** Tells the state of a machine apart from others; equal states must give equal texts. */
+/** Returns a string that identifies a state machine's state. Equal states must give equal strings. */
 export type Fingerprint = () => string
 
-/** A state machine, with the world looking on. Commands go in one at a time, so that the state is seen at each index. */
+/** Wraps a state machine to notify the world's observers. It applies commands one at a time, so that they see the state at each index. */
 export class ObservedMachine implements StateMachine {
   readonly #inner: StateMachine
   /** For each `share` in flight, the states that it may return. */
@@ -18,7 +18,7 @@ export class ObservedMachine implements StateMachine {
   readonly #life: Life
   readonly #fingerprint: Fingerprint | null
   readonly durable: DurableState | null
-  /** Indexes of states of others that have come as a whole, until they are referred to. */
+  /** The indexes of states that were completely received from a peer, until they are first referenced. */
   readonly #received = new Set<number>()
 
   constructor(inner: StateMachine, life: Life, fingerprint: Fingerprint | null) {
@@ -49,8 +49,7 @@ export class ObservedMachine implements StateMachine {
       flush: (index) => durable.flush(index),
       reference: (index) => {
         const life = this.#life
-        // The first word of a state that was received puts it aside, and is no snapshot of this member's own; a later one of the same index
-        // is.
+        // The first reference to a received state only stores it, and is not a local snapshot. A later one at the same index is.
         const isOwn = !this.#received.delete(index)
         if (life.alive && isOwn) for (const tell of life.member.world.observers.snapshotBegun) tell(life, index, null)
         return durable.reference(index)
@@ -154,7 +153,7 @@ export class ObservedMachine implements StateMachine {
     if (!life.alive) return
     const { world } = life.member
     world.scheduler.activity++
-    // Where a restored machine stands is not known here until it applies something.
+    // A restored state machine's index is unknown here until it applies a command.
     life.appliedIndex = 0
     for (const moments of this.#sharing) moments.push(this.#moment())
     for (const tell of world.observers.restored) tell(life, this.#fingerprint?.() ?? '')

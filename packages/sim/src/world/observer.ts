@@ -1,7 +1,7 @@
 import type { AppliedCommand, Effects, Input, Message, RaftCore, Role } from '@balsa/raft'
 import type { Life, SimMember } from './sim-member.js'
 
-/** How a core stood before a step. */
+/** A core's state before a step. */
 export interface Before {
   role: Role
   term: number
@@ -10,49 +10,46 @@ export interface Before {
 }
 
 /**
- * Watches the world and throws a Violation when something happened that never may. Each hook runs at once, inside of the event that it
- * tells of. Lives that are over are never told of.
+ * Observes the world, and throws a Violation if an invariant fails. Each hook runs synchronously within the event that it reports, and
+ * never for an incarnation that has ended.
  */
 export interface Observer {
   readonly name: string
-  /** A member has recovered and runs. */
+  /** A member has recovered its state and created its core. */
   started?(life: Life, core: RaftCore): void
-  /** The core took one input that is no message. */
+  /** The core has processed an input other than a message. */
   stepped?(life: Life, core: RaftCore, input: Exclude<Input, { type: 'message' }>): void
-  /** The core took a message. */
+  /** The core has processed a message. */
   heard?(life: Life, core: RaftCore, message: Message, before: Before): void
-  /**
-   * One input, message or not, has moved the core: role, term, leader, the ends of its log, what is committed, applied or in a snapshot.
-   * Most move nothing.
-   */
+  /** An input has changed the core's role, term, leader, log bounds, commit index, applied index or snapshot. Most inputs change none. */
   moved?(life: Life, core: RaftCore, input: Input, before: Before): void
-  /** Messages of the core, before they leave; called before `effects`. */
+  /** The core is about to send these messages. Called before `effects`. */
   sends?(life: Life, core: RaftCore, messages: readonly Message[]): void
   /** Any encoded message, as the member hands it to the network. */
   transmits?(member: SimMember, to: number, bytes: Uint8Array): void
-  /** What else the core wants done, before it is done; not called for messages alone. */
+  /** The core's other effects are about to run. Not called if there are only messages. */
   effects?(life: Life, core: RaftCore, effects: Effects): void
-  /** A command went into the state machine, which is at `fingerprint` now. */
+  /** The state machine has applied a command, and its state is now `fingerprint`. */
   applied?(life: Life, command: AppliedCommand, fingerprint: string, answer: unknown): void
   /** The state machine was replaced by a snapshot (or by the empty state). */
   restored?(life: Life, fingerprint: string): void
-  /** A local snapshot is begun; without a fingerprint it only refers to the state on the disk, which holds `index` or more. */
+  /** A local snapshot has begun. A null fingerprint means that it only refers to the durable state, which must include `index`. */
   snapshotBegun?(life: Life, index: number, fingerprint: string | null): void
-  /** The state of this moment is going to be sent to another member as it is. `index` 0: as in SnapshotReplay. */
+  /** The current state is about to be sent to a peer. An `index` of 0 means unknown, as in SnapshotReplay. */
   stateShared?(life: Life, index: number, fingerprint: string): void
-  /** Bytes or names of this member became durable. */
+  /** An fsync of a file or directory has completed on this member. */
   synced?(member: SimMember): void
-  /** The member lost its memory, and perhaps what was not synced. */
+  /** The member has crashed or stopped, and may have lost unsynced data. */
   crashed?(member: SimMember): void
-  /** Called every now and then. */
+  /** Called periodically. */
   surveyed?(members: readonly SimMember[]): void
 }
 
 type Hook = Exclude<keyof Observer, 'name'>
 
 /**
- * What listens to each hook, so that a hook nobody listens to costs nothing. Functions: to look for the method of every observer costs more
- * than most do.
+ * The listeners of each hook, so that an unused hook costs nothing. They are bound in advance, because looking up each observer's method
+ * would cost more than most hooks do.
  */
 export type Observers = { readonly [H in Hook]: readonly Required<Observer>[H][] }
 

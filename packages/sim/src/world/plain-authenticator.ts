@@ -1,7 +1,7 @@
 import { type Guard, refusalError } from '@balsa/kv'
 import type { Authenticator } from '@balsa/service'
 
-/** The Authenticator port without cryptography: it believes every known user, and a token is the user's name with a prefix. */
+/** An Authenticator without cryptography. It accepts every known user, and a token is the user's name with a prefix. */
 export function plainAuthenticator(guard: Guard, catchUp: () => Promise<void>): Authenticator {
   const isValid = (token: string): boolean => token === '@' || guard.state.users.has(token.slice(1))
   return {

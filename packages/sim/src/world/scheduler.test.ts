@@ -4,8 +4,8 @@ import { cancel, type EventOwner, type ScheduledEvent, Scheduler } from './sched
 
 const SEEDS = Array.from({ length: 50 }, (_, at) => at + 1)
 
-describe('the order of events', () => {
-  it.each(SEEDS)('is that of their times, then that in which they were asked for, also by events; seed %i', (seed) => {
+describe('Scheduler', () => {
+  it.each(SEEDS)('runs events by time, then in scheduling order, including those scheduled by other events; seed %i', (seed) => {
     const random = new SeededRandom(seed)
     const scheduler = new Scheduler()
     const asked: { readonly timeMs: number; readonly number: number }[] = []
@@ -36,7 +36,7 @@ describe('the order of events', () => {
     expect(scheduler.executed).toBe(ran.length)
   })
 
-  it('ends where it is told to, and an event that was cancelled moves no time', () => {
+  it('stops at the given time, and does not advance time for a cancelled event', () => {
     const scheduler = new Scheduler()
     const ran: string[] = []
     const never = scheduler.after(3, null, () => ran.push('cancelled'))
@@ -50,7 +50,7 @@ describe('the order of events', () => {
     expect(scheduler.step(Infinity)).toBe(false)
   })
 
-  it('leaves out whose owner has died, and keeps for its owner what comes due during a pause', () => {
+  it('drops the events of a dead owner, and hands those of a paused owner to `hold`', () => {
     const scheduler = new Scheduler()
     const held: ScheduledEvent[] = []
     const owner = { alive: true, paused: true, hold: (event: ScheduledEvent): void => void held.push(event) } satisfies EventOwner

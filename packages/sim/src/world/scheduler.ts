@@ -1,4 +1,4 @@
-/** Whoever owns events: when it has died, its events never run; while it is paused, they wait. */
+/** The process that owns an event. Its events are dropped once it has died, and held while it is paused. */
 export interface EventOwner {
   readonly alive: boolean
   readonly paused: boolean
@@ -11,11 +11,11 @@ export interface ScheduledEvent {
   readonly owner: EventOwner | null
   /** Null once it ran or was cancelled. */
   run: ((what: unknown) => void) | null
-  /** Given to `run`: what comes often needs no function of its own then. */
+  /** The argument for `run`, so that frequent events need no closure. */
   what: unknown
 }
 
-/** It will not happen. Its place in the order stays until its time has come, but nothing that it would have used. */
+/** Cancels an event and releases its references. It stays in the queue until it is due. */
 export function cancel(event: ScheduledEvent): void {
   event.run = null
   event.what = null
@@ -26,23 +26,23 @@ export const USUAL_PATIENCE = 40
 
 const SMALLEST_QUEUE = 64
 
-/** Virtual time and everything that waits for it, in the order (time, insertion). */
+/** Virtual time and its event queue, ordered by time and then by insertion. */
 export class Scheduler {
   nowMs = 0
-  /** Grows with everything that the world does for the code under test: while it grows, promises are still at work. */
+  /** Incremented by every port call of the code under test. While it grows, promise chains are still running. */
   activity = 0
-  /** Set by whatever may have settled a promise: the next event waits until all promises have gone on. */
+  /** Set by anything that may have settled a promise. The next event then waits until the microtask queue is drained. */
   unsettled = false
-  /** Set by a turn or a timer of consensus, which says by itself whether it settled any promise. */
+  /** Set when the current event runs the Raft core, which reports separately whether it settled a promise. */
   quietTurn = false
   executed = 0
-  /** Turns of the promise queue that may pass without anything happening before all promises count as settled. */
+  /** How many microtask rounds must pass without activity before all promises count as settled. */
   patience = USUAL_PATIENCE
   #order = 0
-  /** What is due later: a heap, with the times beside it, where comparing them takes no look at the events. */
+  /** A heap of the future events. Their times are in a parallel array, so that comparisons need not load the events. */
   readonly #heap: ScheduledEvent[] = []
   #times = new Float64Array(SMALLEST_QUEUE)
-  /** What is due now and came after everything that is due now: half of all events. First in, first out; a ring of 2^n places. */
+  /** A FIFO ring buffer, with a power-of-two size, for events scheduled for the current time. These are half of all events. */
   #queue: (ScheduledEvent | null)[] = new Array<ScheduledEvent | null>(SMALLEST_QUEUE).fill(null)
   #head = 0
   #queued = 0
@@ -51,7 +51,7 @@ export class Scheduler {
     return this.give(timeMs, owner, run, null)
   }
 
-  /** Calls `run` with `what`. */
+  /** Schedules a call of `run` with `what`. */
   give<W>(timeMs: number, owner: EventOwner | null, run: (what: W) => void, what: W): ScheduledEvent {
     const event: ScheduledEvent = { order: this.#order++, owner, run: run as (what: unknown) => void, what }
     if (timeMs > this.nowMs) this.#push(timeMs, event)
@@ -63,12 +63,12 @@ export class Scheduler {
     return this.at(this.nowMs + delayMs, owner, run)
   }
 
-  /** Hands what would happen now to its owner, who is paused. */
+  /** Hands an event that is due now to its paused owner. */
   hold(owner: EventOwner, run: () => void): void {
     owner.hold({ order: 0, owner, run, what: null })
   }
 
-  /** Runs the next event that is due by `endMs`; false when there is none. Time moves to the event. */
+  /** Advances time to the next event and runs it. Returns false if none is due by `endMs`. */
   step(endMs: number): boolean {
     for (;;) {
       const waiting = this.#queue[this.#head] ?? null
@@ -76,7 +76,7 @@ export class Scheduler {
       const firstMs = first === null ? Infinity : (this.#times[0] ?? Infinity)
       let event = waiting
       let timeMs = this.nowMs
-      // What is queued is due now; something in the heap may be due now as well, and have come before.
+      // Queued events are due now, but a heap event may also be due now and have been scheduled earlier.
       if (waiting === null || (first !== null && firstMs <= timeMs && first.order < waiting.order)) {
         if (firstMs > endMs) return false
         event = first
@@ -127,7 +127,7 @@ export class Scheduler {
       this.#times = larger
     }
     const times = this.#times
-    // It came last: of those with its time it is the last.
+    // This event is the newest, so it sorts after all others with the same time.
     while (at > 0) {
       const parentAt = (at - 1) >> 1
       const parentMs = times[parentAt] ?? 0

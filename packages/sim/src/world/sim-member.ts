@@ -29,29 +29,29 @@ import type { World } from './world.js'
 
 export type AnyReplica = Replica<unknown, unknown, unknown>
 
-/** How much likelier a crash is in each call of a member that starts. */
+/** How much likelier a crash is during a starting member's disk calls. */
 const STARTING_FACTOR = 10
-/** And in one that is made rarely. */
+/** How much likelier a crash is during `remove`, which is rare. */
 const REMOVING_FACTOR = 10
 const CHANGES: ReadonlySet<DiskOperation> = new Set(['create', 'rename', 'remove', 'datasync', 'syncDirectory'])
 
-/** What runs in one life of a member on top of consensus. */
+/** The service that runs on top of Raft in one incarnation of a member. */
 export interface Service {
   readonly machine: StateMachine
   /** Default: `replica`. */
   readonly kind?: StateKind
-  /** Equal states of the machine give equal texts. Null: only the answers of members are compared. */
+  /** Identifies the state machine's state. If null, only the members' results are compared. */
   readonly fingerprint: Fingerprint | null
   readonly replicaOptions?: Pick<ReplicaOptions<unknown, unknown, unknown>, 'maxClusterVersion' | 'firstCommand'>
-  /** The replica runs: clients may come. */
+  /** Called once the replica is running and can serve clients. */
   opened?(replica: AnyReplica): void
-  /** The member begins to stop. */
+  /** Called when a graceful stop begins. */
   stopping?(): void
-  /** This life is over. */
+  /** Called when the incarnation has ended. */
   ended?(): void
 }
 
-/** One incarnation of a member, from its start to its end. Everything that it was given dies with it. */
+/** One incarnation of a member, from its start to its end. Its ports stop working when it ends. */
 export class Life implements EventOwner {
   readonly member: SimMember
   readonly number: number
@@ -60,21 +60,21 @@ export class Life implements EventOwner {
   readonly clock: MemberClock
   readonly port: DiskPort
   readonly maxClusterVersion: number | undefined
-  /** Null while it starts, and if the state ends with the process. */
+  /** The storage engine. Null during startup, and if the state is only in memory. */
   backend: Engine | null = null
   /** Null until its backend is open. */
   service: Service | null
   core: ObservedCore | null = null
   replica: AnyReplica | null = null
-  /** Works on any member. Null while it starts. */
+  /** Changes the membership from any member, even a follower. Null during startup. */
   changeMembership: AnyReplica['changeMembership'] | null = null
   appliedIndex = 0
-  /** With which disks it has met the others; null while it starts. */
+  /** The disk incarnations that it has recorded for its peers. Null during startup. */
   meetings: IncarnationTable | null = null
   /** Null while it starts. */
   space: DiskSpace | null = null
   refused = false
-  /** Faults that were injected into this life: a stop because of them is what shall happen. */
+  /** The error codes injected into this incarnation. A stop caused by one of them is expected. */
   readonly excuses = new Set<string>()
   #held: ScheduledEvent[] = []
 
@@ -92,7 +92,7 @@ export class Life implements EventOwner {
     this.#held.push(event)
   }
 
-  /** What waited during a pause happens now, in any order. */
+  /** Runs the events that were held during the pause, in random order. */
   resume(random: SeededRandom): void {
     const held = random.shuffle(this.#held)
     this.#held = []
@@ -110,12 +110,12 @@ export class Life implements EventOwner {
   }
 }
 
-/** A member over all its lives: its identity, its disk, its clock. */
+/** A member across all its incarnations: its identity, disk and clock. */
 export class SimMember {
   readonly world: World
   readonly id: MemberId
   readonly disk: SimDisk
-  /** What is on it of a state that has tables of its own there. */
+  /** The storage engine's tables on the disk, if the state is durable. */
   readonly tables: DurableTables = new DurableTables(this)
   readonly repair: SimRepair = new SimRepair(this)
   readonly random: SeededRandom
@@ -123,33 +123,33 @@ export class SimMember {
   readonly diskConditions: DiskConditions
   readonly diskHooks: DiskHooks
   readonly initialConfiguration: Configuration
-  /** What its next process is started with. */
+  /** The flags for its next process. */
   flags: { readonly clusterId: number; readonly members: readonly Member[]; readonly address: string }
   /** The members that its probes do not reach, although their messages reach it. */
   readonly deafTo = new Set<number>()
   process: SimProcess | null = null
   life: Life | null = null
   lives = 0
-  /** Bytes of it were damaged at rest: it may refuse to start, and its disk proves nothing. */
+  /** Its disk was corrupted, so it may refuse to start, and invariants cannot rely on that disk. */
   damaged = false
-  /** A write that is still to come will damage it. */
+  /** A future write will corrupt its disk. */
   doomed = false
-  /** Its disk was taken away: it keeps none of its promises, and nobody may listen to it. */
+  /** Its disk was erased. It keeps none of its promises, so its peers must refuse it. */
   wiped = false
-  /** Which of its disks this is; 0 until it has one. */
+  /** The id of its current disk, or 0 until it has one. */
   incarnation = 0
-  /** It was not there at the founding: somebody has to add it. */
+  /** It is not a bootstrap member, so a membership change must add it. */
   readonly isJoiner: boolean
-  /** What it was made as; a change that admits it says the same. */
+  /** Whether it was created as a witness. The change that adds it must agree. */
   readonly isWitness: boolean
   #timesRemoved = 0
   /** The members that this one has accepted with their original disk, in any life. */
   readonly #met = new Set<number>()
-  /** It stays down for ever, because it found damage or because the plan says so. */
+  /** It stays down permanently, because of unrepairable corruption or a fault. */
   out = false
-  /** Its newest start or life ended with this. */
+  /** The error that ended its latest incarnation. */
   lastError: { readonly code: string; readonly message: string } | null = null
-  /** Until then a crash is likelier: it has just promised something. */
+  /** Until this time it is a preferred crash victim, because it has just sent a vote or acknowledgement. */
   promisedUntilMs = 0
 
   constructor(
@@ -191,12 +191,12 @@ export class SimMember {
     }
   }
 
-  /** It may never come back, or come back as nobody. */
+  /** Whether it may never return, or may return without its data. */
   get lost(): boolean {
     return this.out || this.damaged || this.doomed
   }
 
-  /** Takes its disk away. */
+  /** Erases its disk. */
   wipe(): void {
     this.disk.wipe()
     this.tables.wipe()
@@ -205,7 +205,7 @@ export class SimMember {
     this.incarnation = 0
   }
 
-  /** A member that lost its disk kept none of its promises: whoever met it before must not listen to it again under its old id. */
+  /** Checks that this member never accepts a wiped peer that it had known with its original disk. */
   #accepted(from: number, incarnation: number): void {
     const sender = this.world.find(from)
     if (sender?.wiped !== true) return void this.#met.add(from)
@@ -213,7 +213,7 @@ export class SimMember {
     this.world.fail(new Violation('lost-disk-refused', `member ${this.id} listens to member ${from}, which has lost its disk`))
   }
 
-  /** Another member has told this life why it does not listen to it: a process stops then. */
+  /** Handles a peer's refusal of this incarnation, which stops the process. */
   #refused(life: Life, why: Refusal): void {
     const { world } = this
     // A member under repair has no core. As over TCP, its transport reports the refusal.
@@ -243,8 +243,7 @@ export class SimMember {
   #crashHere(operation: DiskOperation, moment: 0 | 1 | 2): boolean {
     const { life, world } = this
     if (life === null) return true
-    // A start makes few calls, and each is a place where a crash may hurt.
-    // But not every start, or members would hardly ever run.
+    // Startup makes few calls, and a crash in any of them may do harm. Boost only every fourth start, or members would rarely run.
     const starting = this.lives % 4 === 2 ? STARTING_FACTOR : 1
     const removing = operation === 'remove' ? REMOVING_FACTOR : 1
     const usual = this.running ? world.crashPerCall * removing : Math.min(0.1, world.crashPerCall * starting * removing)
@@ -254,7 +253,7 @@ export class SimMember {
     if (isRepairStep) world.coverage.hit(this.repair.isResetting ? 'crash during a log reset' : 'crash during a repair')
     world.coverage.hit(`crash ${['before', 'during', 'after'][moment]} ${operation}`)
     world.crash(this, `${['before', 'during', 'after'][moment]} ${operation}`)
-    // Like every life that ends by itself: it comes back after a while.
+    // The member restarts after a while, as after any unplanned stop.
     world.onLifeEnded(this, null)
     return true
   }

@@ -1,6 +1,6 @@
 /**
  * One process of a simulated member: the production lifecycle on simulated ports, from the bootstrap decision to the stop. The invariants
- * follow one state machine per `Life`, so each repair and each reopening within the process begins a new life.
+ * follow one state machine per `Life`, so each repair or reopening within the process begins a new `Life`.
  */
 import { BalsaError, type Clock, crc32, type FileSystem, isDamage, RaftCore, type RepairEvent, type TransportHandlers } from '@balsa/raft'
 import {
@@ -22,13 +22,13 @@ import { Violation } from './violation.js'
 
 const PROBE_MS = 1
 const OPENING: PeerState = { type: 'starting', hasData: true }
-/** So that the handshake, too, has to refuse a member that has lost its disk. */
+/** Some probes are lost, so that the peer handshake also has to refuse a member that has lost its disk. */
 const PROBE_LOSS = 0.5
 
 /** Coverage points, by the beginning of the lifecycle's log message. */
 const NOTES = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
 
-/** The operator who renames a member also changes its flags. */
+/** Converts a view to a probe response. It restores the original names, as if an operator had updated the flags after each rename. */
 const toState = (view: ClusterView | null): PeerState | null =>
   view && { type: 'running', ...view, members: view.members.map((listed) => ({ ...listed, name: `m${listed.id}` })) }
 

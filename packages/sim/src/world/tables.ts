@@ -5,7 +5,7 @@ interface Count {
   times: number
 }
 
-/** By type; a Map is found faster than a property whose name changes with every call, and the same type again fastest. */
+/** Counts by type. A Map is faster than a computed property, and the last type's counter is cached. */
 class Counts {
   readonly all = new Map<string, Count>()
   #newest = ''
@@ -21,7 +21,7 @@ class Counts {
   }
 }
 
-/** What one role was given. */
+/** The inputs and messages that the core received in one role. */
 export interface Rows {
   readonly inputs: Counts
   readonly messages: Counts
@@ -29,7 +29,7 @@ export interface Rows {
 
 const noRows = (): Rows => ({ inputs: new Counts(), messages: new Counts() })
 
-/** Which rows of the core's tables (role and input, role and message) were used, counted fast. */
+/** Fast counters of which inputs and messages the core received in each role, for coverage. */
 export class Tables {
   readonly #roles: Record<Role, Rows> = { follower: noRows(), preCandidate: noRows(), candidate: noRows(), leader: noRows() }
 

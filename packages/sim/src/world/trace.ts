@@ -1,7 +1,4 @@
-/**
- * What happened, in fixed columns: time, member, event, peer, two numbers, text. A number as text is a term, written out only when somebody
- * reads it.
- */
+/** One trace event: time, member, event name, peer, two numbers and a text. A numeric text is a term, formatted only on demand. */
 interface TraceRecord {
   readonly timeMs: number
   readonly member: number
@@ -13,10 +10,10 @@ interface TraceRecord {
 }
 
 const KEPT = 400
-/** Time, member, peer and the two numbers of one record. */
+/** The numbers stored per record: time, member, peer, `first` and `second`. */
 const NUMBERS = 5
 
-/** The newest events for people, and a hash over all of them that tells two runs apart. */
+/** Keeps the latest events for failure reports, and a hash of all events for comparing runs. */
 export class Trace {
   readonly #numbers = new Float64Array(KEPT * NUMBERS)
   readonly #events: string[] = new Array<string>(KEPT).fill('')
@@ -24,7 +21,7 @@ export class Trace {
   #count = 0
   #a = 0x9e3779b9
   #b = 0x85ebca6b
-  /** Gets every line when set: for comparing two runs byte by byte. */
+  /** If set, receives every line, so that two runs can be compared byte by byte. */
   sink: ((line: string) => void) | null = null
 
   get count(): number {

@@ -1,6 +1,6 @@
 import { isErrorNamed } from '@balsa/raft/internal'
 
-/** Something that must never happen did. */
+/** The error for a failed invariant. */
 export class Violation extends Error {
   /** `instanceof` also holds for the errors of another copy of Balsa. */
   static override [Symbol.hasInstance](value: unknown): boolean {
@@ -16,5 +16,5 @@ export class Violation extends Error {
   }
 }
 
-/** Whatever was thrown, as an Error. */
+/** Converts any thrown value to an Error. */
 export const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(String(thrown)))

@@ -28,15 +28,15 @@ export interface WorldOptions {
   readonly core: Omit<CoreOptions, 'id' | 'random'>
   readonly snapshots: Partial<SnapshotPolicy>
   readonly limits: Partial<ReplicaLimits>
-  /** When slow leaders leave by themselves; by default as in production. */
+  /** When a slow leader gives up its leadership. Default: as in production. */
   readonly slowness?: Partial<SlownessPolicy>
-  /** How long commands wait for each other; by default they do not. */
+  /** The group commit delay. Default 0. */
   readonly gatherMs?: number
   readonly storage: { readonly segmentBytes?: number; readonly cacheBytes?: number }
   readonly network: Partial<NetworkConditions>
   readonly disk: Partial<DiskConditions>
   readonly crashStyle: CrashStyle
-  /** Share of crashes in which only the process dies and the machine lives on. */
+  /** The share of crashes that kill only the process, instead of cutting the power. */
   readonly killShare: number
   readonly clock: (member: number, random: SeededRandom) => ClockShape
   readonly service: (life: Life) => Service
@@ -44,11 +44,11 @@ export interface WorldOptions {
   readonly durableState?: boolean
   readonly maxClusterVersionOf?: (member: number) => number
   readonly observers: readonly Observer[]
-  /** Share of a starting member's questions to its peers that get no response. Default 0.5. */
+  /** The share of a starting member's probes that get no response. Default 0.5. */
   readonly probeLoss?: number
-  /** Members treat their flags as `openStore` does its options: they wait for each other, grow, and look for a second cluster. */
+  /** Enables discovery as in `openStore`: members wait for each other, a single node grows, and a second cluster is detected. */
   readonly discovery?: { readonly waitForAllMs: number; readonly aloneAfterMs: number }
-  /** Members watch their files. Such a member would undo the faults that damage the files of a running one. */
+  /** Members monitor their files. Off by default, because they would undo the faults that corrupt a running member's files. */
   readonly watchesFiles?: boolean
   /** Receives the lifecycle's log messages. */
   readonly log?: (message: string, member: number) => void
@@ -58,8 +58,8 @@ export interface WorldOptions {
 }
 
 /**
- * Lets every promise go on that can, then calls `then`, never before it has returned. What can do that exactly is the host's affair; by
- * default promises are given turns until nothing happens.
+ * Drains all pending promise callbacks, then calls `then` asynchronously. Only the host can do that exactly. Without it, the world awaits
+ * microtasks until activity stops.
  */
 export type Settle = (then: () => void) => void
 
@@ -84,10 +84,10 @@ export const GOOD_DISK: DiskConditions = {
 
 const ONE_TURN = Promise.resolve()
 
-/** Errors with which a member stops by design when its disk fails it, and the fault that excuses each. */
+/** The errors with which a member may stop after a disk fault, and the injected error that justifies each. */
 const EXCUSABLE: Readonly<Record<string, string>> = { IO_ERROR: 'EIO', SYNC_FAILED: 'EIO', DISK_FULL: 'ENOSPC' }
 
-/** Members, network, disks and time: everything from one seed, nothing from outside. */
+/** The members, network, disks and time of one simulation, all determined by one seed. */
 export class World {
   readonly options: WorldOptions
   readonly random: SeededRandom
@@ -100,14 +100,14 @@ export class World {
   readonly network: SimNetwork
   readonly members: SimMember[] = []
   readonly founding: Configuration
-  /** Probability that a process dies at one moment of one storage call. */
+  /** The probability that a process crashes at each point (before, during or after) of a storage call. */
   crashPerCall = 0
-  /** The same for each change that a repair makes on disk. */
+  /** The same probability for each disk change that a repair makes. */
   crashPerRepairCall = 0
-  /** Set when a hook threw inside of code that swallows errors. */
+  /** The first violation. It is recorded, because the code under test may swallow the thrown error. */
   #violation: Error | null = null
   #instantEvents = 0
-  /** Called when a life ended by itself (not by `crash`). */
+  /** Called when an incarnation has ended by itself, not through `crash`. */
   onLifeEnded: (member: SimMember, error: BalsaError | null) => void = () => undefined
 
   constructor(options: WorldOptions) {
@@ -128,7 +128,7 @@ export class World {
     return this.scheduler.nowMs
   }
 
-  /** A member that does not run yet, with an empty disk. */
+  /** Adds a member with an empty disk, without starting it. */
   addMember(id: number, configuration: Configuration, isWitness = false): SimMember {
     const conditions = { ...GOOD_DISK, ...this.options.disk }
     const member = new SimMember(this, id, configuration, this.options.clock(id, this.random), conditions, isWitness)
@@ -136,7 +136,7 @@ export class World {
     return member
   }
 
-  /** The next member: it knows nothing of the cluster, and waits until somebody adds it. */
+  /** Creates a member with no configuration, which waits to be added to the cluster. */
   join(isWitness: boolean): SimMember {
     return this.addMember(this.members.length + 1, foundingConfiguration([]), isWitness)
   }
@@ -157,12 +157,12 @@ export class World {
     this.observers = observersOf([])
   }
 
-  /** Remembers what must stop the run, also when the code in between catches it. */
+  /** Records an error that stops the run, even if the code under test catches it. */
   fail(error: unknown): void {
     this.#violation ??= asError(error)
   }
 
-  /** Runs everything that happens up to `endMs`, or until `done` says so (asked after every event). Throws the first violation. */
+  /** Runs all events up to `endMs`, or until `done`, which is checked after each event, returns true. Throws the first violation. */
   async run(endMs: number, done: (() => boolean) | null = null): Promise<void> {
     const { settle } = this.options
     if (settle === undefined) {
@@ -172,7 +172,7 @@ export class World {
       }
       return
     }
-    // Not by a promise of its own for each event: that was a tenth of all memory that a run took.
+    // Use callbacks, because a promise per event would account for a tenth of a run's allocations.
     await new Promise<void>((resolve, reject) => {
       const go = (): void => {
         try {
@@ -184,7 +184,7 @@ export class World {
         }
       }
       const settled = (): void => {
-        // What promises have set off has been waited for, too.
+        // This also covers promises that the drained callbacks settled.
         this.scheduler.unsettled = false
         go()
       }
@@ -192,7 +192,7 @@ export class World {
     })
   }
 
-  /** Goes on until promises have to go on first (false), or to the end (true). */
+  /** Runs events. Returns false if promises must be drained first, and true at the end. */
   #advance(endMs: number, done: (() => boolean) | null): boolean {
     const { scheduler } = this
     const { maxInstantEvents = Infinity } = this.options
@@ -261,7 +261,7 @@ export class World {
     member.life.resume(this.random)
   }
 
-  /** A life ended by itself: closed, or stopped by an error that must have a reason. */
+  /** Handles an incarnation that ended by itself. Fails the run unless an injected fault explains the error. */
   lifeEnded(life: Life, error: unknown): void {
     const { member } = life
     const known = error instanceof BalsaError ? error : null
