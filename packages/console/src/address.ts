@@ -11,7 +11,7 @@ export function readAddress(hash: string): { readonly screen: string; readonly p
   try {
     return { screen, place: decodeURIComponent(place), key: decodeURIComponent(key) }
   } catch {
-    // Cut short, or written by hand.
+    // The fragment was truncated or mistyped.
     return { screen, place: '', key: '' }
   }
 }

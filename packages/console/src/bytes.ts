@@ -1,10 +1,10 @@
-/** Keys and values are bytes. What a person sees and types is text, in a notation that loses none of them. */
+/** Converts between bytes and lossless text notations, for showing and editing keys and values. */
 import { bytesEqual, keyFromString, keyToString } from '@balsa/kv'
 
-/** Arguments of one call: engines limit how many there may be. */
+/** The bytes converted per call, because JavaScript engines limit the number of arguments. */
 const PIECE = 8192
 
-/** One character for each byte, however many there are. */
+/** Returns a string with one character per byte, for input of any length. */
 function toByteString(bytes: Uint8Array): string {
   let text = ''
   for (let at = 0; at < bytes.length; at += PIECE) text += keyToString(bytes.subarray(at, at + PIECE))
@@ -19,7 +19,7 @@ const encoder = new TextEncoder()
 
 export const fromText = (text: string): Uint8Array => encoder.encode(text)
 
-/** Null when the bytes are no UTF-8. */
+/** Returns null if the bytes are not valid UTF-8. */
 export function toText(bytes: Uint8Array): string | null {
   try {
     return utf8.decode(bytes)
@@ -34,7 +34,7 @@ export function toHex(bytes: Uint8Array): string {
   return text
 }
 
-/** Spaces and new lines may stand between the digits. Null when it is no hexadecimal text. */
+/** Parses hexadecimal digits, ignoring whitespace. Returns null if the text is invalid. */
 export function fromHex(text: string): Uint8Array | null {
   const digits = text.replace(/\s+/g, '')
   if (digits.length % 2 !== 0 || !/^[0-9a-f]*$/i.test(digits)) return null
@@ -43,14 +43,14 @@ export function fromHex(text: string): Uint8Array | null {
 
 export const beginsWith = (bytes: Uint8Array, prefix: Uint8Array): boolean => bytesEqual(bytes.subarray(0, prefix.length), prefix)
 
-/** Control characters, marks that change how the text around them is shown, and what looks like a space and is another character. */
+/** Control characters, formatting marks that affect the surrounding text, and characters that look like a space. */
 const UNSAFE = /[\u0000-\u001f\u007f-\u00a0\u00ad\u1680\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]/g
-/** Nobody sees one at an end. */
+/** A leading or trailing space, which would be invisible. */
 const OUTER_SPACE = /^ | $/g
 
 const escaped = (bytes: Uint8Array): string => [...bytes].map((byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('')
 
-/** A key as text: `\x00` for a byte that is no visible text, `\\` for a backslash. */
+/** Formats a key as text, with `\x00` for an invisible or invalid byte and `\\` for a backslash. */
 export const showKey = (key: Uint8Array): string => visible(key).replace(OUTER_SPACE, '\\x20')
 
 function visible(key: Uint8Array): string {
@@ -60,7 +60,7 @@ function visible(key: Uint8Array): string {
   return ascii.map((part) => (part === '\\' ? '\\\\' : part)).join('')
 }
 
-/** The bytes that `showKey` shows so. Whatever else follows a backslash is meant as it stands. */
+/** The inverse of `showKey`. A backslash that starts no known escape is taken literally. */
 export function parseKey(text: string): Uint8Array {
   const parts = [...text.matchAll(/\\x([0-9a-f]{2})|\\\\|\\|[^\\]+/gi)].map(([part, hex]) => {
     if (hex !== undefined) return Uint8Array.of(Number.parseInt(hex, 16))

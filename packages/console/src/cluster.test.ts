@@ -23,7 +23,7 @@ const report = (members: readonly MemberReport[], more: Partial<ClusterReport> =
   ...more,
 })
 
-describe('the margin of the quorum', () => {
+describe('the quorum verdict', () => {
   it.each([
     ['good', 'All 3 voting members are up. The cluster can lose 1 more member.', [member('a'), member('b'), member('c')]],
     ['warn', 'n-c is missing. The cluster is available, but cannot lose another member.', [member('a'), member('b'), gone('c')]],
@@ -36,7 +36,7 @@ describe('the margin of the quorum', () => {
     ['warn', 'A single member: the cluster tolerates no failure.', [member('a')]],
   ] as const)('%s: %s', (level, text, members) => expect(quorumVerdict(report(members))).toEqual({ level, text }))
 
-  it('says why nobody leads', () => {
+  it('explains why there is no leader', () => {
     const lost = quorumVerdict(report([member('a'), gone('b'), gone('c')]))
     expect(lost).toMatchObject({
       level: 'bad',
@@ -48,7 +48,7 @@ describe('the margin of the quorum', () => {
 })
 
 describe('a member', () => {
-  it('is healthy, or says why not', () => {
+  it('is reported as healthy, or with its problem', () => {
     const texts = [
       member('b'),
       gone('b'),
@@ -70,14 +70,14 @@ describe('a member', () => {
     expect(healthOf(member('a'), report([], { ready: false, reason: 'catching up' })).text).toBe('not ready: catching up')
   })
 
-  it('has a role that hides nothing', () => {
+  it('is labelled with its most specific role', () => {
     const kinds = [member('a'), member('b'), member('b', { kind: 'learner' }), gone('b'), member('b', { status: words('preCandidate', 1) })]
     expect(kinds.map(roleOf)).toEqual(['leader', 'follower', 'learner', 'voter', 'pre-candidate'])
   })
 })
 
 describe('positions in the log', () => {
-  it('stand on one scale, on which one entry is no gulf', () => {
+  it('share one scale, wide enough that a lag of one entry looks small', () => {
     const near = report([member('a', { status: words('leader', 1000) }), member('b', { status: words('follower', 999) })])
     expect(logScale(near)).toEqual({ from: 950, to: 1000 })
     const far = report([member('a', { status: words('leader', 1000) }), member('b', { status: words('follower', 600) }), gone('c')])
@@ -88,7 +88,7 @@ describe('positions in the log', () => {
   })
 })
 
-it('alarms say what follows from them', () => {
+it('describes each alarm, and counts them in the summary', () => {
   const alarms = [
     { kind: 'full', member: 'n1', byHand: false },
     { kind: 'corrupt', member: 'n2', byHand: true },

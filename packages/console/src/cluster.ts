@@ -1,8 +1,8 @@
-/** What a report on the cluster means, in words and lengths. */
+/** Derives the cluster screen's texts and bar lengths from a cluster report. */
 import type { ClusterReport, MemberReport } from '@balsa/server'
 import { formatCount, formatDuration, listed, plural } from './format.js'
 
-/** How much somebody has to care. */
+/** The severity of a verdict. */
 export type Level = 'good' | 'warn' | 'bad'
 
 export interface Verdict {
@@ -12,7 +12,7 @@ export interface Verdict {
 
 const ROLES = { leader: 'leader', follower: 'follower', candidate: 'candidate', preCandidate: 'pre-candidate' } as const
 
-/** What does not vote, or holds no data, is called so: follower would hide it. */
+/** Returns the role to display. Learners and witnesses are labelled as such, not as followers. */
 export function roleOf({ kind, status }: MemberReport): string {
   if (status?.role === 'leader' || kind === 'voter') return status === null ? kind : ROLES[status.role]
   return kind
@@ -20,10 +20,10 @@ export function roleOf({ kind, status }: MemberReport): string {
 
 const votes = ({ kind }: MemberReport): boolean => kind !== 'learner'
 
-/** Whether it counts as up: it answers, and the leader hears it, if there is one. */
+/** A member is up if it responds and the leader, if there is one, is in contact with it. */
 const isUp = ({ status, toLeader }: MemberReport): boolean => status !== null && toLeader?.healthy !== false
 
-/** How many members may still fail, and what follows. */
+/** Describes the cluster's availability, and how many more members it can lose. */
 export function quorumVerdict(report: ClusterReport): Verdict {
   const voters = report.members.filter(votes)
   const down = voters.filter((member) => !isUp(member))
@@ -66,22 +66,22 @@ export function healthOf(member: MemberReport, report: ClusterReport): Verdict {
   return { level: 'good', text: 'healthy' }
 }
 
-/** Entries that this member has not applied although somebody has seen them committed; null when it does not answer. */
+/** Returns how far the member's applied index trails the highest commit index, or null if the member does not respond. */
 export function lagOf({ status }: MemberReport, { members }: ClusterReport): number | null {
   const newest = Math.max(...members.map((member) => member.status?.commitIndex ?? 0))
   return status === null ? null : Math.max(0, newest - status.appliedIndex)
 }
 
 export interface LogScale {
-  /** The entry at the left end of all bars, and the one at the right. */
+  /** The log indexes at the left and right ends of all bars. */
   readonly from: number
   readonly to: number
 }
 
-/** So many entries are seen at least: a difference of one entry must not look like a gulf. */
+/** The scale spans at least this many entries, so that a lag of one entry looks small. */
 const SHORTEST_SCALE = 50
 
-/** One scale for all members: from a little before the one that is furthest behind. */
+/** Returns one scale for all members, starting a little before the one that is furthest behind. */
 export function logScale({ members }: ClusterReport): LogScale {
   const known = members.flatMap(({ status }) => (status === null ? [] : [status]))
   const to = Math.max(1, ...known.map(({ lastIndex }) => lastIndex))
@@ -89,7 +89,7 @@ export function logScale({ members }: ClusterReport): LogScale {
   return { from: Math.max(0, Math.min(to - SHORTEST_SCALE, Math.floor(behind - 0.25 * (to - behind)))), to }
 }
 
-/** 0 to 100. */
+/** Returns the position of `index` on the scale, from 0 to 100. */
 export const placeOn = ({ from, to }: LogScale, index: number): number => Math.min(100, Math.max(0, (100 * (index - from)) / (to - from)))
 
 const KINDS = {

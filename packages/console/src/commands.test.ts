@@ -4,7 +4,7 @@ import { Commands } from './commands.js'
 
 const commands = new Commands('127.0.0.1:2379')
 const [key, value] = [fromText("it's"), fromText('50 %\\')]
-/** What stands behind the name of the program and the endpoint. */
+/** Strips the program name and the endpoint flag. */
 const words = (line: string): string => line.replace('balsactl --endpoints 127.0.0.1:2379 ', '')
 
 describe('command lines', () => {
@@ -17,7 +17,7 @@ describe('command lines', () => {
     expect(words(commands.get(fromText('x'), 42))).toBe('get --rev 42 x')
   })
 
-  it('have bytes that nobody can type, and a dash alone, in hexadecimal', () => {
+  it('use hexadecimal for untypable bytes and for a lone dash', () => {
     expect(words(commands.get(Uint8Array.of(255, 0)))).toBe('get --hex ff00')
     expect(words(commands.put(fromText('a'), fromText('-'), 0))).toBe('put --if-absent --hex 61 2d')
     expect(words(commands.put(fromText('a'), new Uint8Array(1000), 7))).toBe('put --if-revision 7 --keep-lease a - < FILE')

@@ -1,17 +1,17 @@
-/** The same on a command line: what the page does can be repeated, put into a script, or told to somebody else. */
+/** Builds the `balsactl` command lines that are equivalent to the console's actions. */
 import { shellWord } from '@balsa/raft'
 import { toHex, toText } from './bytes.js'
 
-/** What cannot be typed, or would not be seen, is written in hexadecimal. */
+/** Whether the bytes are visible text. Other bytes are written in hexadecimal. */
 const isTypable = (bytes: Uint8Array): boolean => /^[^\p{Cc}\p{Cf}\p{Zl}\p{Zp}]*$/u.test(toText(bytes) ?? '\0')
 
-/** Longer values come out of a file. */
+/** Longer values are read from a file. */
 const LONGEST_VALUE = 200
 
 export class Commands {
   readonly #endpoint: string
 
-  /** `endpoint`: host:port, or a URL for members behind TLS. */
+  /** `endpoint` is host:port, or a URL for a member that uses TLS. */
   constructor(endpoint: string) {
     this.#endpoint = endpoint
   }
@@ -34,7 +34,7 @@ export class Commands {
     return this.#withBytes(['get', '--prefix', '--count'], [prefix])
   }
 
-  /** `revision`: as it was then; 0 = now. */
+  /** Reads the key at `revision`, or its current value if that is 0. */
   get(key: Uint8Array, revision = 0): string {
     return this.#withBytes(['get', ...(revision === 0 ? [] : ['--rev', String(revision)])], [key])
   }
@@ -43,7 +43,7 @@ export class Commands {
     return this.#withBytes(['watch', '--prefix'], [prefix])
   }
 
-  /** `modRevision` 0 = only when there is none. */
+  /** A `modRevision` of 0 requires that the key is absent. */
   put(key: Uint8Array, value: Uint8Array, modRevision: number): string {
     const condition = modRevision === 0 ? ['--if-absent'] : ['--if-revision', String(modRevision), '--keep-lease']
     if (value.length <= LONGEST_VALUE) return this.#withBytes(['put', ...condition], [key, value])
@@ -63,13 +63,13 @@ export class Commands {
   }
 
   #txn(condition: string, operation: string): string {
-    // What printf would take for its own is written twice.
+    // Escape backslashes and percent signs for printf.
     const lines = ['if', condition, 'then', operation].map((line) => `${line.replace(/[\\%]/g, '$&$&')}\\n`)
     return `printf ${shellWord(lines.join(''))} | ${this.#line(['txn'])}`
   }
 
   #withBytes(words: readonly string[], bytes: readonly Uint8Array[]): string {
-    // A dash alone would be standard input.
+    // A lone dash would mean standard input.
     const plain = bytes.every((part) => isTypable(part) && toText(part) !== '-')
     const texts = bytes.map((part) => (plain ? (toText(part) ?? '') : toHex(part)))
     const guard = texts.some((text) => text.startsWith('-')) ? ['--'] : []

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { fromText } from './bytes.js'
 import { bestFormat, headOf, isCrlfText, preview, read, write } from './content.js'
 
-describe('the content of a key', () => {
-  it('is what it was when nobody has changed it', () => {
+describe("a key's value", () => {
+  it('round-trips through the editor unchanged', () => {
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), fc.string({ unit: 'binary' }).map(fromText)), (value) => {
         for (const format of ['text', 'hex'] as const) {
@@ -15,7 +15,7 @@ describe('the content of a key', () => {
     )
   })
 
-  it('is no text when a field for text would change it', () => {
+  it('has no text form if a text field would alter it', () => {
     expect([write(fromText('a\r\nb\nc'), 'text'), write(Uint8Array.of(255), 'text'), write(fromText('a\n\tb'), 'text')]).toEqual([
       null,
       null,
@@ -30,12 +30,12 @@ describe('the content of a key', () => {
     expect(read('a\nb\nc\n', 'text', value, isCrlfText(value))).toEqual(fromText('a\r\nb\r\nc\r\n'))
   })
 
-  it('opens in the form that tells most', () => {
+  it('opens in the most readable format', () => {
     expect(['{"a":1}', '12', '{a', ''].map((text) => bestFormat(fromText(text)))).toEqual(['json', 'text', 'text', 'text'])
     expect(bestFormat(Uint8Array.of(0))).toBe('hex')
   })
 
-  it('is shown in part when it is long: text stays text, whatever character the part ends in', () => {
+  it('is truncated at a character boundary', () => {
     for (const character of ['a', 'ä', '€', '😀'])
       for (const bytes of [8, 9, 10, 11]) {
         const head = headOf(fromText(character.repeat(20)), bytes)
@@ -45,14 +45,14 @@ describe('the content of a key', () => {
     expect(headOf(fromText('short'), 9)).toEqual(fromText('short'))
   })
 
-  it('is refused when it is not what it is said to be', () => {
+  it('is rejected if it is not valid in the selected format', () => {
     expect([read('{', 'json'), read('0', 'hex')]).toEqual([
       expect.stringMatching(/not valid JSON/),
       expect.stringMatching(/not hexadecimal/),
     ])
   })
 
-  it('stays on one line when it was on one', () => {
+  it('stays single-line JSON after editing', () => {
     const [one, several] = [fromText('{"a":1}'), fromText('{\n"a":1}')]
     const shown = write(one, 'json') ?? ''
     expect([read(shown, 'json', one), read(shown, 'json', several), read(shown, 'json')]).toEqual([one, fromText(shown), fromText(shown)])

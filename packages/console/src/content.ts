@@ -1,14 +1,14 @@
-/** A value as somebody reads and edits it. */
+/** The formats in which a value can be shown and edited. */
 import { fromHex, fromText, toHex, toText } from './bytes.js'
 import { compactJson, indentJson } from './format.js'
 
 export const FORMATS = ['text', 'json', 'hex'] as const
 export type Format = (typeof FORMATS)[number]
 
-/** What a field for text would not give back as it was: it knows one kind of new line, and shows no other control characters. */
+/** Characters that a text field would not preserve: it normalizes line endings, and does not show other control characters. */
 const UNFIT = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/
 
-/** Fits into the field beside a list, too. */
+/** The bytes per line of hex, few enough to fit in the panel beside the key list. */
 const HEX_LINE = 16
 
 /** Every line ends with CRLF. A text field holds LF only, so `write` converts such text and `read` converts it back. */
@@ -17,7 +17,7 @@ export function isCrlfText(value: Uint8Array): boolean {
   return text.includes('\r\n') && !/(?<!\r)\n/.test(text)
 }
 
-/** Null when the value has no such form. */
+/** Formats a value for the editor. Returns null if it cannot be shown in this format. */
 export function write(value: Uint8Array, format: Format): string | null {
   if (format === 'hex') return (toHex(value).match(new RegExp(`.{1,${2 * HEX_LINE}}`, 'g')) ?? []).map(inPairs).join('\n')
   const raw = toText(value)
@@ -32,7 +32,8 @@ const NEW_LINE = 0x0a
 const CARRIAGE_RETURN = 0x0d
 
 /**
- * The bytes that were written so, or what is wrong with the text. JSON stays on one line when `before` was: it was only shown on several.
+ * Parses the editor's text into bytes, or returns an error message. JSON is compacted if `before` was on one line, because it was indented
+ * only for display.
  */
 export function read(text: string, format: Format, before: Uint8Array | null = null, crlf = false): Uint8Array | string {
   if (format === 'hex') return fromHex(text) ?? 'This is not hexadecimal: two digits for each byte are needed.'
@@ -41,14 +42,14 @@ export function read(text: string, format: Format, before: Uint8Array | null = n
   return fromText(crlf ? text.replaceAll('\n', '\r\n') : text)
 }
 
-/** The one that tells most. */
+/** Returns the most readable format for the value. */
 export function bestFormat(value: Uint8Array): Format {
   const text = write(value, 'text')
   if (text === null) return 'hex'
   return /^\s*[[{]/.test(text) && write(value, 'json') !== null ? 'json' : 'text'
 }
 
-/** The first bytes of a long value, without a character that is cut at the end: half of one would make bytes of a text. */
+/** Returns the start of a long value, cut at a character boundary so that text stays valid UTF-8. */
 export function headOf(value: Uint8Array, bytes: number): Uint8Array {
   if (value.length <= bytes) return value
   if (value[bytes - 1] === CARRIAGE_RETURN) return value.subarray(0, bytes - 1)
@@ -60,7 +61,7 @@ export function headOf(value: Uint8Array, bytes: number): Uint8Array {
 const MAX_CHARACTER_BYTES = 4
 const isInside = (byte = 0): boolean => (byte & 0xc0) === 0x80
 
-/** One line of it, for lists. */
+/** Returns a one-line preview for lists. */
 export function preview(value: Uint8Array, length: number): string {
   // No character has more than four bytes.
   const text = beginningOf(value, 4 * length)
@@ -69,7 +70,7 @@ export function preview(value: Uint8Array, length: number): string {
   return shown.length > length ? `${shown.slice(0, length)}…` : shown
 }
 
-/** Null when it is no text. A character that is cut at the end is left out. */
+/** Decodes the first `bytes` bytes, dropping a partial last character. Returns null if they are not UTF-8. */
 function beginningOf(value: Uint8Array, bytes: number): string | null {
   if (value.length <= bytes) return toText(value)
   try {

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compactJson, formatBytes, formatCount, formatDuration, formatFigure, indentJson, listed, plural, sentence } from './format.js'
 
-describe('what a member says', () => {
-  it('ends before something else begins', () => {
+describe('sentence', () => {
+  it('adds a full stop if the message has none', () => {
     expect(['mvcc: database space exceeded', 'It does not respond.'].map(sentence)).toEqual([
       'mvcc: database space exceeded.',
       'It does not respond.',
@@ -11,8 +11,8 @@ describe('what a member says', () => {
   })
 })
 
-describe('figures', () => {
-  it('have the digits that matter', () => {
+describe('number formatting', () => {
+  it('rounds counts, sizes and durations to a useful precision', () => {
     expect([0, 0.0123, 0.126, 3.456, 12.34, 123.4, 12_345.6].map(formatFigure)).toEqual(['0', '0.01', '0.13', '3.5', '12', '123', '12,346'])
     expect([formatCount(1_234_567), formatBytes(0), formatBytes(1023), formatBytes(1536), formatBytes(3 * 1024 ** 3)]).toEqual([
       '1,234,567',
@@ -32,23 +32,23 @@ describe('figures', () => {
     ])
   })
 
-  it('stand in sentences', () => {
+  it('builds plurals and lists', () => {
     expect([plural(1, 'key'), plural(2000, 'key'), plural(0, 'lease')]).toEqual(['1 key', '2,000 keys', '0 leases'])
     expect([[], ['a'], ['a', 'b'], ['a', 'b', 'c']].map(listed)).toEqual(['', 'a', 'a and b', 'a, b and c'])
   })
 })
 
 describe('indentJson', () => {
-  it('does not indent without an end', () => expect(indentJson('['.repeat(3000) + ']'.repeat(3000))?.length).toBeLessThan(500_000))
+  it('limits the indentation depth', () => expect(indentJson('['.repeat(3000) + ']'.repeat(3000))?.length).toBeLessThan(500_000))
 
-  it('gives each value a line and leaves words as they are', () => {
+  it('puts each value on its own line, and leaves strings and numbers unchanged', () => {
     expect(indentJson('{"a":[1,{ } ,"x:,{\\""],"big":12345678901234567890}')).toBe(
       '{\n  "a": [\n    1,\n    {},\n    "x:,{\\""\n  ],\n  "big": 12345678901234567890\n}',
     )
     expect([indentJson('no'), indentJson(''), indentJson(' 1 ')]).toEqual([null, null, '1'])
   })
 
-  it('means the same, and is what the engine writes', () => {
+  it('matches JSON.stringify', () => {
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(indentJson(JSON.stringify(value))).toBe(JSON.stringify(value, null, 2))

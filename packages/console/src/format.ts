@@ -1,10 +1,10 @@
-/** Figures for people. Always in English notation: the page is in English, and figures are copied into commands. */
+/** Number formatting. It always uses English notation, because the page is in English and numbers get copied into commands. */
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
 
 export const formatCount = (value: number): string => whole.format(value)
 
-/** Three digits that matter. */
+/** Formats a whole number from 100 up, two significant digits below that, and one below 0.1. */
 export function formatFigure(value: number): string {
   if (value >= 100) return whole.format(value)
   return String(Number(value.toPrecision(value < 0.1 ? 1 : 2)))
@@ -17,7 +17,6 @@ export function formatBytes(bytes: number): string {
   return `${formatFigure(bytes / 1024 ** unit)} ${UNITS[unit]}`
 }
 
-/** Of seconds. */
 export function formatDuration(seconds: number): string {
   if (seconds < 1) return `${formatFigure(seconds * 1000)} ms`
   if (seconds < 60) return `${formatFigure(seconds)} s`
@@ -31,19 +30,17 @@ export function formatDuration(seconds: number): string {
 /** `1 key`, `2 keys`. */
 export const plural = (count: number, one: string): string => `${formatCount(count)} ${count === 1 ? one : `${one}s`}`
 
-/** What a member says is no sentence yet, and more follows it. */
+/** Ends a server message with a full stop, so that another sentence can follow it. */
 export const sentence = (text: string): string => (/[.!?…]$/.test(text) ? text : `${text}.`)
 
 /** `a`, `a and b`, `a, b and c`. */
 export const listed = (words: readonly string[]): string =>
   words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
 
-/** Without an end, some kilobytes of brackets would become more text than a page can hold. */
+/** Without a limit, a few kilobytes of nested brackets would expand to more text than a page can hold. */
 const MAX_INDENT = 32
 
-/**
- * JSON with a value on each line, its words untouched: to parse and write it again would round large numbers. Null when it is no JSON.
- */
+/** Indents JSON token by token, because parsing and reserializing it would round large numbers. Returns null if it is not valid JSON. */
 export function indentJson(text: string): string | null {
   try {
     JSON.parse(text)
@@ -69,10 +66,10 @@ export function indentJson(text: string): string | null {
     .join('')
 }
 
-/** The same on one line, without spaces. */
+/** Removes the whitespace between JSON tokens. */
 export const compactJson = (text: string): string => wordsOf(text).join('')
 
-/** Of a text that is JSON; an empty list or object is one. */
+/** Splits valid JSON into tokens. An empty array or object is one token. */
 const wordsOf = (text: string): readonly string[] =>
   [...text.matchAll(/"(?:[^"\\]|\\.)*"|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g)].map(([word]) =>
     /^[{[]/.test(word) ? word.replace(/\s+/, '') : word,

@@ -19,7 +19,7 @@ afterEach(async () => {
 const json = (response: ServerResponse, status: number, body: object): void => void response.writeHead(status).end(JSON.stringify(body))
 
 describe('the gateway', () => {
-  it('asks for a name when the cluster does, and shows its token from then on', async () => {
+  it('reports that a login is needed, and sends the token after logging in', async () => {
     const gateway = await answering((request, response) => {
       if (request.url === '/v3/auth/authenticate') json(response, 200, { token: 'T.1' })
       else if (request.headers.authorization === 'T.1') json(response, 200, { ok: true })
@@ -33,7 +33,7 @@ describe('the gateway', () => {
     await expect(gateway.call('v3/kv/range', {})).rejects.toThrow(Refused)
   })
 
-  it('tells a refusal from silence', async () => {
+  it('distinguishes a refusal from an unreachable member', async () => {
     expect(new Refused(400, 'user name is empty').message).toBe('log in first')
     expect([new Refused(400, 'user name is empty').wantsLogin, new Refused(400, 'no such lease').wantsLogin]).toEqual([true, false])
     const gateway = await answering((request, response) => {
@@ -44,12 +44,12 @@ describe('the gateway', () => {
     await expect(gateway.call('gone', {})).rejects.toThrow(Unreachable)
   })
 
-  it('asks nobody to log in where no name would help', () => {
+  it('does not ask for a login when a 403 comes from the CORS check', () => {
     const wantsLogin = (message: string): boolean => new Refused(403, message).wantsLogin
     expect([wantsLogin('permission denied'), wantsLogin('pages of http://db1:2379 are not let in (--cors)')]).toEqual([true, false])
   })
 
-  it('says why in words for people, and whether it may have happened', () => {
+  it('strips gRPC prefixes from errors, and tells whether the request may have taken effect', () => {
     const refusals = [
       new Refused(0, 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token'),
       new Refused(503, 'no leader'),
@@ -60,7 +60,7 @@ describe('the gateway', () => {
     ])
   })
 
-  it('reads a stream line by line, however it is cut', async () => {
+  it('reads a stream line by line, however it is chunked', async () => {
     const gateway = await answering((_, response) => {
       response.write('{"result":{"a":"ö')
       setImmediate(() => response.end('"}}\n\n{"result":{"a":2}}\n{"error":{"message":"over"}}\n'))

@@ -1,28 +1,28 @@
-/** How the page talks to the member that served it: its pages, and the JSON gateway of its client port. */
+/** The HTTP client for the member that served the page: its status pages and its JSON gateway. */
 
-/** The member has answered, and said no. */
+/** The member responded with an error. */
 export class Refused extends Error {
   readonly status: number
-  /** The cluster wants to know who asks, or somebody else to ask. */
+  /** Logging in, possibly as another user, may resolve the error. */
   readonly wantsLogin: boolean
-  /** What was asked for has not happened. Otherwise it may have. */
+  /** The request certainly had no effect. */
   readonly isCertain: boolean
 
   constructor(status: number, text: string) {
-    // A stream has the status in front of its errors.
+    // Stream errors start with the gRPC status.
     const message = text.replace(/^(?:rpc error: code = \w+ desc = )?(?:etcdserver: )?/, '')
-    // So etcd tells those who have not logged in.
+    // etcd reports a missing login with this message.
     super(message.endsWith('user name is empty') ? 'log in first' : message)
     this.name = 'Refused'
     this.status = status
-    // Who sends no name at all is told so with 400, and a watch that is not allowed in its stream, as etcd does. Not every 403 asks who it
-    // is: a page under a name that the member does not let in gets one too.
     this.isCertain = status < 500
+    // As in etcd, a missing login gets status 400 and a denied watch is reported inside its stream, so the message is checked too. A 403
+    // alone is not enough, because a page whose origin the member does not allow also gets one.
     this.wantsLogin = status === 401 || /user name is empty|permission denied|invalid auth token/.test(message)
   }
 }
 
-/** No answer: whether a write happened is not known. */
+/** The member did not respond, so a write may or may not have been applied. */
 export class Unreachable extends Error {
   constructor(cause: unknown) {
     const slow = cause instanceof Error && cause.name === 'TimeoutError'
@@ -31,15 +31,15 @@ export class Unreachable extends Error {
   }
 }
 
-/** More than a member itself waits for a majority. */
+/** Longer than the member's own request timeout. */
 const TIMEOUT_MS = 15_000
 
 export class Gateway {
   readonly #base: string
-  /** Never stored anywhere: it is gone with the page. */
+  /** Kept only in memory, so it is lost when the page closes. */
   #token: string | null = null
 
-  /** `base`: what paths are relative to; empty = the address of the page. */
+  /** `base` is the prefix for all paths. If it is empty, they are relative to the page. */
   constructor(base = '') {
     this.#base = base
   }
@@ -48,19 +48,19 @@ export class Gateway {
     return this.#token !== null
   }
 
-  /** The text of one of the member's pages. Rejects with Refused or Unreachable. */
+  /** Fetches one of the member's pages as text. Rejects with Refused or Unreachable. */
   async page(path: string, timeoutMs: number): Promise<string> {
     const response = await this.#fetch(path, { signal: AbortSignal.timeout(timeoutMs) })
     return response.text().catch(unreachable)
   }
 
-  /** One call of the JSON gateway. The answer has the shape that its caller knows from the interface. */
+  /** Calls the JSON gateway. The response is not validated against `Answer`. */
   async call<Answer>(path: string, message: object): Promise<Answer> {
     const response = await this.#post(path, message, AbortSignal.timeout(TIMEOUT_MS))
     return (await response.json().catch(unreachable)) as Answer
   }
 
-  /** What a stream sends, message by message, until it ends or the signal is aborted. */
+  /** Yields a streaming call's messages until it ends or the signal aborts. */
   async *stream<Answer>(path: string, message: object, signal: AbortSignal): AsyncGenerator<Answer, void, undefined> {
     const { body } = await this.#post(path, message, signal)
     if (body === null) return
@@ -99,13 +99,13 @@ const unreachable = (cause: unknown): never => {
   throw new Unreachable(cause)
 }
 
-/** The gateway's errors are JSON, those of pages are text. */
+/** Extracts an error message. The gateway sends JSON, and other pages send plain text. */
 function reasonIn(text: string): string {
   try {
     const { message } = JSON.parse(text) as { message?: unknown }
     if (typeof message === 'string') return message
   } catch {
-    // It was text.
+    // The body is plain text.
   }
   return text.trim()
 }
@@ -123,7 +123,7 @@ async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string
       yield* lines.filter((line) => line !== '')
     }
   } finally {
-    // Whoever stops listening ends the request with it.
+    // Cancel the request if the consumer stops early.
     await reader.cancel().catch(() => undefined)
   }
 }

@@ -18,8 +18,8 @@ beforeEach(async () => void (await deletePrefix(gateway, ALL, await countKeys(ga
 const put = (key: string | Uint8Array, value = '') =>
   putIfUnchanged(gateway, typeof key === 'string' ? fromText(key) : key, fromText(value), 0)
 
-describe('writing', () => {
-  it('happens only when nothing has changed since, and says what there is now', async () => {
+describe('a write', () => {
+  it('succeeds only if the key is unchanged, and returns its current entry', async () => {
     const key = Uint8Array.of(0xff, 0x00, 0x2f)
     expect(await put(key, 'one')).toMatchObject({ done: true, now: { key, value: fromText('one'), version: 1 } })
     expect(await put(key, 'again')).toMatchObject({ done: false, now: { value: fromText('one') } })
@@ -35,7 +35,7 @@ describe('writing', () => {
     expect(await readEntry(gateway, key)).toBeNull()
   })
 
-  it('leaves a key with its lease', async () => {
+  it("keeps the key's lease", async () => {
     const { ID } = await gateway.call<{ ID: string }>('v3/lease/grant', { TTL: 60 })
     const key = fromText('leased')
     await gateway.call('v3/kv/put', { key: toBase64(key), value: '', lease: ID })
@@ -45,7 +45,7 @@ describe('writing', () => {
     expect([after?.version, after?.lease]).toEqual([2, BigInt(ID).toString(16).padStart(16, '0')])
   })
 
-  it('deletes a prefix only as it was counted', async () => {
+  it('deletes a prefix only if its keys are unchanged since they were counted', async () => {
     for (const key of ['a/1', 'a/2', 'b']) await put(key)
     const counted = await countKeys(gateway, fromText('a/'))
     expect(counted.count).toBe(2)
@@ -60,13 +60,13 @@ describe('writing', () => {
   })
 })
 
-describe('pages', () => {
+describe('key listings', () => {
   const shown = async (prefix: string, folders: boolean, from: Uint8Array | null = null) => {
     const { rows, next } = await readPage(gateway, fromText(prefix), from, folders)
     return { rows: rows.map(({ type, key }) => `${type === 'folder' ? '+' : ''}${showKey(key)}`), next }
   }
 
-  it('hold a hundred keys and say where the next one begins', async () => {
+  it("have a hundred keys per page, and give the next page's start", async () => {
     const names = Array.from({ length: 250 }, (_, at) => `k/${String(at).padStart(3, '0')}`)
     await Promise.all(names.map((name) => put(name)))
     const seen: string[] = []
@@ -81,7 +81,7 @@ describe('pages', () => {
     expect([seen, pages]).toEqual([names, 3])
   })
 
-  it('show what goes on behind a slash as one row, without reading it', async () => {
+  it('collapse each folder into one row', async () => {
     await Promise.all(Array.from({ length: 150 }, (_, at) => put(`app/${at}`)))
     for (const key of ['a', 'app', 'z/1', 'z/2', '/']) await put(key)
     await put(Uint8Array.of(0xff, 0x2f, 0x01))
@@ -90,7 +90,7 @@ describe('pages', () => {
     expect(await shown('none', true)).toEqual({ rows: [], next: null })
   })
 
-  it('have a way up', () => {
+  it('can move up to the parent folder', () => {
     expect(['a/b/c', 'a/b/', 'a', ''].map((prefix) => showKey(parentOf(fromText(prefix))))).toEqual(['a/b/', 'a/', '', ''])
   })
 })

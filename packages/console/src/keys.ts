@@ -1,4 +1,4 @@
-/** Keys and values through the gateway. Nothing is changed that has changed since it was read. */
+/** A key with its value and metadata. */
 import { type KeyRange, prefixRange } from '@balsa/kv'
 import { beginsWith, fromBase64, toBase64 } from './bytes.js'
 import type { Gateway } from './gateway.js'
@@ -10,11 +10,11 @@ export interface Entry {
   readonly createRevision: number
   readonly modRevision: number
   readonly version: number
-  /** Hexadecimal; null = it belongs to none. */
+  /** The lease id in hexadecimal, or null if the key has no lease. */
   readonly lease: string | null
 }
 
-/** As the gateway writes it: 64-bit numbers are texts, defaults are left out. */
+/** An entry in the gateway's JSON, where 64-bit numbers are strings and default values are omitted. */
 interface WireEntry {
   readonly key?: string
   readonly value?: string
@@ -51,7 +51,7 @@ export const wireRange = ({ key, rangeEnd }: KeyRange) => ({ key: toBase64(key),
 const read = (gateway: Gateway, range: KeyRange, more: object = {}): Promise<WireRange> =>
   gateway.call('v3/kv/range', { ...wireRange(range), ...more })
 
-/** Null when there is none. `revision`: as it was then; 0 = now. */
+/** Reads the key at `revision`, or its current value if that is 0. Returns null if it does not exist. */
 export async function readEntry(gateway: Gateway, key: Uint8Array, revision = 0): Promise<Entry | null> {
   const { kvs: [found] = [] } = await read(gateway, { key, rangeEnd: NONE }, { revision })
   return found === undefined ? null : entryOf(found)
@@ -59,7 +59,7 @@ export async function readEntry(gateway: Gateway, key: Uint8Array, revision = 0)
 
 export type Row =
   | { readonly type: 'key'; readonly key: Uint8Array; readonly modRevision: number }
-  /** Stands for all keys that begin so. */
+  /** Represents all keys with this prefix. */
   | { readonly type: 'folder'; readonly key: Uint8Array }
 
 export interface Page {
@@ -69,14 +69,14 @@ export interface Page {
 }
 
 const PAGE_ROWS = 100
-/** A page of folders is made of so many reads at most, however the keys lie. */
+/** The most range requests for one page of folders. */
 const MAX_READS = 100
 const SLASH = 0x2f
 const NONE = new Uint8Array(0)
 
 /**
- * Up to a page of keys that begin with `prefix`, without their values, from one of them on. `folders`: keys that go on behind a slash stand
- * as one row.
+ * Lists one page of keys with `prefix`, without values, starting at `from`. With `folders`, keys that share a prefix up to the next slash
+ * are collapsed into one row.
  */
 export async function readPage(gateway: Gateway, prefix: Uint8Array, from: Uint8Array | null, folders: boolean): Promise<Page> {
   const { key: first, rangeEnd } = prefixRange(prefix)
@@ -93,7 +93,7 @@ export async function readPage(gateway: Gateway, prefix: Uint8Array, from: Uint8
     }
     const last = rows.at(-1)
     if (!more || last === undefined) return { rows, next: null }
-    // What is left of a folder needs no look.
+    // Skip the rest of the folder.
     at = last.type === 'folder' ? prefixRange(last.key).rangeEnd : Uint8Array.of(...last.key, 0)
   }
   return { rows, next: at }
@@ -112,7 +112,7 @@ export function parentOf(prefix: Uint8Array): Uint8Array {
 
 export interface Counted {
   readonly count: number
-  /** Of the store when they were counted. */
+  /** The store's revision at the time of the count. */
   readonly revision: number
 }
 
@@ -122,9 +122,9 @@ export async function countKeys(gateway: Gateway, prefix: Uint8Array): Promise<C
 }
 
 export type Change =
-  /** `now`: what a put has written. */
+  /** The change was applied. `now` is the entry that a put wrote. */
   | { readonly done: true; readonly count: number; readonly now: Entry | null }
-  /** Nothing was changed; this is what there is now, null = no such key. */
+  /** The condition failed. `now` is the current entry, or null if the key does not exist. */
   | { readonly done: false; readonly now: Entry | null }
 
 const changed = ({ succeeded, responses }: WireTxn): Change => {
@@ -134,10 +134,10 @@ const changed = ({ succeeded, responses }: WireTxn): Change => {
   return { done: true, count: Number(responses?.[0]?.response_delete_range?.deleted ?? 0), now }
 }
 
-/** Only when the key has not changed since `modRevision`; 0 = only when there is none. It stays with its lease. */
+/** Puts the key if its mod revision is still `modRevision`, where 0 means absent. The key keeps its lease. */
 export async function putIfUnchanged(gateway: Gateway, key: Uint8Array, value: Uint8Array, modRevision: number): Promise<Change> {
   const put = { key: toBase64(key), value: toBase64(value), ignore_lease: modRevision > 0 }
-  // Read in the same moment: later, it may be somebody else's.
+  // Read the entry in the same transaction, because another client could change it before a later read.
   const success = [{ request_put: put }, { request_range: { key: put.key } }]
   return changed(await gateway.call('v3/kv/txn', { ...unchanged(key, modRevision), success }))
 }
@@ -152,7 +152,7 @@ const unchanged = (key: Uint8Array, modRevision: number) => ({
   failure: [{ request_range: { key: toBase64(key) } }],
 })
 
-/** All keys that begin so, unless one of them was written since they were counted: then nothing is deleted. */
+/** Deletes all keys with the prefix, unless any of them was written after they were counted. */
 export async function deletePrefix(gateway: Gateway, prefix: Uint8Array, { revision }: Counted): Promise<Change> {
   const keys = wireRange(prefixRange(prefix))
   const txn = {

@@ -10,7 +10,7 @@ beforeAll(async () => {
 })
 afterAll(() => started.close())
 
-it('leases are listed with their keys and what is left of them, and end with their keys', async () => {
+it('lists leases with their keys and remaining time, and deletes the keys on revocation', async () => {
   const { gateway } = started
   expect(await readLeases(gateway, 10)).toEqual({ leases: [], total: 0 })
   const granted: string[] = []

@@ -5,7 +5,7 @@ import { Member, parseConfig } from '@balsa/server'
 import { freePorts } from 'test-ports'
 import { Gateway } from './gateway.js'
 
-/** A cluster of one in this process, and how the page would talk to it. */
+/** Starts a single-member cluster in this process, and returns a gateway to it. */
 export async function startMember() {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-console-'))
   const [peer, client] = await freePorts(2)

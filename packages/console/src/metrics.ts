@@ -1,6 +1,6 @@
-/** What the page reads out of /metrics. */
+/** Parses /metrics, and computes rates and quantiles. */
 
-/** Series as they stand in the text, with their labels -> value. */
+/** The value of each series, keyed by its name and labels as they appear in the text. */
 export type Metrics = ReadonlyMap<string, number>
 
 const LINE = /^([a-zA-Z_:][\w:]*(?:\{.*\})?) (\S+)/
@@ -15,7 +15,7 @@ export function parseMetrics(text: string): Metrics {
   return series
 }
 
-/** Growth in a second; null when one of them is missing, or the process has begun anew. */
+/** Returns a counter's increase per second, or null if it is missing or was reset by a restart. */
 export function rate(before: Metrics, now: Metrics, name: string, seconds: number): number | null {
   const [from, to] = [before.get(name), now.get(name)]
   if (from === undefined || to === undefined || to < from || seconds <= 0) return null
@@ -23,8 +23,8 @@ export function rate(before: Metrics, now: Metrics, name: string, seconds: numbe
 }
 
 /**
- * Of what a histogram has counted between two looks; null when that is nothing. The truth lies somewhere in the bucket that is found:
- * within it the values are taken to be spread evenly, as Prometheus does.
+ * Estimates a quantile of a histogram's samples between two scrapes, or returns null if there are none. Like Prometheus, it interpolates
+ * linearly within the bucket.
  */
 export function quantile(before: Metrics, now: Metrics, name: string, share: number): number | null {
   const buckets = bucketsBetween(before, now, name)
@@ -35,7 +35,7 @@ export function quantile(before: Metrics, now: Metrics, name: string, share: num
   let below = 0
   for (const { bound, count } of buckets) {
     if (count >= wanted && count > below) {
-      // Above the last bound nothing is known but that.
+      // The last bucket has no upper bound, so return its lower one.
       if (bound === Number.POSITIVE_INFINITY) return lower
       return lower + (bound - lower) * ((wanted - below) / (count - below))
     }
@@ -47,7 +47,7 @@ export function quantile(before: Metrics, now: Metrics, name: string, share: num
 
 interface Bucket {
   readonly bound: number
-  /** Of this bucket and all below it. */
+  /** The cumulative count, including all lower buckets. */
   readonly count: number
 }
 
@@ -58,7 +58,7 @@ function bucketsBetween(before: Metrics, now: Metrics, name: string): readonly B
     if (!series.startsWith(start)) continue
     const bound = series.slice(start.length, series.indexOf('"', start.length))
     const count = value - (before.get(series) ?? 0)
-    // The process has begun anew: what is there now was counted since.
+    // A lower count means that the process has restarted, so all its samples are new.
     buckets.push({ bound: bound === '+Inf' ? Number.POSITIVE_INFINITY : Number(bound), count: count < 0 ? value : count })
   }
   return buckets.sort((a, b) => a.bound - b.bound)

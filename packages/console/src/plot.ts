@@ -1,4 +1,4 @@
-/** Where the lines of a chart go. */
+/** One point of a chart's line. A null value leaves a gap. */
 
 export interface Point {
   readonly atMs: number
@@ -8,7 +8,7 @@ export interface Point {
 export interface Frame {
   readonly fromMs: number
   readonly toMs: number
-  /** What the upper edge stands for. */
+  /** The value at the top edge. */
   readonly top: number
   readonly width: number
   readonly height: number
@@ -16,7 +16,7 @@ export interface Frame {
 
 const STEPS = [1, 2, 5, 10]
 
-/** The next round number that is no less. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 export function roundUp(value: number): number {
   if (value <= 0) return 1
   const power = 10 ** Math.floor(Math.log10(value))
@@ -29,7 +29,7 @@ const yOf = ({ top, height }: Frame, value: number): number => height - (Math.mi
 
 const round = (value: number): string => value.toFixed(1).replace(/\.0$/, '')
 
-/** For the attribute `d` of a path. A gap where there is no value; a value alone between gaps is a short stroke. */
+/** Returns the `d` attribute of an SVG path. A missing value leaves a gap, and an isolated value is drawn as a short stroke. */
 export function pathOf(points: readonly Point[], frame: Frame): string {
   let path = ''
   let drawing = false

@@ -5,7 +5,7 @@ import { Samples } from './samples.js'
 const metrics = (commands: number, more = '') => parseMetrics(`balsa_applied_commands_total ${commands}\n${more}`)
 
 describe('samples', () => {
-  it('are what happened between two looks', () => {
+  it('are computed from two consecutive scrapes', () => {
     const samples = new Samples()
     samples.add(0, metrics(10))
     expect(samples.all).toEqual([])
@@ -30,7 +30,7 @@ describe('samples', () => {
     expect(samples.all).toHaveLength(900)
   })
 
-  it('are marked where the leader or the term changes, for as long as they are there', () => {
+  it('get a mark at each leader or term change, which expires with the older samples', () => {
     const samples = new Samples()
     samples.lead(0, 1, 'n1')
     samples.lead(1, 1, 'n1')

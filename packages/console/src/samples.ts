@@ -1,13 +1,13 @@
-/** Figures over time, out of the metrics that one member has shown. Kept in the page, and gone with it. */
+/** Time series derived from one member's metrics. They are kept only in the page's memory. */
 import { type Metrics, quantile, rate } from './metrics.js'
 
-/** Of the time between two looks; null = nothing happened, or it is not known. Times in seconds. */
+/** The figures for the interval between two scrapes, with times in seconds. A figure is null if it has no data. */
 export interface Sample {
   readonly atMs: number
   readonly values: Readonly<Record<FigureName, number | null>>
 }
 
-/** Something that explains a bend in every line. */
+/** An event, such as a leader change, that is drawn across all charts. */
 export interface Mark {
   readonly atMs: number
   readonly text: string
@@ -36,7 +36,7 @@ function difference(metrics: Metrics, more: string, less: string): number | null
 
 /** Half an hour, at one every two seconds. */
 const MAX_SAMPLES = 900
-/** After such a pause, as of a page in the background or of a member that was down, a mean would tell nothing: the lines have a gap. */
+/** After a longer pause, as in a background tab or an outage, an average would be meaningless, so the lines get a gap. */
 const LONGEST_STEP_MS = 15_000
 
 export class Samples {
@@ -67,7 +67,7 @@ export class Samples {
     while ((this.#marks[0]?.atMs ?? oldest) < oldest) this.#marks.shift()
   }
 
-  /** Who leads, and in which term: a change becomes a mark. */
+  /** Records the current term and leader, and adds a mark if they have changed. */
   lead(atMs: number, term: number, leader: string | null): void {
     const now = `${term} ${leader}`
     const known = this.#leadership

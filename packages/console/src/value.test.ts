@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { Value } from './value.js'
 
-it('a value tells everybody what it is, and what it becomes, once', () => {
+it('calls a listener with the current value, and once for each change', () => {
   const value = new Value(1)
   const heard: number[] = []
   value.watch((now) => heard.push(now))

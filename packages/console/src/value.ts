@@ -1,4 +1,4 @@
-/** Something that changes, and who wants to know. */
+/** An observable value. */
 export class Value<T> {
   readonly #listeners = new Set<(value: T) => void>()
   #current: T
@@ -17,7 +17,7 @@ export class Value<T> {
     for (const listener of this.#listeners) listener(value)
   }
 
-  /** Called now, and with every change. */
+  /** Calls `listener` now, and after every change. */
   watch(listener: (value: T) => void): void {
     this.#listeners.add(listener)
     listener(this.#current)

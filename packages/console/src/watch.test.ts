@@ -9,7 +9,7 @@ describe('following a prefix', () => {
   let started: Awaited<ReturnType<typeof startMember>>
   afterEach(() => started.close())
 
-  it('tells of each change until it is aborted', async () => {
+  it('reports each change until it is aborted', async () => {
     started = await startMember()
     const { gateway } = started
     const abort = new AbortController()
@@ -31,13 +31,13 @@ describe('following a prefix', () => {
   })
 })
 
-describe('a stream that breaks', () => {
+describe('an interrupted watch', () => {
   beforeEach(() => void vi.useFakeTimers())
   afterEach(() => void vi.useRealTimers())
 
   const event = (revision: number) => ({ kv: { key: 'aw==', mod_revision: String(revision) } })
 
-  /** What each stream sends before it ends, and the revisions from which they were asked for. */
+  /** Follows scripted streams, and returns the start revision that each one was requested with. */
   async function run(streams: readonly (readonly object[])[], place = new Place(fromText('k'))) {
     const asked: (string | undefined)[] = []
     const troubles: (string | null)[] = []
@@ -64,20 +64,20 @@ describe('a stream that breaks', () => {
     return { asked, troubles, gaps, ended, listeners }
   }
 
-  it('is taken up behind its last event, not behind what the store has', async () => {
+  it("resumes after its last event, not at the store's revision", async () => {
     const created = { created: true, header: { revision: '7' } }
     const { asked, listeners } = await run([[created], [created, { header: { revision: '20' }, events: [event(9), event(10)] }], [created]])
     expect(asked).toEqual([undefined, '8', '11', '11'])
-    // A page may be left alone for days with a member that is down.
+    // Retries must not leak listeners, because a page may stay open for days while its member is down.
     expect(listeners).toBe(0)
   })
 
-  it('goes on where history begins when the rest is forgotten, and says so', async () => {
+  it('resumes at the compacted revision, and reports the reason', async () => {
     const { asked, troubles } = await run([[{ canceled: true, compact_revision: '50', cancel_reason: 'compacted' }]])
     expect([asked, troubles[0]]).toEqual([[undefined, '50'], 'compacted'])
   })
 
-  it('says what is missing when the history is shorter than the interruption', async () => {
+  it('reports the gap when missed events were compacted', async () => {
     const forgotten = { canceled: true, compact_revision: '50', cancel_reason: 'compacted' }
     const { asked, gaps } = await run([[{ events: [event(9)] }], [forgotten]])
     expect([asked, gaps]).toEqual([[undefined, '10', '50'], [[10, 49]]])
@@ -93,7 +93,7 @@ describe('a stream that breaks', () => {
     await expect(ended).rejects.toMatchObject({ wantsLogin: true })
   })
 
-  it('misses nothing when somebody has to log in again', async () => {
+  it('resumes without a gap after a new login', async () => {
     const place = new Place(fromText('k'))
     const { ended } = await run([[{ events: [event(9)] }, { canceled: true, cancel_reason: 'etcdserver: invalid auth token' }]], place)
     await expect(ended).rejects.toMatchObject({ wantsLogin: true })
@@ -101,18 +101,18 @@ describe('a stream that breaks', () => {
   })
 })
 
-describe('a line of the list', () => {
+describe('a line of the event list', () => {
   const entry = { key: fromText('k'), createRevision: 1, modRevision: 7, version: 1, lease: null }
 
-  it('holds what is shown of a large value, not the value', () => {
+  it('keeps only a preview of a large value', () => {
     const line = lineOf({ type: 'put', entry: { ...entry, value: new Uint8Array(1_000_000).fill(0x61) } }, 5)
     expect(line).toEqual({ atMs: 5, type: 'put', revision: 7, key: 'k', value: `${'a'.repeat(200)}…` })
     expect(lineOf({ type: 'delete', entry: { ...entry, value: new Uint8Array(0) } }, 5).value).toBe('')
   })
 })
 
-describe('the tail', () => {
-  it('keeps the newest lines, and stands still while it is held', () => {
+describe('Tail', () => {
+  it('keeps the newest lines, and freezes the view while it is held', () => {
     const tail = new Tail<number>(3)
     tail.add([1, 2])
     tail.hold(true)

@@ -1,4 +1,4 @@
-/** What happens to keys, as it happens. */
+/** One watch event. */
 import { messageOf } from '@balsa/raft'
 import { prefixRange } from '@balsa/kv'
 import { showKey } from './bytes.js'
@@ -14,9 +14,9 @@ export interface Happening {
 
 export interface Follower {
   onEvents(events: readonly Happening[]): void
-  /** The store has forgotten these revisions before they were seen here, both included. */
+  /** The revisions from `from` to `to`, inclusive, were compacted before they could be read. */
   onGap(from: number, to: number): void
-  /** Null = events come. */
+  /** Reports why the watch is interrupted, or null once it is running. */
   onTrouble(reason: string | null): void
 }
 
@@ -31,10 +31,10 @@ interface WireWatch {
 
 const PAUSE_MS = 1000
 
-/** What is watched, and how far somebody has come. */
+/** A watched prefix and the position reached. */
 export class Place {
   readonly prefix: Uint8Array
-  /** Revision of the next event at least; 0 = whatever happens from now on. */
+  /** The next revision to read. 0 starts at the current revision. */
   from = 0
 
   constructor(prefix: Uint8Array) {
@@ -43,8 +43,8 @@ export class Place {
 }
 
 /**
- * Until the signal is aborted. A stream that breaks is taken up behind the last event that came. Rejects with Refused when the member does
- * not let anybody watch; whoever has logged in goes on from the same place.
+ * Watches until the signal aborts, and resumes a broken stream after its last event. Rejects with Refused if the member refuses the watch;
+ * after a login, it can be resumed with the same `place`.
  */
 export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, signal: AbortSignal, follower: Follower): Promise<void> {
   const range = wireRange(prefixRange(place.prefix))
@@ -52,14 +52,14 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
     const request = { ...range, ...(place.from === 0 ? {} : { start_revision: String(place.from) }) }
     try {
       for await (const message of gateway.stream<WireWatch>('v3/watch', { create_request: request }, signal)) {
-        // What is forgotten is not waited for.
+        // Skip revisions that were compacted.
         const oldest = Number(message.compact_revision ?? 0)
         if (place.from > 0 && oldest > place.from) follower.onGap(place.from, oldest - 1)
         place.from = Math.max(place.from, oldest)
         if (message.canceled === true) throw new Refused(0, message.cancel_reason ?? 'the watch was ended')
         if (message.created === true) follower.onTrouble(null)
         const events = (message.events ?? []).map(happeningOf)
-        // A watch that lags is told the revision of the store, which is ahead of its events.
+        // The header has the store's revision, which is ahead of a lagging watch. Use it only to start a new watch.
         const last = events.at(-1)?.entry.modRevision ?? (place.from === 0 ? Number(message.header?.revision ?? 0) : 0)
         place.from = Math.max(place.from, last + 1)
         if (events.length > 0) follower.onEvents(events)
@@ -90,7 +90,7 @@ const pause = (signal: AbortSignal): Promise<void> =>
     signal.addEventListener('abort', end)
   })
 
-/** What a list tells of an event. */
+/** An event as the list displays it. */
 export interface Line {
   readonly atMs: number
   readonly type: Happening['type'] | 'gap'
@@ -101,7 +101,7 @@ export interface Line {
 
 const PREVIEW_LENGTH = 200
 
-/** Without the value itself: a list of hundreds of them would take hundreds of megabytes. */
+/** Keeps only a preview of the value, because hundreds of full values could take hundreds of megabytes. */
 export const lineOf = ({ type, entry }: Happening, atMs: number): Line => ({
   atMs,
   type,
@@ -110,18 +110,18 @@ export const lineOf = ({ type, entry }: Happening, atMs: number): Line => ({
   value: type === 'delete' ? '' : preview(entry.value, PREVIEW_LENGTH),
 })
 
-/** Stands where events are missing: an interruption was longer than the history. */
+/** Returns the line that marks events lost to compaction. */
 export const gapLine = (from: number, to: number, atMs: number): Line => {
   const value = `Events from revision ${formatCount(from)} on were compacted before this page could read them.`
   return { atMs, type: 'gap', revision: to, key: '', value }
 }
 
-/** The newest events, and how many were too many. While it is held, what is shown stays. */
+/** Keeps the newest lines and counts all events. While it is held, `lines` does not change. */
 export class Tail<Line> {
   readonly #limit: number
   #lines: Line[] = []
   #shown: readonly Line[] | null = null
-  /** All events that came. */
+  /** The number of events received, including dropped ones. */
   total = 0
 
   constructor(limit: number) {
@@ -136,7 +136,7 @@ export class Tail<Line> {
     return this.#shown !== null
   }
 
-  /** `events`: how many of them are some. */
+  /** `events` is how many of the lines count as events. A gap line does not. */
   add(lines: readonly Line[], events = lines.length): void {
     this.total += events
     this.#lines = [...this.#lines, ...lines].slice(-this.#limit)

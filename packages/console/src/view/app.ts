@@ -1,4 +1,4 @@
-/** The page: what stands above every screen, the screens, and the clock that asks the member. */
+/** The console's entry point: the header, the screens and the polling loop. */
 import { messageOf } from '@balsa/raft'
 import type { ClusterReport } from '@balsa/server'
 import { addressOf, readAddress } from '../address.js'
@@ -30,10 +30,10 @@ type ScreenName = keyof typeof SCREENS
 const NAMES = Object.keys(SCREENS) as ScreenName[]
 
 const ASK_EVERY_MS = 2000
-/** Longer than the member waits for the others. */
+/** Longer than the member waits for its peers' status. */
 const TIMEOUT_MS = 4000
 
-/** As `balsactl` takes it: always with a port. */
+/** Returns the page's host as a `balsactl` endpoint, which always needs a port. */
 function endpoint(): string {
   const { protocol, hostname, port } = location
   return protocol === 'https:' ? `https://${hostname}:${port || 443}` : `${hostname}:${port || 80}`
@@ -62,10 +62,10 @@ function createContext(user: Value<string | null>): Context {
   }
 }
 
-/** One round of questions, then the next one a while after: a slow member is not asked faster than it answers. */
+/** Polls the member, then schedules the next poll, so that polls never overlap on a slow member. */
 async function ask(context: Context): Promise<void> {
   const { gateway, seen, samples, sampledAtMs } = context
-  // What nobody sees is not worth the work of a cluster.
+  // Do not load the cluster while the page is hidden.
   if (!document.hidden) {
     try {
       const [text, metrics] = await Promise.all([gateway.page('console/cluster', TIMEOUT_MS), gateway.page('metrics', TIMEOUT_MS)])
@@ -97,7 +97,7 @@ function header(context: Context, user: Value<string | null>, links: readonly HT
   const allow = h('input', { type: 'checkbox', role: 'switch', onchange: () => mayChange.set(allow.checked) })
   const logOut = button('', () => {
     gateway.logOut()
-    // What was read with these rights goes too: values, events, leases.
+    // Reload to discard the values, events and leases that this user has read.
     location.reload()
   })
   user.watch((name) => {
@@ -118,7 +118,7 @@ function start(): void {
     const { screen: named, place, key } = readAddress(location.hash)
     const wanted = NAMES.find((name) => name === named) ?? 'cluster'
     const screen = made.get(wanted) ?? SCREENS[wanted].make(context)
-    // Kept when another one comes to the front: a watch goes on, a half-written value stays.
+    // Screens are hidden, not removed, so that a watch keeps running and unsaved edits survive.
     if (!made.has(wanted)) main.append(screen.element)
     made.set(wanted, screen)
     for (const [name, { element }] of made) element.hidden = name !== wanted
@@ -126,7 +126,7 @@ function start(): void {
       const link = links[at]
       if (link === undefined) return
       setAttribute(link, 'aria-current', name === wanted ? 'page' : false)
-      // Whoever comes back to a screen finds it as it was.
+      // Update the link, so that the user returns to the same place on this screen.
       if (name === wanted) link.href = addressOf(wanted, place, key)
     })
     screen.show?.(place, key)

@@ -1,17 +1,17 @@
-/** One chart: lines over time, what they stand for, and what they are at the moment under the pointer. */
+/** A line chart over time, whose legend shows the values under the pointer. */
 import { nearestTo, pathOf, roundUp, xOf } from '../plot.js'
 import type { FigureName, Mark, Sample } from '../samples.js'
 import { h, setAttribute, setText, svg } from './dom.js'
 
 export interface ChartOptions {
   readonly title: string
-  /** What it tells, and of whom. */
+  /** The description shown under the title. */
   readonly about: string
   readonly lines: readonly { readonly figure: FigureName; readonly label: string }[]
   readonly format: (value: number) => string
-  /** What the upper edge stands for at least. */
+  /** The lowest value for the top of the y-axis. */
   readonly leastTop: number
-  /** Why there may be nothing to see. */
+  /** The text shown while there is no data. */
   readonly nothing: string
 }
 
@@ -36,7 +36,7 @@ export class Chart {
   #samples: readonly Sample[] = []
   #fromMs = 0
   #toMs = 1
-  /** Share of the width; null = the newest sample counts. */
+  /** The pointer's position as a fraction of the width. If null, the legend shows the newest sample. */
   #pointedAt: number | null = null
 
   constructor(options: ChartOptions) {

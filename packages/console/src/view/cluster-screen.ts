@@ -1,4 +1,4 @@
-/** Who is there, who leads, how far everybody is, and what may still fail. */
+/** The cluster screen: each member's role, health and log position, and how many failures the cluster can tolerate. */
 import type { ClusterReport, MemberReport } from '@balsa/server'
 import { alarmTexts, healthOf, lagOf, type LogScale, logScale, placeOn, quorumVerdict, roleOf, summaryOf } from '../cluster.js'
 import { formatBytes, formatCount } from '../format.js'
@@ -46,7 +46,7 @@ export function clusterScreen({ seen, commands }: Context): Screen {
     setChildren(body, shown)
     setText(scale, `The bars show entries ${formatCount(positions.from)} to ${formatCount(positions.to)} of the log:`)
     const held = h('div', {}, ...ownFacts(report))
-    // A selection in it stays for as long as it is true.
+    // Replace the facts only when they change, so that a text selection survives.
     if (held.textContent !== own.textContent) own.replaceChildren(held)
   }
   seen.watch(show)

@@ -1,11 +1,11 @@
-/** What all screens share. */
+/** The state that all screens share. */
 import type { ClusterReport } from '@balsa/server'
 import type { Commands } from '../commands.js'
 import type { Gateway } from '../gateway.js'
 import type { Samples } from '../samples.js'
 import type { Value } from '../value.js'
 
-/** The newest answer, and why there is no newer one. */
+/** The latest cluster report, and the error if the last poll failed. */
 export interface Seen {
   readonly report: ClusterReport | null
   readonly trouble: string | null
@@ -19,14 +19,14 @@ export interface Context {
   /** Time of the newest sample. */
   readonly sampledAtMs: Value<number>
   readonly mayChange: Value<boolean>
-  /** Changes whenever somebody else is logged in. */
+  /** Changes after each login. */
   readonly login: Value<number>
-  /** What to tell a person. Asks for a log-in where that helps. */
+  /** Returns an error's message for display, and opens the login dialog if logging in may help. */
   readonly explain: (error: unknown) => string
 }
 
 export interface Screen {
   readonly element: HTMLElement
-  /** Called each time when it comes to the front, or its place in the address changes. */
+  /** Called whenever the screen is shown, or its part of the URL changes. */
   show?(place: string, key: string): void
 }

@@ -1,4 +1,4 @@
-/** Questions that hold up the rest of the page. */
+/** Opens a modal dialog, which removes itself when it closes. */
 import { messageOf } from '@balsa/raft'
 import type { Gateway } from '../gateway.js'
 import { h, setText } from './dom.js'
@@ -15,14 +15,14 @@ function open(title: string, form: HTMLFormElement): HTMLDialogElement {
 export interface Question {
   readonly title: string
   readonly text: string
-  /** The word on the button that does it. */
+  /** The label of the confirm button. */
   readonly act: string
-  /** What has to be typed first. */
+  /** Text that the user must type to enable the confirm button. */
   readonly typed?: string
   readonly more?: HTMLElement
 }
 
-/** False = no, or closed. */
+/** Asks for confirmation. Resolves to false if the user cancels or closes the dialog. */
 export function confirm({ title, text, act, typed, more }: Question): Promise<boolean> {
   const yes = h('button', { type: 'submit', class: 'danger', disabled: typed !== undefined }, act)
   const no = h('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel')
@@ -43,7 +43,7 @@ export function confirm({ title, text, act, typed, more }: Question): Promise<bo
 
 let asking = false
 
-/** Asks who is there, once at a time. `done` is called when the member knows. */
+/** Opens the login dialog, unless it is already open. Calls `done` after a successful login. */
 export function askLogIn(gateway: Gateway, reason: string, done: (name: string) => void): void {
   if (asking) return
   asking = true

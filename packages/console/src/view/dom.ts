@@ -1,4 +1,4 @@
-/** Elements out of data. What comes from a cluster becomes text and attributes, never markup. */
+/** DOM helpers. Data from the cluster becomes text or attributes, never markup. */
 
 type Attribute = string | number | boolean | ((event: Event) => void)
 export type Attributes = Readonly<Record<string, Attribute>>
@@ -19,7 +19,7 @@ export function setAttribute(element: Element, name: string, value: string | num
   else if (element.getAttribute(name) !== text) element.setAttribute(name, text)
 }
 
-/** `onclick` and the like are listeners; true is an attribute without a value, false none. */
+/** Creates an element. A function such as `onclick` becomes a listener, true an empty attribute, and false no attribute. */
 export const h = <Name extends keyof HTMLElementTagNameMap>(
   name: Name,
   attributes: Attributes = {},
@@ -32,12 +32,12 @@ export const svg = <Name extends keyof SVGElementTagNameMap>(
   ...children: readonly Child[]
 ): SVGElementTagNameMap[Name] => fill(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, children)
 
-/** Leaves alone what is there already: a selection stays, and nobody is told twice. */
+/** Sets the text only if it differs, so that a selection survives and screen readers do not repeat it. */
 export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text
 }
 
-/** A button that cannot be pressed again before it is done. It is not disabled meanwhile: it would lose the focus. */
+/** Creates a button that ignores clicks while its action runs. It is not disabled meanwhile, because it would lose the focus. */
 export function button(label: string, press: () => Promise<void> | void, attributes: Attributes = {}): HTMLButtonElement {
   const made: HTMLButtonElement = h(
     'button',
@@ -57,7 +57,7 @@ export function button(label: string, press: () => Promise<void> | void, attribu
   return made
 }
 
-/** `as` adds to its class. Rows go into `body`. */
+/** Creates a table, and returns its `body` for the rows. `as` is appended to the table's class. */
 export function table(label: string, columns: readonly string[], as = ''): { readonly element: HTMLElement; readonly body: HTMLElement } {
   const heads = columns.map((title) => h('th', { scope: 'col', role: 'columnheader' }, title))
   const body = h('tbody', { role: 'rowgroup' })
@@ -68,22 +68,22 @@ export function table(label: string, columns: readonly string[], as = ''): { rea
 export const tableRow = (columns: readonly string[], cells: readonly HTMLElement[]): HTMLElement =>
   h('tr', { role: 'row' }, ...cells.map((cell, at) => h('td', { role: 'cell', 'data-label': columns[at] ?? '' }, cell)))
 
-/** Leaves them alone when they are there already: a button that somebody is at stays where it is. */
+/** Replaces the children only if they differ, so that a focused button keeps the focus. */
 export function setChildren(parent: Element, children: readonly Element[]): void {
   if (children.length !== parent.children.length || children.some((child, at) => child !== parent.children[at]))
     parent.replaceChildren(...children)
 }
 
-/** Facts in pairs. */
+/** Renders name-value pairs as a description list. */
 export const facts = (pairs: readonly (readonly [string, string])[]): HTMLElement =>
   h('dl', { class: 'facts' }, ...pairs.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))))
 
-/** The command line that does the same, and a button that copies it. */
+/** Renders a command line with a copy button. */
 export function commandLine(text: string): HTMLElement {
   const code = h('code', {}, text)
   const copy = button('Copy', async () => {
     getSelection()?.selectAllChildren(code)
-    // Only pages behind TLS, and those of this machine, may write to the clipboard.
+    // The clipboard is available only over HTTPS and on localhost.
     const copied = await (navigator.clipboard as Clipboard | undefined)?.writeText(text).then(
       () => true,
       () => false,

@@ -1,4 +1,4 @@
-/** What a key held before: one change further back with each press. */
+/** Shows a key's previous values, one revision further back with each click. */
 import { bestFormat, headOf, write } from '../content.js'
 import { formatCount } from '../format.js'
 import { type Entry, readEntry } from '../keys.js'
@@ -12,10 +12,10 @@ export class EarlierValue {
   readonly button = button('Previous value', () => this.#goBack())
   readonly #context: Context
   readonly #take: HTMLButtonElement
-  /** The one that is shown, at first the newest; null = there is nothing to go back from. */
+  /** The entry being shown, initially the current one. Null if the key does not exist. */
   #entry: Entry | null = null
 
-  /** `take` gets the value that somebody wants back in the field. */
+  /** `take` receives a previous value that the user copies to the editor. */
   constructor(context: Context, take: (value: Uint8Array) => void) {
     this.#context = context
     this.#take = button('Copy to editor', () => {
@@ -24,7 +24,7 @@ export class EarlierValue {
     context.mayChange.watch((may) => (this.#take.hidden = !may))
   }
 
-  /** Begins anew, before this one. */
+  /** Resets the view, so that the next click shows the value before `entry`. */
   begin(entry: Entry | null): void {
     this.#reach(entry)
     this.element.replaceChildren()
@@ -40,7 +40,7 @@ export class EarlierValue {
     const newer = this.#entry
     if (newer === null) return
     const found = await readEntry(gateway, newer.key, newer.modRevision - 1).catch((error: unknown) => explain(error))
-    // Another key was opened meanwhile, or this one read again.
+    // Drop the result if the user has opened another key or reloaded this one meanwhile.
     if (newer !== this.#entry || found === null) return
     if (typeof found === 'string') {
       this.element.replaceChildren(h('p', { class: 'note', role: 'status' }, `Value before revision ${newer.modRevision}: ${found}`))

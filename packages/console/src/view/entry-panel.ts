@@ -1,4 +1,6 @@
-/** One key: its value, what is known of it, and changes that lose nothing of others. */
+/**
+ * Callbacks of the panel that shows and edits one key. Its writes are conditional, so they never overwrite another client's change unseen.
+ */
 import { bytesEqual } from '@balsa/kv'
 import { parseKey, showKey } from '../bytes.js'
 import { bestFormat, type Format, FORMATS, headOf, isCrlfText, read, write } from '../content.js'
@@ -11,10 +13,10 @@ import { button, commandLine, facts, h, setText } from './dom.js'
 import { EarlierValue } from './earlier-value.js'
 
 export interface EntryPanelHandlers {
-  /** The list may be another one now. */
+  /** A key was written or deleted, so the list may be out of date. */
   onChanged(): void
   onClosed(): void
-  /** The panel shows this key; null = a new one that is not saved yet. */
+  /** The panel now shows this key. Null means a new key that is not saved yet. */
   onShown(key: Uint8Array | null): void
 }
 
@@ -24,7 +26,7 @@ const NO_FORM: Readonly<Record<Format, string>> = {
   json: 'This is not valid JSON.',
   hex: '',
 }
-/** A field with more text than this is slow to work with. */
+/** A text field with more than this is too slow to edit. */
 const MAX_EDITED_BYTES = 256 * 1024
 const TOO_LONG = `Only the first ${formatBytes(MAX_EDITED_BYTES)} are shown, and cannot be edited here.`
 
@@ -50,12 +52,12 @@ export class EntryPanel {
   readonly #body: HTMLElement
   readonly #hint = h('p', { class: 'note' }, 'Choose a key to see its value.')
   #key: Uint8Array = new Uint8Array(0)
-  /** What was read last; null = there is none. */
+  /** The entry last read, or null if the key does not exist. */
   #entry: Entry | null = null
   #format: Format = 'text'
   #isNew = false
   #isCrlf = false
-  /** What stood in the field before anybody typed. */
+  /** The editor's text before the user typed. */
   #untouched = ''
 
   constructor(context: Context, handlers: EntryPanelHandlers) {
@@ -93,13 +95,13 @@ export class EntryPanel {
     context.login.watch(() => {
       if (!this.#body.hidden && !this.#isNew && this.#entry === null) void this.#read()
     })
-    // The browser asks, in words of its own.
+    // The browser shows its own confirmation dialog.
     addEventListener('beforeunload', (event) => {
       if (this.#isTouched) event.preventDefault()
     })
   }
 
-  /** Something was typed that is stored nowhere. */
+  /** Whether the editor has unsaved changes. */
   get #isTouched(): boolean {
     return !this.#body.hidden && this.#text.value !== this.#untouched
   }
@@ -112,7 +114,7 @@ export class EntryPanel {
 
   open(key: Uint8Array): void {
     this.#begin(key, false)
-    // Nothing of the key before may stand below this name, and be saved there: perhaps no answer comes.
+    // Clear the editor first. If the read fails, the previous key's value must not be saved under this key.
     this.#show(null)
     void this.#read()
   }
@@ -153,14 +155,14 @@ export class EntryPanel {
 
   #show(entry: Entry | null): void {
     this.#know(entry)
-    // A part of a long JSON is none: it is shown as text.
+    // Truncated JSON is not valid, so it is shown as text.
     const value = headOf(entry?.value ?? new Uint8Array(0), MAX_EDITED_BYTES)
     this.#format = bestFormat(value)
     this.#fill(value)
     this.#untouched = this.#text.value
   }
 
-  /** All but what stands in the field. */
+  /** Updates everything except the editor's text. */
   #know(entry: Entry | null): void {
     this.#entry = entry
     this.#conflict.replaceChildren()
@@ -198,15 +200,15 @@ export class EntryPanel {
     if (this.#isTooLong) setText(this.#status, TOO_LONG)
   }
 
-  /** What stands in the field, as bytes; or what is wrong with it. */
+  /** Returns the editor's content as bytes, or an error message. */
   #typed(): Uint8Array | string {
     return read(this.#text.value, this.#format, this.#entry?.value ?? null, this.#isCrlf)
   }
 
-  /** The same bytes in another form. What cannot be read stays as it is. */
+  /** Shows the same bytes in another format. If they cannot be converted, the format stays unchanged. */
   #switch(format: Format): void {
     const isUntouched = this.#text.value === this.#untouched
-    // JSON is shown with other spaces than it has.
+    // Use the stored bytes if the text is unedited, because JSON is displayed with different whitespace.
     const bytes = this.#isTooLong || isUntouched ? headOf(this.#entry?.value ?? new Uint8Array(0), MAX_EDITED_BYTES) : this.#typed()
     const problem = typeof bytes === 'string' ? bytes : write(bytes, format) === null && bytes.length > 0 ? NO_FORM[format] : null
     if (typeof bytes === 'string' || problem !== null) {
@@ -230,7 +232,7 @@ export class EntryPanel {
   }
 
   async #store(key = this.#isNew ? parseKey(this.#keyField.value) : this.#key, over: Entry | null = this.#entry): Promise<void> {
-    // A conflict offers to write, too; and the field may hold only the beginning of a value.
+    // Check again here, because a conflict's Overwrite button also calls this, and the editor may hold a truncated value.
     if (!this.#isEditable) return setText(this.#status, this.#isTooLong ? TOO_LONG : 'Changes are not allowed.')
     const value = this.#typed()
     if (typeof value === 'string') return setText(this.#status, value)
@@ -242,7 +244,7 @@ export class EntryPanel {
         this.#show(now)
         return setText(this.#status, 'Saved.')
       }
-      // Whoever has typed on meanwhile goes on from there.
+      // Keep what the user typed while the save was in flight.
       this.#know(now)
       this.#untouched = write(value, this.#format) ?? ''
       this.#allow()
@@ -261,14 +263,14 @@ export class EntryPanel {
     await this.#change(entry.key, deleteIfUnchanged(gateway, entry.key, entry.modRevision), () => {
       this.#show(null)
       setText(this.#status, 'Deleted.')
-      // The button that was pressed is gone.
+      // Move the focus, because the Delete button is now hidden.
       this.focus()
     })
   }
 
   async #change(key: Uint8Array, change: Promise<Change>, done: (now: Entry | null) => void): Promise<void> {
     const shown = this.#key
-    // Whoever has gone on to another key keeps that one, and hears which one is meant.
+    // If the user has opened another key meanwhile, name the key that the message is about.
     const tell = (text: string): void => setText(this.#status, shown === this.#key ? text : `${showKey(key)}: ${text}`)
     try {
       const result = await change
@@ -285,7 +287,7 @@ export class EntryPanel {
     }
   }
 
-  /** Both values, and the choice. */
+  /** Shows both values, and lets the user choose one. */
   #tellConflict(key: Uint8Array, now: Entry | null): void {
     const mine = this.#text.value
     setText(this.#status, 'Nothing was written.')

@@ -12,7 +12,7 @@ import { button, commandLine, h, setAttribute, setChildren, setText, table, tabl
 const QUEUE_COLUMNS = ['Queue', 'Waiting', 'Oldest', 'Running', 'Dead', 'Workers'] as const
 const SCHEDULE_COLUMNS = ['Schedule', 'Pattern', 'Last run', 'Next run', 'Waiting', 'Running', 'Dead', 'Workers'] as const
 const JOB_COLUMNS = ['Job', 'State', 'Failures', 'Details', ''] as const
-/** Each takes a request or two, every few seconds. */
+/** Limited, because each queue takes one or two requests per refresh. */
 const MAX_QUEUES = 100
 const MAX_JOBS = 20
 const MAX_PAYLOAD_LENGTH = 2000

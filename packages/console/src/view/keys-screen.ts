@@ -1,4 +1,4 @@
-/** Keys below a prefix, page by page, and one of them in full. */
+/** The start of the first page. */
 import { bytesEqual } from '@balsa/kv'
 import { addressOf, readAddress } from '../address.js'
 import { parseKey, showKey } from '../bytes.js'
@@ -10,7 +10,7 @@ import { button, commandLine, h, setAttribute, setText } from './dom.js'
 import { EntryPanel } from './entry-panel.js'
 
 const FIRST = null
-/** Of an entry in the browser's history: one key, where it hides the list. */
+/** The history state for a key that hides the list on a narrow screen. */
 const ONE_KEY = 'key'
 
 class KeysScreen {
@@ -34,11 +34,11 @@ class KeysScreen {
   readonly #up = button('Up', () => this.open(parentOf(this.#prefix)), { title: 'One folder up' })
   readonly #columns: HTMLElement
   #prefix: Uint8Array = new Uint8Array(0)
-  /** Where each page up to this one begins. */
+  /** The start key of each page up to the current one. */
   #starts: (Uint8Array | null)[] = [FIRST]
   #next: Uint8Array | null = null
   #opened: Uint8Array | null = null
-  /** Answers that come late belong to a list that nobody looks at any more. */
+  /** Counts loads, so that the result of an outdated one is dropped. */
   #round = 0
 
   constructor(context: Context) {
@@ -84,7 +84,7 @@ class KeysScreen {
     })
     context.login.watch(() => this.#go(this.#prefix))
     addEventListener('popstate', () => {
-      // Whoever comes back from another screen finds this one as it was.
+      // Leave the view unchanged when the user returns from another screen.
       if (!this.element.hidden && readAddress(location.hash).screen === 'keys') this.#showSelected(history.state === ONE_KEY)
     })
   }
@@ -98,7 +98,7 @@ class KeysScreen {
     else location.hash = addressOf('keys', showKey(prefix))
   }
 
-  /** What the address says. */
+  /** Shows the prefix and key from the URL. */
   show(place: string, key: string): void {
     const prefix = parseKey(place)
     if (!bytesEqual(prefix, this.#prefix)) {
@@ -195,7 +195,7 @@ class KeysScreen {
 
   #select(open: () => void): void {
     this.#showSelected(true)
-    // On a narrow screen the list is gone, and Back brings it.
+    // On a narrow screen the key hides the list, so let Back return to it.
     if (!this.#list.checkVisibility()) history.pushState(ONE_KEY, '')
     open()
   }
@@ -206,7 +206,7 @@ class KeysScreen {
     if (!isSelected && wasHidden) this.#list.querySelector<HTMLElement>('[aria-current]')?.focus()
   }
 
-  /** As in any list: the arrows move. */
+  /** Moves the focus with the arrow keys. */
   #moveFocus(event: KeyboardEvent): void {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key]
     if (step === undefined) return
@@ -218,10 +218,10 @@ class KeysScreen {
 
   async #askDelete(): Promise<void> {
     const { gateway, commands, explain } = this.#context
-    // Back in the browser changes the folder behind the question.
+    // Capture the prefix, because Back can change the folder while the dialog is open.
     const prefix = this.#prefix
     try {
-      // Counted anew: what is deleted is what the question says.
+      // Count again, so that the dialog states exactly what will be deleted.
       const counted = await countKeys(gateway, prefix)
       const which = prefix.length === 0 ? 'every key of the store' : `every key that begins with ${showKey(prefix)}`
       const agreed = await confirm({
@@ -232,7 +232,7 @@ class KeysScreen {
         more: commandLine(commands.deletePrefix(prefix, counted.revision)),
       })
       if (!agreed) return
-      // Without an answer it may have happened all the same: the list says.
+      // A failed request may still have deleted the keys, so reload the list either way.
       const change = await deletePrefix(gateway, prefix, counted).catch((error: unknown) => sentence(explain(error)))
       this.#starts = [FIRST]
       await this.#load()

@@ -1,4 +1,4 @@
-/** Who holds what, and for how long: locks, elections and lists of who is there are keys with a lease. */
+/** The leases screen: each lease with its remaining time and keys. */
 import { showKey } from '../bytes.js'
 import { formatDuration, plural } from '../format.js'
 import { Refused } from '../gateway.js'
@@ -8,7 +8,7 @@ import { confirm } from './dialogs.js'
 import { button, commandLine, h, setChildren, setText, table, tableRow } from './dom.js'
 
 const COLUMNS = ['Lease', 'Left', 'Keys', ''] as const
-/** Each is asked for by itself. */
+/** Limited, because each lease takes its own request. */
 const MOST_LEASES = 50
 const MOST_KEYS = 10
 
@@ -25,7 +25,7 @@ export function leasesScreen(context: Context): Screen {
   const element = h('div', {}, h('h1', {}, 'Leases'), about, status, list, commandLine(commands.leases()))
   const rows = new Map<string, LeaseRow>()
   let isAsking = false
-  /** Asked again only when somebody does something: a question to log in every few seconds would keep him from everything else. */
+  /** After a refusal only a user action loads again. Otherwise the login dialog would reappear every few seconds. */
   let isRefused = false
   const show = ({ leases, total }: LeasePage): void => {
     for (const id of rows.keys()) if (!leases.some((lease) => lease.id === id)) rows.delete(id)
@@ -63,7 +63,7 @@ export function leasesScreen(context: Context): Screen {
   login.watch(() => {
     if (isShown()) void load()
   })
-  // One listener for all of them: rows come and go for as long as the page is open.
+  // Use one listener for all rows, because a listener per row would never be removed.
   mayChange.watch((may) => {
     for (const row of rows.values()) row.allow(may)
   })

@@ -1,4 +1,4 @@
-/** What this member does, second by second. */
+/** The metrics screen: charts of this member's recent activity. */
 import { formatCount, formatDuration, formatFigure } from '../format.js'
 import { Chart, type ChartOptions, timeOf } from './chart.js'
 import type { Context, Screen } from './context.js'

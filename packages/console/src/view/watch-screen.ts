@@ -1,4 +1,4 @@
-/** What happens below a prefix, the newest on top. */
+/** The watch screen: the events under a prefix, newest first. */
 import { parseKey, showKey } from '../bytes.js'
 import { formatCount, plural, sentence } from '../format.js'
 import { Refused } from '../gateway.js'
@@ -9,10 +9,10 @@ import { button, commandLine, h, setText } from './dom.js'
 
 const HEADINGS = ['Time', 'Revision', 'Event', 'Key', 'Value']
 const MAX_LINES = 500
-/** However many events come, the page draws only so often. */
+/** The shortest interval between redraws, however many events arrive. */
 const DRAW_MS = 200
 
-/** What has come, and the buttons that hold and empty it. */
+/** Creates the event list, with its Pause and Clear buttons. */
 function eventList() {
   const tail = new Tail<Line>(MAX_LINES)
   const count = h('p', { class: 'note' })
@@ -49,10 +49,10 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
   const start = h('button', { type: 'submit', class: 'main' }, 'Watch')
   const status = h('p', { class: 'note', role: 'status' }, 'Nothing is watched yet.')
   const same = h('div', {}, commandLine(commands.watch(new Uint8Array(0))))
-  /** Null = nothing is watched. Aborted: nobody sees the page, and it goes on when somebody does. */
+  /** Null while nothing is watched. Aborted while the page is hidden; the watch resumes when it is visible again. */
   let abort: AbortController | null = null
   let watched: Place | null = null
-  /** Where a watch goes on when somebody has logged in. */
+  /** The position at which a refused watch resumes after a login. */
   let refused: Place | null = null
   const stop = (): void => {
     abort?.abort()
@@ -80,7 +80,7 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
       (error: unknown) => {
         if (abort !== mine) return
         stop()
-        // Whom the cluster knows, and does not let see this, would only be asked again.
+        // Do not resume after "permission denied", which would only reopen the login dialog.
         if (error instanceof Refused && error.wantsLogin && error.message !== 'permission denied') refused = place
         setText(status, explain(error))
       },
@@ -96,7 +96,7 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
     stop()
     if (refused !== null && gateway.isLoggedIn) begin(refused)
   })
-  // A browser has six connections to a member for all of its tabs: whoever holds one and shows nothing keeps the others from loading.
+  // A browser allows six connections per host across all tabs, so a hidden tab must release its watch.
   document.addEventListener('visibilitychange', () => {
     if (document.hidden) abort?.abort()
     else if (abort?.signal.aborted === true && watched !== null) begin(watched)
