@@ -225,3 +225,19 @@ it('takes over the copies that a crash has left while files were being put back'
   await node.close()
   expect((await pathsOf(files)).filter((path) => path.endsWith('.restored'))).toEqual([`${DIRECTORY}/notes.restored`])
 })
+
+it('does not return to an earlier checkpoint if the log is an older copy too', async () => {
+  const random = new SeededRandom(1)
+  const { files, model } = await usedNode(random)
+  const earlier = files.fork()
+  const node = new MemoryNode(files)
+  await node.start()
+  await write(node, model, random, 1)
+  await node.close()
+  await files.remove(`${DIRECTORY}/tables/MANIFEST`)
+  const path = (await pathsOf(earlier)).findLast((each) => each.endsWith('.wal')) ?? ''
+  const each: Case = { path, touch: 'stale', moment: 'closed' }
+  await damage(new TrackedFiles(files), each, earlier, random)
+  expect((await failureOf(() => new MemoryNode(files).start()))?.hint).toContain('balsactl salvage')
+  await expectSalvage(files, model, each)
+})

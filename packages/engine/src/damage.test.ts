@@ -3,6 +3,7 @@ import { ByteWriter, MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { describe, expect, test } from 'vitest'
 import { hasCode } from './context.js'
 import { ALL, dump, filesOf, fill, forSeeds, idle, open, pathsOf, randomKey, send, textOf } from './engine.test-support.js'
+import { listCheckpoints, rewindTo } from './maintenance/checkpoints.js'
 import { EnginePatcher, writeName } from './maintenance/patcher.js'
 import { StoredState } from './maintenance/stored-state.js'
 
@@ -164,6 +165,28 @@ describe.each(['first', 'second'])('the %s copy of the manifest', (which) => {
     await fill(await open(other), new SeededRandom(9), 50)
     await expectWhole(fileSystem, other.contents(MANIFEST), content)
   })
+})
+
+test('a manifest that is stale as a whole is refused before any file changes, until a rewind has chosen one', async () => {
+  const { fileSystem, content } = await closedStore()
+  const stale = fileSystem.contents('state/MANIFEST').slice()
+  const engine = await open(fileSystem)
+  engine.write(engine.appliedIndex + 1, (batch) => batch.put('current', 'new', new Uint8Array(5000)))
+  const newer = dump(engine)
+  await engine.close()
+  const handle = await fileSystem.open('state/MANIFEST', 'readwrite')
+  handle.write(0, stale)
+  await handle.truncate(stale.length)
+  const paths = await pathsOf(fileSystem)
+  await expect(open(fileSystem)).rejects.toThrow('it is an older copy')
+  expect(await pathsOf(fileSystem)).toEqual(paths)
+  const contents: string[] = []
+  for (const checkpoint of (await listCheckpoints(filesOf(fileSystem))).slice(0, 2)) {
+    const copy = fileSystem.fork()
+    await rewindTo(filesOf(copy), checkpoint)
+    contents.push(dump(await open(copy)))
+  }
+  expect(contents).toEqual([newer, content])
 })
 
 test('a transfer that was changed, cut or extended is refused and leaves nothing', async () => {

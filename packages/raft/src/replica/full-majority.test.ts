@@ -28,3 +28,18 @@ it.each([
   expect(await write(false, true)).toBe(expected)
   await cluster.close()
 })
+
+it('a cluster of full members commits only the commands that its disks admit', async () => {
+  const cluster = await TestReplicas.open(3)
+  const disk = { isFull: false, admits: (command: Uint8Array) => command[0] === 100 }
+  for (const member of cluster.members) {
+    await cluster.crash(member)
+    await cluster.restart(member, { core: { disk } })
+  }
+  const { replica } = await cluster.leader()
+  disk.isFull = true
+  await cluster.clock.advanceAsync(2000)
+  const outcomes = await cluster.run(Promise.allSettled([97, 100].map((byte) => replica.propose(Uint8Array.of(byte)))))
+  expect(outcomes).toMatchObject([{ reason: { code: 'NO_SPACE' } }, { status: 'fulfilled' }])
+  await cluster.close()
+})
