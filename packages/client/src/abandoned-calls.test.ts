@@ -25,7 +25,7 @@ describe('a client whose deadlines are shorter than its attempt timeout', () => 
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     if (wasConnected) await cluster.settle(client.get('k'))
-    cluster.member('a:1').dumb = true
+    cluster.member('a:1').isSilent = true
     cluster.leader = 'b:1'
     expect(await failures(() => cluster.settle(client.get('k', SHORT)))).toBeLessThanOrEqual(4)
   })

@@ -5,7 +5,7 @@ import { Admin } from './admin.js'
 import type { Client } from './client.js'
 import { type Reaction, ScriptedCluster } from './scripted-cluster.test-support.js'
 
-function adminThatHears(answer: unknown): { readonly admin: Admin; readonly asked: LeaderRequest[] } {
+function adminRespondingWith(answer: unknown): { readonly admin: Admin; readonly asked: LeaderRequest[] } {
   const asked: LeaderRequest[] = []
   const admin = new Admin((request) => {
     asked.push(request)
@@ -16,7 +16,7 @@ function adminThatHears(answer: unknown): { readonly admin: Admin; readonly aske
 
 describe('the admin calls of a client', () => {
   it('send all changes in one request, with force off by default', async () => {
-    const { admin, asked } = adminThatHears({ type: 'admin', admin: { type: 'changed', index: 9, ids: [3] } })
+    const { admin, asked } = adminRespondingWith({ type: 'admin', admin: { type: 'changed', index: 9, ids: [3] } })
     const changes = [{ type: 'remove', id: asMemberId(2) }] as const
     expect(await admin.changeMembership(changes)).toEqual({ index: 9, ids: [3] })
     await admin.changeMembership(changes, { force: true })
@@ -27,13 +27,13 @@ describe('the admin calls of a client', () => {
   })
 
   it('leave the transfer target to the leader when none is given', async () => {
-    const { admin, asked } = adminThatHears({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
+    const { admin, asked } = adminRespondingWith({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
     expect(await admin.transferLeadership()).toBe(4)
     expect(asked).toEqual([{ type: 'transfer', target: null }])
   })
 
   it('reject with OUTCOME_UNKNOWN when the response has the wrong type', async () => {
-    const { admin } = adminThatHears({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
+    const { admin } = adminRespondingWith({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
     await expect(admin.members()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', family: 'unknown' })
   })
 })

@@ -154,9 +154,9 @@ describe('load', () => {
     await cluster.settle(client.put('k', 'v'))
     const leader = cluster.member('a:1')
     const before = leader.pieces
-    let most = 0
+    let peak = 0
     leader.script = () => {
-      most = Math.max(most, leader.requests.length)
+      peak = Math.max(peak, leader.requests.length)
       return { answerAfterMs: 20 }
     }
     const answers = await cluster.settle(Promise.all(Array.from({ length: 1000 }, (_, at) => client.append('all', `${at},`))))
@@ -170,17 +170,17 @@ describe('load', () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ maxInFlight: 10, maxCalls: 30, maxCallBytes: 10_000 })
     await cluster.settle(client.put('k', 'v'))
-    let underWay = 0
-    let most = 0
+    let inFlight = 0
+    let peak = 0
     cluster.member('a:1').script = () => {
-      underWay += 1
-      most = Math.max(most, underWay)
-      cluster.clock.setTimer(50, () => void underWay--)
+      inFlight += 1
+      peak = Math.max(peak, inFlight)
+      cluster.clock.setTimer(50, () => void inFlight--)
       return { answerAfterMs: 50 }
     }
     const outcomes = await cluster.settle(Promise.all(Array.from({ length: 40 }, () => cluster.outcome(client.put('k', 'v')))))
     expect(outcomes.filter((outcome) => outcome === 'OVERLOADED refused').length).toBe(10)
-    expect(most).toBe(10)
+    expect(peak).toBe(10)
     const big = await cluster.settle(
       Promise.all([client.put('k', 'v'.repeat(6000)), client.put('k', 'v'.repeat(6000))].map((put) => cluster.outcome(put))),
     )
@@ -193,16 +193,16 @@ describe('load', () => {
     const leader = cluster.member('a:1')
     leader.welcome = { maxInFlight: 3 }
     const client = cluster.client()
-    let underWay = 0
-    let most = 0
+    let inFlight = 0
+    let peak = 0
     leader.script = () => {
-      underWay += 1
-      most = Math.max(most, underWay)
-      cluster.clock.setTimer(10, () => void underWay--)
+      inFlight += 1
+      peak = Math.max(peak, inFlight)
+      cluster.clock.setTimer(10, () => void inFlight--)
       return { answerAfterMs: 10 }
     }
     await cluster.settle(Promise.all(Array.from({ length: 50 }, (_, at) => client.put(`k${at}`, 'v'))))
-    expect(most).toBe(3)
+    expect(peak).toBe(3)
     expect(stats(cluster).keys).toBe(50)
   })
 })

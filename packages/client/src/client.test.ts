@@ -166,7 +166,7 @@ describe('finding the leader', () => {
     for (let count = 0; count < 3; count++) await cluster.settle(client.put('k', 'v'))
     expect([client.endpoints, first.requests.filter(({ type }) => type === 'status').length]).toEqual([['a:1', 'b:1', 'c:1'], 1])
     cluster.leader = 'b:1'
-    first.dumb = true
+    first.isSilent = true
     first.breakConnections()
     await cluster.settle(client.put('k', 'after'))
     expect(cluster.value('k')).toBe('after')
@@ -279,7 +279,7 @@ describe('finding the leader', () => {
 
   it('fails over from a member that accepts the connection but never responds', async () => {
     const cluster = new ScriptedCluster()
-    cluster.member('a:1').dumb = true
+    cluster.member('a:1').isSilent = true
     cluster.leader = 'b:1'
     const client = cluster.client()
     await cluster.settle(client.put('k', 'v'))
@@ -515,7 +515,7 @@ describe('abort, deadline and close', () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('k', 'v'))
-    cluster.member('a:1').dumb = true
+    cluster.member('a:1').isSilent = true
     cluster.member('a:1').breakConnections()
     cluster.clock.advance(5)
     expect(await cluster.outcome(client.put('k', 'w', { deadlineMs: 5000 }))).toBe('DEADLINE refused')
@@ -524,7 +524,7 @@ describe('abort, deadline and close', () => {
     cluster.clock.advance(100)
     controller.abort()
     expect(await cluster.outcome(aborted)).toBe('ABORTED refused')
-    cluster.member('a:1').dumb = false
+    cluster.member('a:1').isSilent = false
     cluster.clock.advance(60_000)
     expect(cluster.value('k')).toBe('v')
   })

@@ -23,7 +23,7 @@ import { ReplacementDetector } from './history/replacement-detector.js'
 import { SeenHistory } from './history/seen-history.js'
 import { LeaderFinder } from './leader-finder.js'
 import type { LoginMemory } from './login.js'
-import { LEAST_BYTES_PER_MS, MemberPinger } from './member-pinger.js'
+import { MIN_BYTES_PER_MS, MemberPinger } from './member-pinger.js'
 
 export interface ClusterBackendOptions {
   readonly endpoints: readonly string[]
@@ -62,14 +62,14 @@ const FINAL_FOR_CHANGES: ReadonlySet<ErrorCode> = new Set([
 /** Bytes that may wait to be sent on one connection. */
 const MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 /** Longer than any deadline. A membership change or transfer is sent only once, because a retry would count as a second change. */
-const NEVER_AGAIN_MS = 24 * 3_600_000
+const NO_RETRY_MS = 24 * 3_600_000
 /** A connection with pending requests is closed after this many attempt timeouts without progress. */
 const DEAD_AFTER_TIMEOUTS = 3
 /** A member responds to every request within five seconds, if only with a timeout error. By default, this limit is a little longer. */
 const LOST_AFTER_TIMEOUTS = 12
 const MIN_WRITE_WAIT_MS = 6000
 /** How often an active client refreshes its member list. */
-const LEARN_EVERY_MS = 30_000
+const REFRESH_MEMBERS_MS = 30_000
 
 interface GuardedConnection extends PooledConnection {
   readonly connection: ServerConnection
@@ -156,7 +156,7 @@ export class ClusterBackend implements StoreBackend {
     let hasTimedOut = false
     const silent = (): number | null => {
       hasTimedOut = true
-      if (isChange) return NEVER_AGAIN_MS
+      if (isChange) return NO_RETRY_MS
       const isWorkedOn = this.#options.clock.now() - sent.workingMs() < this.#options.attemptTimeoutMs
       return isWorkedOn ? null : this.#silent(member, Math.max(beganMs, sent.workingMs()), leaving)
     }
@@ -187,7 +187,7 @@ export class ClusterBackend implements StoreBackend {
   /** Refreshes the member list if it is due. Only a response triggers this, so idle clients do not poll. */
   #refresh(connection: ServerConnection): void {
     const nowMs = this.#options.clock.now()
-    if (this.#closed || nowMs - this.#learnedMs < LEARN_EVERY_MS) return
+    if (this.#closed || nowMs - this.#learnedMs < REFRESH_MEMBERS_MS) return
     this.#learnedMs = nowMs
     connection.request({ type: 'status' }, { onAnswer: (answer) => this.#learn(answer), onError: () => undefined })
   }
@@ -313,12 +313,12 @@ export class ClusterBackend implements StoreBackend {
     const unheardMs = nowMs - connection.lastProgressMs
     // On a slow link, a retry would compete with the original for bandwidth.
     const isAnswering = unheardMs < attemptTimeoutMs
-    const leavesForMs = (isAnswering ? leaving.all : leaving.own) / LEAST_BYTES_PER_MS
+    const leavesForMs = (isAnswering ? leaving.all : leaving.own) / MIN_BYTES_PER_MS
     if (!connection.closed && ((isAnswering && connection.isReceiving) || nowMs - beganMs < leavesForMs)) return null
     // The member responds to other requests, so this one is queued. Retries would lengthen the queue and cause more retries.
     if (isAnswering && connection.lastProgressMs > beganMs && !connection.closed)
       return connection.endpoint === this.#finder.target && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs ? null : 0
-    const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / LEAST_BYTES_PER_MS
+    const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / MIN_BYTES_PER_MS
     if (unheardMs >= deadAfterMs && !pinger.isWorking) connection.close('requests on this connection timed out')
     return this.#finder.failed(connection.endpoint, undefined, nowMs)
   }

@@ -112,8 +112,8 @@ const LAST_ID = 0xffff_fff0
 const KEPT_BUFFER_BYTES = 64 * 1024
 
 /** A partly received response may take this long, plus the time for its bytes so far at 64 kbit/s. */
-const PATIENCE_WITH_PART_MS = 5000
-const LEAST_RECEIVED_BYTES_PER_MS = 8
+const PARTIAL_RESPONSE_GRACE_MS = 5000
+const MIN_RECEIVED_BYTES_PER_MS = 8
 /** The server checks passwords slowly and one at a time. A client that times out and retries goes to the back of the queue. */
 const PASSWORD_TIMEOUT_MS = 10_000
 
@@ -211,7 +211,7 @@ export class ServerConnection {
   get isReceiving(): boolean {
     const { bufferedBytes } = this.#decoder
     const lastsMs = this.#options.clock.now() - this.#partSinceMs
-    return bufferedBytes > 0 && lastsMs < PATIENCE_WITH_PART_MS + bufferedBytes / LEAST_RECEIVED_BYTES_PER_MS
+    return bufferedBytes > 0 && lastsMs < PARTIAL_RESPONSE_GRACE_MS + bufferedBytes / MIN_RECEIVED_BYTES_PER_MS
   }
 
   /** Whether a password login is in flight. */

@@ -6,7 +6,7 @@ import { type Reaction, ScriptedCluster } from './scripted-cluster.test-support.
 const FIRST_SEED = Number(process.env['BALSA_SEED'] ?? 1)
 const SEEDS = process.env['BALSA_SEED'] === undefined ? 100 : 1
 
-type Fate = 'acknowledged' | 'refused' | 'unknown'
+type Outcome = 'acknowledged' | 'refused' | 'unknown'
 
 const refusals: Reaction[] = (['OVERLOADED', 'UNAVAILABLE', 'NO_LEADER', 'LEADERSHIP_LOST', 'STOPPED', 'OUTCOME_UNKNOWN'] as const).map(
   (code) => ({
@@ -43,11 +43,11 @@ function disturb(cluster: ScriptedCluster, random: SeededRandom, rate: number): 
   })
 }
 
-async function run(seed: number): Promise<Record<Fate, number>> {
+async function run(seed: number): Promise<Record<Outcome, number>> {
   const cluster = new ScriptedCluster(['a:1', 'b:1', 'c:1'], seed)
   const random = new SeededRandom(seed)
-  const fates = new Map<string, Fate>()
-  const counts: Record<Fate, number> = { acknowledged: 0, refused: 0, unknown: 0 }
+  const outcomes = new Map<string, Outcome>()
+  const counts: Record<Outcome, number> = { acknowledged: 0, refused: 0, unknown: 0 }
   disturb(cluster, random, 0.25)
 
   const writer = async (name: string): Promise<void> => {
@@ -59,10 +59,10 @@ async function run(seed: number): Promise<Record<Fate, number>> {
         if (random.bool(0.1)) cluster.clock.setTimer(random.int(2000), () => controller.abort())
         try {
           await client.append(`key${random.int(3)}`, token, { deadlineMs: 50 + random.int(9000), signal: controller.signal })
-          fates.set(token, 'acknowledged')
+          outcomes.set(token, 'acknowledged')
         } catch (error) {
           if (!(error instanceof BalsaError) || error.family === 'fatal') throw error
-          fates.set(token, error.family)
+          outcomes.set(token, error.family)
         }
       })
       await Promise.all(burst)
@@ -73,27 +73,27 @@ async function run(seed: number): Promise<Record<Fate, number>> {
   await cluster.settle(Promise.all(['w', 'x', 'y', 'z'].map(writer)))
 
   const everything = [0, 1, 2].map((key) => cluster.value(`key${key}`) ?? '').join('')
-  for (const [token, fate] of fates) {
+  for (const [token, outcome] of outcomes) {
     const times = everything.split(token).length - 1
-    const allowed = fate === 'acknowledged' ? [1] : fate === 'refused' ? [0] : [0, 1]
+    const allowed = outcome === 'acknowledged' ? [1] : outcome === 'refused' ? [0] : [0, 1]
     if (!allowed.includes(times)) {
       throw new Error(
-        `${token} was ${fate} and is there ${times} times; replay: BALSA_SEED=${seed} npx vitest run packages/client/src/exactly-once`,
+        `${token} was ${outcome} and is there ${times} times; replay: BALSA_SEED=${seed} npx vitest run packages/client/src/exactly-once`,
       )
     }
-    counts[fate] += 1
+    counts[outcome] += 1
   }
   return counts
 }
 
 describe('exactly once under random faults', () => {
   it(`applies acknowledged writes once, refused ones never, unknown ones at most once (seeds ${FIRST_SEED} to ${FIRST_SEED + SEEDS - 1})`, async () => {
-    const sum: Record<Fate, number> = { acknowledged: 0, refused: 0, unknown: 0 }
+    const sum: Record<Outcome, number> = { acknowledged: 0, refused: 0, unknown: 0 }
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const counts = await run(seed)
-      for (const fate of Object.keys(sum) as Fate[]) sum[fate] += counts[fate]
+      for (const outcome of Object.keys(sum) as Outcome[]) sum[outcome] += counts[outcome]
     }
     // The faults must reach every kind of outcome, or the test shows nothing.
-    if (SEEDS > 1) for (const fate of Object.keys(sum) as Fate[]) expect(sum[fate]).toBeGreaterThan(50)
+    if (SEEDS > 1) for (const outcome of Object.keys(sum) as Outcome[]) expect(sum[outcome]).toBeGreaterThan(50)
   }, 120_000)
 })

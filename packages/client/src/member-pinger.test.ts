@@ -10,7 +10,7 @@ it('moves a watch off a frozen member within five seconds, but not off a quiet o
   await cluster.clock.advanceAsync(20_000)
   expect(ENDPOINTS.map((endpoint) => cluster.member(endpoint).connectionsSeen)).toEqual([1, 0, 0])
   const frozen = cluster.member('a:1')
-  frozen.dumb = true
+  frozen.isSilent = true
   for (const watches of frozen.watches.values()) watches.close()
   cluster.leader = 'b:1'
   await cluster.settle(cluster.client({ endpoints: ['b:1'] }).put('k', 'v'))
@@ -22,7 +22,7 @@ it.each(['is frozen', 'hangs up', 'refuses'])('tries the next address of a name 
   cluster.leader = 'b:1'
   const first = cluster.member('a:1')
   first.hint = () => ''
-  first.dumb = fault === 'is frozen'
+  first.isSilent = fault === 'is frozen'
   first.script = () => (fault === 'hangs up' ? 'break' : { refuse: new BalsaError('UNAVAILABLE', 'stalled') })
   let next = 0
   const dialer: Dialer = {

@@ -7,7 +7,7 @@ import type { Clock, Timer } from '@balsa/raft'
 import type { ServerConnection } from './connection.js'
 
 /** The slowest link on which a command is not given up while it is being sent: 4 Mbit/s. */
-export const LEAST_BYTES_PER_MS = 512
+export const MIN_BYTES_PER_MS = 512
 /** The response must arrive before the attempt times out, so that leaving a dead member takes no longer. */
 const PINGS_PER_TIMEOUT = 3
 const MIN_WATCH_CHECK_MS = 1000
@@ -68,7 +68,7 @@ export class MemberPinger {
       if (!connection.hasWatches) return
       if (connection.lastHeardMs > heardMs || !this.#ping()) return this.#scheduleWatchCheck(0)
       // The ping may be queued behind large commands.
-      const sendingChecks = Math.floor(connection.commandBytes / LEAST_BYTES_PER_MS / intervalMs)
+      const sendingChecks = Math.floor(connection.commandBytes / MIN_BYTES_PER_MS / intervalMs)
       if (unanswered < MAX_UNANSWERED_CHECKS + sendingChecks) this.#scheduleWatchCheck(unanswered + 1)
       else connection.close('the member does not respond')
     })

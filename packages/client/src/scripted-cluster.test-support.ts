@@ -73,7 +73,7 @@ export class ScriptedMember {
   /** Sent instead of the welcome. */
   greeting: Uint8Array | null = null
   /** The member accepts connections but never responds. */
-  dumb = false
+  isSilent = false
   /** Identifies the member's history. Null: a 0.1.0 member, which has no epochs. */
   epochId: number | null = 1
 
@@ -102,7 +102,7 @@ export class ScriptedMember {
       onClose: () => this.#closed(connection),
       onData: (bytes: Uint8Array) => {
         this.pieces += 1
-        if (this.dumb) return
+        if (this.isSilent) return
         decoder.push(bytes)
         for (let body = decoder.next(); body !== null; body = decoder.next()) this.#react(connection, decodeRequest(body))
       },

@@ -2,12 +2,12 @@
 import { bytesEqual, keyFromString, keyToString } from '@balsa/kv'
 
 /** The bytes converted per call, because JavaScript engines limit the number of arguments. */
-const PIECE = 8192
+const CHUNK_BYTES = 8192
 
 /** Returns a string with one character per byte, for input of any length. */
 function toByteString(bytes: Uint8Array): string {
   let text = ''
-  for (let at = 0; at < bytes.length; at += PIECE) text += keyToString(bytes.subarray(at, at + PIECE))
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES) text += keyToString(bytes.subarray(at, at + CHUNK_BYTES))
   return text
 }
 

@@ -49,7 +49,7 @@ export function indentJson(text: string): string | null {
   }
   let depth = 0
   const line = (): string => `\n${'  '.repeat(Math.min(depth, MAX_INDENT))}`
-  return wordsOf(text)
+  return tokensOf(text)
     .map((word) => {
       if (word === '{' || word === '[') {
         depth++
@@ -67,10 +67,10 @@ export function indentJson(text: string): string | null {
 }
 
 /** Removes the whitespace between JSON tokens. */
-export const compactJson = (text: string): string => wordsOf(text).join('')
+export const compactJson = (text: string): string => tokensOf(text).join('')
 
 /** Splits valid JSON into tokens. An empty array or object is one token. */
-const wordsOf = (text: string): readonly string[] =>
+const tokensOf = (text: string): readonly string[] =>
   [...text.matchAll(/"(?:[^"\\]|\\.)*"|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g)].map(([word]) =>
     /^[{[]/.test(word) ? word.replace(/\s+/, '') : word,
   )

@@ -24,10 +24,10 @@ const FORBIDDEN = 403
 /** Converts the gateway's decimal lease id to hexadecimal. */
 export const leaseId = (ID: string): string => BigInt.asUintN(64, BigInt(ID)).toString(16).padStart(ID_DIGITS, '0')
 
-/** Reads the first `most` leases, and omits any that have just expired. */
-export async function readLeases(gateway: Gateway, most: number): Promise<LeasePage> {
+/** Reads the first `limit` leases, and omits any that have just expired. */
+export async function readLeases(gateway: Gateway, limit: number): Promise<LeasePage> {
   const { leases = [] } = await gateway.call<{ leases?: readonly { ID: string }[] }>('v3/lease/leases', {})
-  const found = await Promise.all(leases.slice(0, most).map(({ ID }) => readLease(gateway, ID)))
+  const found = await Promise.all(leases.slice(0, limit).map(({ ID }) => readLease(gateway, ID)))
   return { leases: found.filter((lease) => lease !== null), total: leases.length }
 }
 

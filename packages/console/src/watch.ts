@@ -7,13 +7,13 @@ import { formatCount } from './format.js'
 import { type Gateway, Refused } from './gateway.js'
 import { type Entry, entryOf, wireRange } from './keys.js'
 
-export interface Happening {
+export interface WatchEvent {
   readonly type: 'put' | 'delete'
   readonly entry: Entry
 }
 
 export interface Follower {
-  onEvents(events: readonly Happening[]): void
+  onEvents(events: readonly WatchEvent[]): void
   /** The revisions from `from` to `to`, inclusive, were compacted before they could be read. */
   onGap(from: number, to: number): void
   /** Reports why the watch is interrupted, or null once it is running. */
@@ -58,7 +58,7 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
         place.from = Math.max(place.from, oldest)
         if (message.canceled === true) throw new Refused(0, message.cancel_reason ?? 'the watch was ended')
         if (message.created === true) follower.onTrouble(null)
-        const events = (message.events ?? []).map(happeningOf)
+        const events = (message.events ?? []).map(eventOf)
         // The header has the store's revision, which is ahead of a lagging watch. Use it only to start a new watch.
         const last = events.at(-1)?.entry.modRevision ?? (place.from === 0 ? Number(message.header?.revision ?? 0) : 0)
         place.from = Math.max(place.from, last + 1)
@@ -74,7 +74,7 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
   }
 }
 
-const happeningOf = ({ type, kv = {} }: NonNullable<WireWatch['events']>[number]): Happening => ({
+const eventOf = ({ type, kv = {} }: NonNullable<WireWatch['events']>[number]): WatchEvent => ({
   type: type === 'DELETE' ? 'delete' : 'put',
   entry: entryOf(kv),
 })
@@ -93,7 +93,7 @@ const pause = (signal: AbortSignal): Promise<void> =>
 /** An event as the list displays it. */
 export interface Line {
   readonly atMs: number
-  readonly type: Happening['type'] | 'gap'
+  readonly type: WatchEvent['type'] | 'gap'
   readonly revision: number
   readonly key: string
   readonly value: string
@@ -102,7 +102,7 @@ export interface Line {
 const PREVIEW_LENGTH = 200
 
 /** Keeps only a preview of the value, because hundreds of full values could take hundreds of megabytes. */
-export const lineOf = ({ type, entry }: Happening, atMs: number): Line => ({
+export const lineOf = ({ type, entry }: WatchEvent, atMs: number): Line => ({
   atMs,
   type,
   revision: entry.modRevision,

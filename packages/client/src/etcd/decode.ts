@@ -15,11 +15,11 @@ import { BalsaError } from '@balsa/raft'
 
 /** Returns the revision in the response header, which every response must have. */
 export function revisionOf({ header }: { readonly header: ResponseHeader | null }): number {
-  if (header === null) throw unfitting('it has no header')
+  if (header === null) throw unexpectedResponse('it has no header')
   return header.revision
 }
 
-export const unfitting = (why: string): BalsaError => new BalsaError('OUTCOME_UNKNOWN', `unexpected response: ${why}`)
+export const unexpectedResponse = (why: string): BalsaError => new BalsaError('OUTCOME_UNKNOWN', `unexpected response: ${why}`)
 
 export const recordOf = ({ createRevision, modRevision, version, lease, value }: KeyValue): KeyRecord => ({
   createRevision,
@@ -50,7 +50,7 @@ export const rangeResult = ({ kvs, more, count }: RangeResponse): Extract<Operat
 /** Needs the original `txn`, because a response does not repeat the operations. */
 export function txnOutcome(response: TxnResponse, txn: Txn, revision: number): TxnOutcome {
   const done = response.succeeded ? txn.success : txn.failure
-  if (done.length !== response.responses.length) throw unfitting(`${response.responses.length} results`)
+  if (done.length !== response.responses.length) throw unexpectedResponse(`${response.responses.length} results`)
   return {
     succeeded: response.succeeded,
     responses: done.map((operation, at) => operationOutcome(operation, response.responses[at], revision)),
@@ -77,5 +77,5 @@ function operationOutcome(operation: TxnOperation, done: ResponseOp | undefined,
   if (operation.type === 'txn' && response?.case === 'responseTxn') {
     return { type: 'txn', outcome: txnOutcome(response.value, operation.txn, revision) }
   }
-  throw unfitting(`${response?.case ?? 'nothing'} for a ${operation.type}`)
+  throw unexpectedResponse(`${response?.case ?? 'nothing'} for a ${operation.type}`)
 }

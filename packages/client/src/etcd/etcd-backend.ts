@@ -22,7 +22,7 @@ import { EtcdWatch } from './watching.js'
 import { write } from './writes.js'
 
 /** The most concurrent attempts of one query, regardless of the number of servers. */
-const MOST_ATTEMPTS = 3
+const MAX_ATTEMPTS = 3
 
 /** The backend for a cluster that serves the etcd API. */
 export class EtcdBackend implements StoreBackend {
@@ -82,7 +82,7 @@ export class EtcdBackend implements StoreBackend {
     this.#queries.set(request, tasks)
     const silent = (): number | null => {
       const open = tasks.filter(({ isOpen }) => isOpen)
-      if (open.length < Math.min(MOST_ATTEMPTS, this.#channel.endpoints.length)) return task.silent()
+      if (open.length < Math.min(MAX_ATTEMPTS, this.#channel.endpoints.length)) return task.silent()
       for (const each of open) each.probe()
       return null
     }

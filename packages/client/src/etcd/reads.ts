@@ -26,7 +26,7 @@ const EMPTY = new Uint8Array(0)
 const ENTRY_BYTES = 48
 /** etcd limits a response by key count, not by size. The first page has this many keys, and later limits are estimated from it. */
 const FIRST_ENTRIES = 32
-const MOST_ENTRIES = 10_000
+const MAX_ENTRIES = 10_000
 /** etcd does not report how stale a serializable read is. */
 const UNKNOWN_AGE = null
 
@@ -75,7 +75,7 @@ async function answerOf(ask: Ask, query: ClientQuery, stale: boolean): Promise<C
 
 function readRange(ask: Ask, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
   const inOrder = request.sortTarget === 'key' && request.rangeEnd.length > 0 && !request.countOnly
-  return inOrder ? readInParts(ask, request, maxBytes, stale) : readAtOnce(ask, request, maxBytes, stale)
+  return inOrder ? readInPages(ask, request, maxBytes, stale) : readAtOnce(ask, request, maxBytes, stale)
 }
 
 async function readAtOnce(ask: Ask, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
@@ -90,20 +90,20 @@ async function readAtOnce(ask: Ask, request: RangeRequest, maxBytes: number, sta
 }
 
 /** Reads a range in pages, all at the first page's revision, and holds little more than `maxBytes` in memory. */
-async function readInParts(ask: Ask, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
+async function readInPages(ask: Ask, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
   const entries: KeyEntry[] = []
   let bytes = 0
   let range: KeyRange | null = request
   let revision = request.revision
   let first: { readonly revision: number; readonly count: number } | null = null
   let more = true
-  for (let most = FIRST_ENTRIES; range !== null && more && bytes < maxBytes; ) {
+  for (let pageLimit = FIRST_ENTRIES; range !== null && more && bytes < maxBytes; ) {
     const left = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit - entries.length
     if (left === 0) break
-    const limit = Math.min(most, left)
+    const limit = Math.min(pageLimit, left)
     const response = await orTooLarge(ask(Range, encodeRange({ ...request, ...range, revision, limit }, stale)), limit)
     if (response === null) {
-      most = Math.ceil(limit / 4)
+      pageLimit = Math.ceil(limit / 4)
       continue
     }
     first ??= { revision: revisionOf(response), count: response.count }
@@ -121,7 +121,7 @@ async function readInParts(ask: Ask, request: RangeRequest, maxBytes: number, st
     const last = entries.at(-1)
     range = last === undefined ? null : restOf(request, keyFromString(last.key), request.descending)
     const mean = bytes / Math.max(1, entries.length)
-    most = Math.min(MOST_ENTRIES, Math.max(1, Math.ceil((maxBytes - bytes) / mean)))
+    pageLimit = Math.min(MAX_ENTRIES, Math.max(1, Math.ceil((maxBytes - bytes) / mean)))
   }
   return { type: 'range', revision: first?.revision ?? revision, refusal: null, result: { entries, more, count: first?.count ?? 0 } }
 }

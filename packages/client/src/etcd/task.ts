@@ -12,7 +12,7 @@ export type Ask = <Request extends object, Response extends object>(
 ) => Promise<Response>
 
 /** Longer than any deadline. A write is never repeated, because etcd cannot deduplicate it. */
-const NEVER_AGAIN_MS = 24 * 3_600_000
+const NO_RETRY_MS = 24 * 3_600_000
 /** Makes a member without a leader refuse at once, instead of waiting for one. */
 const REQUIRE_LEADER: HeaderFields = { hasleader: 'true' }
 
@@ -71,7 +71,7 @@ export class EtcdTask implements Attempt {
   /** Never allows a second attempt of a write while this one runs, because both could be applied. */
   silent(): number | null {
     const delayMs = this.#current === null ? 0 : this.#current.silent()
-    return this.#isWrite ? NEVER_AGAIN_MS : delayMs
+    return this.#isWrite ? NO_RETRY_MS : delayMs
   }
 
   #ask<Request extends object, Response extends object>(

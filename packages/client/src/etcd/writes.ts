@@ -13,7 +13,7 @@ import {
 import { KVService, LeaseService } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError } from '@balsa/raft'
-import { metadataAfterPut, metadataOf, revisionOf, txnOutcome, unfitting } from './decode.js'
+import { metadataAfterPut, metadataOf, revisionOf, txnOutcome, unexpectedResponse } from './decode.js'
 import { encodeTxn } from './encode.js'
 import type { Ask } from './task.js'
 
@@ -90,11 +90,11 @@ async function compareAndPut(ask: Ask, { key, expected, value }: Of<'compareAndP
     failure: [present],
   })
   const [before, after] = done.responses ?? []
-  if (before?.type !== 'range') throw unfitting('no range')
+  if (before?.type !== 'range') throw unexpectedResponse('no range')
   const [entry] = before.entries
   const actual = entry === undefined ? null : metadataOf(entry)
   if (!done.succeeded) return { type: 'compareFailed', revision: done.revision, actual }
-  if (after?.type !== 'put') throw unfitting('no put')
+  if (after?.type !== 'put') throw unexpectedResponse('no put')
   return { type: 'written', metadata: metadataOf(after.record), previous: actual, valueBytes: value.length }
 }
 
@@ -107,7 +107,7 @@ async function transactPlainly(ask: Ask, txn: Txn): Promise<TxnResult & { readon
 async function append(ask: Ask, { key, value }: Of<'put' | 'append'>): Promise<CommandResult> {
   const { result, present } = await transactOver(ask, { compares: [], success: [{ type: 'append', key, value }], failure: [] }, [key])
   const [outcome] = result.responses ?? []
-  if (outcome?.type !== 'put') throw unfitting('no put')
+  if (outcome?.type !== 'put') throw unexpectedResponse('no put')
   const [before] = present
   return {
     type: 'written',
@@ -135,9 +135,9 @@ async function transactOver(
   keys: readonly Uint8Array[],
 ): Promise<{ readonly result: TxnResult; readonly present: Present }> {
   const reads = keys.map((key): TxnOperation => ({ type: 'range', request: { ...PLAIN_RANGE, key, rangeEnd: EMPTY } }))
-  const look: Txn = { compares: [], success: reads, failure: [] }
-  const response = await ask(TxnMethod, encodeTxn(look))
-  let present = presentOf(txnOutcome(response, look, revisionOf(response)).responses)
+  const readTxn: Txn = { compares: [], success: reads, failure: [] }
+  const response = await ask(TxnMethod, encodeTxn(readTxn))
+  let present = presentOf(txnOutcome(response, readTxn, revisionOf(response)).responses)
   for (;;) {
     const inner = withoutAppends(txn, keys, present)
     const compares = keys.map((key, at): Compare => {
@@ -148,7 +148,7 @@ async function transactOver(
     const [outcome] = done.responses
     if (!done.succeeded) present = presentOf(done.responses)
     else if (outcome?.type === 'txn') return { result: { type: 'txn', revision: done.revision, ...outcome.outcome }, present }
-    else throw unfitting('no transaction')
+    else throw unexpectedResponse('no transaction')
   }
 }
 

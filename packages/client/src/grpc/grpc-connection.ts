@@ -84,7 +84,7 @@ export class GrpcConnection {
     const call = this.#newCall(path, options, handlers)
     this.#held.set(call, options)
     this.#offer(call, options)
-    this.#watchOver()
+    this.#scheduleKeepAlive()
     return call
   }
 
@@ -216,14 +216,14 @@ export class GrpcConnection {
     if (this.#leaving && this.#calls.size === 0) this.close('the server accepts no more calls on this connection')
   }
 
-  #watchOver(): void {
+  #scheduleKeepAlive(): void {
     if (this.#keepAliveTimer !== null || this.#closed) return
     const { clock } = this.#options
     this.#keepAliveTimer = clock.setTimer(KEEP_ALIVE_MS, () => {
       this.#keepAliveTimer = null
       if (this.#calls.size === 0) return
       if (clock.now() - this.#lastProgressMs >= KEEP_ALIVE_MS) this.probe()
-      this.#watchOver()
+      this.#scheduleKeepAlive()
     })
   }
 

@@ -8,19 +8,19 @@ import type { EtcdClient } from '../etcd/etcd-client.js'
 const { Range } = KVService.methods
 
 const FIRST_PAGE_KEYS = 32
-const MOST_PAGE_KEYS = 10_000
+const MAX_PAGE_KEYS = 10_000
 /** The target size of a page. The key limit adapts to it. */
 const PAGE_BYTES = 1024 * 1024
 
 /** A cluster's id and current revision, and the number of keys in the key space. */
-export interface KeySpaceNow {
+export interface KeySpaceSummary {
   readonly clusterId: bigint
   readonly revision: number
   readonly count: number
 }
 
 /** Reads the key space's summary linearizably. */
-export async function lookAt(client: EtcdClient, space: KeyRange): Promise<KeySpaceNow> {
+export async function summarize(client: EtcdClient, space: KeyRange): Promise<KeySpaceSummary> {
   const { header, count } = await client.call(Range, { ...space, countOnly: true })
   if (header === null) throw new BalsaError('MALFORMED', 'an answer without a header')
   return { clusterId: header.clusterId, revision: header.revision, count }
@@ -50,12 +50,12 @@ export async function* pairsAt(
     if (!more || last === undefined) return
     range = restOf(range, last.key, false)
     const bytes = kvs.reduce((sum, pair) => sum + pair.key.length + pair.value.length, 0)
-    limit = Math.min(MOST_PAGE_KEYS, Math.max(1, Math.min(limit * 4, Math.floor((limit * PAGE_BYTES) / Math.max(1, bytes)))))
+    limit = Math.min(MAX_PAGE_KEYS, Math.max(1, Math.min(limit * 4, Math.floor((limit * PAGE_BYTES) / Math.max(1, bytes)))))
   }
 }
 
 /** Joins two sorted sequences by key. A side that lacks the key yields null. */
-export async function* sideBySide(
+export async function* joinByKey(
   left: AsyncIterator<KeyValue>,
   right: AsyncIterator<KeyValue>,
 ): AsyncGenerator<readonly [KeyValue | null, KeyValue | null], void, undefined> {

@@ -9,11 +9,11 @@ import type { EtcdClient } from '../etcd/etcd-client.js'
 
 const { LeaseGrant, LeaseKeepAlive, LeaseTimeToLive } = LeaseService.methods
 
-const LOOK_MS = 500
+const POLL_MS = 500
 /** A lease is renewed after this fraction of its TTL. */
 const RENEWED_AFTER = 1 / 3
 /** etcd raises short TTLs to a minimum of a few seconds. */
-const LEAST_TTL = 5
+const MIN_TTL = 5
 
 export interface MappedLeasesOptions {
   readonly from: EtcdClient
@@ -87,7 +87,7 @@ export class MappedLeases {
     if (TTL < 0) return null
     let target = earlier === 0n ? source : earlier
     while (earlier === 0n && !(await this.#grant(target, grantedTTL))) target = BigInt(1 + Math.floor(this.#random.next() * 2 ** 52))
-    this.#keep()
+    this.#startRenewing()
     return { source, target, ttlMs: grantedTTL * 1000, renewAtMs: this.#clock.now() }
   }
 
@@ -101,7 +101,7 @@ export class MappedLeases {
     }
     // The existing lease may come from an earlier run, or from a grant whose response was lost.
     const { grantedTTL, keys } = await this.#to.call(LeaseTimeToLive, { ID, keys: true })
-    if (Math.max(LEAST_TTL, grantedTTL) !== Math.max(LEAST_TTL, TTL)) return false
+    if (Math.max(MIN_TTL, grantedTTL) !== Math.max(MIN_TTL, TTL)) return false
     const outside = keys.filter((key) => !this.#moves(key))
     if (outside.length === 0) return true
     // It may also come from a run for another prefix. Then it shares a key with the source lease.
@@ -109,14 +109,14 @@ export class MappedLeases {
     return outside.some((key) => ofSource.has(keyToString(key)))
   }
 
-  #keep(): void {
+  #startRenewing(): void {
     if (this.#timer !== null || this.#stopped) return
-    const look = (): void => {
+    const poll = (): void => {
       void this.#renewDue(0).finally(() => {
-        if (!this.#stopped) this.#timer = this.#clock.setTimer(LOOK_MS, look)
+        if (!this.#stopped) this.#timer = this.#clock.setTimer(POLL_MS, poll)
       })
     }
-    this.#timer = this.#clock.setTimer(LOOK_MS, look)
+    this.#timer = this.#clock.setTimer(POLL_MS, poll)
   }
 
   async #renewDue(withinMs: number): Promise<void> {

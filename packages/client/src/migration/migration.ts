@@ -9,7 +9,7 @@ import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError, type Clock, type Crc32, type Random } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
 import { type Changed, changesFrom, isDeletion } from './follow.js'
-import { lookAt, pairsAt, sideBySide } from './key-space.js'
+import { summarize, pairsAt, joinByKey } from './key-space.js'
 import { MappedLeases } from './leases.js'
 import { type Note, NOTE_KEY } from './note.js'
 import { type Change, type Step, Target } from './target.js'
@@ -57,16 +57,16 @@ export interface Comparison {
 
 const { Txn } = KVService.methods
 /** The values per read, and the number of reads in flight. */
-const VALUES_TOGETHER = 16
+const VALUES_PER_READ = 16
 const READS_AHEAD = 4
 const PAUSE_MS = 300
-const MOST_DIFFERING = 10
+const MAX_DIFFERING = 10
 const REPORT_EVERY = 100
 /** Limits the retries when the source compacts its history faster than a comparison finishes. */
-const MOST_COMPARISONS = 5
+const MAX_COMPARISONS = 5
 
 /** Transient errors, after which `follow` retries. */
-const PASSING: ReadonlySet<string> = new Set(['UNAVAILABLE', 'NO_LEADER', 'DEADLINE', 'OVERLOADED', 'OUTCOME_UNKNOWN'])
+const TRANSIENT: ReadonlySet<string> = new Set(['UNAVAILABLE', 'NO_LEADER', 'DEADLINE', 'OVERLOADED', 'OUTCOME_UNKNOWN'])
 
 interface Listed {
   readonly key: Uint8Array
@@ -91,7 +91,7 @@ export class Migration {
     this.#options = options
     this.#space = space
     this.#target = target
-    this.#floor = options.allowLowerRevisions === true ? null : new RevisionFloor(options.to, () => target.say(target.revision))
+    this.#floor = options.allowLowerRevisions === true ? null : new RevisionFloor(options.to, () => target.recordProgress(target.revision))
     this.#mayHaveMore = mayHaveMore
     const { prefix = new Uint8Array(0) } = options
     this.#leases = new MappedLeases({ ...options, moves: (key) => bytesEqual(key.subarray(0, prefix.length), prefix) })
@@ -104,7 +104,7 @@ export class Migration {
   static async open(options: MigrationOptions): Promise<Migration> {
     const { from, to, prefix = new Uint8Array(0), batch = 1, force = false } = options
     const space = prefixRange(prefix)
-    const [source, target] = await Promise.all([lookAt(from, space), lookAt(to, space)])
+    const [source, target] = await Promise.all([summarize(from, space), summarize(to, space)])
     if (source.clusterId === target.clusterId) throw new BalsaError('INVALID', 'source and target are the same cluster')
     const note: Note = {
       source: source.clusterId.toString(16),
@@ -161,7 +161,7 @@ export class Migration {
     const { from } = this.#options
     // An interrupted copy's writes must finish before the target's keys are listed, because they may add a key that must be deleted.
     await this.#target.recover()
-    const { revision } = await lookAt(from, this.#space)
+    const { revision } = await summarize(from, this.#space)
     await this.#floor?.reach(revision, signal)
     const { changed, surplus } = await this.#differences(revision, signal)
     // Set this before the first write, in case the copy is interrupted.
@@ -179,7 +179,7 @@ export class Migration {
     this.deleted += surplus.length
     await target.write(this.#steps(changed, revision), written)
     this.copied += changed.length
-    await target.say(revision)
+    await target.recordProgress(revision)
     this.#report('copying', done, total)
   }
 
@@ -190,7 +190,7 @@ export class Migration {
     const surplus: Uint8Array[] = []
     let seen = 0
     const present = this.#mayHaveMore ? pairsAt(to, this.#space, 0, { keysOnly: true }) : NOTHING
-    for await (const [pair, other] of sideBySide(
+    for await (const [pair, other] of joinByKey(
       pairsAt(from, this.#space, revision, { keysOnly: true }),
       present[Symbol.asyncIterator](),
     )) {
@@ -212,9 +212,9 @@ export class Migration {
     const ahead: Promise<readonly KeyValue[]>[] = []
     let asked = 0
     let step: Change[] = []
-    for (let begin = 0; begin < changed.length; begin += VALUES_TOGETHER) {
-      for (; asked < changed.length && ahead.length < READS_AHEAD; asked += VALUES_TOGETHER)
-        ahead.push(this.#valuesOf(changed.slice(asked, asked + VALUES_TOGETHER), revision))
+    for (let begin = 0; begin < changed.length; begin += VALUES_PER_READ) {
+      for (; asked < changed.length && ahead.length < READS_AHEAD; asked += VALUES_PER_READ)
+        ahead.push(this.#valuesOf(changed.slice(asked, asked + VALUES_PER_READ), revision))
       for (const [at, pair] of ((await ahead.shift()) ?? []).entries()) {
         step.push(await this.#putOf(pair))
         if (changed[begin + at + 1]?.modRevision === pair.modRevision) continue
@@ -252,14 +252,14 @@ export class Migration {
       try {
         if (isGone) await this.copy(signal)
         // A refused watch just ends. A read logs in again if the token has expired, and reports a revoked permission.
-        else if (again) await lookAt(this.#options.from, this.#space)
+        else if (again) await summarize(this.#options.from, this.#space)
         isGone = false
         await this.#target.write(this.#changes(signal))
       } catch (error) {
         if (!(error instanceof BalsaError)) throw error
         if (signal.aborted && error.code === 'ABORTED') return
         if (error.code === 'LEASE_NOT_FOUND') await this.#leases.renewAll()
-        else if (error.code !== 'COMPACTED' && !PASSING.has(error.code)) throw error
+        else if (error.code !== 'COMPACTED' && !TRANSIENT.has(error.code)) throw error
         isGone ||= error.code === 'COMPACTED'
         await new Promise<void>((resolve) => void this.#options.clock.setTimer(PAUSE_MS, resolve))
       }
@@ -290,7 +290,7 @@ export class Migration {
 
   /** Copies and compares the source's latest state. Retries if the source compacts that revision during the comparison. */
   async copyAndCompare(signal?: AbortSignal): Promise<Comparison> {
-    for (let left = MOST_COMPARISONS; ; left--) {
+    for (let left = MAX_COMPARISONS; ; left--) {
       await this.copy(signal)
       try {
         return await this.compare(signal)
@@ -303,7 +303,7 @@ export class Migration {
   /** Compares both sides pair by pair, each at a fixed revision. */
   async compare(signal?: AbortSignal): Promise<Comparison> {
     const { from, to, crc32 } = this.#options
-    const sides = await Promise.all([lookAt(from, this.#space), lookAt(to, this.#space)])
+    const sides = await Promise.all([summarize(from, this.#space), summarize(to, this.#space)])
     const fromRevision = this.revision
     const toRevision = sides[1].revision
     const counts = [0, 0]
@@ -316,13 +316,13 @@ export class Migration {
     }
     const left = pairsAt(from, this.#space, fromRevision, { keysOnly: false })
     const right = pairsAt(to, this.#space, toRevision, { keysOnly: false })
-    for await (const [a, b] of sideBySide(left, right)) {
+    for await (const [a, b] of joinByKey(left, right)) {
       if (signal?.aborted === true) stop(signal)
       const key = a?.key ?? b?.key
       if (key === undefined || isNote(key)) continue
       count(0, a)
       count(1, b)
-      if (!isSame(a, b) && differing.length < MOST_DIFFERING) differing.push(key)
+      if (!isSame(a, b) && differing.length < MAX_DIFFERING) differing.push(key)
       if ((counts[0] ?? 0) % 1000 === 0) this.#report('comparing', counts[0] ?? 0, null)
     }
     const [fromKeys = 0, toKeys = 0] = counts
@@ -337,14 +337,14 @@ export class Migration {
    */
   async confirm(comparison: Comparison): Promise<Comparison> {
     const { from, to } = this.#options
-    const { revision } = await lookAt(from, this.#space)
+    const { revision } = await summarize(from, this.#space)
     if (!comparison.equal || revision === comparison.fromRevision) return comparison
     const differing: Uint8Array[] = []
     const keysOf = (client: EtcdClient) => pairsAt(client, this.#space, 0, { keysOnly: true })
-    for await (const [pair, other] of sideBySide(keysOf(from), keysOf(to))) {
+    for await (const [pair, other] of joinByKey(keysOf(from), keysOf(to))) {
       const key = pair?.key ?? other?.key
       const isWritten = pair === null ? other?.lease === 0n : pair.modRevision > comparison.fromRevision
-      if (key !== undefined && isWritten && !isNote(key) && differing.push(key) === MOST_DIFFERING) break
+      if (key !== undefined && isWritten && !isNote(key) && differing.push(key) === MAX_DIFFERING) break
     }
     return { ...comparison, equal: differing.length === 0, differing }
   }
@@ -352,7 +352,7 @@ export class Migration {
   /** Ends the migration: renews the target's leases to their full TTL, and deletes the progress record. */
   async finish(): Promise<void> {
     if (this.#floor !== null) {
-      await this.#floor.reach((await lookAt(this.#options.from, this.#space)).revision + 1)
+      await this.#floor.reach((await summarize(this.#options.from, this.#space)).revision + 1)
       await this.#compactTarget()
     }
     await this.#leases.renewAll()
@@ -366,7 +366,7 @@ export class Migration {
   async #compactTarget(): Promise<void> {
     const { to, prefix = new Uint8Array(0) } = this.#options
     try {
-      const [own, all] = [await lookAt(to, this.#space), await lookAt(to, prefixRange(new Uint8Array(0)))]
+      const [own, all] = [await summarize(to, this.#space), await summarize(to, prefixRange(new Uint8Array(0)))]
       const noteOutside = bytesEqual(NOTE_KEY.subarray(0, prefix.length), prefix) ? 0 : 1
       if (all.count > own.count + noteOutside) return
       await to.call(KVService.methods.Compact, { revision: all.revision }, { repeatable: true })

@@ -6,7 +6,7 @@ import { StoreService } from '@balsa/proto/balsa-v1'
 import { KVService } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
-import { lookAt } from './key-space.js'
+import { summarize } from './key-space.js'
 import { NOTE_KEY } from './note.js'
 
 /** Revisions added beyond the need, so that following does not cost a round trip per change. */
@@ -60,6 +60,6 @@ export class RevisionFloor {
   }
 
   async #refresh(): Promise<void> {
-    this.#known = (await lookAt(this.#to, { key: NOTE_KEY, rangeEnd: new Uint8Array(0) })).revision
+    this.#known = (await summarize(this.#to, { key: NOTE_KEY, rangeEnd: new Uint8Array(0) })).revision
   }
 }

@@ -11,9 +11,9 @@ import { decodeNote, encodeNote, type Note, NOTE_KEY } from './note.js'
 const { DeleteRange, Put, Range, Txn } = KVService.methods
 
 /** etcd's limit on operations per transaction, minus one for the progress record. */
-const MOST_CHANGES = 127
+const MAX_CHANGES = 127
 /** The size limit of a transaction's changes, unless a single pair is larger. It leaves ample headroom below the servers' limit. */
-const MOST_BYTES = 1024 * 1024
+const MAX_BYTES = 1024 * 1024
 /** The most transactions in flight. */
 const WINDOW = 32
 const EQUAL: Compare_CompareResult = 0
@@ -102,7 +102,7 @@ export class Target {
       for (const change of changes) {
         const size = change.key.length + (change.put?.value?.length ?? 0)
         // A revision that does not fit is split, and the progress record stays at the previous revision until its last part.
-        if (waiting.length >= MOST_CHANGES || bytes + size > MOST_BYTES || waiting.some(({ key }) => bytesEqual(key, change.key)))
+        if (waiting.length >= MAX_CHANGES || bytes + size > MAX_BYTES || waiting.some(({ key }) => bytesEqual(key, change.key)))
           await flush()
         waiting.push(change)
         bytes += size
@@ -117,7 +117,7 @@ export class Target {
   }
 
   /** Advances the progress record without changing any keys. */
-  async say(revision: number): Promise<void> {
+  async recordProgress(revision: number): Promise<void> {
     if (revision <= this.#note.revision && this.#present !== null) return
     await this.#send([], revision, () => undefined)
     await this.#settle(0, () => undefined)
@@ -145,13 +145,13 @@ export class Target {
     await this.#settle(WINDOW - 1, written)
   }
 
-  /** Waits until at most `most` transactions are in flight. */
-  async #settle(most: number, written: Written): Promise<void> {
-    while (this.#sent.length > most) {
+  /** Waits until at most `maxInFlight` transactions are in flight. */
+  async #settle(maxInFlight: number, written: Written): Promise<void> {
+    while (this.#sent.length > maxInFlight) {
       const [oldest] = this.#sent
       if (oldest === undefined) return
       if ((await oldest.outcome) === 'done') this.#done(1, written)
-      else await this.#again(written)
+      else await this.#retryInOrder(written)
     }
   }
 
@@ -164,7 +164,7 @@ export class Target {
   }
 
   /** Retries after a failed transaction. Its successors have failed too, so send them one at a time. */
-  async #again(written: Written): Promise<void> {
+  async #retryInOrder(written: Written): Promise<void> {
     await this.#confirm(written)
     for (let batch = this.#sent[0]; batch !== undefined; batch = this.#sent[0]) {
       let outcome = await this.#try(batch)
@@ -175,7 +175,7 @@ export class Target {
         outcome = await this.#try({ ...batch, changes: [] })
       }
       if (outcome instanceof BalsaError) throw outcome
-      if (outcome === 'notInOrder') throw another()
+      if (outcome === 'notInOrder') throw concurrentMigration()
       this.#done(1, written)
     }
   }
@@ -204,7 +204,7 @@ export class Target {
     const newest = sent.findLastIndex(({ value }) => isSame(value, present))
     if (newest < 0 && !isSame(this.#present, present)) {
       this.#sent = []
-      throw another()
+      throw concurrentMigration()
     }
     this.#done(newest + 1, written)
   }
@@ -237,7 +237,7 @@ export class Target {
   }
 }
 
-const another = (): BalsaError =>
+const concurrentMigration = (): BalsaError =>
   new BalsaError('INVALID', 'another migration is writing to the target, or its progress key was changed', {
     hint: 'Stop the other migration, then run the command again to resume.',
   })

@@ -29,7 +29,7 @@ const SCREENS = {
 type ScreenName = keyof typeof SCREENS
 const NAMES = Object.keys(SCREENS) as ScreenName[]
 
-const ASK_EVERY_MS = 2000
+const POLL_MS = 2000
 /** Longer than the member waits for its peers' status. */
 const TIMEOUT_MS = 4000
 
@@ -63,7 +63,7 @@ function createContext(user: Value<string | null>): Context {
 }
 
 /** Polls the member, then schedules the next poll, so that polls never overlap on a slow member. */
-async function ask(context: Context): Promise<void> {
+async function poll(context: Context): Promise<void> {
   const { gateway, seen, samples, sampledAtMs } = context
   // Do not load the cluster while the page is hidden.
   if (!document.hidden) {
@@ -81,7 +81,7 @@ async function ask(context: Context): Promise<void> {
       seen.set({ report: seen.current.report, trouble: messageOf(error) })
     }
   }
-  setTimeout(() => void ask(context), ASK_EVERY_MS)
+  setTimeout(() => void poll(context), POLL_MS)
 }
 
 function header(context: Context, user: Value<string | null>, links: readonly HTMLElement[]): HTMLElement {
@@ -134,7 +134,7 @@ function start(): void {
   document.body.append(header(context, user, links), main)
   addEventListener('hashchange', show)
   show()
-  void ask(context)
+  void poll(context)
 }
 
 start()

@@ -10,7 +10,7 @@ export interface ChartOptions {
   readonly lines: readonly { readonly figure: FigureName; readonly label: string }[]
   readonly format: (value: number) => string
   /** The lowest value for the top of the y-axis. */
-  readonly leastTop: number
+  readonly minTop: number
   /** The text shown while there is no data. */
   readonly nothing: string
 }
@@ -62,11 +62,11 @@ export class Chart {
     plot.addEventListener('pointermove', (event) => {
       const { left, width } = plot.getBoundingClientRect()
       this.#pointedAt = (event.clientX - left) / width
-      this.#tell()
+      this.#showLegend()
     })
     plot.addEventListener('pointerleave', () => {
       this.#pointedAt = null
-      this.#tell()
+      this.#showLegend()
     })
   }
 
@@ -74,9 +74,9 @@ export class Chart {
     this.#samples = samples.filter(({ atMs }) => atMs >= fromMs)
     this.#fromMs = fromMs
     this.#toMs = toMs
-    const { lines, format, leastTop } = this.#options
+    const { lines, format, minTop } = this.#options
     const values = lines.flatMap(({ figure }) => this.#samples.map((sample) => sample.values[figure] ?? 0))
-    const top = roundUp(Math.max(leastTop, ...values))
+    const top = roundUp(Math.max(minTop, ...values))
     const frame = { fromMs, toMs, top, width: WIDTH, height: HEIGHT }
     lines.forEach(({ figure }, at) => {
       const points = this.#samples.map(({ atMs, values: all }) => ({ atMs, value: all[figure] }))
@@ -89,10 +89,10 @@ export class Chart {
     this.#axis.replaceChildren(...[fromMs, (fromMs + toMs) / 2, toMs].map((atMs) => h('time', {}, timeOf(atMs))))
     setText(this.#top, format(top))
     this.#nothing.hidden = lines.some(({ figure }) => this.#samples.some((sample) => sample.values[figure] !== null))
-    this.#tell()
+    this.#showLegend()
   }
 
-  #tell(): void {
+  #showLegend(): void {
     const { title, lines, format } = this.#options
     const pointed = this.#pointedAt === null ? null : nearestTo(this.#samples, this.#fromMs + this.#pointedAt * (this.#toMs - this.#fromMs))
     const sample = pointed ?? this.#samples.at(-1)

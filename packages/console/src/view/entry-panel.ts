@@ -35,11 +35,11 @@ export class EntryPanel {
   readonly #context: Context
   readonly #handlers: EntryPanelHandlers
   readonly #title = h('h2', { class: 'key-name', tabindex: -1 })
-  readonly #keyField = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', oninput: () => this.#tellCommand() })
+  readonly #keyField = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', oninput: () => this.#showCommand() })
   readonly #keyLabel = h('label', {}, 'Key', this.#keyField)
   readonly #facts = h('div')
   readonly #formats: readonly HTMLInputElement[]
-  readonly #text = h('textarea', { 'aria-label': 'Value', spellcheck: 'false', rows: 14, oninput: () => this.#tellCommand() })
+  readonly #text = h('textarea', { 'aria-label': 'Value', spellcheck: 'false', rows: 14, oninput: () => this.#showCommand() })
   readonly #status = h('p', { class: 'note', role: 'status' })
   readonly #save = button('Save', () => this.#store(), { class: 'main' })
   readonly #delete = button('Delete …', () => this.#remove(), { class: 'danger' })
@@ -154,7 +154,7 @@ export class EntryPanel {
   }
 
   #show(entry: Entry | null): void {
-    this.#know(entry)
+    this.#setEntry(entry)
     // Truncated JSON is not valid, so it is shown as text.
     const value = headOf(entry?.value ?? new Uint8Array(0), MAX_EDITED_BYTES)
     this.#format = bestFormat(value)
@@ -163,7 +163,7 @@ export class EntryPanel {
   }
 
   /** Updates everything except the editor's text. */
-  #know(entry: Entry | null): void {
+  #setEntry(entry: Entry | null): void {
     this.#entry = entry
     this.#conflict.replaceChildren()
     this.#earlier.begin(entry)
@@ -179,7 +179,7 @@ export class EntryPanel {
       radio.checked = format === this.#format
     })
     this.#allow()
-    this.#tellCommand()
+    this.#showCommand()
   }
 
   get #isTooLong(): boolean {
@@ -222,7 +222,7 @@ export class EntryPanel {
     if (isUntouched) this.#untouched = this.#text.value
   }
 
-  #tellCommand(): void {
+  #showCommand(): void {
     const { commands, mayChange } = this.#context
     const value = this.#typed()
     const key = this.#isNew ? parseKey(this.#keyField.value) : this.#key
@@ -245,10 +245,10 @@ export class EntryPanel {
         return setText(this.#status, 'Saved.')
       }
       // Keep what the user typed while the save was in flight.
-      this.#know(now)
+      this.#setEntry(now)
       this.#untouched = write(value, this.#format) ?? ''
       this.#allow()
-      this.#tellCommand()
+      this.#showCommand()
       setText(this.#status, 'Saved; later edits are not saved yet.')
     })
   }
@@ -278,7 +278,7 @@ export class EntryPanel {
       if (result.done) {
         if (isShown) done(result.now)
         this.#handlers.onChanged()
-      } else if (isShown) this.#tellConflict(key, result.now)
+      } else if (isShown) this.#showConflict(key, result.now)
       else tell('Nothing was changed, because another client modified the key.')
     } catch (error) {
       const isCertain = error instanceof Refused && error.isCertain
@@ -288,14 +288,14 @@ export class EntryPanel {
   }
 
   /** Shows both values, and lets the user choose one. */
-  #tellConflict(key: Uint8Array, now: Entry | null): void {
+  #showConflict(key: Uint8Array, now: Entry | null): void {
     const mine = this.#text.value
     setText(this.#status, 'Nothing was written.')
     const theirs =
       now === null
         ? 'It was deleted.'
         : (write(now.value.subarray(0, MAX_EDITED_BYTES), this.#format) ?? write(now.value.subarray(0, MAX_EDITED_BYTES), 'hex') ?? '')
-    const take = button('Use current value', () => (now === null ? this.#show(null) : this.#takeOver(now)))
+    const take = button('Use current value', () => (now === null ? this.#show(null) : this.#useCurrentValue(now)))
     const keep = button('Overwrite', () => this.#store(key, now))
     const title = this.#isNew ? 'This key exists already' : 'Another client modified this key'
     const sides = h(
@@ -309,7 +309,7 @@ export class EntryPanel {
     )
   }
 
-  #takeOver(now: Entry): void {
+  #useCurrentValue(now: Entry): void {
     this.#begin(now.key, false)
     this.#show(now)
   }

@@ -9,8 +9,8 @@ import { button, commandLine, h, setChildren, setText, table, tableRow } from '.
 
 const COLUMNS = ['Lease', 'Left', 'Keys', ''] as const
 /** Limited, because each lease takes its own request. */
-const MOST_LEASES = 50
-const MOST_KEYS = 10
+const MAX_LEASES = 50
+const MAX_KEYS = 10
 
 export function leasesScreen(context: Context): Screen {
   const { gateway, commands, sampledAtMs, mayChange, explain, login } = context
@@ -24,7 +24,7 @@ export function leasesScreen(context: Context): Screen {
   )
   const element = h('div', {}, h('h1', {}, 'Leases'), about, status, list, commandLine(commands.leases()))
   const rows = new Map<string, LeaseRow>()
-  let isAsking = false
+  let isLoading = false
   /** After a refusal only a user action loads again. Otherwise the login dialog would reappear every few seconds. */
   let isRefused = false
   const show = ({ leases, total }: LeasePage): void => {
@@ -40,20 +40,20 @@ export function leasesScreen(context: Context): Screen {
     list.hidden = leases.length === 0
     setText(
       status,
-      total === 0 ? 'No leases.' : `${plural(total, 'lease')}.${total > MOST_LEASES ? ` The first ${MOST_LEASES} are shown.` : ''}`,
+      total === 0 ? 'No leases.' : `${plural(total, 'lease')}.${total > MAX_LEASES ? ` The first ${MAX_LEASES} are shown.` : ''}`,
     )
   }
   const load = async (): Promise<void> => {
-    if (isAsking) return
-    isAsking = true
+    if (isLoading) return
+    isLoading = true
     isRefused = false
     try {
-      show(await readLeases(gateway, MOST_LEASES))
+      show(await readLeases(gateway, MAX_LEASES))
     } catch (error) {
       isRefused = error instanceof Refused && error.wantsLogin
       setText(status, `The leases cannot be read: ${explain(error)}`)
     } finally {
-      isAsking = false
+      isLoading = false
     }
   }
   const isShown = (): boolean => element.isConnected && !element.hidden
@@ -103,8 +103,8 @@ class LeaseRow {
     this.#lease = lease
     const { leftSeconds, grantedSeconds, keys } = lease
     setText(this.#left, `${formatDuration(leftSeconds)} of ${formatDuration(grantedSeconds)}`)
-    const names = keys === null ? ['Permission denied.'] : keys.slice(0, MOST_KEYS).map(showKey)
-    if (keys !== null && keys.length > MOST_KEYS) names.push(`and ${plural(keys.length - MOST_KEYS, 'other')}`)
+    const names = keys === null ? ['Permission denied.'] : keys.slice(0, MAX_KEYS).map(showKey)
+    if (keys !== null && keys.length > MAX_KEYS) names.push(`and ${plural(keys.length - MAX_KEYS, 'other')}`)
     if (names.length === 0) names.push('none')
     if (names.join('\n') !== [...this.#keys.children].map(({ textContent }) => textContent).join('\n'))
       this.#keys.replaceChildren(...names.map((name) => h('li', {}, name)))

@@ -14,7 +14,7 @@ const CHARTS: readonly ChartOptions[] = [
     about: 'Commands of all clients that this member has applied.',
     lines: [{ figure: 'writes', label: 'now' }],
     format: perSecond,
-    leastTop: 10,
+    minTop: 10,
     nothing: 'Waiting for a second sample.',
   },
   {
@@ -22,7 +22,7 @@ const CHARTS: readonly ChartOptions[] = [
     about: 'Keys and ranges that clients have read from this member.',
     lines: [{ figure: 'reads', label: 'now' }],
     format: perSecond,
-    leastTop: 10,
+    minTop: 10,
     nothing: 'Waiting for a second sample.',
   },
   {
@@ -33,7 +33,7 @@ const CHARTS: readonly ChartOptions[] = [
       { figure: 'commitSlow', label: SLOW },
     ],
     format: formatDuration,
-    leastTop: 0.005,
+    minTop: 0.005,
     nothing: 'No write was proposed here.',
   },
   {
@@ -44,7 +44,7 @@ const CHARTS: readonly ChartOptions[] = [
       { figure: 'syncSlow', label: SLOW },
     ],
     format: formatDuration,
-    leastTop: 0.005,
+    minTop: 0.005,
     nothing: 'Nothing was written.',
   },
   {
@@ -55,7 +55,7 @@ const CHARTS: readonly ChartOptions[] = [
       { figure: 'loopSlow', label: SLOW },
     ],
     format: formatDuration,
-    leastTop: 0.005,
+    minTop: 0.005,
     nothing: 'Waiting for a second sample.',
   },
   {
@@ -66,7 +66,7 @@ const CHARTS: readonly ChartOptions[] = [
       { figure: 'followerLag', label: 'follower' },
     ],
     format: formatCount,
-    leastTop: 10,
+    minTop: 10,
     nothing: 'Waiting for a second sample.',
   },
 ]

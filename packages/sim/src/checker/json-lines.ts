@@ -31,7 +31,7 @@ interface Started {
 
 /** Parses the history format of `balsactl check-history`. Throws MALFORMED (refused) with the line number. */
 export function parseHistory(text: string): Operation<RegisterInput, RegisterOutput>[] {
-  const underWay = new Map<number, Started>()
+  const pending = new Map<number, Started>()
   const operations: Operation<RegisterInput, RegisterOutput>[] = []
   const close = (started: Started, end: { readonly line: number; readonly time: number } | null, output: RegisterOutput | null): void => {
     const { event, input, line } = started
@@ -50,20 +50,20 @@ export function parseHistory(text: string): Operation<RegisterInput, RegisterOut
     if (content.trim() === '') continue
     const line = position + 1
     const event = parseEvent(content, line)
-    const started = underWay.get(event.process)
+    const started = pending.get(event.process)
     if (event.type === 'invoke') {
       if (started !== undefined) fail(line, `process ${event.process} invokes again before its operation of line ${started.line} ended`)
-      underWay.set(event.process, { line, event, input: inputOf(event, line) })
+      pending.set(event.process, { line, event, input: inputOf(event, line) })
       continue
     }
     if (started === undefined) fail(line, `process ${event.process} has no pending operation`)
     if (started.event.f !== event.f || started.event.key !== event.key)
       fail(line, `does not belong to the operation of line ${started.line}`)
-    underWay.delete(event.process)
+    pending.delete(event.process)
     if (event.type === 'ok') close(started, { line, time: event.time }, outputOf(event, line))
     if (event.type === 'info') close(started, null, null)
   }
-  for (const started of underWay.values()) close(started, null, null)
+  for (const started of pending.values()) close(started, null, null)
   return operations
 }
 

@@ -18,7 +18,7 @@ export class History {
   #position = 0
   readonly #open = new Set<Open>()
 
-  get underWay(): number {
+  get pending(): number {
     return this.#open.size
   }
 

@@ -1,6 +1,6 @@
 import type { FileHandle, FileSystem, SeededRandom } from '@balsa/raft'
 import { ioError, sharedZeros } from '@balsa/raft/internal'
-import { type EventOwner, type Scheduler, USUAL_PATIENCE } from '../world/scheduler.js'
+import { type EventOwner, type Scheduler, DEFAULT_IDLE_ROUNDS } from '../world/scheduler.js'
 import { asError } from '../world/violation.js'
 import { Refusals } from './refusals.js'
 import type { SimDisk } from './sim-disk.js'
@@ -224,7 +224,7 @@ export class DiskPort implements FileSystem {
     const { scheduler } = this
     let content = result.length
     while (content > 0 && result[content - 1] === 0) content--
-    scheduler.patience = Math.max(scheduler.patience, USUAL_PATIENCE + Math.ceil(content / SMALLEST_RECORD_BYTES))
+    scheduler.idleRounds = Math.max(scheduler.idleRounds, DEFAULT_IDLE_ROUNDS + Math.ceil(content / SMALLEST_RECORD_BYTES))
   }
 
   later<T>(delayMs: number, effect: () => T): Promise<T> {

@@ -34,7 +34,7 @@ export class DurableLog {
       }
     }
     for (let i = 0; i < this.#files.length; i++) {
-      if (this.#hasReadTooMuch(i)) {
+      if (this.#hasReadSupersededBatch(i)) {
         this.#refold()
         return
       }
@@ -45,7 +45,7 @@ export class DurableLog {
   /**
    * Whether a batch already read was superseded. A failed batch is rewritten at the start of the next segment, which voids the old copy.
    */
-  #hasReadTooMuch(position: number): boolean {
+  #hasReadSupersededBatch(position: number): boolean {
     const first = this.#files[position + 1]?.batches[0]
     const last = this.#files[position]?.batches[(this.#folded[position] ?? 0) - 1]
     return first !== undefined && last !== undefined && last.number >= first.number

@@ -58,7 +58,7 @@ export class SimFile extends MemoryFile {
    * Restores each lost or misdirected write that no durable batch follows. A log can detect such a write only through later data, so losing
    * the last acknowledged write without a trace is outside the fault model.
    */
-  #giveBack(): void {
+  #restoreLostWrites(): void {
     for (const { position, data } of this.#misplaced) {
       if (!this.batches.some((batch) => batch.offset > position)) this.durable.write(position, data)
     }
@@ -97,7 +97,7 @@ export class SimFile extends MemoryFile {
 
   override crash(mode: CrashMode, random: Random): void {
     const hasChanged = this.#misplaced.length + this.pending.length > 0
-    this.#giveBack()
+    this.#restoreLostWrites()
     super.crash(mode, random)
     if (hasChanged) this.rescan()
   }

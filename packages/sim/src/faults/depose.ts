@@ -4,8 +4,8 @@ import { change } from './membership.js'
 import { takeSnapshot } from './process-faults.js'
 
 /** The interval at which the fault polls for a new leader, and the most polls. */
-const ASK_EVERY_MS = 2
-const ASK_TIMES = 400
+const POLL_MS = 2
+const MAX_POLLS = 400
 
 /**
  * Partitions the leader, possibly with one follower, while clients still reach it. As soon as a new leader is elected, that one crashes and
@@ -42,7 +42,7 @@ export function depose(arena: Arena): void {
     const next = running(arena).find((member) => member !== old && member.life?.core?.role === 'leader' && member.life.core.term > term)
     if (next === undefined) {
       if (times === 0) mend()
-      else arena.later(ASK_EVERY_MS, () => watch(times - 1))
+      else arena.later(POLL_MS, () => watch(times - 1))
       return
     }
     // Give the new leader time to write entries and compact them.
@@ -56,7 +56,7 @@ export function depose(arena: Arena): void {
       mend()
     })
   }
-  watch(ASK_TIMES)
+  watch(MAX_POLLS)
 }
 
 function giveBack(arena: Arena, target: SimMember['id']): void {

@@ -1,7 +1,7 @@
 import { duration, type Fault, leaderOf, running } from './fault.js'
 
-const ASK_EVERY_MS = 0.5
-const ASK_TIMES = 400
+const POLL_MS = 0.5
+const MAX_POLLS = 400
 
 /**
  * Transfers leadership, and partitions or pauses the old leader as soon as the target campaigns, so that it still believes it leads. A
@@ -36,7 +36,7 @@ export const handover: Fault = (arena) => {
     if (times === 0 || old.life !== life || life.core?.role !== 'leader') return
     const campaigns = running(arena).some((member) => member !== old && (member.life?.core?.term ?? 0) > term)
     if (!campaigns) {
-      arena.later(ASK_EVERY_MS, () => watch(times - 1))
+      arena.later(POLL_MS, () => watch(times - 1))
       return
     }
     left()
@@ -49,5 +49,5 @@ export const handover: Fault = (arena) => {
       })
     }
   }
-  watch(ASK_TIMES)
+  watch(MAX_POLLS)
 }

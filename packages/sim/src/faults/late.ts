@@ -6,12 +6,12 @@ import { type Arena, type Fault, leaderOf, running } from './fault.js'
 
 /** Faults that delay a message or a disk operation until its receiver has changed role. */
 
-const ASK_EVERY_MS = 5
+const POLL_MS = 5
 
 /** Polls `ready` up to `times` times, and calls `then` once it holds. */
 function when(arena: Arena, ready: () => boolean, times: number, then: () => void): void {
   if (ready()) then()
-  else if (times > 0) arena.later(ASK_EVERY_MS, () => when(arena, ready, times - 1, then))
+  else if (times > 0) arena.later(POLL_MS, () => when(arena, ready, times - 1, then))
 }
 
 function cutOff(arena: Arena, victim: SimMember, reason: string): () => void {
@@ -67,7 +67,7 @@ const refersToState = ({ plan }: Arena): boolean => plan.durableState && plan.sn
  * Withholds entries from `victim`, but not heartbeats, until the leader has compacted what it needs. Then lifts the filter and calls
  * `then`.
  */
-function fallBehind(arena: Arena, leader: SimMember, victim: SimMember, then: () => void): void {
+function forceSnapshotCatchUp(arena: Arena, leader: SimMember, victim: SimMember, then: () => void): void {
   const { random } = arena
   const { network } = arena.world
   // In that case let the leader compact by itself. A requested snapshot could be sent at once, without being written on demand.
@@ -130,7 +130,7 @@ export const lateChunk: Fault = (arena) => {
   arena.later(20 * electionTimeoutMs + 6000, () => Object.assign(victim.diskConditions, { slowReceiptMs: 0, slowAtEnd: false }))
   const stores = (): boolean => victim.life === null || victim.life.port.receiving > 0
   const alone = random.bool(plan.core.preVote === false ? 0.7 : 0.3)
-  fallBehind(arena, leader, victim, () => {
+  forceSnapshotCatchUp(arena, leader, victim, () => {
     when(arena, stores, 200, () => {
       if (alone) {
         arena.later(8 * electionTimeoutMs, cutOff(arena, victim, `stores alone ${world.trace.count}`))
@@ -148,7 +148,7 @@ function handOverTo(arena: Arena, helper: SimMember, victim: SimMember): void {
     const now = leaderOf(arena)
     return now === helper && (victim.life?.core?.lastIndex ?? -1) >= (now.life?.core?.lastIndex ?? 0)
   }
-  when(arena, caughtUp, Math.ceil((6 * arena.plan.core.electionTimeoutMs) / ASK_EVERY_MS), () => askFor(arena, victim.id))
+  when(arena, caughtUp, Math.ceil((6 * arena.plan.core.electionTimeoutMs) / POLL_MS), () => askFor(arena, victim.id))
 }
 
 /** Delays snapshot chunks until their receiver is no longer a follower, or their responses until the sender no longer leads. */
@@ -164,7 +164,7 @@ export const lateSnapshot: Fault = (arena) => {
   const lateMs = electionTimeoutMs * (pieces ? 1 + 2.5 * random.next() : 1.5 + 3 * random.next())
   world.coverage.hit('fault lateSnapshot')
   world.trace.add(world.nowMs, victim.id, 'fault lateSnapshot', leader.id, Math.round(lateMs))
-  fallBehind(arena, leader, victim, () => {
+  forceSnapshotCatchUp(arena, leader, victim, () => {
     const late = pieces
       ? { from: leader.id, to: victim.id, type: 'installSnapshot' as const, rate: 1, lateMs }
       : { from: victim.id, to: leader.id, type: 'installSnapshotResponse' as const, rate: 1, lateMs }
@@ -200,7 +200,7 @@ export const slowSender: Fault = (arena) => {
   }
   const slowDisk = refersToState(arena) || random.bool()
   const sends = (): boolean => leader.life?.core?.inner.peers().some(({ state }) => state === 'snapshot') ?? true
-  fallBehind(arena, leader, victim, () => {
+  forceSnapshotCatchUp(arena, leader, victim, () => {
     // A short log is not compacted, so the reads must stay slow for longer.
     if (slowDisk) readSlowly(arena, leader, refersToState(arena) ? 6 : 0)
     when(arena, sends, 100, () => {

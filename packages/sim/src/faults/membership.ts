@@ -6,8 +6,8 @@ import { partition } from './network-faults.js'
 import { crash, pause } from './process-faults.js'
 
 /** The most members in one run, including removed ones. */
-const MOST_MEMBERS = 14
-const MOST_AT_ONCE = 7
+const MAX_MEMBERS_PER_RUN = 14
+const MAX_CLUSTER_SIZE = 7
 
 /** Requests a random mix of additions, promotions, demotions, removals, replacements and address updates, with or without force. */
 export const change: Fault = (arena) => {
@@ -100,7 +100,7 @@ function refusable({ random, world }: Arena, now: Configuration): MembershipChan
 
 function addition(arena: Arena, now: Configuration, taken: Set<number>): MembershipChange | null {
   const { random } = arena
-  if (now.members.length >= MOST_AT_ONCE) return null
+  if (now.members.length >= MAX_CLUSTER_SIZE) return null
   const member = spare(arena, now, taken, random.bool(arena.plan.witnessShare))
   return member === null ? null : { type: 'add', member: memberOf(member.id), promote: random.bool(0.8), witness: member.isWitness }
 }
@@ -125,7 +125,7 @@ function spare({ world }: Arena, now: Configuration, taken: Set<number>, witness
     taken.has(id) || now.removed.includes(asMemberId(id)) || now.members.some((member) => member.id === id)
   const waits = (member: SimMember): boolean => member.isJoiner && member.isWitness === witness && !member.lost && !used(member.id)
   const waiting = world.members.find(waits)
-  if (waiting === undefined && world.members.length >= MOST_MEMBERS) return null
+  if (waiting === undefined && world.members.length >= MAX_MEMBERS_PER_RUN) return null
   const member = waiting ?? world.join(witness)
   taken.add(member.id)
   return member

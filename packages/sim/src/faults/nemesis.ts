@@ -49,13 +49,13 @@ export class Nemesis implements Arena {
       if (rate > 0) this.#plan(fault, rate)
     }
     disturbSurroundings(this)
-    if (this.plan.profile === 'deposed') this.#deposeForEver()
+    if (this.plan.profile === 'deposed') this.#deposeRepeatedly()
   }
 
-  #deposeForEver(): void {
+  #deposeRepeatedly(): void {
     this.later((2 + this.random.next() * 8) * this.plan.core.electionTimeoutMs, () => {
       depose(this)
-      this.#deposeForEver()
+      this.#deposeRepeatedly()
     })
   }
 
@@ -99,13 +99,13 @@ export class Nemesis implements Arena {
       return
     }
     if (member.out) return
-    if (!this.#stopped && this.plan.profile === 'repair' && member.repair.generation > 0) return this.#restartUnfed(member)
+    if (!this.#stopped && this.plan.profile === 'repair' && member.repair.generation > 0) return this.#restartWithoutLeader(member)
     if (this.#stopped) this.world.scheduler.after(100, null, () => member.start())
     else this.restartLater(member, 50 + this.random.next() * 2000)
   }
 
   /** Restarts a member after a log reset, so that it takes part in elections for a while before it hears from a leader. */
-  #restartUnfed(member: SimMember): void {
+  #restartWithoutLeader(member: SimMember): void {
     const { network } = this.world
     const types = ['appendEntries', 'heartbeat', 'installSnapshot'] as const
     const filters: MessageFilter[] = types.map((type) => ({ from: 0, to: member.id, type, rate: 1 }))

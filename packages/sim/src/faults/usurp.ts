@@ -2,7 +2,7 @@ import type { Link } from '../network/sim-network.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 import { type Arena, type Fault, leaderOf, running } from './fault.js'
 
-const ASK_EVERY_MS = 0.5
+const POLL_MS = 0.5
 const READS = 20
 
 /** The current leader, its successor and the other members. */
@@ -47,7 +47,7 @@ const mend = (links: readonly Link[], name: string): void => {
 }
 
 /** The variant of the takeover. */
-interface Manner {
+interface Variant {
   /** Restart all other members at the takeover. */
   readonly restarts: boolean
   /** The delay of the other members' responses to the last heartbeat before the takeover. */
@@ -56,7 +56,7 @@ interface Manner {
   readonly aheadMs: number
 }
 
-function drawManner({ random, plan }: Arena): Manner {
+function drawVariant({ random, plan }: Arena): Variant {
   const { electionTimeoutMs, heartbeatIntervalMs } = plan.core
   if (random.bool(0.3)) return { restarts: true, lateMs: 0, aheadMs: 2 + random.next() * 30 }
   if (random.bool(0.3)) {
@@ -71,7 +71,7 @@ function silence(arena: Arena, scene: Scene): void {
   const { plan } = arena
   const { life, next, others, old, name } = scene
   const links = between(arena, [next], [old, ...others])
-  const manner = drawManner(arena)
+  const variant = drawVariant(arena)
   cut(links, name)
   const watch = (times: number): void => {
     const core = next.life?.core
@@ -80,13 +80,13 @@ function silence(arena: Arena, scene: Scene): void {
       return
     }
     const leftMs = core.deadlineMs() - (next.life?.clock.now() ?? 0)
-    if (core.role === 'follower' && leftMs > manner.aheadMs) arena.later(ASK_EVERY_MS, () => watch(times - 1))
-    else take(arena, scene, manner, links)
+    if (core.role === 'follower' && leftMs > variant.aheadMs) arena.later(POLL_MS, () => watch(times - 1))
+    else take(arena, scene, variant, links)
   }
-  watch(Math.ceil((2.2 * plan.core.electionTimeoutMs) / ASK_EVERY_MS))
+  watch(Math.ceil((2.2 * plan.core.electionTimeoutMs) / POLL_MS))
 }
 
-function take(arena: Arena, scene: Scene, { restarts, lateMs }: Manner, links: readonly Link[]): void {
+function take(arena: Arena, scene: Scene, { restarts, lateMs }: Variant, links: readonly Link[]): void {
   const { world, random, plan } = arena
   const { next, others, old, name } = scene
   if (lateMs > 0) for (const member of others) world.network.link(member.id, old.id).cloggedUntilMs = world.nowMs + lateMs

@@ -92,7 +92,7 @@ export class ConfigurationRules implements Observer {
 
   #isRight(member: SimMember, core: RaftCore, index: number, configuration: Configuration): boolean {
     const bytes = encodeConfiguration(configuration)
-    if (equal(bytes, this.#truth(member, core, index))) return true
+    if (equal(bytes, this.#expectedConfiguration(member, core, index))) return true
     // A reset log starts from some committed configuration, until its first change arrives. A snapshot of that log passes it on.
     const { world } = member
     const sources = core.snapshotMeta === null ? [member] : world.members
@@ -117,7 +117,7 @@ export class ConfigurationRules implements Observer {
   #mayFollow({ member }: Life, core: RaftCore, index: number, next: Configuration): void {
     this.#settle()
     const { world, id } = member
-    const active = decodeConfiguration(this.#truth(member, core, index - 1))
+    const active = decodeConfiguration(this.#expectedConfiguration(member, core, index - 1))
     const meets =
       active.votersOutgoing.length > 0
         ? next.votersOutgoing.length === 0 && sameIds(next.voters, active.voters)
@@ -170,7 +170,7 @@ export class ConfigurationRules implements Observer {
     return newest
   }
 
-  #truth(member: SimMember, core: RaftCore, index: number): Uint8Array {
+  #expectedConfiguration(member: SimMember, core: RaftCore, index: number): Uint8Array {
     const newest = this.#newest(core, index)
     if (newest !== null) return newest.bytes
     // A member that joined later learns the bootstrap configuration only from a snapshot, and another joiner's snapshot has none.

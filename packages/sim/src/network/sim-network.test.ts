@@ -13,7 +13,7 @@ async function meetings(): Promise<IncarnationTable> {
 }
 
 /** Two members that have never met. `heard` collects the first byte of each delivered message. */
-async function strangers(): Promise<{ scheduler: Scheduler; network: SimNetwork; heard: number[] }> {
+async function unacquaintedMembers(): Promise<{ scheduler: Scheduler; network: SimNetwork; heard: number[] }> {
   const scheduler = new Scheduler()
   const network = new SimNetwork(scheduler, new SeededRandom(1), new Coverage())
   const heard: number[] = []
@@ -27,7 +27,7 @@ async function strangers(): Promise<{ scheduler: Scheduler; network: SimNetwork;
 }
 
 it('makes the scheduler drain promises during a first handshake, even if nothing else is pending', async () => {
-  const { scheduler, network, heard } = await strangers()
+  const { scheduler, network, heard } = await unacquaintedMembers()
   scheduler.unsettled = false
   network.send(1, 2, 'control', Uint8Array.of(0), 11)
   while (scheduler.step(1000)) continue
@@ -35,7 +35,7 @@ it('makes the scheduler drain promises during a first handshake, even if nothing
 })
 
 it.each([1, 3, 1000])('delivers messages sent during the first handshake in order (%i microtasks per message)', async (microtasks) => {
-  const { scheduler, network, heard } = await strangers()
+  const { scheduler, network, heard } = await unacquaintedMembers()
   const sent = Array.from({ length: 200 }, (_, at) => at)
   for (const byte of sent) {
     network.send(1, 2, 'control', Uint8Array.of(byte), 11)

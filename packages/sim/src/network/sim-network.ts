@@ -96,7 +96,7 @@ export interface MessageFilter {
 const MAX_QUEUED_ON_SLOW_LINK = 16
 
 /** A message in flight. */
-interface Parcel {
+interface Packet {
   readonly link: Link
   readonly message: Uint8Array
   /** The sender's disk incarnation when it sent the message. */
@@ -172,7 +172,7 @@ export class SimNetwork {
     return new SimTransport(this, id, owner, admission)
   }
 
-  letPromisesGoOn(): void {
+  markUnsettled(): void {
     this.#scheduler.unsettled = true
   }
 
@@ -283,33 +283,33 @@ export class SimNetwork {
   }
 
   /** Delivers the messages that waited for a handshake. `take` runs in the same event, so that no later message overtakes them. */
-  redeliver(take: () => readonly Parcel[]): void {
+  redeliver(take: () => readonly Packet[]): void {
     this.#scheduler.after(0, null, () => take().forEach(this.#arrive))
   }
 
-  readonly #arrive = (parcel: Parcel): void => {
-    const { link, message, incarnation } = parcel
+  readonly #arrive = (packet: Packet): void => {
+    const { link, message, incarnation } = packet
     const station = this.#stations.get(link.to)
     if (station === undefined || !station.owner.alive || link.cuts.size > 0) return
     if (station.owner.paused) {
-      this.#scheduler.hold(station.owner, () => this.#arrive(parcel))
+      this.#scheduler.hold(station.owner, () => this.#arrive(packet))
       return
     }
     // A message dies with its connection, so it never reaches a process that was started with an older release since.
     if (station.versions.max === 1 && (message[0] ?? 0) >= MESSAGE_TYPES.length) return
     const { clusterId = link.clusterId } = station.admission ?? {}
     if (link.clusterId !== undefined && link.clusterId !== clusterId) return station.admission?.foreign?.(link.from, link.clusterId)
-    if (!station.admits(link.from, incarnation, parcel)) return
+    if (!station.admits(link.from, incarnation, packet)) return
     // The sender also checks the receiver, as both sides of a handshake do.
     const caller = this.#stations.get(link.from)
     if (
       caller !== undefined &&
       caller.admission?.incarnation === incarnation &&
-      !caller.admits(link.to, station.admission?.incarnation ?? 0, parcel)
+      !caller.admits(link.to, station.admission?.incarnation ?? 0, packet)
     )
       return
     this.delivered++
-    if (isReplicaMessage(message)) this.letPromisesGoOn()
+    if (isReplicaMessage(message)) this.markUnsettled()
     station.handlers?.onMessage(link.from as MemberId, message)
   }
 }
@@ -329,7 +329,7 @@ class SimTransport implements Transport {
   /** The disk incarnation with which each peer was accepted. */
   #admitted: number[] = []
   /** By peer: the messages, in either direction, that wait until this member has recorded the peer on its disk. */
-  readonly #handshakes = new Map<number, Parcel[]>()
+  readonly #handshakes = new Map<number, Packet[]>()
 
   constructor(network: SimNetwork, id: number, owner: EventOwner, admission: Admission | null) {
     this.#network = network
@@ -372,20 +372,20 @@ class SimTransport implements Transport {
    * Makes the handshake's decision for each message: whether the peer still has the disk that it first connected with. A new peer must be
    * recorded on disk first, and its messages queue meanwhile, as in the TCP transport.
    */
-  admits(from: number, incarnation: number, parcel: Parcel): boolean {
+  admits(from: number, incarnation: number, packet: Packet): boolean {
     if (this.#admitted[from] === incarnation) return true
     const queue = this.#handshakes.get(from)
     if (queue !== undefined) {
-      queue.push(parcel)
+      queue.push(packet)
       return false
     }
     const { admission } = this
     if (this.#network.tellsRemoved && this.#removed.has(from)) return this.#refuse(from, incarnation, 'REMOVED')
     const known = admission === null ? incarnation : admission.meetings.meet(from as MemberId, incarnation)
     if (typeof known !== 'number') {
-      this.#awaitHandshake(from, known, [parcel])
+      this.#awaitHandshake(from, known, [packet])
       // The disk write may start only after some microtasks, so the scheduler must drain them.
-      this.#network.letPromisesGoOn()
+      this.#network.markUnsettled()
       return false
     }
     if (known !== incarnation) return this.#refuse(from, incarnation, 'DISK_REPLACED')
@@ -396,9 +396,9 @@ class SimTransport implements Transport {
   }
 
   /** A failed handshake drops its queue. */
-  #awaitHandshake(peer: number, recorded: Promise<number>, queue: Parcel[]): void {
+  #awaitHandshake(peer: number, recorded: Promise<number>, queue: Packet[]): void {
     this.#handshakes.set(peer, queue)
-    const end = (): Parcel[] => {
+    const end = (): Packet[] => {
       this.#handshakes.delete(peer)
       return queue
     }

@@ -315,8 +315,8 @@ class Run {
   async #callsEnd(): Promise<void> {
     const { world, workload, plan } = this
     const { history } = workload
-    await world.run(world.nowMs + plan.workload.deadlineMaxMs + 1000, () => history.underWay === 0)
-    if (history.underWay > 0) violate(world, 'calls-end', `${history.underWay} calls of clients have not ended long after their deadline`)
+    await world.run(world.nowMs + plan.workload.deadlineMaxMs + 1000, () => history.pending === 0)
+    if (history.pending > 0) violate(world, 'calls-end', `${history.pending} calls of clients have not ended long after their deadline`)
   }
 
   async #converge(): Promise<void> {

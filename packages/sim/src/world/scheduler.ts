@@ -22,7 +22,7 @@ export function cancel(event: ScheduledEvent): void {
 }
 
 /** Covers the usual promise chain between two port calls. Without an exact `settle`, a longer one continues after the next event. */
-export const USUAL_PATIENCE = 40
+export const DEFAULT_IDLE_ROUNDS = 40
 
 const SMALLEST_QUEUE = 64
 
@@ -37,7 +37,7 @@ export class Scheduler {
   quietTurn = false
   executed = 0
   /** How many microtask rounds must pass without activity before all promises count as settled. */
-  patience = USUAL_PATIENCE
+  idleRounds = DEFAULT_IDLE_ROUNDS
   #order = 0
   /** A heap of the future events. Their times are in a parallel array, so that comparisons need not load the events. */
   readonly #heap: ScheduledEvent[] = []

@@ -15,7 +15,7 @@ import { type NetworkConditions, SimNetwork } from '../network/sim-network.js'
 import { Coverage } from './coverage.js'
 import type { ClockShape } from './member-clock.js'
 import { type Observer, type Observers, observersOf } from './observer.js'
-import { Scheduler, USUAL_PATIENCE } from './scheduler.js'
+import { Scheduler, DEFAULT_IDLE_ROUNDS } from './scheduler.js'
 import { type Life, type Service, SimMember } from './sim-member.js'
 import { Tables } from './tables.js'
 import { Trace } from './trace.js'
@@ -217,14 +217,14 @@ export class World {
   async #settle(): Promise<void> {
     const { scheduler } = this
     let seen = scheduler.activity
-    for (let quiet = 0; quiet < scheduler.patience; quiet++) {
+    for (let quiet = 0; quiet < scheduler.idleRounds; quiet++) {
       await ONE_TURN
       if (this.#violation !== null) return
       if (scheduler.activity === seen) continue
       seen = scheduler.activity
       quiet = -1
     }
-    scheduler.patience = USUAL_PATIENCE
+    scheduler.idleRounds = DEFAULT_IDLE_ROUNDS
   }
 
   /** Kills the process or cuts the machine's power, by default at random. Nothing that the process begins afterwards has any effect. */
