@@ -175,7 +175,7 @@ export class Executor {
     }
   }
 
-  /** A call runs only after the one before it in its session. Its member retries in order, with a floor above the calls that it has given up. */
+  /** A call runs only after the one before it in its session. Its member retries in order, with a floor above abandoned calls. */
   #refuseEarly(): void {
     const machine = this.#context.machine()
     const lastQueued = new Map<number, number>()

@@ -38,7 +38,7 @@ const SMALL_READ_BYTES = 8 * 1024 * 1024
 /** Reports the heap that a read holds now. False means that it must give up. */
 type Hold = (heapBytes: number) => boolean
 
-/** Queries on the applied state. Each takes `timeMs`, the cluster time of the last command, and hides the keys that have expired by then. */
+/** Queries on the applied state. Each takes `timeMs`, the cluster time of the last command, and hides the keys expired by then. */
 export class StoreReads {
   readonly #store: MvccStore
   readonly #pacing: Pacing

@@ -326,8 +326,8 @@ export class RangeScan {
 }
 
 /**
- * A client without epochs checks that a member has its history by asking for one write, without the value, at that write's revision. It takes
- * an empty result for another cluster.
+ * A client without epochs checks that a member has its history by asking for one write, without the value, at that write's revision. It
+ * takes an empty result for another cluster.
  */
 function isHistoryCheck(reader: VersionReader, { key, rangeEnd, revision, keysOnly, countOnly }: RangeRequest): boolean {
   if (rangeEnd.length > 0 || revision === 0 || !keysOnly || countOnly) return false

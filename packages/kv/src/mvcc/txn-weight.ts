@@ -21,8 +21,8 @@ const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
 
 /**
- * Whether its ranges have more than `mostKeys` keys, or the values that it reads are more work than so many, or a sample of them takes a whole
- * step to read. Not when it is refused.
+ * Whether its ranges have more than `mostKeys` keys, or the values that it reads are more work than so many, or a sample of them takes
+ * a whole step to read. Not when it is refused.
  */
 export function isHeavy(tables: TableReader, txn: Txn, mostKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null

@@ -14,8 +14,8 @@ export interface Turn {
 }
 
 /**
- * Starts the attempts of pending commands in the order of their calls. A runner that checks the order refuses what comes early, and retries on
- * independent timers would keep coming early.
+ * Starts the attempts of pending commands in the order of their calls. A runner that checks the order refuses what comes early, and
+ * retries on independent timers would keep coming early.
  */
 export class AttemptOrder {
   readonly #clock: Clock

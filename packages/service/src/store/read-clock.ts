@@ -1,7 +1,7 @@
 /**
  * Makes sure that a read sees the time at which it started. The state machine hides the keys that have expired by the time of the last log
- * entry (kv/mvcc/expiry.ts). If a key of the read may have expired since, this member writes an empty command and reads again. Hiding the key
- * by a local clock instead would let it return, on another member or after a renewal that is still on its way.
+ * entry (kv/mvcc/expiry.ts). If a key of the read may have expired since, this member writes an empty command and reads again. Hiding the
+ * key by a local clock instead would let it return, on another member or after a renewal that is still on its way.
  */
 import type { GetQuery, KvStateMachine } from '@balsa/kv'
 import { BalsaError, type Clock, retryCall } from '@balsa/raft'
