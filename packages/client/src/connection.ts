@@ -375,7 +375,7 @@ export class ServerConnection {
     } catch (error) {
       // A request that cannot be encoded, such as one with a fractional integer field, must not affect other requests.
       this.#writer.truncate(before)
-      const refusal = error instanceof BalsaError ? error : new BalsaError('INVALID', 'the request cannot be written', { cause: error })
+      const refusal = error instanceof BalsaError ? error : new BalsaError('INVALID', 'cannot encode the request', { cause: error })
       return this.#options.clock.defer(() => this.#fail(pending, refusal))
     }
     this.#pending.set(id, pending)
@@ -443,7 +443,7 @@ export class ServerConnection {
       response.type === 'login' ||
       (response.type !== 'error' && response.type !== ANSWERS[pending.request.type])
     ) {
-      throw this.#malformed(`a ${response.type} as the answer to a ${pending.request.type}`)
+      throw this.#malformed(`a ${response.type} in response to a ${pending.request.type}`)
     }
     this.#pending.delete(response.id)
     this.#commandBytes -= commandBytes(pending.request)
@@ -471,7 +471,7 @@ export class ServerConnection {
       if (!watch.cancelled) watch.handlers.onEvents(response.watched)
       return
     }
-    if (response.type !== 'error') throw this.#malformed(`a ${response.type} as the answer to a watch`)
+    if (response.type !== 'error') throw this.#malformed(`a ${response.type} in response to a watch`)
     this.#watches.delete(watch.id)
     this.#failWatch(watch, errorFromWire(response.error))
   }
@@ -503,7 +503,7 @@ export class ServerConnection {
       this.#options.onVoid?.(this.#loginToken)
       throw new BalsaError('UNAVAILABLE', `${this.endpoint}: ${error.message}`, { cause: error })
     }
-    if (response.type !== 'login') throw this.#malformed(`a ${response.type} as the answer to a login`)
+    if (response.type !== 'login') throw this.#malformed(`a ${response.type} in response to a login`)
     this.#loginId = 0
     this.#lastProgressMs = this.#options.clock.now()
     this.#connected()

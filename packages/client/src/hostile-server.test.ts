@@ -31,12 +31,12 @@ const HOSTILE: Record<string, Uint8Array> = {
   'an empty frame': bytes(0, 0, 0, 0, 0, 0, 0, 0),
   'a wrong checksum': alive(1).map((byte, at) => (at === 4 ? byte ^ 1 : byte)),
   'an unknown frame type': frame(200, 1, 0, 0, 0),
-  'a truncated answer': frame(67, 1, 0),
-  'an answer with trailing bytes': frame(67, 1, 0, 0, 0, 2, 9),
-  'an answer to nobody': alive(4_000_000),
-  'an answer to id 0': frame(67, 0, 0, 0, 0, 2),
+  'a truncated response': frame(67, 1, 0),
+  'a response with trailing bytes': frame(67, 1, 0, 0, 0, 2, 9),
+  'a response to an unknown id': alive(4_000_000),
+  'a response to id 0': frame(67, 0, 0, 0, 0, 2),
   'a second welcome': welcome,
-  'an error of the connection': error0,
+  'a connection-level error': error0,
 }
 
 describe('a hostile member', () => {

@@ -85,7 +85,7 @@ export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boo
 
 /** The error for an undecodable response. The request was probably executed. */
 export function errorOfAnswer(cause: unknown, endpoint: string, changes: boolean): BalsaError {
-  const text = `${endpoint} sent an answer that cannot be read`
+  const text = `${endpoint} sent a malformed response`
   return changes ? unknown(text, cause) : new BalsaError('MALFORMED', text, { cause })
 }
 

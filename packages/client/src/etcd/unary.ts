@@ -29,7 +29,7 @@ export interface UnaryAttempt {
 }
 
 /** Node.js may drop unread data when a connection closes. Treat a missing message as a lost connection, so that a read is retried. */
-const NO_MESSAGE = { code: GrpcCode.UNAVAILABLE, message: 'an answer without its message', unprocessed: false }
+const NO_MESSAGE = { code: GrpcCode.UNAVAILABLE, message: 'the response has no message', unprocessed: false }
 
 /**
  * Makes one attempt of a unary RPC with an encoded `request`. `changes` marks a write, whose outcome can be unknown. At most one handler is

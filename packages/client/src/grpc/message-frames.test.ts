@@ -25,7 +25,7 @@ describe('gRPC message framing', () => {
   })
 
   it('rejects oversized and compressed messages', () => {
-    expect(() => new MessageFrames(3).push(framed(Uint8Array.of(1, 2, 3, 4)))).toThrow('a message of 4 bytes; this client takes 3')
+    expect(() => new MessageFrames(3).push(framed(Uint8Array.of(1, 2, 3, 4)))).toThrow('a message of 4 bytes exceeds the client limit of 3')
     expect(() => new MessageFrames(9).push(Uint8Array.of(1, 0, 0, 0, 1, 7))).toThrow('compressed')
     const frames = new MessageFrames(9)
     expect(frames.push(framed(Uint8Array.of(1, 2)).subarray(0, 6))).toEqual([])

@@ -49,7 +49,7 @@ export class MessageFrames {
     if (this.#prefix[0] !== 0) throw new BalsaError('MALFORMED', 'a compressed message, although no compression was agreed')
     const length = new DataView(this.#prefix.buffer).getUint32(1)
     if (length > this.#maxMessageBytes)
-      throw new BalsaError('TOO_LARGE', `a message of ${length} bytes; this client takes ${this.#maxMessageBytes}`)
+      throw new BalsaError('TOO_LARGE', `a message of ${length} bytes exceeds the client limit of ${this.#maxMessageBytes}`)
     return length
   }
 

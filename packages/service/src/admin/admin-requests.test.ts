@@ -179,10 +179,10 @@ describe('AdminRequests', () => {
 
   it.each<[string, AdminRequest, number, number, string, number]>([
     ['a removal', { type: 'change', changes: [{ type: 'remove', id: one }], force: false }, 2, 500, 'NOT_LEADER', 3],
-    ['a transfer to anybody', { type: 'transfer', target: null }, 1, 500, 'done', 2],
-    ['not for ever', { type: 'transfer', target: null }, 9, 5000, 'TRANSFER_FAILED', 3],
-    ['not beyond the deadline', { type: 'transfer', target: null }, 9, 250, 'TRANSFER_FAILED', 2],
-    ['not to one who was named', { type: 'transfer', target: 3 }, 1, 500, 'TRANSFER_FAILED', 1],
+    ['a transfer to any member', { type: 'transfer', target: null }, 1, 500, 'done', 2],
+    ['a limited number of times', { type: 'transfer', target: null }, 9, 5000, 'TRANSFER_FAILED', 3],
+    ['not past the deadline', { type: 'transfer', target: null }, 9, 250, 'TRANSFER_FAILED', 2],
+    ['not with an explicit target', { type: 'transfer', target: 3 }, 1, 500, 'TRANSFER_FAILED', 1],
   ])('retry a failed leadership transfer: %s', async (_, request, failures, requestTimeoutMs, code, attempts) => {
     failingTransfers = failures
     const time = new ManualClock()

@@ -23,10 +23,10 @@ beforeEach(async () => {
 })
 
 it.each([
-  ['another secret of the members', [{ type: 'enable', secret: new Uint8Array(32).fill(1) }]],
-  ['another password', [{ type: 'setPassword', user: 'ann', passwordHash: NONE }]],
+  ['a new member secret', [{ type: 'enable', secret: new Uint8Array(32).fill(1) }]],
+  ['a new password', [{ type: 'setPassword', user: 'ann', passwordHash: NONE }]],
   [
-    'another user of the same name',
+    'a recreated user',
     [
       { type: 'deleteUser', user: 'ann' },
       { type: 'addUser', user: 'ann', passwordHash: NONE },

@@ -100,7 +100,7 @@ export class LockWorkload {
     const other = [...this.#held].find(({ isHeld }) => isHeld)
     if (other !== undefined && held.isHeld)
       this.#violate('lock-exclusive', `holder ${held.fencingToken} has the lock, and so has holder ${other.fencingToken}`)
-    if (held.fencingToken <= this.#newest) this.#violate('lock-exclusive', `holder ${held.fencingToken} came behind holder ${this.#newest}`)
+    if (held.fencingToken <= this.#newest) this.#violate('lock-exclusive', `holder ${held.fencingToken} came after holder ${this.#newest}`)
     this.#newest = held.fencingToken
     this.#held.add(held)
     this.#world.coverage.hit('lock acquired')

@@ -301,7 +301,7 @@ export class StoreWorkload {
   }
 
   #take(seen: Seen, event: Change): void {
-    if (event.revision <= seen.revision) this.#violate('watch-order', `revision ${event.revision} came behind ${seen.revision}`)
+    if (event.revision <= seen.revision) this.#violate('watch-order', `revision ${event.revision} came after ${seen.revision}`)
     const [first] = seen.parts
     if (first !== undefined && first.revision !== event.revision)
       this.#violate('watch-order', `revision ${first.revision} was not whole when ${event.revision} came`)
@@ -332,10 +332,7 @@ export class StoreWorkload {
     if (event.type === 'put') {
       const { version } = event.entry
       if (version !== (before?.version ?? 0) + 1)
-        this.#violate(
-          'watch-complete',
-          `${key}: version ${version} came behind ${before?.version ?? 'none'}, at revision ${event.revision}`,
-        )
+        this.#violate('watch-complete', `${key}: version ${version} came after ${before?.version ?? 'none'}, at revision ${event.revision}`)
       seen.values.set(key, { value: event.entry.text(), version })
       if (key === END) seen.ended = true
       return

@@ -91,7 +91,7 @@ export class DurableStart implements Observer {
       if (entry === undefined) return
       const known = this.#ledger.find(index, entry.term)
       if (known === undefined || !isSame(known, entry))
-        violate(world, this.name, `member ${id} starts with an entry ${index} of term ${entry.term} that nobody ever wrote like that`)
+        violate(world, this.name, `member ${id} starts with an entry ${index} of term ${entry.term} that was never written`)
     }
   }
 }

@@ -16,7 +16,7 @@ export function checkExactlyOnce(world: World, workload: Workload, values: Reado
   for (const [token, { key, outcome }] of workload.tokens) {
     if (!key.startsWith('list')) continue
     const times = seen.get(token) ?? 0
-    if (times > 1) violate(world, name, `${token} stands ${times} times in ${key} (outcome: ${outcome})`)
+    if (times > 1) violate(world, name, `${token} appears ${times} times in ${key} (outcome: ${outcome})`)
     if (outcome === 'ok' && times === 0) violate(world, name, `${token} was appended to ${key} with success and is gone`)
     if (outcome === 'fail' && times > 0) violate(world, name, `${token} was refused and stands in ${key}`)
   }

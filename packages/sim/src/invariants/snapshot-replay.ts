@@ -42,6 +42,6 @@ export class SnapshotReplay implements Observer {
     if (this.#states.size === 0 || this.#states.has(fingerprint)) return
     // A member that starts without a snapshot restores the empty state.
     if (life.core === null && life.member.disk.durableLog().snapshotIndex === 0) return
-    violate(life.member.world, this.name, `member ${life.member.id} restored a state that nobody ever cut: ${fingerprint}`)
+    violate(life.member.world, this.name, `member ${life.member.id} restored a state that matches no snapshot: ${fingerprint}`)
   }
 }

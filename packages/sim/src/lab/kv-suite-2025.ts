@@ -26,7 +26,7 @@ async function speed(lab: Lab, maxLogBytes: number): Promise<void> {
   lab.notes.push(`${operations} puts in ${(elapsedMs / 1000).toFixed(3)} s`)
   check(
     elapsedMs <= operations * MS_PER_OPERATION,
-    `${(elapsedMs / operations).toFixed(2)} ms per operation, allowed are ${MS_PER_OPERATION.toFixed(2)}`,
+    `${(elapsedMs / operations).toFixed(2)} ms per operation, the limit is ${MS_PER_OPERATION.toFixed(2)}`,
   )
   test.versionedHistory.verify(versionedModel)
 }
@@ -161,7 +161,7 @@ async function snapshotSize(lab: Lab): Promise<void> {
   }
   test.checkSizes()
   const { snapshotBytes } = test.group
-  check(snapshotBytes <= 500, `a snapshot of ${snapshotBytes} bytes for one key, allowed are 500`)
+  check(snapshotBytes <= 500, `a snapshot of ${snapshotBytes} bytes for one key, the limit is 500`)
   check(lab.clock.now() - startMs < 20_000, 'more than 20 s')
   lab.notes.push(`snapshot of ${snapshotBytes} bytes`)
   test.versionedHistory.verify(versionedModel)

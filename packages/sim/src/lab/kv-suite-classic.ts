@@ -21,7 +21,7 @@ async function speed(lab: Lab, maxLogBytes: number): Promise<void> {
   const elapsedMs = lab.clock.now() - startMs
   check((await clerk.get('x')) === expected, 'the value is not what was appended')
   lab.notes.push(`${operations} appends in ${(elapsedMs / 1000).toFixed(3)} s`)
-  check(elapsedMs <= (operations * 100) / 3, `${(elapsedMs / operations).toFixed(2)} ms per operation, allowed are 33.33`)
+  check(elapsedMs <= (operations * 100) / 3, `${(elapsedMs / operations).toFixed(2)} ms per operation, the limit is 33.33`)
   test.classicHistory.verify(digestModel)
 }
 
@@ -141,7 +141,7 @@ async function snapshotSize(lab: Lab): Promise<void> {
   }
   test.checkSizes()
   const { snapshotBytes } = test.group
-  check(snapshotBytes <= 500, `a snapshot of ${snapshotBytes} bytes for one key, allowed are 500`)
+  check(snapshotBytes <= 500, `a snapshot of ${snapshotBytes} bytes for one key, the limit is 500`)
   lab.notes.push(`snapshot of ${snapshotBytes} bytes`)
   test.classicHistory.verify(digestModel)
 }

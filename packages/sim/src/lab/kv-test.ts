@@ -129,7 +129,7 @@ export class KvTest {
     this.verify()
     const { logBytes, snapshotBytes } = this.group
     if (this.#maxLogBytes > 0)
-      check(logBytes <= 8 * this.#maxLogBytes, `the log was not trimmed: ${logBytes} bytes, allowed are ${8 * this.#maxLogBytes}`)
+      check(logBytes <= 8 * this.#maxLogBytes, `the log was not trimmed: ${logBytes} bytes, the limit is ${8 * this.#maxLogBytes}`)
     else check(snapshotBytes === 0, `a snapshot of ${snapshotBytes} bytes, though none was wanted`)
   }
 

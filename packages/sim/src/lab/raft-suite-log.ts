@@ -153,11 +153,11 @@ async function count(lab: Lab): Promise<void> {
   const t = await RaftTest.open(lab, { servers: 3 })
   await t.leader()
   const forElection = t.handled()
-  check(forElection >= 1 && forElection <= 30, `${forElection} RPCs to elect the first leader, allowed are 1 to 30`)
+  check(forElection >= 1 && forElection <= 30, `${forElection} RPCs to elect the first leader, the limit is 1 to 30`)
   const afterAgreement = await countAgreement(t, lab)
   await lab.sleep(E)
   const idle = t.handled() - afterAgreement
-  check(idle <= 60, `${idle} RPCs in one second of idleness, allowed are 60`)
+  check(idle <= 60, `${idle} RPCs in one second of idleness, the limit is 60`)
 }
 
 /** Checks the RPC cost of ten agreements, and returns the total RPC count afterwards. */
@@ -180,7 +180,7 @@ async function countAgreement(t: RaftTest, lab: Lab): Promise<number> {
     if (moved || t.all.some((server) => t.termOf(server) !== first.term)) continue
     const after = t.handled()
     const limit = (iterations + 1 + 3) * 3
-    check(after - before <= limit, `${after - before} RPCs for ${iterations} entries, allowed are ${limit}`)
+    check(after - before <= limit, `${after - before} RPCs for ${iterations} entries, the limit is ${limit}`)
     return after
   }
   throw new LabFailure('the term changed too often')

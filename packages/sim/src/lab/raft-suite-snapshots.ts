@@ -27,7 +27,7 @@ async function snapshots(lab: Lab, { disconnect, reliable, crash }: Faults): Pro
       Array.from({ length: count }, () => lab.unique()),
     )
     await t.agree(lab.unique(), faulty ? 2 : 3, true)
-    check(t.group.logBytes < MAX_LOG_BYTES, () => `the log is too long: ${t.group.logBytes} bytes, allowed are ${MAX_LOG_BYTES}`)
+    check(t.group.logBytes < MAX_LOG_BYTES, () => `the log is too long: ${t.group.logBytes} bytes, the limit is ${MAX_LOG_BYTES}`)
     if (disconnect) t.connect(victim)
     if (crash) await t.restart(victim)
     if (!faulty) continue

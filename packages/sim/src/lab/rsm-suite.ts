@@ -243,7 +243,7 @@ async function snapshot(lab: Lab): Promise<void> {
   const t = await RsmTest.open(lab, 1000)
   for (let i = 1; i <= 100; i++) await t.increment()
   await t.counter(100, 3)
-  check(t.group.logBytes <= 2000, `the log was not trimmed: ${t.group.logBytes} bytes, allowed are 2000`)
+  check(t.group.logBytes <= 2000, `the log was not trimmed: ${t.group.logBytes} bytes, the limit is 2000`)
   t.shutDown()
   await t.group.startAll()
   check((await t.increment()) === 101, 'the state was not restored')

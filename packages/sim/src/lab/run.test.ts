@@ -43,7 +43,7 @@ describe('a lab run', () => {
       scenario((lab) => lab.sleep(120_001)),
       { seed: 1, settle },
     )
-    expect(result.failure).toContain('allowed are 120')
+    expect(result.failure).toContain('the limit is 120')
   })
 
   it('has unique scenario names, and records only for scenarios that exist', () => {

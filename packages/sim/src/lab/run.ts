@@ -42,7 +42,7 @@ export async function runScenario(scenario: Scenario, options: RunOptions): Prom
   try {
     await runInVirtualTime(clock, settle, () => scenario.run(lab))
     figures = lab.figures
-    if (figures.seconds > MAX_SECONDS) failure = `it took ${figures.seconds.toFixed(1)} s, allowed are ${MAX_SECONDS}`
+    if (figures.seconds > MAX_SECONDS) failure = `it took ${figures.seconds.toFixed(1)} s, the limit is ${MAX_SECONDS}`
   } catch (error) {
     figures = lab.figures
     failure = describe(error)

@@ -55,5 +55,5 @@ export function describeMembers(world: World): string {
 
 export function checkConverged(world: World): void {
   if (converged(world)) return
-  violate(world, 'converges-after-healing', `not every member agrees long after everything was mended: ${describeMembers(world)}`)
+  violate(world, 'converges-after-healing', `members still disagree long after all faults were healed: ${describeMembers(world)}`)
 }

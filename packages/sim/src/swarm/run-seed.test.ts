@@ -47,7 +47,7 @@ describe('a simulated run', () => {
   it('rejects a `settle` that returns a promise instead of calling back', async () => {
     const promising = (() => Promise.resolve()) as unknown as () => void
     const { violation } = await runSeed(2, { settle: promising })
-    expect(violation?.message).toContain('settle calls what it is given; it returns no promise')
+    expect(violation?.message).toContain('settle takes a callback and returns no promise')
   })
 
   it('needs fewer proposal batches with a group commit delay, and finds no violation', async () => {

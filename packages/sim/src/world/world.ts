@@ -178,7 +178,7 @@ export class World {
         try {
           if (this.#advance(endMs, done)) resolve()
           else if ((settle(settled) as unknown) instanceof Promise)
-            throw new BalsaError('INVALID', 'settle calls what it is given; it returns no promise')
+            throw new BalsaError('INVALID', 'settle takes a callback and returns no promise')
         } catch (error) {
           reject(asError(error))
         }
