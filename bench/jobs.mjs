@@ -22,11 +22,11 @@ import { VALKEY } from './load/valkey.mjs'
 const PACKAGES = ['bullmq@6.9.0', 'ioredis@6.2.0']
 const TURN_MS = 1500
 const IDS = ['a', 'b', 'c']
-/** With a backlog, no worker is idle when a job is added, so every job is claimed and read separately. */
+/** In the first two, each handler adds the next job. A backlog is added before the workers start, and only its draining is timed. */
 const LOADS = [
   { name: 'one at a time', inFlight: 1, concurrency: 1 },
   { name: '64 in flight', inFlight: 64, concurrency: 64 },
-  { name: '64 from a backlog of 1,000', inFlight: 1000, concurrency: 64 },
+  { name: 'a backlog of 5,000, 64 at a time', inFlight: 5000, concurrency: 64, steps: ['fill', 'drain'] },
 ]
 
 const flags = readFlags(import.meta.url, { rounds: { type: 'string', default: '3' }, 'warm-up': { type: 'string', default: '4' } })
@@ -51,9 +51,15 @@ const reports = (/** @type {App[]} */ apps) =>
   Promise.all(apps.map(async (app) => Number((await once(app, 'message', { signal: failed.signal }))[0])))
 
 /** Returns jobs per second. A single job starts on another instance in each round. */
-async function measure(/** @type {App[]} */ apps, { inFlight = 1, concurrency = 1 }, ms = TURN_MS, round = 0) {
-  apps.forEach((app, at) => app.send({ seeds: Math.floor((inFlight + ((at + round) % apps.length)) / apps.length), concurrency, ms }))
-  return (await reports(apps)).reduce((sum, rate) => sum + rate, 0)
+async function measure(/** @type {App[]} */ apps, { inFlight = 1, concurrency = 1, steps = ['circulate'] }, ms = TURN_MS, round = 0) {
+  let total = 0
+  for (const step of steps) {
+    apps.forEach((app, at) =>
+      app.send({ step, seeds: Math.floor((inFlight + ((at + round) % apps.length)) / apps.length), concurrency, ms }),
+    )
+    total = (await reports(apps)).reduce((sum, rate) => sum + rate, 0)
+  }
+  return total
 }
 
 const port = await pickPort()
@@ -70,7 +76,7 @@ const exits = children.map((child) => once(child, 'exit'))
 try {
   await reports(Object.values(sides).flat())
   console.log(`jobs: ${PACKAGES[0]}, 100-byte payloads, median of ${rounds} turns of ${TURN_MS} ms`)
-  for (const apps of Object.values(sides)) for (const load of LOADS.slice(1)) await measure(apps, load, warmUpMs / 2)
+  for (const apps of Object.values(sides)) for (const load of LOADS.slice(1)) await measure(apps, load, warmUpMs)
   for (const load of LOADS) {
     /** @type {number[][]} */
     const turns = []

@@ -1,5 +1,5 @@
 // @ts-check
-/** An application that adds and runs no-op jobs, for bench/jobs.mjs. Each handler adds the next job, so their number stays constant. */
+/** An application that adds and runs no-op jobs, for bench/jobs.mjs. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -44,21 +44,43 @@ function bullmq() {
 
 const jobs = from === undefined ? await balsa() : bullmq()
 
-/** @param {{ seeds: number, concurrency: number, ms: number }} turn */
-async function run({ seeds, concurrency, ms }) {
+const add = (/** @type {number} */ count) => Promise.all(Array.from({ length: count }, () => jobs.add()))
+
+async function untilEmpty() {
+  while ((await jobs.left()) > 0) await sleep(20)
+}
+
+/** @typedef {{ seeds: number, concurrency: number, ms: number }} Turn */
+
+/** Runs the jobs that `fill` has added. @param {Turn} turn */
+async function drain({ concurrency }) {
+  const [startMs, before] = [performance.now(), done]
+  const close = jobs.work(concurrency)
+  await untilEmpty()
+  const perSecond = (1000 * (done - before)) / (performance.now() - startMs)
+  await close()
+  return perSecond
+}
+
+/** Each handler adds the next job, so their number stays constant. @param {Turn} turn */
+async function circulate({ seeds, concurrency, ms }) {
   const close = jobs.work(concurrency)
   isAdding = true
-  await Promise.all(Array.from({ length: seeds }, () => jobs.add()))
+  await add(seeds)
   await sleep(300)
   const [startMs, before] = [performance.now(), done]
   await sleep(ms)
   const perSecond = (1000 * (done - before)) / (performance.now() - startMs)
   isAdding = false
-  while ((await jobs.left()) > 0) await sleep(20)
+  await untilEmpty()
   await close()
-  process.send?.(perSecond)
+  return perSecond
 }
 
-process.on('message', (turn) => void run(/** @type {Parameters<typeof run>[0]} */ (turn)))
+const STEPS = { circulate, drain, fill: (/** @type {Turn} */ { seeds }) => add(seeds).then(() => 0) }
+process.on(
+  'message',
+  (/** @type {Turn & { step: keyof typeof STEPS }} */ turn) => void STEPS[turn.step](turn).then((rate) => process.send?.(rate)),
+)
 process.on('disconnect', () => process.exit())
 process.send?.(0)

@@ -1,6 +1,7 @@
 import { BalsaError, type Clock } from '@balsa/raft'
 import { hasCode } from '../daily/budget.js'
-import type { KeyValueStore, Operation, OperationResult } from '../key-value-store.js'
+import type { Condition, KeyValueStore, Operation, OperationResult, TransactionResult } from '../key-value-store.js'
+import { resultsIn, when } from './layout.js'
 
 export interface BatchItem {
   /** Called when the item is sent, perhaps more than once. */
@@ -9,6 +10,8 @@ export interface BatchItem {
   readonly group?: string | undefined
   /** The exception: an item that has this may follow another that has it, and is then built by it. */
   readonly follow?: (() => Operation) | undefined
+  /** Its operation is a transaction whose conditions nearly always hold. */
+  readonly isLikely?: boolean
   /** The size of its payload. */
   readonly bytes?: number
 }
@@ -26,6 +29,8 @@ interface Pending {
 
 /** Half of the default limit on operations. Nested transactions get the other half. */
 const MAX_ITEMS = 64
+/** The operations in one nested transaction of a flattened batch, before its last item. */
+const CHUNK_OPERATIONS = 48
 const MAX_BYTES = 256 * 1024
 
 /** Sends operations in order, as many in each transaction as have gathered while the previous one was in flight. */
@@ -92,7 +97,7 @@ export class Batcher {
   async #sendBatch(batch: readonly Pending[], operations: readonly Operation[]): Promise<void> {
     const sentMs = this.#clock.now()
     try {
-      const { results, revision } = await this.#store.transaction({ success: operations })
+      const { results, revision } = (await this.#tryFlat(batch, operations)) ?? (await this.#store.transaction({ success: operations }))
       batch.forEach((pending, at) => pending.resolve({ result: results[at], revision }))
     } catch (error) {
       const isOutage = !(error instanceof BalsaError) || error.family !== 'refused' || hasCode(error, 'DEADLINE', 'STOPPED', 'OVERLOADED')
@@ -106,6 +111,37 @@ export class Batcher {
       // The refusal may concern only one of them.
       for (const pending of batch) await this.#sendBatch([pending], [pending.item.build()])
     }
+  }
+
+  /**
+   * Checks the conditions of the likely items together, and leaves out their failure branches. The store handles that much faster than
+   * a nested transaction for each. Returns null, with nothing written, if one of the conditions does not hold.
+   */
+  async #tryFlat(
+    batch: readonly Pending[],
+    operations: readonly Operation[],
+  ): Promise<Pick<TransactionResult, 'results' | 'revision'> | null> {
+    if (this.#maxItems < MAX_ITEMS) return null
+    const compare = new Set<Condition>()
+    const chunks: Operation[][] = [[]]
+    const lengths = operations.map((operation, at) => {
+      const isFlat = batch[at]?.item.isLikely === true && operation.type === 'transaction'
+      if (isFlat) for (const condition of operation.compare ?? []) compare.add(condition)
+      const steps = isFlat ? (operation.success ?? []) : [operation]
+      if ((chunks.at(-1)?.push(...steps) ?? 0) >= CHUNK_OPERATIONS) chunks.push([])
+      return isFlat ? steps.length : null
+    })
+    if (lengths.every((length) => length === null)) return null
+    const success = chunks.length === 1 ? chunks.flat() : chunks.map((chunk) => when([], chunk))
+    const { succeeded, results, revision } = await this.#store.transaction({ compare: [...compare], success })
+    if (!succeeded) return null
+    const flat = chunks.length === 1 ? results : results.flatMap(resultsIn)
+    let next = 0
+    const resultOf = (length: number | null): OperationResult =>
+      length === null
+        ? (flat[next++] as OperationResult)
+        : { type: 'transaction', succeeded: true, results: flat.slice(next, (next += length)) }
+    return { revision, results: lengths.map(resultOf) }
   }
 
   /** Otherwise each batch of a long queue would wait out a deadline of its own. */

@@ -109,6 +109,7 @@ export class JobService {
     const canStart = group === '' && isPlain(job) && job.record.dueMs === undefined
     let reservation: Reservation | null = null
     const sent: Promise<BatchResult> = this.#environment.writes.send({
+      isLikely: isPlain(job),
       bytes: 2 * job.value.length,
       group: group === '' ? undefined : layout.id + group,
       follow: isPlain(job) ? () => storeJob(layout, job) : undefined,

@@ -46,6 +46,8 @@ export interface Token {
   readonly retryMs?: number | undefined
   /** The create revision and id of the group's last finished job. */
   readonly after?: readonly [number, string] | undefined
+  /** Set once the token has left its first place. */
+  readonly moved?: true
   /** Set while the token is claimed. */
   readonly worker?: string | undefined
   readonly startedMs?: number | undefined

@@ -58,11 +58,14 @@ export const claim = (layout: Layout, waiting: TokenEntry, token: Token): Operat
 
 /** Makes the token wait at `place`. */
 export const park = (layout: Layout, held: TokenEntry, place: string, token: Token): Operation[] => [
-  ...move(layout, held, `todo/${place}/${held.name}`, { ...token, worker: undefined, startedMs: undefined }),
+  ...move(layout, held, `todo/${place}/${held.name}`, { ...token, moved: true, worker: undefined, startedMs: undefined }),
   layout.put(`line/${held.name}`, place),
 ]
 
-export const dropToken = (layout: Layout, held: TokenEntry): Operation[] => [layout.delete(held.path), layout.delete(`line/${held.name}`)]
+export function dropToken(layout: Layout, { path, name, token }: TokenEntry): Operation[] {
+  const hasLine = token.moved === true || groupOf(name) !== ''
+  return hasLine ? [layout.delete(path), layout.delete(`line/${name}`)] : [layout.delete(path)]
+}
 
 /** Drops a group's token if the group has no job other than `except`, and otherwise runs `failure`. */
 export function dropIfEmpty(layout: Layout, held: TokenEntry, except: string | null, failure: readonly Operation[]): Operation {

@@ -4,7 +4,7 @@ import type { Candidate } from './window.js'
 /** Each token has an owner among the workers, by its hash. The others leave it alone for this long, which avoids lost claims. */
 export const STEAL_AFTER_MS = 10
 /** After this long, every worker treats a token as its own. Slow jobs therefore start in order. */
-const OVERDUE_MS = 250
+const OVERDUE_MS = 1000
 
 export interface PickInput {
   readonly candidates: readonly (readonly Candidate[])[]

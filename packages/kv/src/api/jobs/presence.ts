@@ -1,7 +1,7 @@
 import { BalsaError, type Timer } from '@balsa/raft'
 import type { Lease } from '../coordination/types.js'
 import { hasCode } from '../daily/budget.js'
-import type { BytesLike } from '../key-value-store.js'
+import type { BytesLike, Condition } from '../key-value-store.js'
 import { isFinal, type JobEnvironment, type Reporter } from './environment.js'
 
 export interface PresenceOptions {
@@ -29,6 +29,8 @@ const TEST_TTL_MS = 5 * 365 * 86_400_000
 export class Presence {
   /** Null while the key is not known to exist. A session runs without it only if the store is over its quota. */
   lease: Lease | null = null
+  /** Holds while the key is on that lease. */
+  isRegistered: Condition | null = null
   readonly #environment: JobEnvironment
   readonly #options: PresenceOptions
   readonly #stop = new AbortController()
@@ -55,7 +57,7 @@ export class Presence {
 
   lose(reason: unknown = new BalsaError('LEASE_LOST', 'the lease of the worker has expired or was revoked')): void {
     if (this.lease === null) return
-    this.lease = null
+    this.lease = this.isRegistered = null
     this.#options.onLost?.(reason)
     this.#session.abort()
   }
@@ -64,7 +66,7 @@ export class Presence {
   async close(): Promise<void> {
     this.#stop.abort()
     this.#session.abort()
-    this.lease = null
+    this.lease = this.isRegistered = null
     await Promise.all([this.#lastLease?.release(), this.#nextLease?.release()])
   }
 
@@ -111,6 +113,7 @@ export class Presence {
   #adopt(lease: Lease): void {
     const previous = this.#lastLease
     this.lease = this.#lastLease = lease
+    this.isRegistered = { key: this.#options.key, lease: lease.id }
     this.#nextLease = null
     void previous?.release()
     const lose = (): void => {

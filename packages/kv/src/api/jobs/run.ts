@@ -288,6 +288,7 @@ export class Run {
     const group = groupOf(held.name)
     const item = {
       build: () => ifHeld(layout, held, operations),
+      isLikely: true,
       group: group === '' ? undefined : layout.id + group,
       bytes: payload.length,
     }

@@ -21,6 +21,12 @@ export interface Reservation {
   settle(sent: Promise<BatchResult>): void
 }
 
+interface Claim {
+  readonly candidate: Candidate
+  readonly moves: readonly Operation[]
+  readonly settle: (isWon: boolean, revision: number) => void
+}
+
 /** The claims in one transaction. */
 const MAX_CLAIMS = 32
 /** How long `close` waits for the store to take the last results. */
@@ -118,7 +124,7 @@ export class QueueWorker implements Worker {
   /** Reserves a slot if no other job is waiting for one. The job then starts after one write, without a watch event or a read. */
   reserve(job: NewJob): Reservation | null {
     const view = this.#view
-    const isRegistered = this.#isRegistered()
+    const isRegistered = this.#presence.isRegistered
     if (view === null || isRegistered === null || this.#free() <= 0 || this.#context.policy.limit !== Infinity || this.#kept.size > 0)
       return null
     const wallMs = this.#environment.wallMs()
@@ -228,12 +234,6 @@ export class QueueWorker implements Worker {
     return path.startsWith('working/') && token.worker === this.#id
   }
 
-  /** The condition of every claim, or null without a lease. */
-  #isRegistered(): Condition | null {
-    const { lease } = this.#presence
-    return lease === null ? null : { key: this.layout.key(`worker/${this.#id}`), lease: lease.id }
-  }
-
   #free(): number {
     return this.#isClosing || this.#hasSuspect ? 0 : this.#concurrency - this.#busy
   }
@@ -302,26 +302,26 @@ export class QueueWorker implements Worker {
     const { store, writes } = this.#environment
     this.#busy += candidates.length
     if (candidates.some(isSuspect)) this.#setSuspect(true)
-    const isRegistered = this.#isRegistered()
+    const isRegistered = this.#presence.isRegistered
     if (isRegistered === null) return this.#runUnclaimed(candidates)
     const startedMs = this.#environment.wallMs()
-    const claimOf = (
-      candidate: Candidate,
-    ): { readonly operation: Operation; readonly settle: (isWon: boolean, revision: number) => void } => {
+    const claimOf = (candidate: Candidate): Claim => {
       const token = { ...candidate.token, worker: this.#id, startedMs }
       const { name } = candidate
       return {
-        operation: ifHeld(layout, candidate, claim(layout, candidate, token)),
+        candidate,
+        moves: claim(layout, candidate, token),
         settle: (isWon, revision) => (isWon ? this.#start({ path: `working/${name}`, name, revision, token }, null) : this.#release(1)),
       }
     }
     if (this.#context.policy.limit === Infinity) {
       for (const candidate of candidates) {
-        const { operation, settle } = claimOf(candidate)
-        const sent = writes.send({ build: () => when([isRegistered], [operation]) }).then(({ result, revision }) => {
-          if (!succeeded(result)) throw lostLease()
-          settle(succeeded(resultsIn(result)[0]), revision)
-        })
+        const { moves, settle } = claimOf(candidate)
+        // A lost lease looks like a lost race here. The watch reports it, and the next session reads the tokens again.
+        const build = (): Operation => when([isRegistered, layout.unchanged(candidate.path, candidate.revision)], moves)
+        const sent = writes
+          .send({ build, isLikely: view.workers.length === 1 })
+          .then(({ result, revision }) => settle(succeeded(result), revision))
         this.#track(sent, (error) => this.#claimFailed([candidate], 1, error))
       }
       return
@@ -333,7 +333,7 @@ export class QueueWorker implements Worker {
     const success = [
       when(
         [isCounted],
-        claims.map(({ operation }) => operation),
+        claims.map(({ candidate, moves }) => ifHeld(layout, candidate, moves)),
       ),
     ]
     const sent = store.transaction({ compare: [isRegistered], success }).then(({ succeeded: hasLease, results: [counted], revision }) => {
