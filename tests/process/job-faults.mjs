@@ -107,6 +107,6 @@ export async function survivesFaults(context, optionsOf, harmStore) {
     ticks.map((_, at) => String(Number(ticks[0]) + at)),
   )
   for (const ofGroup of done) assert.deepEqual(ofGroup, ticks.slice(0, ofGroup.length))
-  for (const app of site.apps) assert.doesNotMatch(app.output(), /Warning: queue|^\s+at /m)
+  for (const app of site.apps) assert.equal(app.output().match(/^.*Warning: queue.*$|^.*\n\s+at .*$/m)?.[0], undefined)
   return ticks.length
 }

@@ -287,13 +287,15 @@ export class QueueWorker implements Worker {
   #take(view: QueueView, chosen: readonly Candidate[]): Candidate[] {
     const unclaimed = new Set<string>()
     for (const { held } of this.#runs) if (!this.#isMine(held)) unclaimed.add(identity(held))
-    return chosen.filter((candidate) => {
+    const taken = chosen.filter((candidate) => {
       const { path, revision } = candidate
       const kept = this.#kept.get(path)
       if (kept === candidate) return this.#kept.delete(path)
       view.windows.find(({ prefix }) => path.startsWith(prefix))?.apply(path, null)
       return kept?.revision !== revision && (unclaimed.size === 0 || !unclaimed.has(identity(candidate)))
     })
+    // A kept token may have moved since. One transaction cannot claim it at both places.
+    return taken.filter(({ name, revision }) => !taken.some((other) => other.name === name && other.revision > revision))
   }
 
   #claim(view: QueueView, candidates: readonly Candidate[]): void {
