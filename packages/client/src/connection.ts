@@ -11,18 +11,14 @@ import {
   type Timer,
 } from '@balsa/raft'
 import {
-  type AdminRequest,
   CLIENT_PROTOCOL,
-  type ClientQuery,
   type ClientRequest,
   type ClusterInfo,
   type Credentials,
   decodeResponse,
   errorFromWire,
-  type HistoryCheckpoint,
   MAX_MEMBER_FRAME_BYTES,
   type MemberStatus,
-  type ReadMode,
   type ServerResponse,
   type StoreAnswer,
   type WatchAttempt,
@@ -31,15 +27,9 @@ import {
   type Welcome,
   writeRequest,
 } from '@balsa/kv'
+import { ANSWERS, commandBytes, numbered, ownValue, requestError, type Unnumbered } from './requests.js'
 
-/** A request before the connection assigns its id. */
-export type Unnumbered =
-  | { readonly type: 'write'; readonly command: Uint8Array }
-  | ({ readonly type: 'get'; readonly key: Uint8Array } & ReadMode)
-  | ({ readonly type: 'query'; readonly query: ClientQuery } & ReadMode)
-  | { readonly type: 'status' }
-  | { readonly type: 'admin'; readonly admin: AdminRequest }
-  | { readonly type: 'history'; readonly checkpoint: HistoryCheckpoint }
+export type { Unnumbered }
 
 export interface RequestFilter {
   /** True sends the request, false holds it until {@link ServerConnection.release}, and a response settles it without sending it. */
@@ -554,49 +544,5 @@ export class ServerConnection {
       for (const pending of requests) this.#fail(pending, pending.sent ? lost : unsent)
       this.#options.onClosed()
     })
-  }
-}
-
-/** An older member refuses a command format that it does not know with VERSION_MISMATCH, and keeps the connection open. */
-function requestError(endpoint: string, error: BalsaError): BalsaError {
-  if (error.code !== 'VERSION_MISMATCH') return error
-  return new BalsaError('FEATURE_UNAVAILABLE', `${endpoint} runs a release that does not support this request`, {
-    cause: error,
-    hint: 'Upgrade all members. `balsactl status` shows their versions.',
-  })
-}
-
-/** Copies the value, so that it does not keep the whole receive buffer in memory. */
-function ownValue({ revision, ageMs, record }: ServerResponse & { readonly type: 'value' }): StoreAnswer {
-  if (record === null) return { type: 'value', revision, ageMs, record }
-  const { createRevision, modRevision, version, lease, value } = record
-  return { type: 'value', revision, ageMs, record: { createRevision, modRevision, version, lease, value: value.slice() } }
-}
-
-export const commandBytes = (request: { readonly type: string; readonly command?: Uint8Array }): number => request.command?.length ?? 0
-
-/** The response type for each request type. */
-const ANSWERS = {
-  write: 'result',
-  get: 'value',
-  query: 'answer',
-  status: 'status',
-  admin: 'admin',
-  history: 'history',
-} as const satisfies Record<Unnumbered['type'], ServerResponse['type']>
-
-function numbered(request: Unnumbered, id: number): ClientRequest {
-  switch (request.type) {
-    case 'write':
-      return { type: 'write', id, command: request.command }
-    // A spread comes last: V8 gives `{ ...request, id }` a new hidden class each time.
-    case 'get':
-    case 'query':
-    case 'history':
-      return { id, ...request }
-    case 'status':
-      return { type: 'status', id }
-    case 'admin':
-      return { type: 'admin', id, admin: request.admin }
   }
 }

@@ -41,7 +41,7 @@ export const safety = [
   {
     key: 'I5',
     title: 'a put reports the create revision as its revision',
-    patches: [['kv/api/calls/results', 'revision: result.metadata.modRevision,', 'revision: result.metadata.createRevision,']],
+    patches: [['kv/api/calls/results', 'revision: modRevision,', 'revision: createRevision,']],
     swarm: ['drills'],
   },
   {

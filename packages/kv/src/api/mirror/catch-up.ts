@@ -3,7 +3,7 @@
  * proof that nothing is missing. From cluster version 4 the member reports the watch's position on request. Older members and etcd are
  * asked for the selection's key count and newest put instead, which costs them a scan of its keys.
  */
-import { offAbort, onAbort, type Timer } from '@balsa/raft'
+import { BalsaError, offAbort, onAbort, type Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
 import type { Selection } from '../key-value-store.js'
@@ -39,6 +39,8 @@ export interface CatchUpSource {
   requestProgress(): void
 }
 
+const aborted = (): BalsaError => new BalsaError('ABORTED', 'the wait for the mirror was aborted')
+
 export class CatchUp {
   readonly #environment: MirrorEnvironment
   readonly #source: CatchUpSource
@@ -53,14 +55,14 @@ export class CatchUp {
     this.#source = source
   }
 
-  /** Resolves when the mirror has reached `revision`, and rejects with the reason of `signal`, which must include the mirror's. */
+  /** Resolves when the mirror has reached `revision`, or rejects when `signal`, which must include the mirror's, aborts. */
   reach(revision: number, signal: AbortSignal, cause: 'write' | 'read'): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (signal.aborted) throw signal.reason
+      if (signal.aborted) throw aborted()
       if (this.#source.contents.revision >= revision) return resolve()
       const abort = (): void => {
         this.#remove(waiter)
-        reject(signal.reason)
+        reject(aborted())
       }
       const waiter: Waiter = {
         revision,

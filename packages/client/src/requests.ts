@@ -1,0 +1,56 @@
+/** How a connection numbers a request, and converts its response. */
+import type { AdminRequest, ClientQuery, ClientRequest, HistoryCheckpoint, ReadMode, ServerResponse, StoreAnswer } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
+
+/** A request before the connection assigns its id. */
+export type Unnumbered =
+  | { readonly type: 'write'; readonly command: Uint8Array }
+  | ({ readonly type: 'get'; readonly key: Uint8Array } & ReadMode)
+  | ({ readonly type: 'query'; readonly query: ClientQuery } & ReadMode)
+  | { readonly type: 'status' }
+  | { readonly type: 'admin'; readonly admin: AdminRequest }
+  | { readonly type: 'history'; readonly checkpoint: HistoryCheckpoint }
+
+/** An older member refuses a command format that it does not know with VERSION_MISMATCH, and keeps the connection open. */
+export function requestError(endpoint: string, error: BalsaError): BalsaError {
+  if (error.code !== 'VERSION_MISMATCH') return error
+  return new BalsaError('FEATURE_UNAVAILABLE', `${endpoint} runs a release that does not support this request`, {
+    cause: error,
+    hint: 'Upgrade all members. `balsactl status` shows their versions.',
+  })
+}
+
+/** Copies the value, so that it does not keep the whole receive buffer in memory. */
+export function ownValue({ revision, ageMs, record }: ServerResponse & { readonly type: 'value' }): StoreAnswer {
+  if (record === null) return { type: 'value', revision, ageMs, record }
+  const { createRevision, modRevision, version, lease, value } = record
+  return { type: 'value', revision, ageMs, record: { createRevision, modRevision, version, lease, value: value.slice() } }
+}
+
+export const commandBytes = (request: { readonly type: string; readonly command?: Uint8Array }): number => request.command?.length ?? 0
+
+/** The response type for each request type. */
+export const ANSWERS = {
+  write: 'result',
+  get: 'value',
+  query: 'answer',
+  status: 'status',
+  admin: 'admin',
+  history: 'history',
+} as const satisfies Record<Unnumbered['type'], ServerResponse['type']>
+
+export function numbered(request: Unnumbered, id: number): ClientRequest {
+  switch (request.type) {
+    case 'write':
+      return { type: 'write', id, command: request.command }
+    // A spread comes last: V8 gives `{ ...request, id }` a new hidden class each time.
+    case 'get':
+    case 'query':
+    case 'history':
+      return { id, ...request }
+    case 'status':
+      return { type: 'status', id }
+    case 'admin':
+      return { type: 'admin', id, admin: request.admin }
+  }
+}
