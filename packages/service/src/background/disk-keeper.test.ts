@@ -8,6 +8,7 @@ const MIB = 1024 * 1024
 const key = Uint8Array.of(1)
 const PUT: Command = { type: 'put', stamp: null, key, value: new Uint8Array(MIB) }
 const DELETE: Command = { type: 'delete', stamp: null, key }
+const APPEND: Command = { type: 'txn', stamp: null, txn: { compares: [], success: [], failure: [{ type: 'append', key, value: key }] } }
 
 async function member(freeBytes?: () => number | null, capacityBytes = 3 * MIB) {
   const [clock, fileSystem] = [new ManualClock(), new MemoryFileSystem({ capacityBytes })]
@@ -40,7 +41,7 @@ async function member(freeBytes?: () => number | null, capacityBytes = 3 * MIB) 
     const handle = await fileSystem.open(`data/${name}`, 'create')
     await space.retry(() => handle.write(0, new Uint8Array(bytes)))
   }
-  const admitted = () => [PUT, DELETE].filter((command) => space.admits(encodeCommand(command))).map(({ type }) => type)
+  const admitted = () => [PUT, APPEND, DELETE].filter((command) => space.admits(encodeCommand(command))).map(({ type }) => type)
   return { clock, fileSystem, machine, run, space, warn, start, write, admitted }
 }
 
