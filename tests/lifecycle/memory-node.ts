@@ -2,8 +2,8 @@
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { crc32 } from '@balsa/host'
 import { type Command, encodeCommand, KvStateMachine, LeaderDuty } from '@balsa/kv'
-import { asMemberId, type FileHandle, type FileSystem, ManualClock, type MemoryFileSystem, SeededRandom } from '@balsa/raft'
-import { type HeldFile, Lifecycle, type RunContext } from '@balsa/raft/internal'
+import { asMemberId, type FileHandle, type FileSystem, ManualClock, type MemoryFileSystem, type Replica, SeededRandom } from '@balsa/raft'
+import { type HeldFile, Lifecycle, type MemberFront, type RunContext } from '@balsa/raft/internal'
 import { SILENT_LOGGER } from '@balsa/server'
 import { Engine } from '../../packages/engine/src/internal/index.js'
 import { tableRepairs } from '../../packages/server/src/member/member-tables.js'
@@ -66,15 +66,20 @@ export class TrackedFiles implements FileSystem {
   }
 }
 
+interface Parts {
+  readonly engine: Engine
+  readonly replica: Pick<Replica, 'waitFor' | 'propose'>
+}
+
 export class MemoryNode {
   readonly files: TrackedFiles
-  readonly lifecycle
+  readonly lifecycle: Lifecycle<Parts, Parts & MemberFront>
   readonly #clock = new ManualClock()
   readonly #random = new SeededRandom(1)
 
   constructor(memory: MemoryFileSystem) {
     this.files = new TrackedFiles(memory)
-    this.lifecycle = new Lifecycle({
+    this.lifecycle = new Lifecycle<Parts, Parts & MemberFront>({
       fileSystem: this.files,
       holdFile: this.files.hold,
       directory: DIRECTORY,
@@ -85,17 +90,17 @@ export class MemoryNode {
       kind: 'store',
       identity: { clusterId: 1, memberId: ID },
       name: 'single',
-      members: [{ id: ID, name: 'single', address: '' }],
+      members: [{ id: ID, name: 'single', address: '', clientAddress: '' }],
       network: null,
       storage: { segmentBytes: 32_768 },
-      repair: tableRepairs(this.files, DIRECTORY),
+      repair: { ...tableRepairs(this.files, DIRECTORY) },
       hidesPartialState: true,
       open: (context) => this.#open(context),
       serve: (parts) => ({ ...parts, changeMembership: () => Promise.reject(new Error('a single node does not grow here')) }),
     })
   }
 
-  async #open(context: RunContext) {
+  async #open(context: RunContext): Promise<Parts> {
     const [clock, random] = [this.#clock, this.#random]
     const engine = await Engine.open({ fileSystem: context.fileSystem, directory: `${DIRECTORY}/tables`, clock, crc32, limits: LIMITS })
     context.onClose(() => engine.close())
@@ -109,7 +114,7 @@ export class MemoryNode {
       core: { electionTimeoutMs: 50, heartbeatIntervalMs: 25 },
       snapshots: { maxLogBytes: 40_000, trailingEntries: 16 },
     })
-    return { engine, machine, replica }
+    return { engine, replica }
   }
 
   /** Lets time pass until `work` has settled. The repairs yield to the real event loop. */
@@ -128,7 +133,7 @@ export class MemoryNode {
   }
 
   /** Repeats `use` across repairs. Throws the error with which the member has stopped for good. */
-  async serving<Result>(use: (parts: MemoryNode['lifecycle']['front']) => Promise<Result>): Promise<Result> {
+  async serving<Result>(use: (parts: Parts) => Promise<Result>): Promise<Result> {
     for (;;) {
       const { front, superseded } = this.lifecycle
       try {

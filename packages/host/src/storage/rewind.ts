@@ -22,7 +22,7 @@ export async function planRewind(files: EngineFiles, log: StoreOptions): Promise
   const checkpoints = await listCheckpoints(files)
   // A state that is ahead of the log holds the only copy of its last writes.
   if (survey === null || !survey.holdsData || checkpoints.some(({ appliedIndex }) => appliedIndex > survey.lastIndex)) return null
-  const continued = checkpoints.filter(({ appliedIndex }) => appliedIndex >= survey.baseIndex)
+  const continued = checkpoints.filter(({ appliedIndex }) => appliedIndex >= (survey.baseIndex ?? survey.snapshotIndex))
   const checkpoint = await firstIntact(files, continued)
   return checkpoint === null ? null : { checkpoint, snapshotIndex: survey.snapshotIndex }
 }

@@ -34,8 +34,8 @@ export interface StoreSurvey {
   /** Up to here everything is known to be committed; 0 without a snapshot. */
   readonly snapshotIndex: LogIndex
   readonly snapshotTerm: Term
-  /** The log's files hold every entry after this index. It is at most `snapshotIndex`. */
-  readonly baseIndex: number
+  /** The log's files hold every entry after this index. It is at most `snapshotIndex`, which is also the default. */
+  readonly baseIndex?: number
   /** The active configuration: the latest in the log, committed or not. */
   readonly configuration: Configuration
   /** False for a current or former witness, which lacks commands and state. */
